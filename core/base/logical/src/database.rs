@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use async_trait::async_trait;
 use jiff::Timestamp;
 
-use crate::{Data, PluginState, ProcessHost, Program, Result};
+use crate::{Data, Memo, PluginState, ProcessHost, Program, Result};
 
 /// The values of `plugin_name` that the engine serves itself.
 pub const BUILT_IN_DATABASES: [&str; 5] = [
@@ -91,6 +91,9 @@ pub struct NewDatabaseUser<'a> {
     pub statements: &'a [String],
     /// Statements that undo a failed creation.
     pub rollback_statements: &'a [String],
+    /// Memo of the request. After a timeout, it has the name of the user as a [late](Memo::take_late)
+    /// `String`.
+    pub memo: &'a Memo,
 }
 
 /// A change of an existing user of a database.

@@ -22,6 +22,7 @@ mod external;
 mod field;
 mod flag;
 mod ignored;
+mod late;
 mod memo;
 mod namespace;
 mod notice;
@@ -65,6 +66,7 @@ pub use crate::{
     field::{Field, FieldType, NullMeaning, ValueFormat, comma_separated},
     flag::Flag,
     ignored::IGNORED_HEADER,
+    late::{Late, LateSecret, has_client_left, without_client},
     memo::Memo,
     namespace::{NAMESPACE_NAMES, NAMESPACES, Namespace, ROOT_NAMESPACE},
     notice::WARNING_HEADER,

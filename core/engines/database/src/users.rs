@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use logical::{NewDatabaseUser, PeekView};
+use logical::{LateSecret, NewDatabaseUser, PeekView};
 use sdk::{
     BackgroundCall, Code, Collection, Context, Error, JsonSchema, LeaseCall, LeaseTerms, Leased,
     Reply, Result, Routes, Sensitive, View, Writes, add_task,
@@ -198,8 +198,17 @@ async fn issue_by_plugin(
         expiration: first_expiration(cx, role),
         statements: &role.creation_statements.0,
         rollback_statements: &role.rollback_statements.0,
+        memo: cx.memo,
     };
-    let username = engine.pools.external.create(&role.db_name, connection, order).await?;
+    let created = engine.pools.external.create(&role.db_name, connection, order).await;
+    if let Some(name) = cx.memo.take_late::<String>() {
+        let unnamed = User::new(String::new(), role_name, role);
+        cx.memo.set_late::<LateSecret>(Box::pin(async move {
+            let username = name.await?;
+            sdk::lease_data(&User { username, ..unnamed }).map(Some)
+        }));
+    }
+    let username = created?;
     let user = User::new(username.clone(), role_name, role);
     let issued = Issued { username, password: password.expose().to_owned() };
     Reply::new(&issued)?.with_lease(&user, terms(role, role.default_ttl.into()))

@@ -7,6 +7,7 @@
 //! tokens of a DR secondary.
 //! `standby` runs the same stages on a standby, for requests that write nothing.
 //! `space` handles commits that are too large, or that a full storage refuses.
+//! `external` calls plugins, and `undelivered` revokes their secrets that get no lease.
 //! `headers` applies the header settings of a mount, and `help` answers requests for help.
 //! On a performance secondary, `placement` finds shared writes, and `forward` sends them to `remote`.
 
@@ -28,3 +29,4 @@ pub(crate) mod role;
 mod space;
 pub(crate) mod stages;
 pub(crate) mod standby;
+mod undelivered;

@@ -4,13 +4,13 @@ mod requests;
 pub(crate) mod responses;
 mod running;
 
-use std::{sync::Arc, time::Duration};
+use std::{future::ready, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use logical::{
-    Backend, BackgroundCall, Call, Code, Data, EndpointInfo, Error, LeaseCall, LeaseTerms, Login,
-    LoginAttempt, LoginRenewal, LoginTerms, MountInfo, Operation, PathAuth, PluginBackend,
-    PluginHost, PluginMount, PluginState, Response, Result, WriteTarget,
+    Backend, BackgroundCall, Call, Code, Data, EndpointInfo, Error, Late, LateSecret, LeaseCall,
+    LeaseTerms, Login, LoginAttempt, LoginRenewal, LoginTerms, MountInfo, Operation, PathAuth,
+    PluginBackend, PluginHost, PluginMount, PluginState, Response, Result, WriteTarget,
 };
 use serde_json::Value;
 
@@ -27,6 +27,8 @@ use crate::{
 /// Kinds of a [`Failure`](messages::Failure).
 const USER_ERROR: u32 = 1;
 const UNSUPPORTED_OPERATION: u32 = 5;
+
+const HANDLE_REQUEST: &str = "pb.Backend/HandleRequest";
 
 /// Folder in which Vault's SDK stores the write-ahead log of a plugin.
 const WRITE_AHEAD_LOG: &str = "wal/";
@@ -63,7 +65,7 @@ impl ExternalBackend {
 }
 
 async fn send(instance: &Instance, request: messages::Request) -> Result<Answer> {
-    instance.call("pb.Backend/HandleRequest", &messages::Call { request: Some(request) }).await
+    instance.call(HANDLE_REQUEST, &messages::Call { request: Some(request) }).await
 }
 
 fn repeatable(error: Error) -> Error {
@@ -124,18 +126,24 @@ impl Backend for ExternalBackend {
     async fn handle(&self, call: Call<'_>) -> Result<Response> {
         let instance = self.running.instance().await?;
         let is_open = instance.paths.auth(call.path) == PathAuth::None;
-        let answer = send(&instance, requests::of_client(&call, is_open)?).await?;
-        let Some(response) = responses::check(answer, is_open)? else {
-            return Ok(Response::none());
+        let message = messages::Call { request: Some(requests::of_client(&call, is_open)?) };
+        let memo = call.memo;
+        let on_timeout = |late: Late<Answer>| {
+            let secret = async move { responses::secret(&late.await?) };
+            memo.set_late::<LateSecret>(Box::pin(secret));
         };
-        let secret = response.secret.clone().map(|secret| (secret, response.data.clone()));
-        let result = responses::for_client(response, &call, is_open);
-        if let (Err(_), Some((secret, data))) = (&result, secret) {
-            let request = requests::new("revoke", call.mount, call.path, &Data::new())?;
-            let _ =
-                send(&instance, messages::Request { secret: Some(secret), data, ..request }).await;
+        let answer = instance.link.ask_for_secret(HANDLE_REQUEST, message, on_timeout).await;
+        let answer = answer.map_err(|it| it.into_error(&instance.link.launch.program.name))?;
+        let secret = responses::secret(&answer);
+        let result = responses::check(answer, is_open).and_then(|response| match response {
+            Some(response) => responses::for_client(response, &call, is_open)
+                .map_err(|cause| crate::link::unusable(&call.mount.kind, &cause)),
+            None => Ok(Response::none()),
+        });
+        if result.is_err() && !matches!(secret, Ok(None)) {
+            memo.set_late::<LateSecret>(Box::pin(ready(secret)));
         }
-        result.map_err(|cause| crate::link::unusable(&call.mount.kind, &cause))
+        result
     }
 
     async fn renew(&self, call: LeaseCall<'_>, increment: Duration) -> Result<LeaseTerms> {

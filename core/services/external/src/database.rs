@@ -13,8 +13,8 @@ use std::{
 
 use async_trait::async_trait;
 use logical::{
-    Code, Data, DatabaseHost, DatabasePlugin, DatabasePlugins, Error, NewDatabaseUser, PluginId,
-    PluginState, ProcessHost, Program, ProgramKind, Result, UserChange,
+    Code, Data, DatabaseHost, DatabasePlugin, DatabasePlugins, Error, Late, NewDatabaseUser,
+    PluginId, PluginState, ProcessHost, Program, ProgramKind, Result, UserChange,
 };
 use prost::Message;
 use tokio::sync::{Mutex, oneshot};
@@ -25,7 +25,7 @@ use self::messages::{
 };
 use crate::{
     history::History,
-    link::{Link, not_running, unusable},
+    link::{Link, Unanswered, not_running, unusable},
     messages::{Empty, Text},
     programs::{Launch, Shared},
     restarts::Restarts,
@@ -59,7 +59,8 @@ struct Connected {
     lookup: Lookup,
     /// Whether a call has ended without an answer. The plugin may still hold a lock for it.
     is_stuck: AtomicBool,
-    _in_use: oneshot::Sender<()>,
+    /// The connection is closed when the last clone is dropped.
+    in_use: Arc<oneshot::Sender<()>>,
 }
 
 /// Starts a program, and returns the version that it reports. The error is the cause.
@@ -172,7 +173,7 @@ impl DatabasePlugins for Databases {
             }
         });
         let (lookup, is_stuck) = (self.lookup.clone(), AtomicBool::new(false));
-        let plugin = Connected { link, lookup, is_stuck, _in_use: in_use };
+        let plugin = Connected { link, lookup, is_stuck, in_use: Arc::new(in_use) };
         let call = Parameters { values: Some(to_struct(parameters)), verify };
         let answer: Parameters = plugin.call("Initialize", &call).await.map_err(upstream)?;
         Ok((Arc::new(plugin), from_struct(answer.values.unwrap_or_default())))
@@ -183,10 +184,14 @@ impl Connected {
     /// Calls the plugin. An error has the code `Unconfirmed` if the plugin may have got the call,
     /// but has not answered.
     async fn call<A: Message + Default>(&self, method: &str, message: &impl Message) -> Result<A> {
+        self.run(self.link.ask(&format!("dbplugin.v5.Database/{method}"), message)).await
+    }
+
+    async fn run<A>(&self, call: impl Future<Output = Result<A, Unanswered>>) -> Result<A> {
         self.lookup.host.check_may_run()?;
         // The caller may give up before the limit `call_time`.
         let mut waiting = Waiting(Some(&self.is_stuck));
-        let answer = self.link.ask(&format!("dbplugin.v5.Database/{method}"), message).await;
+        let answer = call.await;
         waiting.0.take_if(|_| answer.as_ref().err().is_none_or(|it| it.refusal().is_some()));
         answer.map_err(|unanswered| match unanswered.refusal() {
             Some(text) => Error::new(Code::Upstream, text.to_owned()),
@@ -225,7 +230,17 @@ impl DatabasePlugin for Connected {
             statements: Some(user.statements.into()),
             rollback_statements: Some(user.rollback_statements.into()),
         };
-        let Text { text: name } = self.call("NewUser", &creation).await?;
+        let (memo, in_use) = (user.memo, Arc::clone(&self.in_use));
+        let on_timeout = move |late: Late<Text>| {
+            memo.set_late::<String>(Box::pin(async move {
+                let answer = late.await;
+                // An earlier `Close` would wait for this call, and could block other connections.
+                drop(in_use);
+                answer.map(|name| name.text)
+            }));
+        };
+        let call = self.link.ask_for_secret("dbplugin.v5.Database/NewUser", creation, on_timeout);
+        let Text { text: name } = self.run(call).await?;
         if name.is_empty() || name.len() > NAME_BYTES_MAX {
             let cause = format!("the name of the user must have 1 to {NAME_BYTES_MAX} bytes");
             return Err(unusable(&self.link.launch.program.name, &cause));

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use logical::{Code, Error, ProcessHost};
+use logical::{Code, Error, Late, ProcessHost};
 use prost::Message;
 use tokio::time::timeout;
 
@@ -20,6 +20,8 @@ use crate::{
 pub(crate) const CLEANUP_TIME_MAX: Duration = Duration::from_secs(5);
 /// Time after a broken call in which the end of its process counts as the cause.
 const CAUSE_TIME_MAX: Duration = Duration::from_secs(2);
+/// Time after its timeout at which a call that may create a secret is cancelled.
+const LATE_TIME_MAX: Duration = Duration::from_secs(300);
 
 /// A share in a process. The process ends with its last link.
 #[derive(Clone)]
@@ -57,8 +59,45 @@ impl Link {
         method: &str,
         message: &impl Message,
     ) -> Result<A, Unanswered> {
+        self.wait_for(self.process.channel.call(method, self.id.as_deref(), message)).await
+    }
+
+    /// Works like [`ask`](Self::ask), for a call that may create a secret. The timeout does not
+    /// cancel the call, because its answer would be lost. Instead, `on_timeout` gets the answer.
+    pub(crate) async fn ask_for_secret<A: Message + Default + 'static>(
+        &self,
+        method: &'static str,
+        message: impl Message + 'static,
+        on_timeout: impl FnOnce(Late<A>),
+    ) -> Result<A, Unanswered> {
+        let (channel, id) = (self.process.channel.clone(), self.id.clone());
+        let mut call =
+            Box::pin(async move { channel.call::<A>(method, id.as_deref(), &message).await });
+        let answer = self.wait_for(&mut call).await;
+        if matches!(answer, Err(Unanswered { error: None, .. })) {
+            let link = self.clone();
+            on_timeout(Box::pin(async move {
+                let failed = |cause: &str| unusable(&link.launch.program.name, cause);
+                let permit = link.process.late_calls.try_acquire();
+                let _permit = permit.map_err(|_| failed("too many of its calls are overdue"))?;
+                let answer = timeout(LATE_TIME_MAX, call).await;
+                let answer = answer.map_err(|_| failed("it has never answered"))?;
+                answer.map_err(|error| match error {
+                    // The text of a database plugin may contain a password.
+                    CallError::Status(..) => failed("it has reported an error after the timeout"),
+                    other => failed(&other.to_string()),
+                })
+            }));
+        }
+        answer
+    }
+
+    async fn wait_for<A>(
+        &self,
+        call: impl Future<Output = Result<A, CallError>>,
+    ) -> Result<A, Unanswered> {
         let (process, time) = (&self.process, self.launch.rights.call_time);
-        match timeout(time, process.channel.call(method, self.id.as_deref(), message)).await {
+        match timeout(time, call).await {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(error @ (CallError::NotSent | CallError::Broken(_)))) => {
                 let end = timeout(CAUSE_TIME_MAX, process.life().ended()).await;

@@ -20,6 +20,7 @@ use parking_lot::Mutex;
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, BufReader},
     net::{UnixListener, UnixStream},
+    sync::Semaphore,
     time::timeout,
 };
 use tokio_rustls::TlsAcceptor;
@@ -41,6 +42,8 @@ const HANDSHAKE_BYTES_MAX: u64 = 8 << 10;
 const START_TIME_MAX: Duration = Duration::from_secs(30);
 /// Time in which a working process answers a check of its health.
 const HEALTH_TIME_MAX: Duration = Duration::from_secs(5);
+/// Maximum number of the calls of a process that continue after their timeout.
+const LATE_CALLS_MAX: usize = 1024;
 
 /// A program that runs. Dropping this value ends it.
 pub(crate) struct Process {
@@ -51,6 +54,8 @@ pub(crate) struct Process {
     pub(crate) is_multiplexed: bool,
     /// Whether the process takes no further mounts.
     pub(crate) is_retired: AtomicBool,
+    /// Limits the calls that continue after their timeout.
+    pub(crate) late_calls: Semaphore,
     folder: PathBuf,
     /// The call that tells the plugin about new sockets. It ends if both halves are dropped.
     broker: Mutex<(ResponseFuture, SendStream<Bytes>)>,
@@ -161,6 +166,7 @@ impl Process {
             acceptor,
             is_multiplexed,
             is_retired,
+            late_calls: Semaphore::new(LATE_CALLS_MAX),
             folder,
             broker,
             next_socket,

@@ -209,6 +209,21 @@ async fn a_user_is_created_at_most_once_and_never_stays_without_a_lease() {
 }
 
 #[tokio::test]
+async fn a_user_that_comes_after_the_timeout_is_dropped_although_the_first_attempt_fails() {
+    let files = Files::new();
+    let (server, root) = files.start("limits { call_time = \"3s\" }").await;
+    let statements = json!({"creation_statements": "wait", "revocation_statements": "refuse"});
+    role(&root, "slow", statements).await;
+    assert_error(&get(&root, "db/creds/slow").await, 409, "has not answered within 3s");
+    fs::write(files.path().join("go"), "").unwrap();
+    server.logged("cannot revoke the secret of a failed request").await;
+    assert_eq!(files.counts(), (1, 1));
+    role(&root, "slow", json!({"revocation_statements": []})).await;
+    root.delete("sys/mounts/db").await.unwrap();
+    until("the user is dropped", async || files.counts() == (1, 0)).await;
+}
+
+#[tokio::test]
 async fn a_failing_plugin_gives_its_cause_and_starts_again() {
     let files = Files::new();
     let (_server, root) = files.start("limits { call_time = \"3s\" }").await;

@@ -2,11 +2,14 @@
 
 use std::fs;
 
+use client::ApiRequest;
 use serde_json::json;
 use tempfile::TempDir;
 use testkit::poll::until;
 
-use super::{PROBE, assert_error, data, ended, get, problems, process_of, put, stanza, start};
+use super::{
+    PROBE, assert_error, data, ended, get, probes, problems, process_of, put, stanza, start,
+};
 use crate::{
     namespaces::tenant,
     support::{INMEM, TestServer},
@@ -57,6 +60,32 @@ async fn a_hanging_request_ends_and_a_frozen_process_is_replaced() {
     while get(&root, "probe/fault/freeze").await.status != 409 {}
     ended(process).await;
     assert_ne!(process_of(&root, "probe").await, process);
+}
+
+#[tokio::test]
+async fn a_secret_that_comes_after_the_timeout_or_with_an_error_is_revoked() {
+    let (_server, root) = start("limits { call_time = \"3s\" }").await;
+    let order = |value: &str| ApiRequest::get("probe/creds").query("value", value);
+    assert_error(&root.send(&order("wait")).await.unwrap(), 409, "has not answered within 3s");
+    root.write("probe/keys/go/1", &json!({"value": "1"})).await.unwrap();
+    assert_error(&root.send(&order("error")).await.unwrap(), 400, "failed");
+    for path in ["probe/keys/revoked/1", "probe/keys/revoked/2"] {
+        until("the secret is revoked", async || get(&root, path).await.status == 200).await;
+    }
+}
+
+#[tokio::test]
+async fn a_secret_whose_client_has_left_is_revoked() {
+    let (config, limit) = (format!("{INMEM}{}", probes("")), "max_request_duration = \"3s\"\n");
+    let (_server, root, _) = TestServer::unsealed_with_listener(&config, limit).await;
+    // On a loaded machine, this request also outlasts the limit.
+    put(&root, "sys/mounts/probe", json!({"type": "probe"})).await;
+    process_of(&root, "probe").await;
+    let order = ApiRequest::get("probe/creds").query("value", "wait");
+    assert_error(&root.send(&order).await.unwrap(), 409, "max_request_duration");
+    put(&root, "probe/keys/go/1", json!({"value": "1"})).await;
+    let is_revoked = async || get(&root, "probe/keys/revoked/1").await.status == 200;
+    until("the secret is revoked", is_revoked).await;
 }
 
 #[tokio::test]

@@ -2,7 +2,10 @@
 //! ended, because the secret of such a call must then be revoked. A staging mount likewise stays
 //! while a request fills it.
 
-use std::collections::{HashMap, HashSet};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
 
 use parking_lot::Mutex;
 
@@ -10,21 +13,21 @@ use parking_lot::Mutex;
 #[derive(Default)]
 pub(crate) struct DetachedCalls {
     /// The number of running detached calls, by the UUID of their mount.
-    counts: Mutex<HashMap<String, usize>>,
+    counts: Arc<Mutex<HashMap<String, usize>>>,
     /// Data prefixes of the staging mounts that are in use.
     pub(crate) staging: Mutex<HashSet<String>>,
 }
 
 /// A call that counts until this value is dropped.
-pub(crate) struct DetachedCall<'a> {
-    all: &'a DetachedCalls,
-    mount: &'a str,
+pub(crate) struct DetachedCall {
+    counts: Arc<Mutex<HashMap<String, usize>>>,
+    mount: String,
 }
 
 impl DetachedCalls {
-    pub(crate) fn begin<'a>(&'a self, mount: &'a str) -> DetachedCall<'a> {
+    pub(crate) fn begin(&self, mount: &str) -> DetachedCall {
         *self.counts.lock().entry(mount.to_owned()).or_default() += 1;
-        DetachedCall { all: self, mount }
+        DetachedCall { counts: Arc::clone(&self.counts), mount: mount.to_owned() }
     }
 
     pub(crate) fn has_any_of(&self, mount: &str) -> bool {
@@ -32,12 +35,12 @@ impl DetachedCalls {
     }
 }
 
-impl Drop for DetachedCall<'_> {
+impl Drop for DetachedCall {
     fn drop(&mut self) {
-        let mut counts = self.all.counts.lock();
-        match counts.get_mut(self.mount) {
+        let mut counts = self.counts.lock();
+        match counts.get_mut(&self.mount) {
             Some(count @ 2..) => *count -= 1,
-            _ => drop(counts.remove(self.mount)),
+            _ => drop(counts.remove(&self.mount)),
         }
     }
 }

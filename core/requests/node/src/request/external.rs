@@ -7,7 +7,7 @@
 //! the data of the response.
 
 use access::RevokeMode;
-use logical::{Code, Error, LeaseCall, Memo, Response, Result, Writes};
+use logical::{Code, Error, Memo, Response, Result, Writes};
 
 use crate::{
     active::Active,
@@ -18,6 +18,7 @@ use crate::{
         pipeline::{RequestAudit, for_client},
         remote, role,
         stages::{Authorized, Decided, Identified, Routed},
+        undelivered,
     },
 };
 
@@ -61,6 +62,9 @@ pub(super) async fn complete(
     let Decided::Allowed(request) = &audited.decided else { return Err(Error::denied()) };
     let _running = active.detached.begin(&request.target.mount.record.uuid);
     let called = call(active, request, &audited.memo).await;
+    if let Some(secret) = audited.memo.take_late() {
+        undelivered::revoke_later(active, request, secret);
+    }
     if first.awaited_intent.is_some() {
         let lease_id = first.lease_id.clone();
         return match complete_task(active, request, &audited.memo, first, called).await {
@@ -161,6 +165,9 @@ async fn settle(
              immediately revoked.",
         ));
     }
+    if response.lease.is_some() && logical::has_client_left() {
+        return Err(Error::invalid("the client no longer waits, so its new secret is revoked"));
+    }
     let settled = match response.lease.is_some() || response.login.is_some() || is_wrapped {
         true => commit_tokens(active, request, memo, response).await,
         false => deliver(active, request, &view, memo, std::mem::take(response)).await,
@@ -179,27 +186,8 @@ async fn abandon(
     response: &Response,
     error: Error,
 ) -> Error {
-    let (mount, now) = (&request.target.mount, request.identified.now);
     if let Some(internal) = response.lease.as_ref().and_then(|lease| lease.internal.as_ref()) {
-        let (transaction, namespace) = (active.begin(), request.identified.namespace());
-        let (view, prefix) = (namespace.view(&transaction), mount.data_prefix());
-        // Tuning may have closed the backend meanwhile.
-        let present = match namespace.mounts.by_data_prefix(prefix) {
-            None => namespace.mounts.removed(&view, prefix).await.ok().flatten(),
-            enabled => enabled,
-        };
-        let mount = present.as_ref().unwrap_or(mount);
-        let (path, view) = (request.target.path, &mount.view_for(&view, Writes::Nothing));
-        let call = LeaseCall { path, internal, mount: &mount.info, view, issued: now, now };
-        if let Err(failure) = mount.backend.revoke(call).await {
-            tracing::error!(
-                mount = mount.path(),
-                request = request.identified.routed.request.id,
-                error = failure.with_cause(),
-                "a secret of a plugin may have no lease, and cannot be revoked; remove it from the \
-                 system for which it was made"
-            );
-        }
+        undelivered::revoke(active, request, internal).await;
     }
     match error.code {
         Code::InvalidRequest | Code::PermissionDenied | Code::RateLimited => error,

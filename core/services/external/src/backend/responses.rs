@@ -8,7 +8,8 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use jiff::Timestamp;
 use logical::{
-    Alias, Call, Code, Data, Error, LeaseTerms, Login, Operation, Raw, Response, Result, TokenType,
+    Alias, Call, Code, Data, Error, LateSecret, LeaseTerms, Login, Operation, Raw, Response,
+    Result, TokenType,
 };
 use prost::Message;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -197,6 +198,15 @@ pub(super) fn for_client(
         response.raw = Some(Box::new(Raw { status: 200, content_type, body }));
     }
     Ok(Response { data, ..response })
+}
+
+/// Returns what revokes the secret of an answer, even if the answer also has an error.
+pub(super) fn secret(answer: &Answer) -> Result<LateSecret> {
+    let Some(messages::Response { secret: Some(secret), data, .. }) = &answer.response else {
+        return Ok(None);
+    };
+    let data = object(data).ok().flatten().unwrap_or_default();
+    Ok(lease(secret.clone(), data).map_err(Error::internal)?.internal)
 }
 
 fn lease(secret: messages::Secret, data: Data) -> Result<LeaseTerms, String> {

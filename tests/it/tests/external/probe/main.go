@@ -81,6 +81,11 @@ func put(ctx context.Context, r *logical.Request, name string, value any) error 
 	return r.Storage.Put(ctx, &logical.StorageEntry{Key: "keys/" + name, Value: fmt.Append(nil, value)})
 }
 
+func has(ctx context.Context, r *logical.Request, name string) bool {
+	entry, _ := r.Storage.Get(ctx, "keys/"+name)
+	return entry != nil
+}
+
 func (p *probe) keys(ctx context.Context, r *logical.Request, fields *framework.FieldData) (*logical.Response, error) {
 	switch r.Operation {
 	case logical.ReadOperation:
@@ -113,13 +118,21 @@ func (p *probe) count(ctx context.Context, r *logical.Request) (string, error) {
 	return strconv.Itoa(number + 1), put(ctx, r, "count", number+1)
 }
 
-func (p *probe) issue(ctx context.Context, r *logical.Request, _ *framework.FieldData) (*logical.Response, error) {
+func (p *probe) issue(ctx context.Context, r *logical.Request, fields *framework.FieldData) (*logical.Response, error) {
 	number, err := p.count(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	response := p.Secret("user").Response(data{"user": "user" + number}, data{"number": number})
 	response.Secret.TTL, response.Secret.MaxTTL = time.Hour, 3*time.Hour
+	switch fields.Get("value") {
+	case "error":
+		return response, errors.New("failed")
+	case "wait":
+		for !has(ctx, r, "go/"+number) && ctx.Err() == nil {
+			time.Sleep(20 * time.Millisecond)
+		}
+	}
 	return response, nil
 }
 

@@ -1,0 +1,124 @@
+//! Revokes the secrets of detached calls that get no lease. The plugin has answered too late, the
+//! client has left, or the commit has failed.
+//!
+//! The storage or a quota may have refused the lease, so the retries are kept in memory.
+
+use std::{
+    future::ready,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use backoff::Backoff;
+use jiff::Timestamp;
+use logical::{Data, Error, Late, LateSecret, LeaseCall, Result, Writes};
+use mount::Mount;
+
+use crate::{
+    active::{Active, namespaces::NamespaceState},
+    errors::no_longer_active,
+    request::stages::Authorized,
+};
+
+/// Number of retries of a revocation. Their pauses add up to about a quarter of an hour.
+const RETRIES_MAX: u32 = 20;
+const PAUSES: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
+
+/// The request that has created a secret.
+struct Origin {
+    mount: Arc<Mount>,
+    path: String,
+    request_id: String,
+    issued: Timestamp,
+}
+
+/// Revokes a secret, and continues in the background if the first attempt fails.
+pub(super) async fn revoke(active: &Active, request: &Authorized<'_>, internal: &Data) {
+    let origin = Origin::of(request);
+    if origin.revoke(active, request.identified.namespace(), internal).await.is_err() {
+        revoke_later(active, request, Box::pin(ready(Ok(Some(internal.clone())))));
+    }
+}
+
+/// Waits in the background for the secret of a failed request, and revokes it.
+pub(super) fn revoke_later(active: &Active, request: &Authorized<'_>, secret: Late<LateSecret>) {
+    let origin = Origin::of(request);
+    let namespace = active.namespaces.if_loaded(&request.identified.namespace().namespace.uuid);
+    let owned = active.namespaces.shared.active.get().and_then(Weak::upgrade);
+    let Some((active, namespace)) = owned.zip(namespace) else {
+        origin.report_loss(&no_longer_active());
+        return;
+    };
+    let running = active.detached.begin(&origin.mount.record.uuid);
+    tokio::spawn(async move {
+        let result = tokio::select! {
+            result = origin.revoke_with_retries(&active, &namespace, secret) => result,
+            () = active.ended() => Err(no_longer_active()),
+        };
+        if let Err(error) = result {
+            origin.report_loss(&error);
+        }
+        drop(running);
+    });
+}
+
+impl Origin {
+    fn of(request: &Authorized<'_>) -> Self {
+        Self {
+            mount: Arc::clone(&request.target.mount),
+            path: request.target.path.to_owned(),
+            request_id: request.identified.routed.request.id.clone(),
+            issued: request.identified.now,
+        }
+    }
+
+    async fn revoke_with_retries(
+        &self,
+        active: &Active,
+        namespace: &NamespaceState,
+        secret: Late<LateSecret>,
+    ) -> Result<()> {
+        let Some(internal) = secret.await? else { return Ok(()) };
+        for failures in 0..RETRIES_MAX {
+            let Err(error) = self.revoke(active, namespace, &internal).await else { return Ok(()) };
+            tracing::warn!(
+                mount = self.mount.path(),
+                request = self.request_id,
+                error = error.with_cause(),
+                "cannot revoke the secret of a failed request; retrying"
+            );
+            tokio::time::sleep(PAUSES.after(failures)).await;
+        }
+        self.revoke(active, namespace, &internal).await
+    }
+
+    async fn revoke(
+        &self,
+        active: &Active,
+        namespace: &NamespaceState,
+        internal: &Data,
+    ) -> Result<()> {
+        let transaction = active.begin();
+        let (view, prefix) = (namespace.view(&transaction), self.mount.data_prefix());
+        // Tuning may have closed the backend meanwhile.
+        let present = match namespace.mounts.by_data_prefix(prefix) {
+            None => namespace.mounts.removed(&view, prefix).await.ok().flatten(),
+            enabled => enabled,
+        };
+        let mount = present.as_ref().unwrap_or(&self.mount);
+        let (path, view) = (self.path.as_str(), &mount.view_for(&view, Writes::Nothing));
+        let (issued, now) = (self.issued, active.clock.now());
+        let call = LeaseCall { path, internal, mount: &mount.info, view, issued, now };
+        mount.backend.revoke(call).await
+    }
+
+    fn report_loss(&self, error: &Error) {
+        tracing::error!(
+            mount = self.mount.path(),
+            request = self.request_id,
+            error = error.with_cause(),
+            "a plugin may have created a secret that has no lease and cannot be revoked; remove it \
+             from the system for which it was made"
+        );
+    }
+}
