@@ -140,6 +140,7 @@ impl Programs for ExternalPlugins {
 
     async fn try_out(&self, program: &Program, mount: MountInfo) -> Result<String> {
         let launch = self.0.launch(program.clone())?;
+        launch.check_links().await?;
         let _running = self.0.trials.acquire().await;
         let (name, version) = (program.name.clone(), program.version.clone());
         let plugin = PluginId { kind: program.kind, name, version };
@@ -301,6 +302,25 @@ impl Launch {
     pub(crate) async fn check_file_later(self) -> Result<()> {
         let checked = tokio::task::spawn_blocking(move || self.check_file()).await;
         checked.map_err(Error::internal)?.map_err(Error::invalid)
+    }
+
+    /// Fails if a registered command is a symbolic link that leaves `plugin_directory`.
+    async fn check_links(&self) -> Result<()> {
+        let Some(folder) = self.path.parent().filter(|_| !self.program.is_declared) else {
+            return Ok(());
+        };
+        let command = &self.program.command;
+        let unreadable = |error: std::io::Error| {
+            Error::invalid(format!("cannot read {command:?} in plugin_directory: {error}"))
+        };
+        let file = tokio::fs::canonicalize(&self.path).await.map_err(unreadable)?;
+        if file.starts_with(tokio::fs::canonicalize(folder).await.map_err(unreadable)?) {
+            return Ok(());
+        }
+        Err(Error::invalid(format!(
+            "the command {command:?} is a symbolic link that leaves plugin_directory; copy the \
+             program into that directory, or declare it in the configuration"
+        )))
     }
 
     /// Fails if a namespace `is_denied` the identity of the server, and the process could get it.

@@ -1,6 +1,6 @@
 //! Tests of the catalog of external plugins: stanzas, versions, registration and reloads.
 
-use std::{fs, process::Command};
+use std::{fs, os::unix::fs::symlink, process::Command};
 
 use client::ApiRequest;
 use serde_json::json;
@@ -78,6 +78,33 @@ async fn a_changed_stanza_and_a_reload_restart_the_plugin() {
     server.reload().await;
     assert!(has_variable(&root, "probe", "V=1").await);
     assert_eq!(problems(&root).await, "");
+}
+
+#[tokio::test]
+async fn a_registered_link_must_stay_in_the_plugin_directory() {
+    let (folder, (path, sha256)) = (TempDir::new().unwrap(), program(PROBE));
+    let [real, linked] = ["real", "linked"].map(|name| folder.path().join(name));
+    fs::create_dir_all(real.join("v1")).unwrap();
+    fs::copy(&path, real.join("v1/probe")).unwrap();
+    symlink(&real, &linked).unwrap();
+    symlink("v1/probe", real.join("inside")).unwrap();
+    symlink(&path, real.join("outside")).unwrap();
+    symlink("outside", real.join("indirect")).unwrap();
+    let config = format!(
+        "{INMEM}plugin_directory = {linked:?}\n\
+         plugin \"secret\" \"open\" {{ api_registration = true }}\n\
+         plugin \"secret\" \"probe\" {{\n path = \"outside\"\n sha256 = {sha256:?} }}"
+    );
+    let (_server, root, _) = TestServer::unsealed(&config).await;
+    let register = async |command: &str| {
+        let entry = json!({"command": command, "sha256": sha256});
+        put(&root, "sys/plugins/catalog/secret/open", entry).await
+    };
+    for command in ["outside", "indirect"] {
+        assert_error(&register(command).await, 400, "leaves plugin_directory");
+    }
+    assert_eq!(register("inside").await.status, 204);
+    mount(&root, "declared").await;
 }
 
 #[tokio::test]
