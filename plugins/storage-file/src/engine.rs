@@ -28,6 +28,7 @@ use crate::{
     engine::{
         folder::{Folder, SyncError, sync, sync_each, sync_folder},
         journal::Journal,
+        reserve::{RESERVE_KEY, Reserve},
         staged::StagedChanges,
     },
 };
@@ -37,6 +38,7 @@ mod folder;
 mod journal;
 mod layout;
 mod origin;
+mod reserve;
 mod staged;
 pub(crate) mod stopped;
 #[cfg(test)]
@@ -80,6 +82,7 @@ enum Health {
 /// The part of the file storage's state that only commits use.
 struct Writer {
     journal: Journal,
+    reserve: Reserve,
     /// Files and folders that have changed since the file storage's last checkpoint.
     unsynced: BTreeSet<PathBuf>,
 }
@@ -104,7 +107,8 @@ impl Engine {
         let folder = Folder::open(path)?;
         let (journal, records) = Journal::open(&folder.journal())?;
         sync_folder(&folder.internal())?;
-        let mut writer = Writer { journal, unsynced: BTreeSet::new() };
+        let mut writer =
+            Writer { journal, reserve: Reserve::new(&folder), unsynced: BTreeSet::new() };
         // After a killed process, a record may be only in the page cache. It must be durable before
         // any of its files is, or a power failure could leave a part of its batch.
         if !records.is_empty() {
@@ -215,7 +219,14 @@ impl Engine {
                 }
             }
         }
+        if changes.contains_key(RESERVE_KEY) {
+            writer.reserve.release();
+        }
         let outcome = self.apply(writer, &changes);
+        // A closed storage accepts no batch, and must not touch its folder.
+        if !accepted.is_empty() {
+            writer.reserve.refill();
+        }
         for result in accepted {
             *result.lock() = Some(outcome.clone());
         }

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use crate::{
     message::{FollowerReport, millis},
     settings::Timing,
+    space::Space,
     types::{LogId, NodeId},
 };
 
@@ -30,6 +31,7 @@ pub(crate) struct Followers {
 struct Report {
     promise: Duration,
     sync_time: Option<Duration>,
+    space: Space,
     received_at: Instant,
 }
 
@@ -51,6 +53,11 @@ impl Followers {
             sync_time: report
                 .filter(|it| !it.is_full)
                 .map(|it| Duration::from_millis(it.sync_millis)),
+            space: match report {
+                Some(it) if it.has_reserve => Space::Reserve,
+                Some(it) if it.is_full => Space::Exhausted,
+                _ => Space::Enough,
+            },
             received_at: Instant::now(),
         };
         self.change(|reports| reports.extend([(id.clone(), report)]));
@@ -93,6 +100,12 @@ impl Followers {
     /// Returns the time for which no follower votes after it has confirmed the leader.
     pub(crate) fn shortest_promise(&self) -> Duration {
         Duration::from_millis(self.shortest_promise.load(SeqCst))
+    }
+
+    /// Returns the followers that have last reported less disk space than `needed`.
+    pub(crate) fn with_less_space(&self, needed: Space) -> Vec<NodeId> {
+        let reports = self.reports.lock();
+        reports.iter().filter(|(_, it)| it.space < needed).map(|(id, _)| id.clone()).collect()
     }
 
     /// Returns how long a follower's disk takes for a sync, if the follower has just reported it.

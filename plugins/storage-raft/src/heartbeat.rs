@@ -18,6 +18,7 @@ use crate::{
     message::{Append, FollowerReport, LogMatch, Reply, ReplyBody, Request, RequestBody, millis},
     node::Node,
     settings::HEARTBEAT,
+    space::Space,
     types::Vote,
 };
 
@@ -92,6 +93,7 @@ impl Node {
             promise_millis: millis(self.settings.timing.election_max),
             sync_millis: millis(self.log.sync_time()),
             is_full: self.is_full(),
+            has_reserve: self.space() == Space::Reserve,
         }
     }
 }

@@ -53,6 +53,7 @@ mod repair;
 mod service;
 mod settings;
 mod snapshot;
+mod space;
 mod start;
 mod state;
 mod stopped;

@@ -29,7 +29,7 @@ const ENTRIES_MAX: usize = 256;
 const UNSAVED_BYTES_MAX: usize = 20 << 20;
 /// Size of the unsaved changes from which on a running checkpoint writes at full speed, in bytes.
 /// It should end before the changes reach their limit, at which all writes wait for it.
-const URGENT_BYTES: usize = UNSAVED_BYTES_MAX / 4 * 7;
+pub(crate) const URGENT_BYTES: usize = UNSAVED_BYTES_MAX / 4 * 7;
 
 /// Handle of an openraft node that uses this crate's state machine.
 pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
@@ -63,7 +63,7 @@ impl StateMachine {
         self.state.set_urgent(bytes >= URGENT_BYTES);
         let running = self.checkpoint.as_ref().is_some_and(|task| !task.is_finished());
         let is_due = bytes >= UNSAVED_BYTES_MAX || self.state.wants_checkpoint();
-        if !is_due || running && bytes < 2 * UNSAVED_BYTES_MAX {
+        if !is_due || (running || self.state.lacks_space()) && bytes < 2 * UNSAVED_BYTES_MAX {
             return Ok(());
         }
         if let Some(previous) = self.checkpoint.take() {

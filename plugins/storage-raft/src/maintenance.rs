@@ -59,7 +59,7 @@ impl Node {
         };
         let checkpoint_bytes = self.settings.checkpoint_bytes;
         // A trigger fails only if openraft has stopped. `Storage::health` reports that.
-        if self.log.bytes_since(last) > checkpoint_bytes {
+        if self.log.bytes_since(last) > checkpoint_bytes && !self.is_full() {
             self.raft.trigger().snapshot().await.ok();
         }
         if last > purged && self.log.bytes_since(purged) > CHECKPOINTS_MAX * checkpoint_bytes {

@@ -134,9 +134,12 @@ pub(crate) struct FollowerReport {
     /// Time that the follower's disk takes for a sync.
     #[prost(uint64, tag = "2")]
     pub(crate) sync_millis: u64,
-    /// Whether the follower accepts no entries, because its disk is almost full.
+    /// Whether the follower's disk is almost full.
     #[prost(bool, tag = "3")]
     pub(crate) is_full: bool,
+    /// Whether the follower accepts entries although `is_full` is set. Older releases do not.
+    #[prost(bool, tag = "4")]
+    pub(crate) has_reserve: bool,
 }
 
 #[derive(Clone, PartialEq, Oneof)]

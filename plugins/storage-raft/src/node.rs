@@ -1,10 +1,7 @@
 //! A node of the cluster: openraft with its log, its state machine and its peers.
 
 use std::{
-    sync::{
-        Arc, OnceLock,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, OnceLock},
     time::{Duration, Instant},
 };
 
@@ -33,13 +30,10 @@ use crate::{
     peers::Peers,
     recovery::Recovery,
     settings::{COMMAND_BYTES_MAX, RaftSettings},
+    space::Space,
     state::{State, with_full_path},
     types::{Membership, Metrics, NodeId, NodeInfo, Outcome, TypeConfig},
 };
-
-/// Free disk space that the Raft log and state machine need, in bytes. With less, the node accepts
-/// no entries.
-pub(crate) const FREE_BYTES_MIN: u64 = 128 << 20;
 
 /// A node of the Raft cluster.
 pub(crate) struct Node {
@@ -73,9 +67,9 @@ pub(crate) struct Node {
     /// Time at which this node last accepted log entries or a heartbeat from the Raft leader, or
     /// was started.
     pub(crate) leader_contact: Mutex<Instant>,
-    pub(crate) is_full: Arc<AtomicBool>,
+    pub(crate) space: Arc<Mutex<Space>>,
     #[cfg(test)]
-    pub(crate) simulates_full_disk: AtomicBool,
+    pub(crate) simulated_free_bytes: Mutex<Option<u64>>,
     /// Tasks that do the periodic work of the node.
     pub(crate) tasks: Mutex<Vec<JoinHandle<()>>>,
 }
@@ -141,10 +135,7 @@ impl Node {
     /// Writes a change to the Raft log, and waits until it is applied. Returns its index and its
     /// result.
     pub(crate) async fn write(&self, op: Op, change: Change) -> Result<(u64, Outcome)> {
-        if self.is_full() && change != Change::Discard {
-            let problem = "the disk of the storage is almost full; free some space";
-            return Err(Error::new(ErrorKind::Full, problem));
-        }
+        self.check_space(&change)?;
         let command = Command::encode(change);
         // The leader could not send a larger command, and would send nothing after it either.
         if command.size() > COMMAND_BYTES_MAX {
@@ -228,11 +219,6 @@ impl Node {
         self.metrics.borrow_watched().state == ServerState::Leader
     }
 
-    /// Reports whether this node accepts no entries, because its disk is almost full.
-    pub(crate) fn is_full(&self) -> bool {
-        self.is_full.load(Ordering::Relaxed)
-    }
-
     /// Returns why this node cannot store writes or become the leader, and the remedy.
     pub(crate) fn problem(&self) -> Option<&'static str> {
         if self.is_full() {
@@ -243,24 +229,6 @@ impl Node {
              sent them again; start the other nodes and upgrade older ones, or recover the cluster \
              with peers.json if they are lost",
         )
-    }
-
-    pub(crate) fn update_free_space(&self) {
-        let Ok(free) = self.log.free_space() else { return };
-        #[cfg(test)]
-        let free = if self.simulates_full_disk.load(Ordering::Relaxed) { 0 } else { free };
-        let is_full = free < FREE_BYTES_MIN;
-        if is_full != self.is_full.swap(is_full, Ordering::Relaxed) {
-            let (free, reserve) = (free >> 20, FREE_BYTES_MIN >> 20);
-            if is_full {
-                tracing::error!(
-                    "only {free} MiB are free on the disk of the storage, so it accepts no writes \
-                     until {reserve} MiB are free"
-                );
-            } else {
-                tracing::info!("the disk of the storage has enough free space again");
-            }
-        }
     }
 
     /// Returns the error of a node whose log or state machine has failed.

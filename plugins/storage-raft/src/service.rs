@@ -1,6 +1,6 @@
 //! Serves the requests of the other Raft members.
 
-use std::{sync::atomic::Ordering, time::Instant};
+use std::time::Instant;
 
 use futures_util::{StreamExt, future::ready, stream};
 use openraft::async_runtime::WatchReceiver as _;
@@ -11,6 +11,7 @@ use crate::{
     message::{Append, Empty, MemberList, Refusal, Reply, ReplyBody, Request, RequestBody},
     node::Node,
     snapshot::SnapshotData,
+    space::Space,
     types::NodeId,
 };
 
@@ -102,9 +103,10 @@ impl Node {
         receiver: Box<dyn MessageReceiver>,
     ) -> Result<()> {
         // With a full disk, this node still confirms heartbeats. Entries end the connection.
-        let is_full = self.is_full.clone();
+        let (space, state) = (self.space.clone(), self.state.clone());
         let accepts = move |append: &Append| {
-            ready(append.entries.is_empty() || !is_full.load(Ordering::Relaxed))
+            let measured = *space.lock();
+            ready(append.entries.is_empty() || measured.usable(&state) != Space::Exhausted)
         };
         // The requests must not borrow the node, so their stream owns the receiver.
         let requests = stream::unfold((Some(first), receiver), |(first, mut receiver)| async {

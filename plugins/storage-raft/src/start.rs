@@ -96,9 +96,9 @@ impl Node {
             recovery: Mutex::new(recovery),
             former_members: former,
             leader_contact: Mutex::new(Instant::now()),
-            is_full: Arc::default(),
+            space: Arc::default(),
             #[cfg(test)]
-            simulates_full_disk: Default::default(),
+            simulated_free_bytes: Mutex::default(),
             tasks: Mutex::default(),
         });
         acceptor.0.get_or_init(|| Arc::downgrade(&node));

@@ -10,6 +10,7 @@ mod memory;
 pub(crate) mod mount;
 mod raft;
 mod requests;
+mod reserve;
 mod start;
 mod store;
 #[cfg(target_os = "linux")]

@@ -23,6 +23,9 @@ pub struct EndpointInfo {
     pub keeps_final_slash: bool,
     /// Whether the requested operation is a patch, which gives `null` another meaning.
     pub is_patch: bool,
+    /// Whether the requested operation revokes or deletes, and so may use the reserve of a full
+    /// storage backend.
+    pub is_removal: bool,
     /// Whether the endpoint takes a wrapping token, either as the parameter `token` or as the token
     /// of the request.
     pub takes_wrapping_token: bool,

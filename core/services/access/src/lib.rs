@@ -52,6 +52,7 @@ pub use crate::{
         identity::Identity,
         issue::{IssuedToken, LoginContext, SERVICE_TOKEN_LENGTH},
         paths::token_endpoint_flags,
+        remains::Cubbyholes,
         remote::RemoteCaller,
         uses::Use,
     },

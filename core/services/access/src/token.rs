@@ -31,7 +31,7 @@ mod info;
 pub(crate) mod issue;
 mod names;
 pub(crate) mod paths;
-mod remains;
+pub(crate) mod remains;
 pub(crate) mod remote;
 mod renew;
 mod revoke;

@@ -85,6 +85,7 @@ const PREFIXES: &[(&str, Class)] = &[
     ("core/leader", Private),
     ("core/lock", Private),
     ("core/in-use", Private),
+    ("core/reserve", Private),
     ("core/cluster/", Private),
     ("core/peers/", Private),
     ("core/raft/", Private),

@@ -145,7 +145,8 @@ pub fn translate(error: barrier::Error) -> Error {
                 with_source(Error::new(Code::TooLarge, public), error)
             }
             ErrorKind::Full => {
-                let public = "the storage has no space left, so nothing was written";
+                let public = "the storage has no space left, so nothing was written; an operator \
+                              must free or add space, then retry the request";
                 with_source(Error::new(Code::Internal, public), error)
             }
             // A former Raft leader reports `Unavailable` as not retryable, but its successor can

@@ -55,6 +55,11 @@ impl<E: Engine> Mounted<E> {
     }
 }
 
+/// Reports whether the fixed words of a pattern name a revocation or a deletion.
+fn names_removal(pattern: Pattern) -> bool {
+    pattern.0.split(['/', '-']).any(|word| matches!(word, "revoke" | "delete" | "destroy"))
+}
+
 #[async_trait]
 impl<E: Engine> Backend for Mounted<E> {
     fn endpoint(&self, path: &str, operation: Operation) -> EndpointInfo {
@@ -63,6 +68,8 @@ impl<E: Engine> Backend for Mounted<E> {
         let route = endpoint.and_then(|endpoint| endpoint.route(operation));
         info.writes = route.map_or(Writes::Nothing, |route| route.writes);
         info.is_patch = operation == Operation::Patch;
+        info.is_removal = operation == Operation::Delete
+            || (operation.writes() && pattern.is_some_and(names_removal));
         info.keeps_final_slash =
             route.is_none() || (E::HAS_FOLDERS && pattern.is_some_and(|it| it.0.ends_with('*')));
         if E::needs_sudo(path, operation) {

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// The checks and writes of one storage commit.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Batch {
     /// Precondition that the claim (fencing token) of this node is still stored.
     pub(crate) claim: Option<Check>,

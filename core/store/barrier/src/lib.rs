@@ -40,6 +40,7 @@ mod exported;
 mod found;
 mod open;
 mod point_in_time;
+mod reserve;
 mod rollback;
 mod root_key;
 mod rotate;

@@ -61,6 +61,7 @@ struct State {
     /// survive sealing.
     root_key_hash: Option<[u8; 32]>,
     callbacks: Vec<Callback>,
+    may_use_reserve: bool,
 }
 
 /// The value that a transaction has read first for a key. `None` if the key was absent.
@@ -121,6 +122,12 @@ impl Transaction {
     #[must_use]
     pub fn recording(self, reads: Arc<ReadSet>) -> Self {
         Self { read_set: Some(reads), ..self }
+    }
+
+    /// Lets the commit use the space that a full storage keeps for revocations. A commit that only
+    /// deletes may always use this space.
+    pub fn allow_reserve(&self) {
+        self.state.lock().may_use_reserve = true;
     }
 
     /// Returns the set in which the transaction records its reads, if it has one.
@@ -345,7 +352,12 @@ impl Transaction {
             batch.checks.extend(plain_checks);
             batch.writes.extend(plain_writes);
             let tracked = stream.map(|stream| stream.track(&batch.writes, state.keys.is_some()));
+            let may_use_reserve = state.may_use_reserve
+                || batch.writes.iter().all(|it| matches!(it, Write::Delete(_)));
             let committed = match (state.keys, state.root_key_hash) {
+                (None, None) if may_use_reserve => {
+                    Box::pin(barrier.commit_with_reserve(batch)).await
+                }
                 (None, None) => barrier.commit(batch).await.map(drop),
                 // This rare step is boxed, because it would make the future of each commit large.
                 (change, hash) => {

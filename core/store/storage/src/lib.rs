@@ -28,3 +28,12 @@ pub use crate::{
     scan::{EntryScan, KeyScan},
     stack::{Stack, StackOptions, stack},
 };
+
+/// A batch that deletes this key may use the space that a full storage keeps in reserve. The key
+/// never exists, so a storage without a reserve needs no code for it.
+pub const RESERVE_KEY: &str = "core/reserve";
+
+/// Reports whether a batch deletes [`RESERVE_KEY`].
+pub fn uses_reserve(writes: &[plugin_api::Write]) -> bool {
+    writes.iter().any(|write| write.key() == RESERVE_KEY)
+}

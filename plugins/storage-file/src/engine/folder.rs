@@ -5,6 +5,7 @@
 //! <root>/_/lock         locked while the store is open, like <root> itself
 //! <root>/_/layout       version of the layout
 //! <root>/_/journal      write-ahead log (journal.rs)
+//! <root>/_/reserve      disk space for revocations (reserve.rs)
 //! <root>/_/new/         staged files, and in `t` staged folders (staged.rs)
 //! ```
 

@@ -13,7 +13,7 @@ use crate::{
     codec::LogId,
     command::Change,
     disk::free_space,
-    node::FREE_BYTES_MIN,
+    space::FREE_BYTES_MIN,
     types::{self, Outcome, Payload},
 };
 
@@ -61,11 +61,15 @@ impl State {
         Ok(outcomes)
     }
 
-    /// Makes a checkpoint, because the repair of a damaged log must know the members. Does nothing
-    /// on a full disk, where a failed checkpoint would stop the node.
-    async fn save_members(&self) -> Result<(), StateError> {
+    /// Reports whether the disk may be too full for a checkpoint, whose failure would stop the node.
+    pub(crate) fn lacks_space(&self) -> bool {
         let free = self.0.folder.get().and_then(|it| free_space(it).ok());
-        if free.is_some_and(|free| free < FREE_BYTES_MIN) {
+        free.is_some_and(|free| free < FREE_BYTES_MIN)
+    }
+
+    /// Makes a checkpoint, because the repair of a damaged log must know the members.
+    async fn save_members(&self) -> Result<(), StateError> {
+        if self.lacks_space() {
             return Ok(());
         }
         self.set_urgent(true);

@@ -1,21 +1,28 @@
 //! Tests of nodes whose disks are full.
 
-use std::{sync::atomic::Ordering, time::Duration};
+use std::time::Duration;
 
-use plugin_api::{ErrorKind, Op};
+use plugin_api::{ErrorKind, Op, Write};
 use tokio::time::sleep;
 
 use super::{
     nodes::{Nodes, op, until},
     replication::{put, wait_for_value},
 };
-use crate::settings::Timing;
+use crate::{
+    settings::Timing,
+    space::{RESERVE_KEY, Space},
+};
 
 /// Time that the test waits, so that the Raft leader tries several times to send its data.
 const RETRIES: Duration = Duration::from_secs(2);
 
 pub(super) fn set_full(nodes: &Nodes, node: usize, is_full: bool) {
-    nodes.node(node).simulates_full_disk.store(is_full, Ordering::Relaxed);
+    set_free(nodes, node, is_full.then_some(0));
+}
+
+fn set_free(nodes: &Nodes, node: usize, bytes: Option<u64>) {
+    *nodes.node(node).simulated_free_bytes.lock() = bytes;
     nodes.node(node).update_free_space();
 }
 
@@ -125,4 +132,28 @@ async fn a_snapshot_needs_no_space() {
     }
     assert_eq!(found, ["a:3", "b:614400", "d:3", "e:3", "h:614400", "z:3"]);
     assert!(nodes.node(0).state.unsaved_bytes() > 0, "the snapshot has written a checkpoint");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_uses_the_reserve_only_on_request_and_if_a_majority_has_one() {
+    let nodes = Nodes::start_with(3, |it| it.timing = Timing::with_multiplier(10)).await;
+    let marked = [Write::Put("a".to_owned(), "1".into()), Write::Delete(RESERVE_KEY.to_owned())];
+    let is_refused = async |writes: &[Write]| {
+        let result = nodes.storage(0).apply(op(), &[], writes).await;
+        result.is_err_and(|error| error.kind == ErrorKind::Full && !error.maybe_applied)
+    };
+    let both_lack = |space| nodes.node(0).followers.with_less_space(space).len() == 2;
+    set_free(&nodes, 1, Some(100 << 20));
+    set_full(&nodes, 2, true);
+    until("the followers report their disks", async || both_lack(Space::Enough)).await;
+    for free in [None, Some(100 << 20)] {
+        set_free(&nodes, 0, free);
+        assert!(is_refused(&marked[..1]).await);
+        nodes.storage(0).apply(op(), &[], &marked).await.unwrap();
+    }
+    wait_for_value(&nodes, 1, "a", "1").await;
+
+    set_full(&nodes, 1, true);
+    until("no follower has a reserve", async || both_lack(Space::Reserve)).await;
+    assert!(is_refused(&marked).await);
 }

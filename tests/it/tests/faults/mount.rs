@@ -98,6 +98,19 @@ impl Disk {
         }
     }
 
+    /// Extends the file of [`fill`](Self::fill) until only this space is free.
+    pub(crate) fn leave_bytes(&self, free: u64) -> Filler {
+        let stat = Command::new("stat").args(["-fc", "%a %S"]).arg(self.path()).output().unwrap();
+        let factors = str::from_utf8(&stat.stdout).unwrap().split_whitespace();
+        let present: u64 = factors.map(|it| it.parse::<u64>().unwrap()).product();
+        let surplus = present.saturating_sub(free);
+        let path = self.path().join("filler");
+        let mut file = fs::File::options().create(true).append(true).open(&path).unwrap();
+        // The server may take some of the space first.
+        io::copy(&mut io::Read::take(io::repeat(0), surplus), &mut file).ok();
+        Filler { path }
+    }
+
     /// Fills the file system completely. A further call also fills the space that has become free.
     pub(crate) fn fill(&self) -> Filler {
         let path = self.path().join("filler");

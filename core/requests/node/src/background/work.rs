@@ -54,6 +54,10 @@ impl Work<'_> {
             // The maintenance of thousands of mounts may read nothing, but must yield too.
             budget::spend(1).await;
             let (mark, transaction) = (active.performance.whole().await, self.begin(active));
+            // This work completes revocations, or tasks that the storage has accepted already.
+            if !matches!(self, Self::Periodic(_) | Self::Failed(..)) {
+                transaction.allow_reserve();
+            }
             let view = namespace.view(&transaction);
             let done = catch_panic(async {
                 let done = self.attempt(active, namespace, &view, now).await;

@@ -172,7 +172,7 @@ async fn attempt<'r>(
             Box::pin(end_token(decided, &transaction)).await?;
         }
         let (has_writes, awaited) = (transaction.has_writes(), decided.awaited_intent(&result));
-        space::commit(active, &received.namespace, transaction, awaited, memo).await?;
+        space::commit(active, decided, transaction, awaited, memo).await?;
         *committed = has_writes;
     } else if used != Use::Unlimited {
         // The writes of a failed handler are discarded. Only the use of the token is counted, and

@@ -1,6 +1,6 @@
 //! Repeats a request in another way if its commit does not fit into the storage.
 
-use access::REVOKE_INTENTS;
+use access::{Cubbyholes, REVOKE_INTENTS};
 use barrier::Transaction;
 use engine_kv::kv::v2::Archival;
 use futures_util::future::Either;
@@ -21,11 +21,15 @@ struct StorageFull;
 /// function, because its future would contain the transaction twice.
 pub(super) fn commit(
     active: &Active,
-    namespace: &NamespaceState,
+    decided: &Decided<'_>,
     transaction: Transaction,
     awaited: Option<String>,
     memo: &Memo,
 ) -> impl Future<Output = Result<()>> {
+    if matches!(decided, Decided::Allowed(it) if it.target.endpoint.is_removal) {
+        transaction.allow_reserve();
+    }
+    let namespace = decided.identified().namespace();
     let may_revoke = awaited.is_none() && transaction.has_writes();
     match may_revoke && !written_intents(&transaction, &[REVOKE_INTENTS]).is_empty() {
         true => Either::Left(Box::pin(commit_revocation(active, namespace, transaction, memo))),
@@ -44,23 +48,51 @@ async fn commit_revocation(
     memo: &Memo,
 ) -> Result<()> {
     let is_repeated = memo.get::<_, ()>(&StorageFull).is_some();
+    let mut remains = Vec::new();
     if is_repeated {
         active.intents.add_on_commit(&transaction, "");
         for key in written_intents(&transaction, &[REVOKE_INTENTS]) {
             let value = transaction.peek(&key).await.map_err(mount::translate)?;
             let home = active.namespaces.if_loaded(Namespace::split_key(&key).0);
-            if home.zip(value).is_some_and(|(home, it)| home.access.tokens.keep_intent(&it)) {
+            let Some((home, value)) = home.zip(value) else { continue };
+            let kept = home.access.tokens.keep_intent(&home.view(&transaction), &value).await?;
+            if let Some(cubbyholes) = kept {
                 transaction.delete(&key);
+                remains.push(cubbyholes);
             }
         }
     }
     match intents::commit(active, namespace, transaction, None).await {
         Err(error) if !is_repeated && is_full(&error) => {
             memo.insert(StorageFull, ());
-            Err(mount::conflict())
+            return Err(mount::conflict());
         }
-        result => result,
+        result => result?,
     }
+    for cubbyholes in &remains {
+        if let Err(error) = delete_cubbyholes(active, cubbyholes).await {
+            tracing::warn!(
+                error = error.with_cause(),
+                "cannot delete the cubbyhole of a revoked token, retrying later; free space in the \
+                 storage before you restart this node"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Deletes the cubbyholes of a revoked token now, because no stored record names them any more.
+async fn delete_cubbyholes(active: &Active, cubbyholes: &Cubbyholes) -> Result<()> {
+    for uuid in &cubbyholes.namespaces {
+        let Some(namespace) = active.namespace(uuid).await? else { continue };
+        let mut is_empty = false;
+        while !is_empty {
+            let (tokens, transaction) = (&namespace.access.tokens, active.begin());
+            is_empty = tokens.shrink_cubbyhole(&namespace.view(&transaction), cubbyholes).await?;
+            active.commit(transaction).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Reports whether a commit has written nothing because the storage is full.

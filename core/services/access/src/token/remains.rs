@@ -12,10 +12,14 @@ use parking_lot::Mutex;
 
 use crate::{
     REVOKE_INTENTS, Tokens,
-    intent::{Children, Intent, TokenCleanup},
+    intent::{Budget, Children, Intent, TokenCleanup},
     lease::records::lease_marker,
     marker,
-    token::{children_marker, foreign::is_foreign, id_key},
+    token::{
+        children_marker,
+        foreign::{NAMESPACE_MARK, is_foreign},
+        id_key,
+    },
 };
 
 /// Number of names in each listing. The file storage reads a whole folder for each page.
@@ -23,6 +27,14 @@ const PAGE_SIZE: usize = 100_000;
 
 /// The cubbyhole IDs of the intents that are not stored, by the ID of their token.
 pub(super) type UnstoredIntents = Arc<Mutex<HashMap<String, String>>>;
+
+/// The cubbyholes of a revoked token.
+#[derive(Debug)]
+pub struct Cubbyholes {
+    id: String,
+    /// UUIDs of the namespaces in which the token may have a cubbyhole.
+    pub namespaces: Vec<String>,
+}
 
 /// Reports whether a token has had children or leases that no cleanup has released yet.
 pub(super) async fn has_dependents(view: &dyn View, id: &str) -> Result<bool> {
@@ -46,14 +58,26 @@ async fn visit(view: &dyn View, folder: &str, mut each: impl FnMut(String)) -> R
 
 impl Tokens {
     /// Keeps the intent with this value in memory, if its revocation is safe without a stored intent.
-    /// Reports whether it is.
-    pub fn keep_intent(&self, value: &[u8]) -> bool {
-        let Ok(Intent::TokenCleanup(cleanup)) = serde_json::from_slice(value) else { return false };
-        let is_safe = cleanup.children == Children::Revoke && !is_foreign(&cleanup.id);
-        if is_safe {
-            self.unstored.lock().insert(cleanup.id, cleanup.cubbyhole_id);
+    /// Then returns the cubbyholes, which the caller must delete after the commit.
+    pub async fn keep_intent(&self, view: &dyn View, value: &[u8]) -> Result<Option<Cubbyholes>> {
+        let Ok(Intent::TokenCleanup(cleanup)) = serde_json::from_slice(value) else {
+            return Ok(None);
+        };
+        if cleanup.children != Children::Revoke || is_foreign(&cleanup.id) {
+            return Ok(None);
         }
-        is_safe
+        let mut namespaces = vec![self.namespace.uuid.to_string()];
+        let add =
+            |name: String| namespaces.extend(name.strip_prefix(NAMESPACE_MARK).map(str::to_owned));
+        visit(view, &format!("{}/", children_marker(&cleanup.id)), add).await?;
+        self.unstored.lock().insert(cleanup.id, cleanup.cubbyhole_id.clone());
+        Ok(Some(Cubbyholes { id: cleanup.cubbyhole_id, namespaces }))
+    }
+
+    /// Deletes as much of a token's cubbyhole in this namespace as fits into one commit. Reports
+    /// whether the cubbyhole is empty.
+    pub async fn shrink_cubbyhole(&self, view: &dyn View, of: &Cubbyholes) -> Result<bool> {
+        self.empty_cubbyhole(view, &of.id, &mut Budget::full(view)).await
     }
 
     /// Returns the keys of the intents for revoked tokens that still have children or leases.

@@ -164,7 +164,7 @@ impl Tokens {
     }
 
     /// Deletes the data of a cubbyhole. Reports whether it is empty.
-    async fn empty_cubbyhole(
+    pub(super) async fn empty_cubbyhole(
         &self,
         view: &dyn View,
         cubbyhole_id: &str,

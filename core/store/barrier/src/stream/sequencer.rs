@@ -182,7 +182,8 @@ impl CommitLog {
 
     /// Merges candidates, and writes them together with their log record.
     async fn write(&self, writer: &mut Writer, candidates: &[Waiting]) -> Outcome {
-        let closed = self.close_gap(&mut writer.tail).await;
+        let uses_reserve = candidates.first().is_some_and(|it| storage::uses_reserve(&it.writes));
+        let closed = self.close_gap(&mut writer.tail, uses_reserve).await;
         let (group, value) = self.merge(candidates, writer.group_max);
         let logged = match closed {
             Ok(()) => self.send_logged(&group, &value, &mut writer.tail).await,

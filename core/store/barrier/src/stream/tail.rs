@@ -11,7 +11,7 @@
 use std::iter;
 
 use plugin_api::{Check, ErrorKind, Version, Write};
-use storage::Group;
+use storage::{Group, RESERVE_KEY};
 
 use super::{
     HISTORY,
@@ -47,7 +47,7 @@ impl Tail {
 
 impl CommitLog {
     /// Stores the records of a gap and the history, if the log has a gap.
-    pub(super) async fn close_gap(&self, tail: &mut Tail) -> Result<()> {
+    pub(super) async fn close_gap(&self, tail: &mut Tail, uses_reserve: bool) -> Result<()> {
         let Some(value) = &tail.gap else { return Ok(()) };
         let (context, used) = (&self.0.context, self.0.state.lock().unlogged);
         let first = self.0.state.lock().newest.next(used, value);
@@ -55,11 +55,13 @@ impl CommitLog {
         let mut unused = records::encode(first.last + 1, iter::empty());
         unused.extend_from_slice(&tail.deleted_key);
         let name = first.next(GAP_COMMITS - used, &unused);
-        let writes = vec![
+        let mut writes =
+            Vec::from_iter(uses_reserve.then(|| Write::Delete(RESERVE_KEY.to_owned())));
+        writes.extend([
             self.0.history.write(context, HISTORY)?,
             context.put(&first.key(), value)?,
             context.put(&name.key(), &unused)?,
-        ];
+        ]);
         let versions = self.send(&[context.claim.check()], writes, tail).await?;
         *tail = Tail::at(name.key(), versions.last());
         self.0.state.lock().skip_to(name);

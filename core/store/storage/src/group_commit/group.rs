@@ -106,6 +106,7 @@ impl<'a> Group<'a> {
             && self.writes.len() + writes.len() <= limits.max_batch_ops
             && self.bytes.saturating_add(bytes) <= limits.max_batch_bytes
             && !checks.iter().any(|check| self.written.contains_key(check.key()))
+            && crate::uses_reserve(writes) == self.written.contains_key(crate::RESERVE_KEY)
     }
 
     fn add(&mut self, batch: &'a impl GroupMember) {

@@ -70,3 +70,29 @@ async fn a_full_storage_explains_why_no_node_is_active() {
     let cause = site.node.outage_cause().unwrap();
     assert!(cause.contains("the storage is full") && !cause.contains("etcd-1"), "{cause}");
 }
+
+/// After a restart, nothing would name these cubbyholes.
+#[tokio::test]
+async fn a_revocation_on_a_full_storage_deletes_all_cubbyholes_before_it_returns() {
+    let storage = FlakyStorage::default();
+    storage.limit_batches(32);
+    let site = Site::start_on("west", storage).await;
+    site.write("sys/namespaces/team", json!({})).await;
+    site.write("auth/token/create", json!({"id": "owner"})).await;
+    for number in 0..30 {
+        for namespace in ["", "team/"] {
+            let path = format!("{namespace}cubbyhole/{number}/note");
+            site.call(&path, "owner", json!({"k": "v"})).await.unwrap();
+        }
+    }
+    let notes = async || {
+        let transaction = site.active().begin();
+        let view: &dyn logical::View = &mount::TransactionView(&transaction);
+        let keys = logical::Walk::new(view, "").take(usize::MAX).await.unwrap();
+        keys.iter().filter(|key| key.ends_with("/note")).count()
+    };
+    assert_eq!(notes().await, 60);
+    site.storage.set_full(true);
+    site.write("auth/token/revoke", json!({"token": "owner"})).await;
+    assert_eq!(notes().await, 0);
+}

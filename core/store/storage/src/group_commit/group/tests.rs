@@ -105,3 +105,18 @@ fn a_group_has_the_results_of_its_batches_one_after_the_other() {
     }
     assert!(merged > 5_000, "only {merged} batches were merged");
 }
+
+#[test]
+fn an_ordinary_batch_does_not_share_the_reserve_of_another() {
+    let batch = |key: &str| Batch {
+        deadline: Instant::now(),
+        checks: Vec::new(),
+        writes: vec![Write::Delete(key.to_owned())],
+        result: oneshot::channel().0,
+    };
+    let waiting = ["a", crate::RESERVE_KEY, "b", crate::RESERVE_KEY].map(batch);
+    let limits = plugin_api::Storage::capabilities(&crate::Inmem::default());
+    for three in waiting.windows(3) {
+        assert_eq!(Group::new(three, &limits, usize::MAX).members(), [true, false, true]);
+    }
+}

@@ -1,0 +1,103 @@
+//! Decides which writes the free disk space of the nodes permits.
+//!
+//! On an almost full disk, a reserve remains for revocations and deletions. The leader chooses these
+//! writes. A follower uses its reserve for any entry, because it cannot skip one.
+
+use plugin_api::{Error, ErrorKind, Result, Write};
+
+use crate::{command::Change, machine::URGENT_BYTES, node::Node, state::State, types::NodeId};
+
+/// Free disk space that ordinary writes and checkpoints need, in bytes.
+pub(crate) const FREE_BYTES_MIN: u64 = 128 << 20;
+/// Free disk space at which the reserve ends, in bytes. The rest is for the next log segments.
+const RESERVE_END_BYTES: u64 = 64 << 20;
+/// The server adds a deletion of this key to a batch that may use the reserve.
+pub(crate) const RESERVE_KEY: &str = "core/reserve";
+
+/// The disk space that a node has, or that a write needs.
+#[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) enum Space {
+    Exhausted,
+    Reserve,
+    #[default]
+    Enough,
+}
+
+impl Space {
+    /// Returns the space that is left for entries. An almost full disk gets no checkpoints, so its
+    /// reserve also ends before the changes in memory would force one.
+    pub(crate) fn usable(self, state: &State) -> Self {
+        match self {
+            Self::Reserve if state.unsaved_bytes() >= URGENT_BYTES => Self::Exhausted,
+            other => other,
+        }
+    }
+}
+
+impl Node {
+    pub(crate) fn space(&self) -> Space {
+        let measured = *self.space.lock();
+        measured.usable(&self.state)
+    }
+
+    /// Reports whether the disk of this node is too full for ordinary writes.
+    pub(crate) fn is_full(&self) -> bool {
+        *self.space.lock() != Space::Enough
+    }
+
+    /// Fails unless this node and a majority of the voters have space for a change. An entry that
+    /// the majority refuses would block all later ones.
+    pub(crate) fn check_space(&self, change: &Change) -> Result<()> {
+        let is_mark = |write: &Write| write.key() == RESERVE_KEY;
+        let needed = match change {
+            Change::Discard => return Ok(()),
+            Change::Apply { writes, .. } if writes.iter().any(is_mark) => Space::Reserve,
+            _ => Space::Enough,
+        };
+        let problem = if self.space() < needed {
+            "the disk of the storage is almost full; free some space"
+        } else if self.blocks_majority(&self.followers.with_less_space(needed)) {
+            "the disks of other voters are almost full; free some space there"
+        } else {
+            return Ok(());
+        };
+        Err(Error::new(ErrorKind::Full, problem))
+    }
+
+    /// Reports whether this leader has no majority without these followers.
+    fn blocks_majority(&self, followers: &[NodeId]) -> bool {
+        if followers.is_empty() || !self.is_leader() {
+            return false;
+        }
+        let members = self.members();
+        let others = members.voter_ids().filter(|id| !followers.contains(id));
+        others.count() <= members.voter_ids().count() / 2
+    }
+
+    pub(crate) fn update_free_space(&self) {
+        let Ok(free) = self.log.free_space() else { return };
+        #[cfg(test)]
+        let free = self.simulated_free_bytes.lock().unwrap_or(free);
+        let space = match free {
+            FREE_BYTES_MIN.. => Space::Enough,
+            RESERVE_END_BYTES..FREE_BYTES_MIN => Space::Reserve.usable(&self.state),
+            _ => Space::Exhausted,
+        };
+        if std::mem::replace(&mut *self.space.lock(), space) == space {
+            return;
+        }
+        let accepted = match space {
+            Space::Exhausted => "no writes",
+            Space::Reserve => "only revocations and deletions",
+            Space::Enough => {
+                tracing::info!("the disk of the storage has enough free space again");
+                return;
+            }
+        };
+        let (free, needed) = (free >> 20, FREE_BYTES_MIN >> 20);
+        tracing::error!(
+            "only {free} MiB are free on the disk of the storage, so it accepts {accepted} until \
+             {needed} MiB are free"
+        );
+    }
+}

@@ -1,0 +1,82 @@
+//! Tests that revocations and deletions use the reserve of a full disk.
+
+use client::{ApiRequest, Client};
+use serde_json::{Value, json};
+
+use super::{mount::Disk, read, write};
+use crate::support::{TestServer, cluster_listener};
+
+#[tokio::test]
+async fn a_full_file_storage_revokes_and_deletes() {
+    check("file", "size=8m", 0).await;
+}
+
+#[tokio::test]
+async fn an_almost_full_raft_storage_revokes_and_deletes() {
+    check("raft", "size=224m", 100 << 20).await;
+}
+
+async fn check(storage: &str, options: &str, free_bytes: u64) {
+    let Some(disk) = Disk::mount(options) else { return };
+    let config = format!("storage \"{storage}\" {{ path = \"{}/data\" }}\n", disk.path().display());
+    let (mut server, root, keys) =
+        TestServer::unsealed_with_listener(&config, &cluster_listener()).await;
+    let serial = populate(&server, &root).await;
+    let filler = disk.leave_bytes(free_bytes);
+    let put = |path: &str, body: Value| ApiRequest::put(path, body);
+    for request in [
+        ApiRequest::delete("sys/policies/acl/old"),
+        put("auth/token/revoke-orphan", json!({"token": "first"})),
+        put("auth/token/revoke", json!({"token": "second"})),
+        put("pki/revoke", json!({"serial_number": serial})),
+        put("v2/destroy/a", json!({"versions": [1]})),
+        ApiRequest::delete("v2/data/b"),
+        ApiRequest::delete("sys/mounts/old"),
+    ] {
+        let is_full = async |_: &Client| {
+            disk.leave_bytes(free_bytes);
+            // The name of a secret gives no access to the reserve.
+            let reply = root.send(&put("v2/data/revoke", json!({"data": {}}))).await.unwrap();
+            reply.text.contains("must free or add space")
+        };
+        server.until("refuse other writes", is_full).await;
+        let reply = root.send(&request).await.unwrap();
+        assert!(reply.status.is_success(), "{}\n{}", reply.text, server.log_tail());
+    }
+    filler.remove();
+    server.kill_and_restart().await;
+    server.unseal(&keys).await;
+    for (token, status) in [("first", 403), ("orphan", 200), ("second", 403), ("child", 403)] {
+        let client = server.client(Some(token));
+        assert_eq!(read(&client, "auth/token/lookup-self").await.0, status, "{token}");
+    }
+    for path in ["sys/policies/acl/old", "v2/data/a", "v2/data/b", "old/a"] {
+        assert_eq!(read(&root, path).await.0, 404, "{path}");
+    }
+    assert_eq!(root.list("pki/certs/revoked").await.unwrap().len(), 1);
+}
+
+/// Creates what the test removes, on a replication primary. Returns a certificate's serial number.
+async fn populate(server: &TestServer, root: &Client) -> Value {
+    for (path, body) in [
+        ("sys/policies/acl/old", json!({"policy": "path \"a\" {}"})),
+        ("sys/mounts/old", json!({"type": "kv"})),
+        ("old/a", json!({"n": "1"})),
+        ("sys/mounts/v2", json!({"type": "kv", "options": {"version": "2"}})),
+        ("v2/data/a", json!({"data": {"n": "1"}})),
+        ("v2/data/b", json!({"data": {"n": "1"}})),
+        ("sys/mounts/pki", json!({"type": "pki"})),
+        ("pki/root/generate/internal", json!({"common_name": "ca", "key_type": "ec"})),
+        ("pki/roles/any", json!({"allow_any_name": true, "key_type": "ec", "ttl": "1h"})),
+        ("sys/replication/dr/primary/enable", json!({})),
+    ] {
+        root.write(path, &body).await.unwrap();
+    }
+    for (parent, child) in [("first", "orphan"), ("second", "child")] {
+        assert_eq!(write(root, "auth/token/create", json!({"id": parent})).await, 200);
+        let parent = server.client(Some(parent));
+        assert_eq!(write(&parent, "auth/token/create", json!({"id": child})).await, 200);
+    }
+    let issue = ApiRequest::put("pki/issue/any", json!({"common_name": "a"}));
+    root.send(&issue).await.unwrap().data().unwrap()["serial_number"].clone()
+}
