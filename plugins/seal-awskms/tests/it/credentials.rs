@@ -83,6 +83,24 @@ async fn a_profile_replaces_variables() {
 }
 
 #[tokio::test]
+async fn a_half_written_profile_does_not_lead_to_the_role_of_the_instance() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let settings = [("shared_creds_filename", file.path().to_str().unwrap()), ("region", "r")];
+    let key = |id| format!("aws_access_key_id = {id}\naws_secret_access_key = s\n");
+    for (text, used) in [
+        (String::new(), "INSTANCE with a token in r"),
+        (format!("[default]\n{}", key("OLD")), "OLD in r"),
+        (String::new(), "OLD in r"),
+        ("[default]\n".to_owned(), "OLD in r"),
+        (format!("[base]\n{}[default]\nsource_profile = base\n", key("BASE")), "OLD in r"),
+        (format!("[default]\n{}", key("NEW")), "NEW in r"),
+    ] {
+        fs::write(file.path(), &text).unwrap();
+        assert_eq!(key_and_region(&settings, &[]).await, used, "{text}");
+    }
+}
+
+#[tokio::test]
 async fn a_role_is_assumed() {
     let sts = AWS.url();
     let variables = [&VARIABLES[..], &[("AWS_ENDPOINT_URL_STS", sts.as_str())]].concat();

@@ -1,6 +1,7 @@
 //! The search for credentials: variables, profiles, a web identity, the container, the instance.
 
 use std::{
+    collections::BTreeMap,
     iter::successors,
     path::PathBuf,
     pin::pin,
@@ -14,6 +15,7 @@ use aws_config::{
 };
 use aws_runtime::env_config::file::{EnvConfigFileKind, EnvConfigFiles};
 use aws_smithy_runtime_api::client::http::HttpClient;
+use parking_lot::Mutex;
 use plugin_api::Result;
 use tracing::{instrument::WithSubscriber, subscriber::NoSubscriber};
 use watched::{Files, Watched};
@@ -72,6 +74,13 @@ const EXTERNAL_KEYS: [&str; 5] = [
     "web_identity_token_file",
 ];
 
+/// The paths of the two files with profiles, and the name of the selected profile.
+type ProfileSource = ([Option<PathBuf>; 2], Option<String>);
+
+/// The last content of the files in which a profile was complete. It belongs to the process, because
+/// clients are created again after errors, reloads and failovers.
+static LAST_COMPLETE: Mutex<BTreeMap<ProfileSource, EnvConfigFiles>> = Mutex::new(BTreeMap::new());
+
 /// Returns the variables for the SDK from an environment that can only be asked by name.
 pub fn variables(environment: &dyn Fn(&str) -> Option<String>) -> Variables {
     let names = OLD_NAMES.into_iter().chain(VARIABLES.map(|name| (name, name)));
@@ -85,7 +94,7 @@ pub fn variables(environment: &dyn Fn(&str) -> Option<String>) -> Variables {
 /// one. The result sends its requests with `http`, and repeats none.
 pub async fn sdk_config(variables: Variables, http: impl HttpClient + 'static) -> SdkConfig {
     let loader = aws_config::defaults(BehaviorVersion::latest())
-        .profile_files(profile_files(&variables, &mut Files::default()))
+        .profile_files(last_complete_files(&variables))
         .env(variables.into())
         .http_client(http)
         .retry_config(RetryConfig::disabled());
@@ -128,18 +137,36 @@ pub(super) fn keep_to_profile(variables: &mut Variables) -> Result<bool> {
     Ok(true)
 }
 
-/// Watches the files with profiles. A change counts only if the selected profile is complete. With
-/// a half-written file, the SDK would take the role of the machine.
+/// Watches the files with profiles. A change counts only if the selected profile is complete.
 pub fn profile_changes(variables: Variables) -> Watched<()> {
-    let is_complete = |profile: &Profile| {
-        let has = |key| profile.get(key).is_some_and(|value| !value.is_empty());
-        has("aws_access_key_id") && has("aws_secret_access_key")
-            || EXTERNAL_KEYS.into_iter().any(has)
-    };
     Watched::changes(move |files| match profiles(&variables, files) {
-        Some(profiles) if selected_chain(&profiles).any(is_complete) => Ok(()),
+        Some(profiles) if is_complete(&profiles) => Ok(()),
         _ => Err("the AWS profile is malformed or has no credentials"),
     })
+}
+
+/// Reads the files with profiles. Returns their earlier content if the selected profile is no longer
+/// complete, because the SDK would take the role of the machine.
+fn last_complete_files(variables: &Variables) -> EnvConfigFiles {
+    let paths = [CONFIG_FILE, CREDENTIALS_FILE].map(|file| path(variables, file));
+    let source = (paths, variables.get("AWS_PROFILE").cloned());
+    let present = profile_files(variables, &mut Files::default());
+    if parse(variables, &present).is_some_and(|profiles| is_complete(&profiles)) {
+        LAST_COMPLETE.lock().insert(source, present.clone());
+        return present;
+    }
+    LAST_COMPLETE.lock().get(&source).cloned().unwrap_or(present)
+}
+
+/// Reports whether the selected profile leads to credentials.
+fn is_complete(profiles: &ProfileSet) -> bool {
+    let has = |profile: &Profile, key: &str| profile.get(key).is_some_and(|it| !it.is_empty());
+    selected_chain(profiles)
+        .take_while(|profile| SOURCE_KEYS.iter().any(|key| has(profile, key)))
+        .any(|profile| {
+            has(profile, "aws_access_key_id") && has(profile, "aws_secret_access_key")
+                || EXTERNAL_KEYS.iter().any(|key| has(profile, key))
+        })
 }
 
 /// Returns the selected profile, and then each `source_profile`.
@@ -160,9 +187,12 @@ fn path(variables: &Variables, (variable, name): (&str, &str)) -> Option<PathBuf
 
 /// Returns `None` for a damaged file, which the SDK reports when it needs credentials.
 fn profiles(variables: &Variables, files: &mut Files) -> Option<ProfileSet> {
-    let (fs, files) = (Default::default(), profile_files(variables, files));
-    let variables = variables.clone().into();
-    let loading = aws_config::profile::load(&fs, &variables, &files, None);
+    parse(variables, &profile_files(variables, files))
+}
+
+fn parse(variables: &Variables, files: &EnvConfigFiles) -> Option<ProfileSet> {
+    let (fs, variables) = (Default::default(), variables.clone().into());
+    let loading = aws_config::profile::load(&fs, &variables, files, None);
     let loading = pin!(loading.with_subscriber(NoSubscriber::new()));
     // The SDK reads files with blocking calls, so its future never waits.
     match loading.poll(&mut Context::from_waker(Waker::noop())) {
