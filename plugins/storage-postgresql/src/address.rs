@@ -12,6 +12,7 @@ use std::{
 
 use plugin_api::Result;
 use tokio_postgres::config::{ChannelBinding, TargetSessionAttrs};
+use watched::Watched;
 
 use crate::{
     encryption::Encryption,
@@ -53,6 +54,7 @@ const WITHOUT_EFFECT: [&str; 17] = [
 pub(crate) struct Address {
     /// The hosts, in the order in which they are tried.
     pub(crate) hosts: Vec<Host>,
+    passwords: Watched<Passwords>,
     /// Settings of the client library that all hosts have in common.
     pub(crate) config: tokio_postgres::Config,
     pub(crate) encryption: Encryption,
@@ -66,14 +68,17 @@ pub(crate) struct Address {
     pub(crate) warnings: Vec<String>,
 }
 
+/// The password of each host.
+type Passwords = Vec<Option<Vec<u8>>>;
+
 /// A database server that `connection_url` names.
+#[derive(Clone)]
 pub(crate) struct Host {
     /// Host name, IP address, or folder of a Unix socket.
     pub(crate) name: String,
     /// IP address that replaces the lookup of `name`.
     pub(crate) ip: Option<IpAddr>,
     pub(crate) port: u16,
-    pub(crate) password: Option<Vec<u8>>,
 }
 
 impl Host {
@@ -90,12 +95,13 @@ impl Address {
         let mut parameters = Parameters::parse(url)?;
         environment.complete(&mut parameters)?;
         let mut warnings = Vec::new();
-        let mut hosts = take_hosts(&mut parameters)?;
+        let hosts = take_hosts(&mut parameters)?;
         let mut config = tokio_postgres::Config::new();
         take_login(&mut parameters, &mut config)?;
         take_keepalives(&mut parameters, &mut config)?;
         refuse_unsupported(&mut parameters, &config, &hosts)?;
-        add_passwords(&mut parameters, environment, &config, &mut hosts, &mut warnings);
+        let passwords = take_passwords(&mut parameters, environment, &config, hosts.clone());
+        let passwords = passwords.map_err(|why| warnings.push(why)).unwrap_or_default();
         if take_target(&mut parameters, &mut warnings)? || hosts.len() > 1 {
             config.target_session_attrs(TargetSessionAttrs::ReadWrite);
         }
@@ -110,6 +116,7 @@ impl Address {
         }
         Ok(Self {
             hosts,
+            passwords,
             config,
             encryption,
             connect_time: connect_time.unwrap_or(default_time),
@@ -117,6 +124,11 @@ impl Address {
             session: parameters.into_rest(),
             warnings,
         })
+    }
+
+    /// Returns the current password of the host with this index.
+    pub(crate) fn password(&self, index: usize) -> Option<Vec<u8>> {
+        self.passwords.get().get(index)?.clone()
     }
 }
 
@@ -145,7 +157,6 @@ fn take_hosts(parameters: &mut Parameters) -> Result<Vec<Host>> {
             name,
             ip: ip.map_err(|_| wrong("hostaddr", "an IP address"))?,
             port: port.map_err(|_| wrong("port", "a number up to 65535"))?,
-            password: None,
         })
     };
     let mut hosts = (0..count).map(host).collect::<Result<Vec<_>>>()?;
@@ -238,31 +249,37 @@ fn refuse_unsupported(
 }
 
 /// Gives each host the parameter `password`, or else its password from the password file.
-fn add_passwords(
+fn take_passwords(
     parameters: &mut Parameters,
     environment: &Environment,
     config: &tokio_postgres::Config,
-    hosts: &mut [Host],
-    warnings: &mut Vec<String>,
-) {
+    hosts: Vec<Host>,
+) -> std::result::Result<Watched<Passwords>, String> {
     let password = parameters.take_bytes("password");
     let path = parameters.take("passfile").map(PathBuf::from);
     let path = path.or_else(|| environment.home_file(".pgpass")).filter(|_| password.is_none());
-    let file = path.and_then(|path| {
-        let warning = |error| format!("cannot read the password file {}: {error}", path.display());
-        environment::read(&path).map_err(|error| warnings.push(warning(error))).ok()
-    });
+    let Some(path) = path else { return Ok(vec![password; hosts.len()].into()) };
     let user = config.get_user().map(str::to_owned).or_else(|| environment.get("USER"));
     let user = user.unwrap_or_default();
-    let database = config.get_dbname().unwrap_or(&user);
-    for host in hosts {
-        let find = |name: &str| {
-            let wanted = [name, &host.port.to_string(), database, &user];
-            environment::find_password(file.as_deref()?, wanted).map(String::into_bytes)
+    let database = config.get_dbname().unwrap_or(&user).to_owned();
+    Watched::new(move |files| {
+        let text = environment::read(files, &path).map_err(|error| {
+            format!("cannot read the password file {}: {error}", path.display())
+        })?;
+        let of_host = |host: &Host| {
+            let find = |name: &str| {
+                let wanted = [name, &host.port.to_string(), &database, &user];
+                environment::find_password(&text, wanted).map(String::into_bytes)
+            };
+            find(&host.name).or_else(|| find("localhost").filter(|_| host.is_socket()))
         };
-        let found = find(&host.name).or_else(|| find("localhost").filter(|_| host.is_socket()));
-        host.password = password.clone().or(found);
-    }
+        let found: Vec<_> = hosts.iter().map(of_host).collect();
+        // A part of a password looks like a password.
+        if files.is_reload() && (!text.ends_with('\n') || found.iter().all(Option::is_none)) {
+            return Err("it has no matching line, or no line break at its end".to_owned());
+        }
+        Ok(found)
+    })
 }
 
 /// Takes `target_session_attrs`, and reports whether a server must accept writes. A standby is

@@ -7,6 +7,7 @@ use std::{
 };
 
 use plugin_api::{EnvironmentLookup, Result};
+use watched::Files;
 
 use crate::{error::invalid, parameters::Parameters};
 
@@ -86,7 +87,7 @@ impl Environment {
         let system = Some(Path::new(&folder).join("pg_service.conf")).filter(|path| path.is_file());
         let heading = format!("[{service}]");
         for path in own.into_iter().chain(system) {
-            let text = read(&path).map_err(|error| {
+            let text = read(&mut Files::default(), &path).map_err(|error| {
                 invalid(format!("cannot read the service file {}: {error}", path.display()))
             })?;
             let mut lines = text.lines().map(str::trim);
@@ -111,11 +112,9 @@ impl Environment {
 }
 
 /// Reads a service file or a password file.
-pub(crate) fn read(path: &Path) -> io::Result<String> {
-    let text = io::read_to_string(io::Read::take(std::fs::File::open(path)?, FILE_BYTES_MAX + 1))?;
-    if text.len() as u64 > FILE_BYTES_MAX {
-        return Err(io::Error::other(format!("the file has more than {FILE_BYTES_MAX} bytes")));
-    }
+pub(crate) fn read(files: &mut Files, path: &Path) -> io::Result<String> {
+    let content = files.read(path, FILE_BYTES_MAX)?;
+    let text = str::from_utf8(&content).map_err(io::Error::other)?;
     Ok(text.trim_start_matches('\u{feff}').to_owned())
 }
 

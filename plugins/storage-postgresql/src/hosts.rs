@@ -59,7 +59,7 @@ impl Hosts {
     }
 
     /// Opens a connection. After a failure, reads the service file and the password file again.
-    /// They are not watched, because a half-written one can be valid and lack `sslmode`.
+    /// The service file is not watched, because a half-written one can be valid and lack `sslmode`.
     pub(crate) async fn connect(&self) -> Result<Connection> {
         let error = match self.try_hosts(Purpose::Further).await {
             Err(error) if is_about_credentials(&error) => error,
@@ -94,8 +94,10 @@ impl Hosts {
             };
             let mut ips = resolve(&address, host).await.map_err(&mut failed).unwrap_or_default();
             ips.sort_by_key(|ip| *ip != preferred_ip);
+            let password = address.password(index);
             for ip in ips {
-                match connect(&address, &settings(&address, host, ip), purpose).await {
+                let settings = settings(&address, host, ip, password.as_deref());
+                match connect(&address, &settings, purpose).await {
                     Ok(connection) => {
                         *self.preferred.lock() = (index, ip);
                         return Ok(connection);
@@ -135,14 +137,19 @@ async fn resolve(address: &Address, host: &Host) -> Result<Vec<Option<IpAddr>>> 
 }
 
 /// Returns the settings of the client library for one IP address of a host.
-fn settings(address: &Address, host: &Host, ip: Option<IpAddr>) -> tokio_postgres::Config {
+fn settings(
+    address: &Address,
+    host: &Host,
+    ip: Option<IpAddr>,
+    password: Option<&[u8]>,
+) -> tokio_postgres::Config {
     let mut config = address.config.clone();
     config.host(&host.name).port(host.port).ssl_mode(SslMode::Disable);
     if let Some(ip) = ip {
         let encryption = &address.encryption;
         config.hostaddr(ip).ssl_mode(encryption.mode).ssl_negotiation(encryption.negotiation);
     }
-    if let Some(password) = &host.password {
+    if let Some(password) = password {
         config.password(password);
     }
     config

@@ -16,11 +16,12 @@ fn parse(url: &str, variables: &[(&str, &str)]) -> Result<Address> {
 
 /// Returns `host:port:password` for each host.
 fn hosts(address: &Address) -> Vec<String> {
-    let text = |host: &super::Host| {
-        let password = String::from_utf8_lossy(host.password.as_deref().unwrap_or_default());
+    let text = |(index, host): (usize, &super::Host)| {
+        let password = address.password(index).unwrap_or_default();
+        let password = String::from_utf8_lossy(&password);
         format!("{}:{}:{password}", host.name, host.port)
     };
-    address.hosts.iter().map(text).collect()
+    address.hosts.iter().enumerate().map(text).collect()
 }
 
 #[test]
@@ -73,6 +74,19 @@ fn the_service_file_and_the_password_file_are_read() {
     assert_eq!(address.encryption.mode, SslMode::Require);
     assert_eq!(hosts(&parse("host=b password=p", &variables).unwrap()), ["b:5432:p"]);
     assert!(parse("service=none", &variables).err().unwrap().message.contains("[none]"));
+}
+
+#[test]
+fn a_changed_password_file_counts_when_it_is_complete() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(file.path(), "*:*:*:*:old").unwrap();
+    let address = parse("host=a", &[("PGPASSFILE", file.path().to_str().unwrap())]).unwrap();
+    for (text, used) in
+        [("", "old"), ("#\n", "old"), ("*:*:*:*:n", "old"), ("*:*:*:*:new\n", "new")]
+    {
+        fs::write(file.path(), text).unwrap();
+        assert_eq!(address.password(0).unwrap(), used.as_bytes(), "{text}");
+    }
 }
 
 #[test]
