@@ -85,7 +85,21 @@ async fn expire<T>(stack: Weak<Mutex<Stack<T>>>) {
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, Instant, Stack};
+    use super::{Duration, IdleConnections, Instant, Stack};
+
+    #[tokio::test]
+    async fn a_pool_without_calls_drops_the_connections_of_each_burst() {
+        let idle = IdleConnections::new(8);
+        for _ in 0..2 {
+            let (connection, closed) = tokio::sync::oneshot::channel::<()>();
+            idle.push(Some(connection));
+            idle.push(None);
+            let soon = Instant::now() + Duration::from_millis(5);
+            idle.stack.lock().entries.iter_mut().for_each(|entry| entry.1 = soon);
+            tokio::time::timeout(Duration::from_secs(60), closed).await.unwrap().unwrap_err();
+            assert_eq!(idle.stack.lock().entries.len(), 1);
+        }
+    }
 
     #[test]
     fn expired_connections_are_dropped_except_the_last() {

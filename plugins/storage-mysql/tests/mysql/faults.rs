@@ -165,3 +165,20 @@ async fn new_keys_cause_no_deadlocks_until_the_database_is_full() {
     assert!(error.kind == ErrorKind::Full && !error.maybe_applied, "{error:?}");
     assert_eq!(storage.list(op(), "new/", "", 0).await.unwrap().keys.len(), 25 * WRITERS);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn the_connections_of_a_burst_are_closed() {
+    let database = Database::start(Flavor::Mariadb, &[]);
+    let storage = database.storage(&[("ha_enabled", "false")]).await;
+    // The query has a connection of its own.
+    let connections = || database.counter("Threads_connected") - 1;
+    testkit::poll::until("a burst opens connections", async || {
+        let get = || storage.get(op(), "k");
+        tokio::try_join!(get(), get(), get(), get()).unwrap();
+        connections() > 2
+    })
+    .await;
+    testkit::poll::until("one connection is left", async || connections() == 1).await;
+    assert_eq!(storage.get(op(), "k").await.unwrap(), None);
+}

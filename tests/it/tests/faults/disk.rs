@@ -32,9 +32,12 @@ async fn a_full_disk_refuses_writes_and_serves_reads() {
     assert_eq!(write(&root, "kv/before", json!({"n": "1"})).await, 204);
     reports_only(&server, &root, "disk-space").await;
     for round in 0..2 {
-        // A renewal of the claim frees its temporary file.
-        disk.fill();
-        tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+        // A running renewal of the claim frees a file. It has ended when a later write is refused.
+        let is_refused = async |_: &Client| {
+            disk.fill();
+            write(&root, "kv/before", json!({"n": "1"})).await == 500
+        };
+        server.until("refuse a write", is_refused).await;
         let filler = disk.fill();
         reports_only(&server, &root, "storage").await;
         for (path, body) in [
