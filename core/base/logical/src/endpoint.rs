@@ -104,9 +104,17 @@ impl ParameterConverter for EndpointInfo {
         let parser = self.parsed.filter(|(parsed, _)| *parsed == name);
         let used = parser.and_then(|(_, parse)| parse(used.as_str()?)).unwrap_or(used);
         let nested = field.format == ValueFormat::Parameters;
+        let has_content = match used.as_object() {
+            Some(members) if !field.members.is_empty() => {
+                members.iter().any(|(member, value)| self.is_member_set(name, member, value))
+            }
+            // A secret may be empty.
+            Some(members) => nested || !members.is_empty(),
+            None => !is_empty(&used),
+        };
         Parameter {
             name: field.alias_of.unwrap_or(field.name).to_owned(),
-            is_set: !is_empty(value) && !is_empty(&used),
+            is_set: !field.is_ignored && !is_empty(value) && has_content,
             is_interpreted: !nested
                 && !matches!(field.format, ValueFormat::Path | ValueFormat::Location),
             resets: value.is_null() && (self.is_patch || field.null == NullMeaning::Reset),
@@ -117,6 +125,20 @@ impl ParameterConverter for EndpointInfo {
 
     fn is_superseded(&self, name: &str, all: &Data) -> bool {
         self.field(name).is_some_and(|field| self.supersedes(field, all))
+    }
+
+    fn stands_for(&self, name: &str) -> Option<&'static str> {
+        self.field(name)?.stands_for
+    }
+
+    fn is_member_set(&self, name: &str, member: &str, value: &Value) -> bool {
+        if let Some(field) = self.field(name).filter(|field| !field.members.is_empty()) {
+            return field.members.contains(&member) && !is_empty(value);
+        }
+        // A key of a secret does not replace a parameter of the endpoint, such as `options`.
+        let is_parameter = self.field(&member.to_lowercase()).is_some_and(|it| !it.is_ignored);
+        let is_removed = self.is_patch && value.is_null();
+        !is_parameter && !is_removed
     }
 }
 

@@ -23,6 +23,13 @@ pub struct Field {
     pub alias_of: Option<&'static str>,
     /// What `null` means as the value of the parameter.
     pub null: NullMeaning,
+    /// Another parameter for the same setting. Unlike with `alias_of`, the handler gets both.
+    pub stands_for: Option<&'static str>,
+    /// The members of an object that take effect. If this is empty, all do.
+    pub members: &'static [&'static str],
+    /// Whether the parameter has no effect in this request, because the path overrides it or only
+    /// another operation takes it.
+    pub is_ignored: bool,
 }
 
 /// The meaning of `null` as the value of a parameter.

@@ -16,6 +16,20 @@ pub trait ParameterConverter: Sync {
         let _ = (name, all);
         false
     }
+
+    /// Returns the name of another parameter whose setting the parameter `name` also chooses. The
+    /// restrictions for that parameter then hold for `name` too.
+    fn stands_for(&self, name: &str) -> Option<&'static str> {
+        let _ = name;
+        None
+    }
+
+    /// Reports whether a member of the [nested](Parameter::nested) parameter `name` meets
+    /// `required_parameters`.
+    fn is_member_set(&self, name: &str, member: &str, value: &Value) -> bool {
+        let _ = (name, member, value);
+        false
+    }
 }
 
 /// A request parameter in the form that the endpoint uses.

@@ -8,7 +8,7 @@ use std::{borrow::Cow, collections::BTreeMap};
 
 use serde_json::{Map, Number, Value};
 
-use crate::{ParameterConverter, Verbatim};
+use crate::{Parameter, ParameterConverter, Verbatim};
 
 /// Request parameters that a policy rule allows or denies: names in lower case, each with a list of
 /// values. An empty list matches any value. The name `*` matches all parameters that are not
@@ -19,8 +19,14 @@ pub struct Parameters(pub BTreeMap<String, Vec<Value>>);
 const OTHERS: &str = "*";
 
 /// A parameter of a request.
+#[derive(Clone)]
 pub(crate) struct RequestParameter<'r> {
     pub(crate) name: String,
+    /// Name under which the client sent the parameter, if the rule explicitly permits this name.
+    permitted_name: Option<&'r str>,
+    /// Whether this is the copy of a parameter under the name that it
+    /// [stands for](ParameterConverter::stands_for). Rules need not list a copy.
+    is_copy: bool,
     /// Value of the parameter as the client sent it.
     raw: Cow<'r, Value>,
     /// Value of the request parameter in the form that the endpoint uses.
@@ -36,33 +42,49 @@ pub(crate) struct RequestParameter<'r> {
 }
 
 impl<'r> RequestParameter<'r> {
-    /// Converts all parameters of a request to the form that the endpoint uses.
+    /// Converts all parameters of a request to the form that the endpoint uses. `permits` reports
+    /// whether the rule allows or requires exactly this name.
     pub(crate) fn all(
         parameters: &'r Map<String, Value>,
         endpoint: &dyn ParameterConverter,
+        permits: impl Fn(&str) -> bool,
     ) -> Vec<Self> {
-        let convert = |(name, raw): (&String, &'r Value)| {
+        let mut all = Vec::with_capacity(parameters.len());
+        for (name, raw) in parameters {
             let parameter = endpoint.convert(name, raw);
             let members = parameter.value.as_object().filter(|_| parameter.nested);
-            Self {
-                members: members.into_iter().flatten().map(Self::member).collect(),
+            let member = |(key, value): (&String, &Value)| {
+                Self::member(key, value, endpoint.is_member_set(name, key, value))
+            };
+            let is_current = parameter.name == *name;
+            let own = Self {
+                members: members.into_iter().flatten().map(member).collect(),
                 name: parameter.name,
+                permitted_name: (is_current && permits(name)).then_some(name.as_str()),
+                is_copy: false,
                 raw: Cow::Borrowed(raw),
                 is_used: parameter.is_set && !endpoint.is_superseded(name, parameters),
                 resets: parameter.resets,
                 is_interpreted: parameter.is_interpreted,
                 converted: parameter.value,
+            };
+            if let Some(other) = endpoint.stands_for(name).filter(|_| own.converted != "") {
+                let Parameter { name, value: converted, .. } = endpoint.convert(other, raw);
+                all.push(Self { name, converted, is_copy: true, is_used: false, ..own.clone() });
             }
-        };
-        parameters.iter().map(convert).collect()
+            all.push(own);
+        }
+        all
     }
 
-    fn member((name, value): (&String, &Value)) -> Self {
+    fn member(name: &str, value: &Value, is_used: bool) -> Self {
         Self {
             name: name.to_lowercase(),
+            permitted_name: None,
+            is_copy: false,
             raw: Cow::Owned(value.clone()),
             converted: value.clone(),
-            is_used: true,
+            is_used,
             resets: false,
             is_interpreted: false,
             members: Vec::new(),
@@ -105,7 +127,7 @@ impl Parameters {
         }
         self.0.contains_key(OTHERS)
             || all.iter().any(|parameter| {
-                let denied = self.values(&parameter.name, endpoint);
+                let denied = self.values(parameter, true, endpoint);
                 denied.is_some_and(|denied| {
                     denied.is_empty() || denied.iter().any(|value| value.denies(parameter))
                 }) || self.deny_any_of(&parameter.members, &Verbatim)
@@ -131,24 +153,37 @@ impl Parameters {
         others: bool,
     ) -> bool {
         all.iter().all(|parameter| {
-            let allowed = self.values(&parameter.name, endpoint);
+            let is_listed = parameter.permitted_name.is_some_and(|it| self.0.contains_key(it));
+            if parameter.is_copy && is_listed {
+                return true;
+            }
+            let allowed = self.values(parameter, is_listed, endpoint);
             let passes = match &allowed {
                 Some(allowed) => allowed.is_empty() || is_allowed(allowed, parameter),
-                None => others || !parameter.members.is_empty(),
+                None => others || parameter.is_copy || !parameter.members.is_empty(),
             };
             passes && self.allow(&parameter.members, &Verbatim, others || allowed.is_some())
         })
     }
 
     /// Returns the listed values of a parameter, including values under its deprecated names, or
-    /// `None` if the parameter is not listed.
-    fn values(&self, name: &str, endpoint: &dyn ParameterConverter) -> Option<Vec<RuleValue<'_>>> {
+    /// `None` if the parameter is not listed. With `yields`, an empty list for another name than the
+    /// permitted one does not count.
+    fn values(
+        &self,
+        parameter: &RequestParameter<'_>,
+        yields: bool,
+        endpoint: &dyn ParameterConverter,
+    ) -> Option<Vec<RuleValue<'_>>> {
         let mut found = None;
         for (listed, values) in self.0.iter().filter(|(listed, _)| *listed != OTHERS) {
-            if endpoint.convert(listed, &Value::Null).name != name {
+            if endpoint.convert(listed, &Value::Null).name != parameter.name {
                 continue;
             }
             if values.is_empty() {
+                if yields && parameter.permitted_name.is_some_and(|it| it != listed) {
+                    continue;
+                }
                 return Some(Vec::new());
             }
             let convert = |raw| RuleValue { raw, converted: endpoint.convert(listed, raw).value };

@@ -90,7 +90,9 @@ impl Restrictions {
             return Ok(());
         }
         let endpoint = request.endpoint;
-        let parameters = RequestParameter::all(request.parameters, endpoint);
+        let permits =
+            |name: &str| allowed.0.contains_key(name) || required.iter().any(|it| it == name);
+        let parameters = RequestParameter::all(request.parameters, endpoint, permits);
         let is_missing = |name: &&String| !RequestParameter::contains(&parameters, name, endpoint);
         if let Some(name) = required.iter().find(is_missing) {
             return Err(Refusal::MissingParameter(name.clone()));

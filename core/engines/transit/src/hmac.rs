@@ -28,6 +28,7 @@ struct Input {
     /// "sha1", or "sha2-" or "sha3-" followed by 224, 256, 384 or 512. The default is "sha2-256".
     algorithm: Option<String>,
     /// The algorithm, as part of the path. It overrides "algorithm".
+    #[schemars(extend("x-stands-for" = "algorithm"))]
     urlalgorithm: Option<String>,
     /// Version of the key. The default is the latest.
     #[serde(default)]

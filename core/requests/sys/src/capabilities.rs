@@ -19,7 +19,7 @@ struct Paths {
     current: Vec<String>,
     /// Deprecated name of "paths". The response covers the paths of both parameters.
     #[serde(rename = "path")]
-    #[schemars(extend("format" = "path"))]
+    #[schemars(extend("format" = "path", "x-stands-for" = "paths"))]
     deprecated: Vec<String>,
 }
 

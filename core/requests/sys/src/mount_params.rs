@@ -13,6 +13,19 @@ use crate::values::sent_text;
 #[cfg(test)]
 mod tests;
 
+/// The members of `config` that take effect when a mount is enabled.
+const CONFIG: &[&str] = &[
+    "allowed_response_headers",
+    "audit_non_hmac_request_keys",
+    "audit_non_hmac_response_keys",
+    "default_lease_ttl",
+    "listing_visibility",
+    "max_lease_ttl",
+    "passthrough_request_headers",
+    "plugin_version",
+    "token_type",
+];
+
 /// Parameters of requests that enable a mount.
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct Enable {
@@ -26,7 +39,7 @@ pub(crate) struct Enable {
     #[serde(default)]
     description: String,
     /// Settings as for tuning, such as lease times, headers and visibility.
-    #[schemars(extend("format" = "parameters"))]
+    #[schemars(extend("format" = "parameters", "x-members" = CONFIG))]
     config: Option<Data>,
     /// Whether performance secondaries do not get the mount.
     #[serde(default)]
@@ -136,17 +149,6 @@ pub(crate) fn tune(input: Tune) -> Result<TuneRequest> {
 
 /// Returns the reply to a request that has enabled a mount, with warnings of settings without effect.
 pub(crate) fn enable_reply(request: &Data) -> Reply {
-    const CONFIG: &[&str] = &[
-        "allowed_response_headers",
-        "audit_non_hmac_request_keys",
-        "audit_non_hmac_response_keys",
-        "default_lease_ttl",
-        "listing_visibility",
-        "max_lease_ttl",
-        "passthrough_request_headers",
-        "plugin_version",
-        "token_type",
-    ];
     Reply::none()
         .ignoring(
             request,

@@ -67,6 +67,9 @@ impl<E: Engine> Backend for Mounted<E> {
         let mut info = endpoint.map(|endpoint| endpoint.info).unwrap_or_default();
         let route = endpoint.and_then(|endpoint| endpoint.route(operation));
         info.writes = route.map_or(Writes::Nothing, |route| route.writes);
+        if let Some((endpoint, pattern)) = endpoint.zip(pattern) {
+            info.fields = endpoint.fields(pattern, operation);
+        }
         info.is_patch = operation == Operation::Patch;
         info.is_removal = operation == Operation::Delete
             || (operation.writes() && pattern.is_some_and(names_removal));

@@ -18,6 +18,7 @@ pub struct HashInput {
     /// "sha2-" or "sha3-", followed by 224, 256, 384 or 512. The default is "sha2-256".
     algorithm: Option<String>,
     /// The algorithm, as part of the path. It overrides "algorithm".
+    #[schemars(extend("x-stands-for" = "algorithm"))]
     urlalgorithm: Option<String>,
     /// Encoding of the hash: "hex" (the default) or "base64".
     format: Option<String>,
@@ -36,6 +37,7 @@ pub struct RandomInput {
     /// Number of bytes. The default is 32.
     bytes: Option<i64>,
     /// The number of bytes, as part of the path. It overrides "bytes".
+    #[schemars(extend("x-stands-for" = "bytes"))]
     urlbytes: Option<String>,
     /// "platform", "seal" or "all". The bytes always come from the generator of the platform.
     source: Option<String>,

@@ -25,7 +25,16 @@ const FIELDS: &[Field] = &[
 ];
 
 const fn field(name: &'static str, kind: FieldType, format: ValueFormat) -> Field {
-    Field { name, kind, format, alias_of: None, null: NullMeaning::Empty }
+    Field {
+        name,
+        kind,
+        format,
+        alias_of: None,
+        null: NullMeaning::Empty,
+        stands_for: None,
+        members: &[],
+        is_ignored: false,
+    }
 }
 
 /// Asserts whether a policy rule with this condition allows the parameters.

@@ -19,8 +19,10 @@ pub(crate) struct Parameters {
     /// With "none", the input is a DigestInfo. Ed25519 keys ignore this parameter.
     hash_algorithm: Option<String>,
     /// The hash algorithm, as part of the path. It overrides "hash_algorithm".
+    #[schemars(extend("x-stands-for" = "hash_algorithm"))]
     urlalgorithm: Option<String>,
     /// Older name of "hash_algorithm". As in Vault, signatures use it only if that is empty.
+    #[schemars(extend("x-stands-for" = "hash_algorithm"))]
     algorithm: Option<String>,
     /// Whether the input is the hash of the message.
     #[serde(default)]

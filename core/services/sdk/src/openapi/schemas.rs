@@ -62,8 +62,9 @@ pub(crate) fn input<'a>(schema: &Value, without: impl Iterator<Item = &'a str>) 
 
 /// Removes the keywords of the SDK from the schema of a parameter, and returns its older names.
 fn parameter(schema: &mut Data) -> Vec<String> {
-    schema.remove("x-keeps-null");
-    schema.remove("x-null-resets");
+    for keyword in ["x-keeps-null", "x-null-resets", "x-stands-for", "x-members"] {
+        schema.remove(keyword);
+    }
     // An enum with documented variants has its type only in these variants.
     if let Some(Value::Array(variants)) = schema.get("oneOf")
         && variants.iter().all(|variant| variant["type"] == "string")

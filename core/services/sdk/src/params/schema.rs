@@ -6,6 +6,10 @@ use serde_json::Value;
 
 /// Keyword of a schema that lists the older names of a parameter.
 const ALIASES: &str = "x-aliases";
+/// Keyword of a schema for [`Field::stands_for`].
+const STANDS_FOR: &str = "x-stands-for";
+/// Keyword of a schema for [`Field::members`].
+const MEMBERS: &str = "x-members";
 /// Keyword of a schema that marks a parameter for which `null` has a meaning.
 pub(super) const KEEPS_NULL: &str = "x-keeps-null";
 /// Keyword of a schema that marks a parameter to which `null` gives its default.
@@ -39,12 +43,16 @@ pub(crate) fn fields(schema: &Value) -> Vec<Field> {
     let mut fields = Vec::new();
     for (name, property) in schema["properties"].as_object().into_iter().flatten() {
         let (kind, format) = kind(property);
+        let members = property[MEMBERS].as_array().into_iter().flatten();
         let field = Field {
             name: name.clone().leak(),
             kind,
             format,
             alias_of: None,
             null: null_meaning(schema, name, property),
+            stands_for: leaked(&property[STANDS_FOR]),
+            members: members.filter_map(leaked).collect::<Vec<_>>().leak(),
+            is_ignored: false,
         };
         let alias = |name: &str| Field {
             name: name.to_owned().leak(),
@@ -55,6 +63,16 @@ pub(crate) fn fields(schema: &Value) -> Vec<Field> {
         fields.extend(aliases(schema, name).map(alias));
     }
     fields
+}
+
+/// Reports whether `field` chooses the same setting as the parameter or path segment `name`.
+pub(crate) fn is_same_setting(all: &[Field], field: &Field, name: &str) -> bool {
+    let setting = |it: &Field| it.alias_of.or(it.stands_for).unwrap_or(it.name);
+    all.iter().any(|it| it.name == name && setting(it) == setting(field))
+}
+
+fn leaked(text: &Value) -> Option<&'static str> {
+    Some(text.as_str()?.to_owned().leak())
 }
 
 fn null_meaning(input: &Value, name: &str, property: &Value) -> NullMeaning {

@@ -7,7 +7,10 @@ use logical::{
 
 use crate::{
     Context, Engine, Handler, Input, Output, Reply,
-    params::{Values, schema},
+    params::{
+        Values,
+        schema::{self, is_same_setting},
+    },
     routes::{BoxFuture, Route},
 };
 
@@ -23,6 +26,8 @@ pub struct Endpoint<E> {
     pub(crate) is_free_form: bool,
     pub(crate) is_enabled: fn(&E) -> bool,
     pub(crate) is_hidden: bool,
+    /// The parameters for each pattern: those of writes and patches, and those of other operations.
+    fields: Vec<[&'static [Field]; 2]>,
     help: &'static str,
 }
 
@@ -49,6 +54,7 @@ impl<E: Engine> Endpoint<E> {
             is_free_form: false,
             is_enabled: |_| true,
             is_hidden: false,
+            fields: Vec::new(),
             help,
         }
     }
@@ -189,14 +195,41 @@ impl<E: Engine> Endpoint<E> {
     pub(crate) fn finish(&mut self) {
         let in_path = |name: &str| self.patterns.iter().all(|it| it.names().any(|it| it == name));
         let mut fields: Vec<Field> = Vec::new();
-        for field in self.routes.iter().flat_map(|route| schema::fields(&(route.input)())) {
+        let mut written = Vec::new();
+        let declared = self.routes.iter().flat_map(|route| {
+            let fields = schema::fields(&(route.input)());
+            fields.into_iter().map(move |field| (route.operation, field))
+        });
+        for (operation, field) in declared {
+            if sends_data(operation) || self.is_free_form {
+                written.push(field.name);
+            }
             match fields.iter_mut().find(|known| known.name == field.name) {
                 Some(known) => known.null = known.null.max(field.null),
                 None if in_path(field.name) => {}
                 None => fields.push(field),
             }
         }
-        self.info.fields = fields.leak();
+        let fields: &'static [Field] = fields.leak();
+        let at_pattern = |pattern: &Pattern| {
+            let in_path =
+                |field: &Field| pattern.names().any(|name| is_same_setting(fields, field, name));
+            [
+                ignoring(fields, |it| in_path(it) || !written.contains(&it.name)),
+                ignoring(fields, in_path),
+            ]
+        };
+        self.fields = self.patterns.iter().map(at_pattern).collect();
+        self.info.fields = fields;
+    }
+
+    /// Returns the parameters, with a mark on those that such a request ignores.
+    pub(crate) fn fields(&self, pattern: Pattern, operation: Operation) -> &'static [Field] {
+        match self.patterns.iter().zip(&self.fields).find(|(own, _)| own.0 == pattern.0) {
+            Some((_, &[written, _])) if sends_data(operation) => written,
+            Some((_, &[_, others])) => others,
+            None => self.info.fields,
+        }
     }
 
     /// Returns the handler of an operation. The handler for `Update` also handles `Create`.
@@ -221,4 +254,16 @@ impl<E: Engine> Endpoint<E> {
             operations: self.routes.iter().map(|route| route.describe(auth(route))).collect(),
         }
     }
+}
+
+fn sends_data(operation: Operation) -> bool {
+    matches!(operation, Operation::Create | Operation::Update | Operation::Patch)
+}
+
+/// Returns the parameters with [`Field::is_ignored`] set. A changed list is never freed.
+fn ignoring(fields: &'static [Field], is_ignored: impl Fn(&Field) -> bool) -> &'static [Field] {
+    if !fields.iter().any(&is_ignored) {
+        return fields;
+    }
+    fields.iter().map(|it| Field { is_ignored: is_ignored(it), ..*it }).collect::<Vec<_>>().leak()
 }
