@@ -46,8 +46,9 @@ pub struct Config {
     pub pod_registration: Option<PodRegistration>,
     /// The stanza `service_registration "consul"`.
     pub consul_registration: Option<Stanza>,
-    /// The `initialize` stanzas, in the order of the files. Empty if one of them has a mistake.
-    pub initialize: Vec<InitStanza>,
+    /// The `initialize` stanzas, in the order of the files. `None` if the files have none, and
+    /// empty if one of them has a mistake.
+    pub initialize: Option<Vec<InitStanza>>,
     /// Audit devices that exist from the start of the server.
     pub audit: Vec<AuditStanza>,
     /// The `plugin` stanzas, which declare providers that are loaded from files.

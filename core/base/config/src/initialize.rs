@@ -2,6 +2,7 @@
 //!
 //! A mistake in these stanzas is only a warning, because a server that is already initialized must
 //! still start. One mistake disables all stanzas, so that no server gets a part of its settings.
+//! A new server still rejects `sys/init` then, which would give a root token to any client.
 
 use std::{collections::BTreeSet, fmt, path::PathBuf};
 
@@ -9,6 +10,7 @@ use hcl::{Body, Item, Value};
 
 use crate::{
     error::{Location, Result},
+    repeated::bodies,
     section::{Entry, Section},
 };
 
@@ -123,15 +125,39 @@ pub enum EvalType {
 /// The names of the stanza and of the request, for each request that has been read.
 type KnownRequests = BTreeSet<(String, String)>;
 
-/// Reads all `initialize` stanzas. Returns none if one of them has a mistake.
-pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Vec<InitStanza> {
-    stanzas(root).unwrap_or_else(|error| {
-        warnings.push(format!(
-            "{error}; {KEY} has no effect, so a new server does not initialize itself: correct the \
-             stanza, or run \"strongroom operator init\""
-        ));
-        Vec::new()
-    })
+/// Reads all `initialize` stanzas. Returns `None` if there are none, and an empty list if one of them
+/// has a mistake.
+pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Option<Vec<InitStanza>> {
+    match stanzas(root).and_then(|found| refuse_stray(root).map(|()| found)) {
+        Ok(found) => (!found.is_empty()).then_some(found),
+        Err(error) => {
+            warnings.push(format!(
+                "{error}; {KEY} has no effect, and a new server stays uninitialized: correct the \
+                 stanza, or remove it and run \"strongroom operator init\""
+            ));
+            Some(Vec::new())
+        }
+    }
+}
+
+/// Fails for a stanza whose name is misspelled, or that a misplaced brace has moved into another one.
+fn refuse_stray(root: &Section<'_>) -> Result<()> {
+    let is_request =
+        |item: &Item| item.key == "request" && contains(item, &|it| it.key == "operation");
+    for entry in root.entries().iter().filter(|entry| entry.item.key != KEY) {
+        let Item { key, value, .. } = entry.item;
+        let is_misspelled = !bodies(value).is_empty() && hcl::nearest(key, [KEY]).is_some();
+        if is_misspelled || contains(entry.item, &is_request) {
+            return Err(entry.error(format!("requests belong into a top-level stanza \"{KEY}\"")));
+        }
+    }
+    Ok(())
+}
+
+/// Reports whether an item, or an item at any depth within it, passes a test.
+fn contains(item: &Item, test: &dyn Fn(&Item) -> bool) -> bool {
+    test(item)
+        || bodies(&item.value).into_iter().flat_map(|it| &it.items).any(|it| contains(it, test))
 }
 
 fn stanzas(root: &mut Section<'_>) -> Result<Vec<InitStanza>> {

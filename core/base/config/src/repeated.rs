@@ -28,7 +28,7 @@ fn replaces_earlier(item: &Item) -> bool {
 }
 
 /// Returns the objects in a value: the value itself, or the elements of a list.
-fn bodies(value: &Value) -> Vec<&Body> {
+pub(crate) fn bodies(value: &Value) -> Vec<&Body> {
     match value {
         Value::Object(body) => vec![body],
         Value::List(values) => values.iter().flat_map(bodies).collect(),

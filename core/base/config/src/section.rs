@@ -63,6 +63,11 @@ impl<'a> Section<'a> {
         self.labels.get(index).copied().unwrap_or_default().to_owned()
     }
 
+    /// Returns all entries, and marks none of them as read.
+    pub(crate) fn entries(&self) -> &[Entry<'a>] {
+        &self.entries
+    }
+
     /// Returns the configuration entries whose keys were not read.
     pub(crate) fn rest(&self) -> impl Iterator<Item = Entry<'a>> {
         self.entries.iter().copied().filter(|entry| !self.read.contains(entry.item.key.as_str()))

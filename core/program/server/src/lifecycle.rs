@@ -127,7 +127,7 @@ fn apply_start_flags(options: &ServerOptions, config: &Config, node: &Node) {
         node.enter_recovery_mode();
     } else if options.dev.is_none() {
         self_init::reserve(config, node);
-    } else if !config.initialize.is_empty() {
+    } else if config.initialize.is_some() {
         tracing::warn!("initialize has no effect on a development server");
     }
     if options.holds_work {

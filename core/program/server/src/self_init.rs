@@ -9,7 +9,7 @@ mod values;
 
 use std::{future::pending, net::SocketAddr, time::Duration};
 
-use config::{Address, Bind, Config, JoinAddress};
+use config::{Address, Bind, Config, InitStanza, JoinAddress};
 use node::{Node, SelfInitOutcome};
 use tokio::{net::lookup_host, time::sleep};
 
@@ -18,33 +18,40 @@ use crate::{error::Error, self_init::script::Script};
 /// Minimum pause between two attempts. A random part separates nodes that have begun together.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
-/// Reserves the initialization of a new server for the stanzas, or logs why they have no effect.
+/// Reserves the initialization of a new server for the stanzas, even if they cannot run. Nobody
+/// watches such a server, so any client could otherwise take its root token.
 pub(crate) fn reserve(config: &Config, node: &Node) {
-    let Some(first) = config.initialize.first().filter(|_| !node.is_initialized()) else { return };
-    let problem = match first_join_address(config) {
-        Some(JoinAddress::Host { .. } | JoinAddress::Search { .. }) => {
-            "with auto_join, several nodes could each create a cluster; name one node in a first \
-             retry_join block with leader_api_addr"
-        }
-        Some(JoinAddress::Api(_)) | None => {
-            node.reserve_for_self_initialization();
-            "the server has no seal stanza for auto-unseal; add one"
-        }
-    };
-    if !node.initializes_itself() {
-        tracing::warn!(
-            "{}: initialize has no effect on this node: {problem}, or run \"strongroom operator \
-             init\"",
-            first.location
+    if config.initialize.is_none() || node.is_initialized() {
+        return;
+    }
+    node.reserve_for_self_initialization();
+    if let Err(problem) = usable_stanzas(config, node) {
+        tracing::error!(
+            "this node cannot initialize itself, and rejects \"operator init\": {problem}, or \
+             remove the initialize stanzas; then restart the server"
         );
+    }
+}
+
+/// Returns the stanzas, or the reason why this node cannot run them.
+fn usable_stanzas<'a>(config: &'a Config, node: &Node) -> Result<&'a [InitStanza], &'static str> {
+    match (config.initialize.as_deref(), first_join_address(config)) {
+        (None | Some([]), _) => Err("a stanza has a mistake, which a warning names; correct it"),
+        (_, Some(JoinAddress::Host { .. } | JoinAddress::Search { .. })) => Err(
+            "with auto_join, several nodes could each create a cluster; name one node in a first \
+             retry_join block with leader_api_addr",
+        ),
+        (Some(stanzas), _) if node.initializes_itself() => Ok(stanzas),
+        _ => Err("the server has no seal stanza for auto-unseal; add one"),
     }
 }
 
 /// Initializes the cluster if that is the task of this node. Returns only if a request has failed,
 /// so that the server must stop.
 pub(crate) async fn run(node: &Node, config: &Config) -> Error {
-    let (script, mut logged) = (Script::new(&config.initialize), String::new());
-    while node.initializes_itself() && !node.is_initialized() {
+    let Ok(stanzas) = usable_stanzas(config, node) else { return pending().await };
+    let (script, mut logged) = (Script::new(stanzas), String::new());
+    while !node.is_initialized() {
         let attempt = async {
             check_first_address(config).await?;
             let outcome = node.initialize_itself(&script, is_listed_first(config)).await;

@@ -245,7 +245,7 @@ async fn an_address_that_other_nodes_may_share_creates_no_raft_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unusable_stanzas_are_a_warning_and_permit_a_manual_initialization() {
+async fn unusable_stanzas_let_no_client_initialize_the_server() {
     let setup = Setup::new().await;
     let auto_join = "storage \"raft\" {\npath = \"{folder}/data\"\n\
                      retry_join {\nauto_join = \"localhost\"\nauto_join_port = PORT\n}\n}\n";
@@ -254,17 +254,18 @@ async fn unusable_stanzas_are_a_warning_and_permit_a_manual_initialization() {
         (FILE, ("allow_failure", "alow_failure"), "is not a known key"),
         (FILE, ("\"skipped\"", "\"mount\""), "is used twice"),
         (FILE, ("= \"login\"", "= \"store\""), "no earlier request is named"),
+        (FILE, ("initialize \"", "initialise \""), "belong into a top-level stanza"),
         (auto_join, ("", ""), "several nodes could each create a cluster"),
     ] {
         let address = free_address();
         let storage = storage.replace("PORT", address.rsplit_once(':').unwrap().1);
         let server = setup.launch_at(address, &storage, &STANZAS.replace(from, to));
         server.logged(warning).await;
-        server.ready().await;
-        server.client(None).init(&one_recovery_key()).await.unwrap();
+        check_unfinished(&server).await;
     }
-    let (shamir, ..) = TestServer::unsealed(&format!("{FILE}{STANZAS}")).await;
+    let shamir = TestServer::with_config(&format!("{FILE}{STANZAS}")).await;
     shamir.logged("no seal stanza for auto-unseal").await;
+    check_unfinished(&shamir).await;
 }
 
 /// Kills each new server a little later than the one before, until a kill comes too late.

@@ -103,23 +103,24 @@ impl InitSession<'_> {
 
 impl Node {
     /// Makes the node refuse `sys/init`, which would skip the stanzas and give a root token to any
-    /// client. Call this before the listeners serve requests. Without an auto seal, changes nothing.
+    /// client. Call this before the listeners serve requests.
     pub fn reserve_for_self_initialization(&self) {
-        self.initializes_itself.store(self.protection.is_auto(), Ordering::SeqCst);
+        self.initializes_itself.store(true, Ordering::SeqCst);
     }
 
-    /// Reports whether [`Node::reserve_for_self_initialization`] has taken effect.
+    /// Reports whether the node is reserved for self-initialization, and has the auto seal for it.
     pub fn initializes_itself(&self) -> bool {
-        self.initializes_itself.load(Ordering::SeqCst)
+        self.initializes_itself.load(Ordering::SeqCst) && self.protection.is_auto()
     }
 
     pub(super) fn refuse_beside_self_initialization(&self) -> Result<()> {
-        if self.is_initialized() || !self.initializes_itself() {
+        if self.is_initialized() || !self.initializes_itself.load(Ordering::SeqCst) {
             return Ok(());
         }
         Err(Error::invalid(
-            "this server initializes itself, and its log shows the progress; to initialize it \
-             manually, remove the initialize stanzas from its configuration and restart it",
+            "this server initializes itself, and its log shows the progress or the problem; to \
+             initialize it manually, remove the initialize stanzas from its configuration and \
+             restart it",
         ))
     }
 

@@ -112,3 +112,23 @@ fn file_permissions_are_checked_on_request() {
     let other = format!("plugin_file_uid = {}", fs::metadata(&plugin).unwrap().uid() + 1);
     assert!(load(&other, [0o600, 0o700, 0o600]).contains("change its owner"));
 }
+
+#[test]
+fn a_misspelled_or_misplaced_initialize_stanza_disables_all_of_them() {
+    let count = |text: &str| load(text).unwrap().config.initialize.map(|it| it.len());
+    let request = "request \"r\" { operation = \"read\" path = \"sys/mounts\" }";
+    let valid = format!("initialize \"a\" {{ {request} }}");
+    assert_eq!((count(&valid), count("other { request = 1 }")), (Some(1), None));
+    for stray in [
+        "Initialise \"b\" { reqest \"r\" {} }",
+        &format!("bootstrap {{ b = [{{ {request} }}] }}"),
+        &plain_listener(&valid),
+        request,
+    ] {
+        assert_eq!(
+            (count(stray), count(&format!("{valid} {stray}"))),
+            (Some(0), Some(0)),
+            "{stray}"
+        );
+    }
+}
