@@ -15,6 +15,10 @@ use testkit::{
 
 use crate::support::{INMEM, TestServer, binary, free_address};
 
+const BEHIND_PROXY: &str = "x_forwarded_for_authorized_addrs = \"127.0.0.2\"\n\
+                            x_forwarded_for_client_cert_header = \"Cert\"\n\
+                            x_forwarded_for_client_cert_header_decoders = \"URL,DER\"\n";
+
 /// Returns a folder with the certificate of a server. The file also has the authority.
 fn server_folder(ca: &Authority) -> TempDir {
     let folder = TempDir::new().unwrap();
@@ -49,11 +53,21 @@ pub(crate) fn curl(
     path: &str,
     token: &str,
 ) -> Value {
+    curl_with(server, ca, client, path, &["-H", &format!("X-Vault-Token: {token}")])
+}
+
+fn curl_with(
+    server: &TestServer,
+    ca: &Authority,
+    client: &str,
+    path: &str,
+    flags: &[&str],
+) -> Value {
     let mut curl = Command::new("curl");
     curl.args(["-q", "-sS", "--noproxy", "*", "-XPOST", "--cacert", "root.pem"])
         .current_dir(ca.path(""));
     curl.args(["--cert", &format!("{client}.pem"), "--key", &format!("{client}.key")]);
-    curl.args(["-H", &format!("X-Vault-Token: {token}"), &format!("{}/v1/{path}", server.url())]);
+    curl.args(flags).arg(format!("{}/v1/{path}", server.url()));
     let output = curl.output().unwrap();
     serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"))
 }
@@ -123,6 +137,29 @@ async fn the_command_lines_log_in_with_a_certificate() {
     }
 }
 
+/// Checks logins and renewals through a proxy whose own certificate, `ada`, could log in too.
+fn check_proxy(server: &TestServer, ca: &Authority) {
+    let send = |from: &str, chain: &[&str], path: &str, token: &Value| {
+        let certificate = format!("-HCert: {}", ca.pem(chain).replace('\n', "%0A"));
+        let token = format!("-HX-Vault-Token: {}", token.as_str().unwrap_or_default());
+        let flags = ["--interface", from, "-HX-Forwarded-For: 127.0.0.2", &certificate, &token];
+        curl_with(server, ca, "ada", path, &flags)
+    };
+    let (login, renew, bob) = ("auth/cert/login", "auth/token/renew-self", ["bob", "middle"]);
+    let auth = send("127.0.0.2", &bob, login, &Value::Null)["auth"].take();
+    assert_eq!(auth["metadata"]["common_name"], "bob");
+    assert_eq!(send("127.0.0.2", &bob, renew, &auth["client_token"])["auth"]["renewable"], true);
+    let of_proxy = curl(server, ca, "ada", login, "")["auth"].take();
+    for (from, chain) in [("127.0.0.2", &bob[..0]), ("127.0.0.3", &bob[..])] {
+        let refusal = send(from, chain, login, &Value::Null).to_string();
+        assert!(refusal.contains("no client certificate"), "{refusal}");
+        for auth in [&auth, &of_proxy] {
+            let refusal = send(from, chain, renew, &auth["client_token"]).to_string();
+            assert!(refusal.contains("not matching client identity"), "{refusal}");
+        }
+    }
+}
+
 #[tokio::test]
 async fn a_certificate_logs_in_through_a_standby_until_it_is_revoked() {
     let ca = authority();
@@ -134,7 +171,7 @@ async fn a_certificate_logs_in_through_a_standby_until_it_is_revoked() {
              seal \"static\" {{\n current_key_id = \"1\"\n current_key = \"{}\"\n}}\n",
             "0123456789abcdef".repeat(4)
         );
-        let listener = format!(" cluster_address = \"{cluster}\"\n");
+        let listener = format!(" cluster_address = \"{cluster}\"\n{BEHIND_PROXY}");
         TestServer::secured_with_listener(server_folder(&ca), &text, &listener).await
     };
     let first = start(1, "").await;
@@ -162,6 +199,8 @@ async fn a_certificate_logs_in_through_a_standby_until_it_is_revoked() {
         curl(&standby, &ca, "bob", "auth/token/renew-self", token)["auth"]["renewable"],
         true
     );
+    check_proxy(&first, &ca);
+    check_proxy(&standby, &ca);
     ca.record("root", &[], &[ca.serial("middle")]);
     let (publisher, crl) = (Publisher::default(), ca.crl("root", true));
     publisher.answer(move |_| Some(crl.clone().into_bytes()));

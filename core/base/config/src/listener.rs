@@ -9,6 +9,7 @@ use crate::{
     section::Section,
 };
 
+mod certificate_header;
 mod forwarded;
 mod headers;
 mod key_vault;
@@ -17,6 +18,7 @@ mod proxy;
 mod tls;
 
 pub use crate::listener::{
+    certificate_header::{CertificateDecoder, CertificateHeader},
     forwarded::ForwardedFor,
     headers::{ResponseHeaders, StatusPattern},
     key_vault::KeyVaultCertificate,
@@ -43,6 +45,8 @@ pub struct ListenerStanza {
     pub timeouts: HttpTimeouts,
     /// Proxies that may set `X-Forwarded-For`.
     pub forwarded_for: Option<ForwardedFor>,
+    /// Header in which proxies send the certificates of their clients.
+    pub certificate_header: Option<CertificateHeader>,
     /// Proxies that may name the client in a header of the PROXY protocol.
     pub proxy_protocol: Option<ProxyProtocol>,
     /// Facts that the status endpoints hide.
@@ -135,8 +139,6 @@ const WITHOUT_EFFECT: &[&str] = &[
     "tls_acme_key_type",
     "tls_acme_test_ca_directory",
     "tls_prefer_server_cipher_suites",
-    "x_forwarded_for_client_cert_decoders",
-    "x_forwarded_for_client_cert_header",
     "x_forwarded_for_client_cert_keep_not_forwarded",
     "x_forwarded_for_client_cert_keep_unauthorized",
 ];
@@ -165,11 +167,7 @@ fn listener(
     if matches!(bind, Bind::Tcp(_)) {
         section.warn_without_effect(&["socket_mode", "socket_user", "socket_group"], warnings);
     }
-    let given = section.parsed("cluster_address", |text| env.address(text, Address::parse))?;
-    let cluster_address = match (given, &bind) {
-        (None, Bind::Tcp(address)) => address.next_port(),
-        (given, _) => given,
-    };
+    let cluster_address = cluster_address(section, &bind, env)?;
     let is_for_metrics = section.parsed("role", is_metrics_role)?;
     section.parsed("chroot_namespace", root_namespace)?;
     let mut metrics = metrics(section, warnings)?;
@@ -177,7 +175,10 @@ fn listener(
     let proxy_protocol = proxy::read(section, &bind, warnings)?;
     let key_vault = key_vault::read(section)?;
     let tls = tls::read(section, key_vault.as_ref(), warnings)?;
+    let forwarded_for = forwarded::read(section, warnings)?;
+    let (proxies, protocol) = (forwarded_for.as_ref(), proxy_protocol.as_ref());
     let listener = ListenerStanza {
+        certificate_header: certificate_header::read(section, proxies, protocol, warnings)?,
         proxy_protocol,
         bind,
         cluster_address,
@@ -185,7 +186,7 @@ fn listener(
         tls,
         limits: limits::requests(section, request_duration)?,
         timeouts: limits::timeouts(section)?,
-        forwarded_for: forwarded::read(section, warnings)?,
+        forwarded_for,
         redaction: redaction(section)?,
         response_headers: headers::read(section)?,
         metrics,
@@ -204,6 +205,18 @@ fn listener(
     section.warn_without_effect(WITHOUT_EFFECT, warnings);
     section.warn_unknown(warnings);
     Ok(listener)
+}
+
+fn cluster_address(
+    section: &mut Section<'_>,
+    bind: &Bind,
+    env: Environment<'_>,
+) -> Result<Option<Address>> {
+    let given = section.parsed("cluster_address", |text| env.address(text, Address::parse))?;
+    Ok(match (given, bind) {
+        (None, Bind::Tcp(address)) => address.next_port(),
+        (given, _) => given,
+    })
 }
 
 fn is_metrics_role(role: &str) -> Result<bool, String> {

@@ -6,6 +6,8 @@ use config::ForwardedFor;
 use http::HeaderMap;
 use logical::Error;
 
+pub(crate) mod certificate;
+
 const HEADER: &str = "x-forwarded-for";
 
 /// Returns the client address: the address of the connection, or the one in the header of an

@@ -151,7 +151,7 @@ impl Router {
         }
     }
 
-    /// Checks the method and the required headers, and determines the address of the client.
+    /// Checks the method and the required headers, and determines the client.
     fn head<'a>(
         &self,
         parts: &'a Parts,
@@ -167,6 +167,10 @@ impl Router {
             return Err(Error::new(Code::PreconditionFailed, why).into());
         }
         let mut peer = peer.clone();
+        // This step needs the address of the connection, which the next one replaces.
+        if let Some(rules) = &self.settings.certificate_header {
+            forwarded::certificate::apply(rules, &mut peer, &parts.headers)?;
+        }
         if let Some(rules) = &self.settings.forwarded_for {
             peer.address = forwarded::client(rules, peer.address, &parts.headers)?;
         }

@@ -3,8 +3,8 @@
 use std::{borrow::Cow, sync::Arc};
 
 use config::{
-    Address, Bind, ForwardedFor, HttpTimeouts, MetricsSettings, ProxyProtocol, Redaction,
-    RequestLimits, ResponseHeaders, TlsSettings,
+    Address, Bind, CertificateHeader, ForwardedFor, HttpTimeouts, MetricsSettings, ProxyProtocol,
+    Redaction, RequestLimits, ResponseHeaders, TlsSettings,
 };
 
 use crate::{Connections, Forwarder, MemoryBudget, Relay};
@@ -23,6 +23,8 @@ pub struct ListenerSettings {
     pub timeouts: HttpTimeouts,
     /// Rules for taking the client address from `X-Forwarded-For`.
     pub forwarded_for: Option<ForwardedFor>,
+    /// Rules for taking the client certificate from the header of a proxy.
+    pub certificate_header: Option<CertificateHeader>,
     /// Rules for taking the client address from a header of the PROXY protocol.
     pub proxy_protocol: Option<ProxyProtocol>,
     /// Facts that the status endpoints hide.
@@ -50,6 +52,7 @@ impl Default for ListenerSettings {
             limits: RequestLimits::DEFAULT,
             timeouts: HttpTimeouts::NONE,
             forwarded_for: None,
+            certificate_header: None,
             proxy_protocol: None,
             redaction: Redaction::default(),
             headers: Vec::new(),
@@ -70,6 +73,7 @@ impl From<&config::ListenerStanza> for ListenerSettings {
             limits: listener.limits,
             timeouts: listener.timeouts,
             forwarded_for: listener.forwarded_for.clone(),
+            certificate_header: listener.certificate_header.clone(),
             proxy_protocol: listener.proxy_protocol.clone(),
             redaction: listener.redaction,
             headers: listener.response_headers.clone(),

@@ -227,6 +227,7 @@ fn no_restriction_is_dropped_silently() {
         ("proxy_protocol_behavior = \"allow_authorized\"", "trusts no proxy"),
         ("x_forwarded_for_authorized_addrs = \"::1\"", "does not keep other clients out"),
         ("x_forwarded_for_reject_not_present = true", "has no effect without"),
+        ("x_forwarded_for_client_cert_header = \"A\"", "no certificate can log in"),
         ("tls_require_and_verify_client_cert = true", "because tls_disable is set"),
         ("tls_min_version = \"tls10\"", "is raised to tls12"),
     ] {

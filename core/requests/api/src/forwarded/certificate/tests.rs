@@ -1,0 +1,85 @@
+//! Tests of forwarded client certificates, from the keys of a listener to the peer of a request.
+
+use base64::{Engine, engine::general_purpose::STANDARD};
+use bytes::Bytes;
+use config::Config;
+use http::HeaderMap;
+use logical::Peer;
+
+const TRUSTED: &str = "x_forwarded_for_authorized_addrs = \"192.0.2.1\"";
+const FORWARDED: (&str, &str) = ("x-forwarded-for", "192.0.2.1");
+const OWN: &[u8] = b"certificate of the connection";
+
+/// Returns the joined certificates of a request from 192.0.2.1, or `None` if it is rejected.
+fn seen(keys: &str, lines: &[(&'static str, &str)]) -> Option<Vec<u8>> {
+    let text = format!(
+        "storage \"inmem\" {{}} listener \"tcp\" {{ tls_disable = true {keys} \
+         x_forwarded_for_client_cert_header = \"Cert\" }}"
+    );
+    let config = Config::from_texts("test", &[&text], &|_| None).unwrap().config;
+    let mut headers = HeaderMap::new();
+    for (name, value) in lines {
+        headers.append(*name, value.parse().unwrap());
+    }
+    let mut peer = Peer {
+        address: "192.0.2.1:1".parse().unwrap(),
+        certificate_serial: Some("01".to_owned()),
+        certificates: vec![Bytes::from_static(OWN)].into(),
+    };
+    let rules = config.listeners[0].certificate_header.as_ref().unwrap();
+    super::apply(rules, &mut peer, &headers).ok()?;
+    let joined: Vec<u8> = peer.certificates.iter().flatten().copied().collect();
+    assert_eq!(peer.certificate_serial.is_some(), joined == OWN);
+    Some(joined)
+}
+
+fn certificate() -> Vec<u8> {
+    rcgen::generate_simple_self_signed(vec!["a.test".to_owned()]).unwrap().cert.der().to_vec()
+}
+
+#[test]
+fn the_decoders_of_vault_and_openbao_read_the_formats_of_proxies() {
+    let der = certificate();
+    let (base64, pem) = (STANDARD.encode(&der), tls::certificates_pem(&der).unwrap());
+    let form = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
+    for (key, value, count) in [
+        ("header_decoders = \"BASE64\"", base64.clone(), 1),
+        ("header_decoders = \"URL,BASE64\"", form(&base64), 1),
+        ("header_decoders = \"BASE64,DER\"", STANDARD.encode(&pem), 1),
+        ("header_decoders = \"URL,DER\"", form(&pem), 1),
+        ("header_decoders = \"URL,DER\"", pem.replace('\n', "%0A").repeat(2), 2),
+        ("decoders = [\"URL\", \"PEM\"]", form(&pem), 1),
+        ("decoders = [\"URL\"]", form(&base64), 1),
+        ("decoders = [\"RFC9440\"]", format!(":{base64}:"), 1),
+    ] {
+        let keys = format!("{TRUSTED} x_forwarded_for_client_cert_{key}");
+        assert_eq!(seen(&keys, &[FORWARDED, ("cert", &value)]), Some(der.repeat(count)), "{key}");
+        assert_eq!(seen(&keys, &[FORWARDED, ("cert", "AAAA")]), None, "{key}");
+    }
+}
+
+#[test]
+fn only_trusted_proxies_name_a_certificate_and_no_proxy_lends_its_own() {
+    let (der, none) = (certificate(), Some(Vec::new()));
+    let base64 = STANDARD.encode(&der);
+    let header = ("cert", base64.as_str());
+    assert_eq!(seen(TRUSTED, &[FORWARDED, header]), Some(der));
+    assert_eq!(seen(TRUSTED, &[FORWARDED, header, header]), None);
+    for lines in [vec![], vec![FORWARDED], vec![header], vec![FORWARDED, ("cert", "")]] {
+        assert_eq!(seen(TRUSTED, &lines), none, "{lines:?}");
+    }
+    let other = TRUSTED.replace(".1", ".2");
+    assert_eq!(seen(&other, &[]), Some(OWN.to_vec()));
+    for lines in [vec![FORWARDED], vec![header], vec![FORWARDED, header]] {
+        assert_eq!(seen(&other, &lines), none, "{lines:?}");
+    }
+    for keys in [
+        String::new(),
+        format!("{TRUSTED} x_forwarded_for_client_cert_header_decoders = \"HEX\""),
+        format!("{TRUSTED} proxy_protocol_behavior = \"use_always\""),
+        format!("{other} proxy_protocol_behavior = \"allow_authorized\""),
+    ] {
+        assert_eq!(seen(&keys, &[]), none, "{keys}");
+        assert_eq!(seen(&keys, &[FORWARDED, header]), none, "{keys}");
+    }
+}
