@@ -143,6 +143,18 @@ const WITHOUT_EFFECT: &[&str] = &[
     "x_forwarded_for_client_cert_keep_unauthorized",
 ];
 
+/// Settings that keep clients out, or that tell them from their proxy.
+const PROTECTIONS: &[&str] = &[
+    "chroot_namespace",
+    "proxy_protocol_behavior",
+    "require_request_header",
+    "tls_require_and_verify_client_cert",
+    "x_forwarded_for_authorized_addrs",
+    "x_forwarded_for_client_cert_header",
+    "x_forwarded_for_reject_not_authorized",
+    "x_forwarded_for_reject_not_present",
+];
+
 /// Reads all listener stanzas. `request_duration` is the default of `max_request_duration`.
 pub(crate) fn read(
     root: &mut Section<'_>,
@@ -204,6 +216,7 @@ fn listener(
     };
     section.warn_without_effect(WITHOUT_EFFECT, warnings);
     section.warn_unknown(warnings);
+    section.refuse_misspelled(PROTECTIONS)?;
     Ok(listener)
 }
 
@@ -261,6 +274,7 @@ fn metrics(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Metr
         path: inner.text("metrics_path")?,
     };
     inner.warn_unknown(warnings);
+    inner.refuse_misspelled(&["metrics_only", "disallow_metrics"])?;
     Ok(metrics)
 }
 

@@ -89,6 +89,25 @@ impl<'a> Section<'a> {
         }));
     }
 
+    /// Fails if one of `protections` is missing because its key is misspelled. The caller must have
+    /// read all known keys.
+    pub(crate) fn refuse_misspelled(&self, protections: &[&str]) -> Result<()> {
+        for entry in self.rest() {
+            let Item { key, value, .. } = entry.item;
+            let Some(meant) = hcl::nearest(key, self.read.iter().copied()) else { continue };
+            // A key with a whole further word, such as `audit_log`, is no typing error.
+            let is_typo = protections.contains(&meant) && key.len().abs_diff(meant.len()) <= 2;
+            let is_off = value.scalar().is_some_and(|it| it.is_empty() || flag(it) == Ok(false));
+            if is_typo && !is_off && self.entries.iter().all(|it| it.item.key != meant) {
+                return Err(entry.error(format!(
+                    "is not a known key; write \"{meant}\", or remove it to run without this \
+                     protection"
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Adds a "has no effect" warning for each of `keys` that the configuration section has, and
     /// marks the keys as read.
     pub(crate) fn warn_without_effect(
