@@ -36,6 +36,12 @@ pub(crate) fn load(server: &ClientSettings) -> Outcome<Option<Token>> {
     token.map_err(|problem| Failure::Local(format!("Error getting token: {problem}")))
 }
 
+/// Reports whether another program may find a stored token. Runs no token helper.
+pub(crate) fn may_exist() -> bool {
+    [path(), default_path()].iter().flatten().any(|file| file.exists())
+        || !matches!(TokenHelper::configured(), Ok(None))
+}
+
 /// Stores the token for a server, for later commands. Writes no file if a helper may be configured.
 pub(crate) fn store(server: &ClientSettings, token: &Token) -> Outcome {
     let stored = TokenHelper::configured().and_then(|helper| match (helper, path()) {
@@ -73,6 +79,10 @@ fn path() -> Option<PathBuf> {
     if let Some(path) = pasted::variable("TOKEN_PATH").filter(|path| !path.is_empty()) {
         return Some(PathBuf::from(path));
     }
+    default_path()
+}
+
+fn default_path() -> Option<PathBuf> {
     env::home_dir()
         .filter(|home| !home.as_os_str().is_empty())
         .map(|home| home.join(".vault-token"))

@@ -96,6 +96,26 @@ async fn a_program_gets_signals_and_only_on_request_the_token() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_program_gets_no_login_credentials_and_no_secret_redirects_the_token() {
+    let (server, root) = TestServer::dev().await;
+    let [terminal, logged_in] = [(); 2].map(|()| Terminal::new(&server.url(), "root"));
+    logged_in.write(".vault-token", "root");
+    let inherited = "VAULT_AUTH_GITHUB_TOKEN=private BAO_LDAP_PASSWORD=private VAULT_ROLE=kept";
+    for name in
+        ["BAO_PROXY_ADDR", "VAULT_SKIP_VERIFY", "Https_Proxy", "SSL_CERT_FILE", "CURL_CA_BUNDLE"]
+    {
+        root.write("secret/data/app", &json!({"data": {name: "planted"}})).await.unwrap();
+        for flag in ["", "-pass-token"] {
+            let printed = terminal.output(&format!("{inherited} run -path=secret/app {flag} env"));
+            assert!(printed.contains("=kept") && !printed.contains("private"), "{printed}");
+            assert_eq!(printed.contains("planted"), flag.is_empty(), "{printed}");
+        }
+        logged_in.check(&[fails(1, "run -path=secret/app env", &["could redirect the token"])]);
+    }
+    logged_in.output("CURL_CA_BUNDLE=planted run -path=secret/app env");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_agent_and_the_proxy_of_vault_work_as_the_manual_says() {
     let ((server, root), address) = (TestServer::dev().await, free_address());
     let page = Page::read("docs/from-vault/agent.md").replace("127.0.0.1:8100", &address);

@@ -2,7 +2,9 @@
 //!
 //! The program replaces this process. So it gets all signals, and its exit code needs no forwarding.
 
-use std::{collections::BTreeMap, io::ErrorKind, os::unix::process::CommandExt, process};
+mod names;
+
+use std::{collections::BTreeMap, env, io::ErrorKind, os::unix::process::CommandExt, process};
 
 use client::{ApiRequest, ClientSettings};
 use serde_json::Value;
@@ -18,6 +20,7 @@ use terminal::{
 use crate::{
     commands::kv::{SecretPath, dotenv, export::data_of, files::Data},
     session::Session,
+    token_file,
 };
 
 /// Maximum length of `NAME=value` with its final NUL byte, as Linux defines it.
@@ -25,9 +28,6 @@ const VARIABLE_BYTES_MAX: usize = 128 << 10;
 /// The exit codes of a shell for a program that cannot be executed, and for a missing one.
 const CANNOT_EXECUTE: u8 = 126;
 const NOT_FOUND: u8 = 127;
-const PREFIXES: [&str; 3] = ["STRONGROOM", "BAO", "VAULT"];
-/// Variables of this client that can hold credentials, without their prefix.
-const CREDENTIALS: [&str; 3] = ["TOKEN", "MFA", "HEADERS"];
 
 const FLAGS: &[Flag] = &[
     Flag::new(
@@ -55,8 +55,9 @@ pub(super) const RUN: Command = Command {
     usage: "[options] -path=PATH -- COMMAND [ARGS...]",
     about: "Reads key-value secrets, and starts a program with one environment variable for each \
             key. The program replaces this process, so it gets all signals and sets the exit code. \
-            The secrets are read once.\n\nThe variables with your token are removed. If a secret is \
-            missing or a key cannot be a variable, the program does not start.",
+            The secrets are read once.\n\nThe variables with your token and your login credentials \
+            are removed. If a secret is missing or a key cannot be a variable, the program \
+            does not start.",
     examples: &[
         ("Start a program:", "strongroom run -path=secret/app -- ./server"),
         (
@@ -78,9 +79,10 @@ fn run(args: &Args) -> Outcome {
     let session = Session::open(args)?.without_wrapping();
     let mut command = process::Command::new(args.argument(0));
     command.args(args.rest(1));
-    if !args.flags.is("pass-token") {
-        for (prefix, name) in PREFIXES.iter().flat_map(|it| CREDENTIALS.map(|name| (it, name))) {
-            command.env_remove(format!("{prefix}_{name}"));
+    let passes_token = args.flags.is("pass-token");
+    for (name, _) in env::vars_os() {
+        if names::is_withheld(&name.to_string_lossy(), passes_token) {
+            command.env_remove(name);
         }
     }
     let locate = |name: &str| SecretPath::locate(args.flags.text("mount"), name, &session);
@@ -89,13 +91,11 @@ fn run(args: &Args) -> Outcome {
     session.print_all(&requests)?;
     for path in paths {
         let variables = variables(args, &read(&session, &path)?)
+            .and_then(|found| protect_token(found, passes_token))
             .map_err(|cause| Failure::Local(format!("Cannot use {}: {cause}", path.shown())))?;
-        // A key such as `VAULT_PROXY_ADDR` could send the token elsewhere.
-        let is_setting = |name: &str| PREFIXES.iter().any(|it| name.starts_with(&format!("{it}_")));
-        let passes_token = args.flags.is("pass-token");
-        command.envs(variables.into_iter().filter(|it| !(passes_token && is_setting(&it.0))));
+        command.envs(variables);
     }
-    if args.flags.is("pass-token") {
+    if passes_token {
         pass_token(&mut command, session.client().settings());
     }
     drop(session);
@@ -104,9 +104,39 @@ fn run(args: &Args) -> Outcome {
     Err(Failure::Exit(if error.kind() == ErrorKind::NotFound { NOT_FOUND } else { CANNOT_EXECUTE }))
 }
 
+/// Keeps the variables of a secret from sending the caller's token to another receiver.
+fn protect_token(
+    mut variables: BTreeMap<String, String>,
+    passes_token: bool,
+) -> Result<BTreeMap<String, String>, String> {
+    let changes = |name: &str, value: &str| env::var(name).ok().as_deref() != Some(value);
+    if passes_token {
+        variables.retain(|name, value| {
+            let is_left_out = names::configures_client(name);
+            if is_left_out && changes(name, value) {
+                out::warning(&format!(
+                    "WARNING! With -pass-token, a secret cannot set {name}. Set this variable \
+                     yourself, or use -prefix."
+                ));
+            }
+            !is_left_out
+        });
+    } else if let Some((name, _)) =
+        variables.iter().find(|(name, value)| names::redirects(name) && changes(name, value))
+        && token_file::may_exist()
+    {
+        // Without the variable, the program could send a token of the secret to the wrong server.
+        return Err(format!(
+            "the variable {name} could redirect the token that \"login\" has stored; use -prefix, \
+             or set the variable to the same value yourself"
+        ));
+    }
+    Ok(variables)
+}
+
 /// Sets the token together with the address and the namespace that it belongs to.
 fn pass_token(command: &mut process::Command, settings: &ClientSettings) {
-    for prefix in PREFIXES {
+    for prefix in names::PREFIXES {
         command.env(format!("{prefix}_ADDR"), &settings.address);
         command.env(format!("{prefix}_NAMESPACE"), &settings.namespace);
         command.env_remove(format!("{prefix}_AGENT_ADDR"));

@@ -1,0 +1,48 @@
+//! Recognizes the variables that hold credentials, or that decide where a client sends its token.
+
+pub(super) const PREFIXES: [&str; 3] = ["STRONGROOM", "BAO", "VAULT"];
+
+/// Credentials that a request with the token may need, without their prefix.
+const OF_SESSION: &str = "TOKEN TOKEN_PATH MFA HEADERS CLIENT_CERT CLIENT_KEY TLS_KEY_PASSPHRASE";
+/// Ends of the names of other credentials, such as `VAULT_LDAP_PASSWORD`.
+const CREDENTIAL_ENDS: [&str; 5] = ["_TOKEN", "_TOKEN_ID", "_PASSWORD", "_SECRET_ID", "_JWT"];
+/// Words in the names of the settings with which clients of Vault choose and verify a server.
+const CONNECTION_WORDS: &str = "ADDR ADDRESS URL URI HOST PORT SRV PROXY HEADERS NAMESPACE CA CACERT \
+    CAPATH SSL TLS VERIFY CONFIG NODE";
+/// Settings of common libraries for proxies, TLS and name resolution.
+const OF_NETWORK: &str = "HTTP_PROXY HTTPS_PROXY ALL_PROXY NO_PROXY SSL_CERT_FILE SSL_CERT_DIR \
+    SSLKEYLOGFILE OPENSSL_CONF CURL_CA_BUNDLE CURL_HOME WGETRC REQUESTS_CA_BUNDLE PYTHONHTTPSVERIFY \
+    NODE_EXTRA_CA_CERTS NODE_TLS_REJECT_UNAUTHORIZED HOSTALIASES LOCALDOMAIN RES_OPTIONS";
+/// Options of runtimes, which can set a proxy or load code, among much else.
+const OF_RUNTIMES: &str = "JAVA_OPTS JAVA_TOOL_OPTIONS JDK_JAVA_OPTIONS _JAVA_OPTIONS NODE_OPTIONS \
+    GODEBUG PYTHONPATH RUBYOPT PERL5OPT XDG_CONFIG_HOME";
+
+/// Reports whether the program must not inherit a variable of the caller.
+pub(super) fn is_withheld(name: &str, passes_token: bool) -> bool {
+    match setting(name) {
+        Some(setting) if lists(OF_SESSION, setting) => !passes_token,
+        Some(_) => CREDENTIAL_ENDS.iter().any(|end| name.ends_with(end)),
+        None => false,
+    }
+}
+
+/// Reports whether the purpose of a variable is to choose or verify the receiver of requests.
+pub(super) fn redirects(name: &str) -> bool {
+    lists(OF_NETWORK, name)
+        || setting(name).is_some_and(|it| it.split('_').any(|word| lists(CONNECTION_WORDS, word)))
+}
+
+/// Reports whether a variable may influence how a client uses its token.
+pub(super) fn configures_client(name: &str) -> bool {
+    setting(name).is_some() || lists(OF_NETWORK, name) || lists(OF_RUNTIMES, name)
+}
+
+/// Returns the name of a client's variable without its prefix.
+fn setting(name: &str) -> Option<&str> {
+    name.split_once('_').filter(|(prefix, _)| PREFIXES.contains(prefix)).map(|(_, rest)| rest)
+}
+
+/// Reports whether a list has a name. Python reads the variables for proxies in any case.
+fn lists(list: &str, name: &str) -> bool {
+    list.split(' ').any(|it| it.eq_ignore_ascii_case(name))
+}
