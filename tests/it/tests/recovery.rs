@@ -67,12 +67,16 @@ async fn key_holders_get_past_a_damaged_entry_with_an_auto_seal() {
     server.logged("start the server with -recovery").await;
     assert!(server.stop().success());
 
+    let file = server.folder().join("server.hcl");
+    fs::write(&file, fs::read_to_string(&file).unwrap() + "\nlog_level = \"error\"\n").unwrap();
     server.start_in_recovery_mode().await;
     let token = recovery_token(&server, &keys.recovery_keys[0]);
     assert!(server.client(None).seal_status().await.unwrap().sealed);
     check(&server, root, "operator verify", 2, "Code: 403");
     check(&server, &token, "operator verify", 3, "core/cluster/local/info");
     check(&server, &token, "delete sys/raw/core/cluster/local/info", 0, "");
+    server.logged("a recovery token exists").await;
+    server.logged("sys/raw/core/cluster/local/info").await;
     check(&server, &token, "operator verify", 0, "intact");
     server.restart().await;
     server.active().await;

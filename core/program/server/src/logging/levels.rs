@@ -35,6 +35,9 @@ const LOGGERS: [(&str, &[&str]); 10] = [
 const PLUGIN_LINES: [&str; 3] =
     ["plugin_host::native::host", "plugin_host::telemetry", "plugin_host::wasm::host_state"];
 
+/// Modules of recovery mode. No audit device is open, so their lines appear at every log level.
+const RECOVERY: [&str; 2] = ["node::recovery", "sys::recovery"];
+
 /// The levels of standard error and of the log file.
 pub(super) struct Levels {
     configured: LevelFilter,
@@ -90,6 +93,7 @@ impl Levels {
         match logger(target) {
             // An operator who asks for diagnostics wants them at every log level.
             _ if target.starts_with(diagnostics::TARGET) => LevelFilter::INFO,
+            Some(name) if RECOVERY.contains(&target) => self.of_logger(name).max(LevelFilter::INFO),
             Some(name) => self.of_logger(name),
             None if !target.starts_with(RAFT_LIBRARY) => self.configured,
             None if self.ignores_raft_library => LevelFilter::OFF,
