@@ -20,6 +20,25 @@ struct Validation {
     mfa_payload: Data,
 }
 
+/// A one-time code, which a client may send as a number.
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Passcode {
+    Text(String),
+    Number(u32),
+}
+
+impl Passcode {
+    /// Returns the code as text. A number has lost its leading zeros, and codes have 6 or 8 digits.
+    fn text(&self) -> String {
+        match self {
+            Self::Text(text) => text.clone(),
+            Self::Number(number @ ..1_000_000) => format!("{number:06}"),
+            Self::Number(number) => format!("{number:08}"),
+        }
+    }
+}
+
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("mfa/validate", "Checks the second factor of a login, and returns its token.")
@@ -30,11 +49,13 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
 }
 
 async fn validate(sys: &Services, cx: Context<'_>, input: Validation) -> Result<Reply> {
-    let payload: BTreeMap<String, Vec<String>> = serde_json::from_value(input.mfa_payload.into())
+    let payload: BTreeMap<String, Vec<Passcode>> = serde_json::from_value(input.mfa_payload.into())
         .map_err(|_| {
-        Error::invalid("invalid mfa payload; write it like {\"METHOD\": [\"123456\"]}")
-    })?;
-    let codes = Codes::new(payload.iter().filter_map(|(it, all)| Some((&**it, &**all.first()?))));
+            Error::invalid("invalid mfa payload; write it like {\"METHOD\": [\"123456\"]}")
+        })?;
+    let texts: Vec<_> =
+        payload.iter().filter_map(|(it, all)| Some((it, all.first()?.text()))).collect();
+    let codes = Codes::new(texts.iter().map(|(method, code)| (method.as_str(), code.as_str())));
     let id = input.mfa_request_id.expose();
     let pending = sys.identities.validate_mfa(cx.view, cx.memo, id, &codes, cx.now).await?;
     let gone = || Error::invalid("the auth method was disabled or moved; log in again");

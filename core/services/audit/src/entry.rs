@@ -344,7 +344,8 @@ fn namespace(tail: &mut ObjectWriter<'_>, request: &Request) {
 /// Reports whether numbers in the data are settings of the server, such as a time to live. In other
 /// data, numbers may be secrets of clients.
 fn are_settings(info: &AuditedRequest<'_>) -> bool {
-    info.mount.is_some_and(|mount| mount.has_settings) && !path::is_wrapping(&info.request.path)
+    info.mount.is_some_and(|mount| mount.has_settings)
+        && !path::has_client_secrets(&info.request.path)
 }
 
 fn mount_fields(object: &mut ObjectWriter<'_>, info: &AuditedRequest<'_>) {

@@ -29,6 +29,20 @@ const LEASES: &[&str] = &["sys/leases/renew/", "sys/leases/revoke/", "sys/renew/
 /// Prefixes by which the audit log recognizes tokens in request paths.
 const TOKEN_PREFIXES: &[&str] = &["s.", "b.", "r.", "hvs.", "hvb.", "hvr."];
 
+/// Parameters of `sys/` and `auth/token/` that take secrets. A client may send digits as a number.
+const SECRETS: &[&str] = &[
+    "accessor",
+    "id",
+    "input",
+    "key",
+    "meta",
+    "mfa_payload",
+    "otp",
+    "token",
+    "unlock_key",
+    "value",
+];
+
 /// Minimum length of a token's random part, in bytes.
 const TOKEN_BYTES_MIN: usize = 20;
 
@@ -50,9 +64,9 @@ impl<'p> SensitivePart<'p> {
 /// An audited request path in three parts: the start, the secret or accessor to hide, and the rest.
 type Split<'p> = (&'p str, SensitivePart<'p>, &'p str);
 
-/// Reports whether a path belongs to response wrapping, whose data may be secrets of clients.
-pub(super) fn is_wrapping(path: &str) -> bool {
-    path.starts_with("sys/wrapping/")
+/// Reports whether any value at a path may be a secret of a client: wrapped data or a one-time code.
+pub(super) fn has_client_secrets(path: &str) -> bool {
+    path.starts_with("sys/wrapping/") || path.starts_with("sys/mfa/")
 }
 
 /// Returns two lists of an endpoint's parameters. The first ones name the paths on which it acts, and
@@ -64,7 +78,7 @@ pub(super) fn special_parameters(path: &str) -> (&'static [&'static str], &'stat
             (&["mount", "kv", "policy", "dry_run", "overwrite", "force"], &[])
         }
         "sys/policies/explain" => (&[], &["parameters"]),
-        _ => (&[], &[]),
+        _ => (&[], SECRETS),
     }
 }
 
