@@ -1553,8 +1553,9 @@ function authorizeTarget() {
   const decode3 = (text) => new URLSearchParams(`x=${text.replaceAll("+", "%2B")}`).get("x") ?? "";
   return provider ? { namespace: decode3(namespace), provider: decode3(provider) } : void 0;
 }
-async function decide({ namespace, provider }, { token }) {
+async function decide({ namespace, provider }, { token }, isNewLogin) {
   const query = Object.fromEntries(new URLSearchParams(location.search));
+  if (isNewLogin && query.max_age === "0") query.max_age = "30";
   try {
     return await sendJson("GET", `identity/oidc/provider/${provider}/authorize`, { query, token, namespace });
   } catch (error) {
@@ -1580,7 +1581,7 @@ function Authorize({ target }) {
   }, []);
   y2(() => {
     if (!isReady || !user) return;
-    void decide(target, user).then(async (answer) => {
+    void decide(target, user, user.token !== earlier).then(async (answer) => {
       const isStale = ["max_age_violation", "permission_denied"].includes(answer.error ?? "");
       if (isStale && user.token === earlier) return session.set(void 0);
       setDecision(answer);

@@ -90,6 +90,11 @@ test("a kept login is used, unless the application wants a new one", async ({ pa
   await app.begin(page, { max_age: "5" });
   await logIn(page);
   await app.finish(page, { maxAge: 5 });
+
+  await openAsOwner();
+  await app.begin(page, { max_age: "0" });
+  await logIn(page);
+  await app.finish(page, { maxAge: 0 });
   await server.write("auth/token/lookup", { token: app.token });
 });
 

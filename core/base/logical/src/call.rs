@@ -106,6 +106,8 @@ pub struct Caller {
     pub ttl: Duration,
     /// Time when the token was issued.
     pub issued: Timestamp,
+    /// Time of the login from which the token descends, if it is known.
+    pub logged_in: Option<Timestamp>,
     /// Remaining uses of the token, including this request; zero if unlimited.
     pub num_uses: i64,
     /// Storage ID of the token; empty for a batch token.

@@ -29,8 +29,10 @@ export function authorizeTarget(): Target | undefined {
   return provider ? { namespace: decode(namespace), provider: decode(provider) } : undefined;
 }
 
-async function decide({ namespace, provider }: Target, { token }: Session): Promise<Decision> {
+async function decide({ namespace, provider }: Target, { token }: Session, isNewLogin: boolean): Promise<Decision> {
   const query = Object.fromEntries(new URLSearchParams(location.search));
+  // No token meets `max_age=0`. The form has just asked for a login, but also accepts an old token.
+  if (isNewLogin && query.max_age === "0") query.max_age = "30";
   try {
     return await sendJson("GET", `identity/oidc/provider/${provider}/authorize`, { query, token, namespace });
   } catch (error) {
@@ -60,7 +62,7 @@ export function Authorize({ target }: { target: Target }): VNode {
   }, []);
   useEffect(() => {
     if (!isReady || !user) return;
-    void decide(target, user).then(async (answer) => {
+    void decide(target, user, user.token !== earlier).then(async (answer) => {
       const isStale = ["max_age_violation", "permission_denied"].includes(answer.error ?? "");
       if (isStale && user.token === earlier) return session.set(undefined);
       setDecision(answer);

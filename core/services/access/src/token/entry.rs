@@ -96,6 +96,9 @@ pub struct TokenEntry {
     /// Role of the login, if its mount had the lease-count quota of a role.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub login_role: String,
+    /// Time of the login behind the entity of a token that another token has created.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inherited_login: Option<Timestamp>,
 }
 
 impl TokenEntry {
@@ -130,6 +133,7 @@ impl TokenEntry {
             alias: None,
             groups: Vec::new(),
             login_role: String::new(),
+            inherited_login: None,
         }
     }
 
@@ -137,6 +141,12 @@ impl TokenEntry {
     pub(crate) fn set_ttl(&mut self, ttl: Duration) {
         self.ttl = ttl;
         self.expires = (!ttl.is_zero()).then(|| after(self.created, ttl));
+    }
+
+    /// Returns the time of the user's login. Child tokens of earlier releases or of an import have none.
+    pub(crate) fn logged_in(&self) -> Option<Timestamp> {
+        let is_login = self.path.starts_with("auth/") && !self.path.starts_with("auth/token/");
+        if is_login { Some(self.created) } else { self.inherited_login }
     }
 
     /// Reports whether the token has not expired.
@@ -176,6 +186,7 @@ impl TokenEntry {
             token_type: self.kind,
             ttl: self.ttl,
             issued: self.created,
+            logged_in: self.logged_in(),
             num_uses: self.num_uses,
             token_id: id.into(),
             cubbyhole_id: self.cubbyhole_id.clone(),

@@ -259,6 +259,12 @@ impl TokenBackend {
         if !new.entity_alias.is_empty() {
             new.entry.entity_id = self.tokens.entity_of_alias(&cx, &new.entity_alias).await?;
         }
+        if !new.entry.entity_id.is_empty() {
+            // A caller who may give out another entity acts as the auth method of that user.
+            let own = caller.identity.as_ref().and_then(|it| it.value("identity.entity.id"));
+            let is_own = new.entity_alias.is_empty() || own.as_ref() == Some(&new.entry.entity_id);
+            new.entry.inherited_login = if is_own { caller.logged_in } else { Some(cx.now) };
+        }
         let issued = self.tokens.issue(cx.view, new.entry, new.custom).await?;
         let mut warnings = new.warnings;
         // The commit does not check these reads, which only decide on warnings. A token may have

@@ -138,6 +138,7 @@ fn caller(auth: &Value) -> Option<Caller> {
         token_type: TokenType::Service,
         ttl: std::time::Duration::from_secs(auth["token_ttl"].as_u64().unwrap_or(0)),
         issued: now(),
+        logged_in: None,
         num_uses: auth["remaining_uses"].as_i64().unwrap_or(0),
         token_id: "".into(),
         cubbyhole_id: String::new(),

@@ -43,6 +43,7 @@ pub fn caller() -> Caller {
         token_type: TokenType::Service,
         ttl: Duration::ZERO,
         issued: Timestamp::UNIX_EPOCH,
+        logged_in: None,
         num_uses: 0,
         token_id: "token".into(),
         cubbyhole_id: "cubbyhole".to_owned(),

@@ -50,7 +50,7 @@ struct Request {
     state: String,
     /// A text that the ID token repeats.
     nonce: String,
-    /// Maximum time since the user's login, in seconds.
+    /// Maximum time since the user's login, in seconds. 0 always demands a new login.
     max_age: Option<i64>,
     /// The challenge of PKCE, which a public client needs.
     code_challenge: String,
@@ -127,7 +127,8 @@ async fn issue(
     if !assignments::admit(cx.view, &client.settings.assignments, &profile).await? {
         return Ok(Err(("access_denied", "identity entity not authorized by client assignment")));
     }
-    if request.max_age.is_some_and(|age| cx.now.duration_since(caller.issued).as_secs() >= age) {
+    let age = caller.logged_in.map_or(i64::MAX, |at| cx.now.duration_since(at).as_secs().max(0));
+    if request.max_age.is_some_and(|max| age >= max) {
         return Ok(Err(("max_age_violation", "active re-authentication is required by max_age")));
     }
     let is_requested = |scope: &String| request.scope.split(' ').any(|it| it == scope);
@@ -138,7 +139,7 @@ async fn issue(
         redirect_uri: request.redirect_uri.clone(),
         nonce: request.nonce.clone(),
         scopes: provider.scopes_supported.into_iter().filter(is_requested).collect(),
-        auth_time: request.max_age.map(|_| caller.issued),
+        auth_time: request.max_age.and(caller.logged_in),
         challenge: request.code_challenge.clone(),
         is_hashed: request.code_challenge_method == "S256",
     };
@@ -176,8 +177,8 @@ impl Request {
             _ if challenge > 0 && !(43..=128).contains(&challenge) => {
                 (invalid, "invalid code_challenge")
             }
-            _ if self.max_age.is_some_and(|age| age < 1) => {
-                (invalid, "max_age must be greater than zero")
+            _ if self.max_age.is_some_and(|age| age < 0) => {
+                (invalid, "max_age must not be negative")
             }
             _ if self.nonce.len().max(self.redirect_uri.len()) > TEXT_BYTES_MAX => {
                 (invalid, "nonce and redirect_uri can have at most 2048 bytes")
