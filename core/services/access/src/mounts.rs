@@ -53,6 +53,12 @@ pub trait MountLookup: Send + Sync {
         false
     }
 
+    /// Reports whether the server has a built-in auth method of this type, enabled or not.
+    fn is_builtin_auth_type(&self, kind: &str) -> bool {
+        let _ = kind;
+        false
+    }
+
     /// Fails while the record of an auth method is damaged.
     fn check_auth_methods(&self) -> Result<()> {
         Ok(())
@@ -107,6 +113,10 @@ impl identity::Mounts for IdentityMounts {
 
     fn has_auth_type(&self, kind: &str) -> bool {
         self.0.has_auth_type(kind)
+    }
+
+    fn is_builtin_auth_type(&self, kind: &str) -> bool {
+        self.0.is_builtin_auth_type(kind)
     }
 
     fn check_auth_methods(&self) -> Result<()> {

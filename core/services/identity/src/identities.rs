@@ -27,6 +27,12 @@ pub trait Mounts: Send + Sync {
         false
     }
 
+    /// Reports whether the server has a built-in auth method of this type, enabled or not.
+    fn is_builtin_auth_type(&self, kind: &str) -> bool {
+        let _ = kind;
+        false
+    }
+
     /// Fails while an unknown accessor may be that of an auth method whose record is damaged.
     fn check_auth_methods(&self) -> Result<()> {
         Ok(())

@@ -50,6 +50,11 @@ impl MountLookup for NodeMounts {
         self.mounts.upgrade().is_some_and(|mounts| mounts.routes().all().iter().any(is_one))
     }
 
+    fn is_builtin_auth_type(&self, kind: &str) -> bool {
+        let catalog = self.mounts.upgrade().and_then(|mounts| mounts.catalog().ok());
+        catalog.is_some_and(|it| it.find(MountClass::Auth, kind).is_some())
+    }
+
     fn check_auth_methods(&self) -> Result<()> {
         self.mounts.upgrade().map_or(Ok(()), |mounts| mounts.check_auth_methods())
     }

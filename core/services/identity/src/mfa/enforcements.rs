@@ -95,8 +95,16 @@ async fn write(backend: &IdentityBackend, cx: Context<'_>, input: Write) -> Resu
         return Err(unknown("mfa_method_ids", id));
     }
     check_new_targets(backend, cx, &targets, &before).await?;
+    let mounts = &backend.identities.mounts;
+    let reply = match targets.auth_method_types.iter().find(|it| !mounts.has_auth_type(it)) {
+        Some(kind) => Reply::none().with_notice(&format!(
+            "No auth method of the type {kind} was found in this namespace. The enforcement also \
+             applies to later ones, in child namespaces and on secondaries."
+        )),
+        None => Reply::none(),
+    };
     rules.enforcements.insert(input.name, Enforcement { id, targets });
-    rules.store(cx.view).map(|()| Reply::none())
+    rules.store(cx.view).map(|()| reply)
 }
 
 pub(super) fn check_sizes(targets: &Targets) -> Result<()> {
@@ -129,8 +137,10 @@ async fn check_new_targets(
     if let Some(accessor) = accessors.find(|it| mounts.auth_method(it).is_none()) {
         return Err(unknown("auth_method_accessors", accessor));
     }
+    // A type may be enabled only in a child namespace, or as a local mount of a secondary.
+    let mut types = added(|it| &it.auth_method_types).into_iter();
     if let Some(kind) =
-        added(|it| &it.auth_method_types).iter().find(|it| !mounts.has_auth_type(it))
+        types.find(|it| !mounts.has_auth_type(it) && !mounts.is_builtin_auth_type(it))
     {
         return Err(unknown("auth_method_types", kind));
     }
