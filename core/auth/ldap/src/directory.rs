@@ -1,8 +1,9 @@
 //! The questions to the directory: is this the user's password, and does the user still exist?
 //!
 //! Directories match many spellings of a name, also with other Unicode characters. A login counts
-//! only if the entry has the name as it was typed, except for case and blanks. So each name has one
-//! lockout counter and one record below `users/`.
+//! only if the entry has the name as it was typed, except for case and blanks.
+
+mod account_names;
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -41,6 +42,8 @@ pub(crate) struct Member {
     pub(crate) dn: String,
     /// Name of the login, in the spelling of the directory.
     pub(crate) name: String,
+    /// All names of the account, the canonical one first.
+    pub(crate) names: Vec<String>,
     /// First value of `userattr`.
     pub(crate) alias: Option<String>,
     pub(crate) groups: BTreeSet<String>,
@@ -52,10 +55,8 @@ pub(crate) struct Member {
 /// The result of the check of a password.
 pub(crate) enum Check {
     Correct(Member),
-    /// `is_found` is true if a search has shown that the user exists.
-    Wrong {
-        is_found: bool,
-    },
+    /// Has the unconfirmed names of the account, if a search has shown that the user exists.
+    Wrong(Vec<String>),
 }
 
 /// A question about one user.
@@ -249,7 +250,7 @@ impl Question {
             let found = self.find(connection).await;
             return Ok(match if is_correct { found? } else { None } {
                 Some((entry, name)) => Check::Correct(self.member(connection, &entry, name).await?),
-                None => Check::Wrong { is_found: false },
+                None => Check::Wrong(Vec::new()),
             });
         }
         self.bind_account(connection).await?;
@@ -261,7 +262,8 @@ impl Question {
                 self.bind_account(connection).await?;
                 Ok(Check::Correct(self.member(connection, &entry, name).await?))
             }
-            found => Ok(Check::Wrong { is_found: found.is_some() }),
+            Some((entry, name)) => self.directory.possible_names(&entry, &name).map(Check::Wrong),
+            None => Ok(Check::Wrong(Vec::new())),
         }
     }
 
@@ -295,8 +297,8 @@ impl Question {
         format!("cn={name},{}", self.directory.config.userdn).trim_end_matches(',').to_owned()
     }
 
-    /// Returns the only entry that matches the name and `userfilter`, and its spelling of the name.
-    async fn find(&self, connection: &Connection) -> Result<Option<(Entry, String)>> {
+    /// Returns the entry of a user that matches a filter, unless there are several.
+    async fn only_entry(&self, connection: &Connection, filter: &str) -> Result<Option<Entry>> {
         let directory = &*self.directory;
         let (base, scope) =
             match directory.searches_first() || !directory.config.upndomain.is_empty() {
@@ -307,10 +309,15 @@ impl Question {
         attributes.extend(account::ATTRIBUTES.map(str::to_owned));
         attributes.sort();
         attributes.dedup();
-        let (fields, filter) = ("userdn, userfilter and binddn", directory.filter(&self.name)?);
-        let search =
-            Search { fields, base: &base, scope, filter: &filter, attributes, page_size: 0 };
-        let Ok([entry]) = <[Entry; 1]>::try_from(connection.search(search).await?) else {
+        let fields = "userdn, userfilter and binddn";
+        let search = Search { fields, base: &base, scope, filter, attributes, page_size: 0 };
+        Ok(<[Entry; 1]>::try_from(connection.search(search).await?).ok().map(|[entry]| entry))
+    }
+
+    /// Returns the only entry that matches the name and `userfilter`, and its spelling of the name.
+    async fn find(&self, connection: &Connection) -> Result<Option<(Entry, String)>> {
+        let directory = &*self.directory;
+        let Some(entry) = self.only_entry(connection, &directory.filter(&self.name)?).await? else {
             return Ok(None);
         };
         let mut values: Vec<_> =
@@ -329,15 +336,18 @@ impl Question {
 
     async fn member(&self, connection: &Connection, entry: &Entry, name: String) -> Result<Member> {
         let config = &self.directory.config;
+        let login_names = self.login_names(connection, entry, &name).await?;
+        let names = self.with_name_in_dn(connection, entry, login_names.clone()).await?;
         if config.anonymous_group_search && !connection.bind("", "").await? {
             return Err(failed(
                 "the server refused an anonymous bind; unset anonymous_group_search",
             ));
         }
         Ok(Member {
-            groups: groups::of_user(&self.directory, connection, &entry.dn, &name).await?,
+            groups: groups::of_user(&self.directory, connection, &entry.dn, &login_names).await?,
             dn: entry.dn.clone(),
             name,
+            names,
             alias: entry.texts(&config.userattr).next().map(str::to_owned),
             password_changed: account::password_changed(entry),
             is_renewable: true,

@@ -15,12 +15,12 @@ use crate::{
 /// Number of SIDs that are looked up at the same time.
 const LOOKUPS_MAX: usize = 16;
 
-/// Returns the names of the groups of the user `name`, whose entry is at `dn`.
+/// Returns the names of the groups of the user with these login names, whose entry is at `dn`.
 pub(crate) async fn of_user(
     directory: &Directory,
     connection: &Connection,
     dn: &str,
-    name: &str,
+    login_names: &[String],
 ) -> Result<BTreeSet<String>> {
     let config = &directory.config;
     let entries = if config.use_token_groups {
@@ -28,7 +28,14 @@ pub(crate) async fn of_user(
     } else if !config.uses_group_filter() {
         Vec::new()
     } else {
-        let filter = directory.group_filter.render(&[("UserDN", dn), ("Username", name)])?;
+        let render = |name: &String| {
+            directory.group_filter.render(&[("UserDN", dn), ("Username", name.as_str())])
+        };
+        let filters = login_names.iter().map(render).collect::<Result<BTreeSet<_>>>()?;
+        let filter = match filters.len() {
+            1 => String::from_iter(filters),
+            _ => format!("(|{})", String::from_iter(filters)),
+        };
         let search = Search {
             fields: "groupdn, groupfilter and max_page_size",
             base: &config.groupdn,

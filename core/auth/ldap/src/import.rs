@@ -4,10 +4,11 @@
 //! `case_sensitive_names` is off, and must not give its policies to the name in lower case.
 
 use jiff::Timestamp;
-use sdk::{Data, Lockout, Nothing, PolicyNames, Result, View};
+use sdk::{Data, Lockout, PolicyNames, Result, View};
 
 use crate::{
-    login::{Imported, KNOWN, Session},
+    known::{KNOWN, Known},
+    login::{Imported, Session},
     mappings::{GROUPS, Group, USERS, User, check_length},
     names,
 };
@@ -30,7 +31,7 @@ pub fn lock(view: &dyn View, name: &str, last: Timestamp) -> Result<()> {
     let name = names::lower_case(&names::without_blanks(name));
     // No login accepts a name that has no key.
     let Ok(key) = names::key(&name) else { return Ok(()) };
-    KNOWN.put(&view.local(), &key, &Nothing {})?;
+    KNOWN.put(&view.local(), &key, &Known::default())?;
     Lockout::lock(view, &name, false, last)
 }
 

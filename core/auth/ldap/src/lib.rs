@@ -7,6 +7,7 @@ mod directory;
 mod filter;
 mod groups;
 pub mod import;
+mod known;
 mod login;
 mod mappings;
 mod names;
@@ -17,7 +18,7 @@ mod wire;
 
 use std::sync::Arc;
 
-use sdk::{Backend, BackgroundCall, Engine, Lockout, Result, Routes};
+use sdk::{Backend, BackgroundCall, Engine, Lockout, Result, Routes, View};
 
 /// Returns the backend for one mount.
 pub fn open() -> Arc<dyn Backend> {
@@ -52,6 +53,10 @@ impl Engine for LdapMethod {
             .write(mappings::write_user)
             .delete(mappings::delete_user);
         routes.task(rotation::run);
+    }
+
+    async fn user_names(&self, view: &dyn View, name: &str) -> Result<Vec<String>> {
+        known::names_of(view, name).await
     }
 
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {

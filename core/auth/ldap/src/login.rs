@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
+use logical::{Call, PeekView};
 use sdk::{
-    Alias, AuthMethod, Code, Collection, Context, Error, JsonSchema, Lockout, LoginTerms, Nothing,
-    Renewal, Result, Sensitive, Subject, Verdict, View,
+    Alias, AuthMethod, Code, Context, Error, JsonSchema, Lockout, LoginTerms, Renewal, Result,
+    Sensitive, Subject, Verdict, View,
 };
 use serde::{Deserialize, Serialize};
 
@@ -14,13 +15,10 @@ use crate::{
     config::{CONFIG, Config},
     connection::isolated,
     directory::{Check, Directory, Member, NO_USERS, Question},
+    known::{self, KNOWN},
     mappings::{self, Rights},
     names, rotation,
 };
-
-/// The names, in lower case, that the directory has confirmed. Each of them has its own lockout
-/// counter, while unknown names share a limited number. This is local data.
-pub(crate) const KNOWN: Collection<Nothing> = Collection::new("known/");
 
 const PASSWORD_BYTES_MAX: usize = 4096;
 
@@ -89,28 +87,53 @@ pub(crate) async fn login(
     let key = names::key(&lower_case)?;
     check_length(&given.password)?;
     let question = question(cx.view, name).await?;
-    let is_marked = KNOWN.contains(&cx.view.local(), &key).await?;
-    let is_known = mappings::has_user(cx.view, &key).await? || is_marked;
-    if Lockout::read(&cx, &lower_case, is_known).await?.is_locked() {
+    let stored = KNOWN.get(&cx.view.local(), &key).await?;
+    let is_known = mappings::has_user(cx.view, &key).await? || stored.is_some();
+    let stored = stored.unwrap_or_default().names;
+    if Lockout::read(&cx, stored.first().unwrap_or(&lower_case), is_known).await?.is_locked() {
         return Ok(Verdict::denied());
     }
     let checking = isolated(question.clone().check_password(given.password.clone(), cx.now));
     let check = cx.once(question.clone(), checking).await?;
-    let is_found = !matches!(*check, Check::Wrong { is_found: false });
-    if is_found && !is_marked {
-        KNOWN.put(&cx.view.local(), &key, &Nothing {})?;
+    let (Check::Correct(Member { names: found, .. }) | Check::Wrong(found)) = &*check;
+    let found: Vec<_> = found.iter().map(|it| names::lower_case(it)).collect();
+    let mut under = vec![lower_case.clone()];
+    let all = match &*check {
+        Check::Correct(_) => {
+            under.extend_from_slice(&found);
+            found
+        }
+        // Unconfirmed names only choose the counter of a failure, and replace no confirmed ones.
+        Check::Wrong(_) if stored.is_empty() => found,
+        Check::Wrong(_) => stored,
+    };
+    if !all.is_empty() {
+        known::store(cx.view, &under, &all).await?;
     }
-    let lockout = Lockout::read(&cx, &lower_case, is_known || is_found).await?;
+    let canonical = all.first().unwrap_or(&lower_case);
+    let lockout = Lockout::read(&cx, canonical, is_known || !all.is_empty()).await?;
+    // The name may be new, or other logins may have failed while the directory checked the password.
+    if lockout.is_locked() || is_any_locked(&cx, all.get(1..).unwrap_or_default()).await? {
+        return Ok(Verdict::denied());
+    }
     let Check::Correct(member) = &*check else {
         lockout.count_failure()?;
         return Ok(Verdict::refused(Code::InvalidRequest, REFUSAL));
     };
-    // Other logins may have failed while the directory checked the password.
-    if lockout.is_locked() {
-        return Ok(Verdict::denied());
-    }
     lockout.reset()?;
     accept(cx, &question.directory.config, member).await
+}
+
+/// Reports whether one of these names is locked out, as after an import or an upgrade.
+async fn is_any_locked(call: &Call<'_>, names: &[String]) -> Result<bool> {
+    let view = PeekView(call.view);
+    let call = Call { view: &view, ..*call };
+    for name in names {
+        if Lockout::read(&call, name, true).await?.is_locked() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn check_length(password: &Sensitive) -> Result<()> {
@@ -124,7 +147,7 @@ fn check_length(password: &Sensitive) -> Result<()> {
     }
 }
 
-async fn question(view: &dyn View, name: String) -> Result<Question> {
+pub(crate) async fn question(view: &dyn View, name: String) -> Result<Question> {
     let directory = CONFIG.get_parsed::<Directory>(view).await?;
     let directory = directory
         .ok_or_else(|| Error::invalid("ldap backend not configured; write its config first"))?;
@@ -135,7 +158,8 @@ async fn question(view: &dyn View, name: String) -> Result<Question> {
 }
 
 async fn accept(cx: Context<'_>, config: &Config, member: &Member) -> Result<Verdict<Session>> {
-    let username = mappings::folded(config, &member.name);
+    let typed = mappings::folded(config, &member.name);
+    let username = mappings::folded(config, member.names.first().unwrap_or(&member.name));
     let alias =
         if config.username_as_alias { Some(username.clone()) } else { member.alias.clone() };
     let Some(alias) = alias.filter(|name| !name.is_empty()) else {
@@ -144,18 +168,15 @@ async fn accept(cx: Context<'_>, config: &Config, member: &Member) -> Result<Ver
         return Ok(Verdict::refused(Code::InvalidRequest, text));
     };
     let rights = mappings::rights(cx.view, config, member).await?;
-    // Policy templates may use these values, so `rawUsername` does not depend on the spelling either.
-    let metadata = [("name", &username), ("rawUsername", &username), ("effectiveUsername", &alias)];
-    let metadata = metadata.map(|(key, value)| (key.to_owned(), value.clone())).into();
     let subject = Subject {
-        alias: Alias { name: alias, metadata },
+        alias: user_alias(&alias, &typed),
         display_name: username.clone(),
         metadata: [("username".to_owned(), username.clone())].into(),
         groups: aliases(rights.groups),
         policies: rights.policies,
     };
     let session = Session {
-        username,
+        username: typed.clone(),
         dn: member.dn.clone(),
         password_changed: member.password_changed.clone(),
         groups_hash: hash(&member.groups),
@@ -164,8 +185,24 @@ async fn accept(cx: Context<'_>, config: &Config, member: &Member) -> Result<Ver
     let mut verdict = config.token.accept(&cx, subject, session);
     if let Verdict::Accepted(accepted) = &mut verdict {
         accepted.login.renewable = member.is_renewable;
+        let path = format!("login/{}", names::lower_case(&username));
+        accepted.login.path = logical::path::check("path", &path).is_ok().then_some(path);
+        if config.username_as_alias && member.names.len() > 1 {
+            let all =
+                member.names.iter().map(|it| user_alias(&mappings::folded(config, it), &typed));
+            accepted.login.alias_candidates = all.collect();
+            accepted.login.alias_candidates.sort_by_key(|it| it.name != typed);
+        }
     }
     Ok(verdict)
+}
+
+/// Returns an alias with Vault's metadata. Policy templates may use these values, so `typed` must be
+/// in the spelling of the directory.
+fn user_alias(name: &str, typed: &str) -> Alias {
+    let metadata = [("name", typed), ("rawUsername", typed), ("effectiveUsername", name)];
+    let metadata = metadata.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+    Alias { name: name.to_owned(), metadata }
 }
 
 fn aliases(groups: BTreeSet<String>) -> Vec<Alias> {

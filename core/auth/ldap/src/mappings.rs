@@ -79,12 +79,15 @@ pub(crate) fn folded(config: &Config, name: &str) -> String {
     if config.case_sensitive_names { name.to_owned() } else { names::lower_case(name) }
 }
 
-/// Returns the rights of a user.
+/// Returns the rights of a user under all their names, so that no name evades a policy that denies.
 pub(crate) async fn rights(view: &dyn View, config: &Config, member: &Member) -> Result<Rights> {
-    let user = USERS.get(view, &names::key(&folded(config, &member.name))?).await?;
-    let User { groups, policies } = user.unwrap_or_default();
-    let groups: BTreeSet<_> = member.groups.iter().cloned().chain(groups).collect();
-    let mut policies = BTreeSet::from_iter(policies.0);
+    let (mut groups, mut policies) = (member.groups.clone(), BTreeSet::new());
+    for name in &member.names {
+        let key = names::key(&folded(config, name))?;
+        let user = USERS.get(&PeekView(view), &key).await?.unwrap_or_default();
+        groups.extend(user.groups);
+        policies.extend(user.policies.0);
+    }
     let mut limit = LoginLimit::policies();
     for group in &groups {
         // A group whose name cannot be stored has no policies.

@@ -10,7 +10,7 @@ const FILTER_BYTES_MAX: usize = 256 << 10;
 /// Maximum depth of parentheses. The parser of filters is recursive.
 const DEPTH_MAX: usize = 32;
 /// A value that shows where a filter has the name of the user.
-const MARK: &str = "\u{1}";
+pub(crate) const MARK: &str = "\u{1}";
 
 /// A filter such as `(uid={{.Username}})`.
 pub(crate) struct Template {

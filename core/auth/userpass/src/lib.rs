@@ -9,7 +9,7 @@ mod users;
 
 use std::sync::Arc;
 
-use sdk::{Backend, BackgroundCall, Engine, Lockout, Result, Routes};
+use sdk::{Backend, BackgroundCall, Engine, Lockout, Result, Routes, View};
 
 /// Returns the backend for one mount.
 pub fn open() -> Arc<dyn Backend> {
@@ -39,6 +39,10 @@ impl Engine for Userpass {
             .at("users/:username/policies", "Changes the policies of a user.")
             .ignoring_case()
             .write(users::set_policies);
+    }
+
+    async fn user_names(&self, _: &dyn View, name: &str) -> Result<Vec<String>> {
+        Ok(users::RESOURCE.key(name).into_iter().collect())
     }
 
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {

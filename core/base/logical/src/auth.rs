@@ -90,6 +90,14 @@ pub struct Login {
     pub internal: crate::Data,
     /// Name of the user in the auth method, which links the login to an identity.
     pub alias: Option<Alias>,
+    /// All names of a user who has several, the preferred one first. The first of them that is an
+    /// entity alias already replaces `alias`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub alias_candidates: Vec<Alias>,
+    /// Path of the login within the mount, with the canonical name of the user. `None` stands for
+    /// the path of the request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub path: Option<String>,
     /// Custom metadata that the role gives to the alias of the user's entity.
     pub alias_custom_metadata: BTreeMap<String, String>,
     /// Groups of the user in the auth method.

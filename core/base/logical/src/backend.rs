@@ -72,6 +72,13 @@ pub trait Backend: Send + Sync {
         Ok(None)
     }
 
+    /// Returns the names under which an auth method keeps the lockout and the tokens of the user who
+    /// logs in as `name`, the canonical one first. Returns none if names count as they are written.
+    async fn user_names(&self, view: &dyn View, name: &str) -> Result<Vec<String>> {
+        let _ = (view, name);
+        Ok(Vec::new())
+    }
+
     /// Handles a request to the backend's mount.
     async fn handle(&self, call: Call<'_>) -> Result<Response>;
 

@@ -75,6 +75,7 @@ mod tools;
 mod twins;
 mod ui_headers;
 mod unwrapped;
+mod user_names;
 mod values;
 mod verify;
 mod versions;

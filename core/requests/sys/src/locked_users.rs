@@ -6,7 +6,7 @@ use mount::{Mount, MountClass};
 use sdk::{Context, Flag, JsonSchema, Lockout, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
 
-use crate::Services;
+use crate::{Services, user_names};
 
 #[derive(Deserialize, JsonSchema)]
 struct Filter {
@@ -19,7 +19,7 @@ struct Filter {
 struct User {
     /// Accessor of the auth method.
     mount_accessor: String,
-    /// Name of the user, as the list shows it.
+    /// Name of the user, as in the list or in a login.
     alias_identifier: String,
 }
 
@@ -86,10 +86,22 @@ async fn list(sys: &Services, cx: Context<'_>, filter: Filter) -> Result<Reply<L
 
 /// Unlocks a user. As in Vault, an unknown auth method or user is no error.
 async fn unlock(sys: &Services, cx: Context<'_>, user: User) -> Result<Reply> {
+    let mut reply = Reply::none();
     for mount in methods(sys, &user.mount_accessor)? {
-        Lockout::unlock(&mount.view(cx.view), &user.alias_identifier)?;
+        let view = mount.view(cx.view);
+        let (names, warning) = user_names::all(&mount, &cx, &user.alias_identifier).await;
+        // One commit could not delete the counters of all names of a user.
+        let mut locked = Lockout::locked(&view, &mount.info, cx.now).await?;
+        locked.retain(|name| names.contains(name));
+        for name in locked.iter().chain(names.first()) {
+            user_names::check_denial(sys, &cx, &user.alias_identifier, name).await?;
+            Lockout::unlock(&view, name)?;
+        }
+        if let Some(warning) = warning {
+            reply = reply.with_notice(&warning);
+        }
     }
-    Ok(Reply::none())
+    Ok(reply)
 }
 
 /// Returns the auth method with this accessor, or all if it is empty. `auth/token` has no users.

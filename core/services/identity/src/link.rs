@@ -175,6 +175,28 @@ impl Identities {
     }
 }
 
+/// Gives a login the first of its candidates that is an alias already. Returns the entities of the
+/// other candidates, which the user has from Vault, an operator or an earlier release.
+pub(crate) async fn choose_alias(
+    view: &dyn View,
+    mount_accessor: &str,
+    login: &mut Login,
+) -> Result<Vec<String>> {
+    let mut entities = Vec::new();
+    for alias in std::mem::take(&mut login.alias_candidates).into_iter().rev() {
+        let key = store::alias_key(mount_accessor, &alias.name);
+        if let Some((entity, _)) = Entity::by_alias_key(&PeekView(view), &key).await? {
+            if entity.disabled {
+                return Err(Error::no_token());
+            }
+            login.alias = Some(alias);
+            entities.push(entity.id);
+        }
+    }
+    entities.pop();
+    Ok(entities)
+}
+
 /// Updates the index of external groups for an alias that gets these groups.
 fn index_groups(
     view: &dyn View,

@@ -124,6 +124,10 @@ impl<E: Engine> Backend for Mounted<E> {
         self.engine.login_role(login).await
     }
 
+    async fn user_names(&self, view: &dyn logical::View, name: &str) -> Result<Vec<String>> {
+        self.engine.user_names(view, name).await
+    }
+
     async fn handle(&self, call: Call<'_>) -> Result<Response> {
         if let Some(result) = E::intercept(&call) {
             return Ok(result?.into_response());

@@ -44,6 +44,17 @@ pub trait Engine: Send + Sync + Sized + 'static {
         async { Ok(None) }
     }
 
+    /// Returns the names under which an auth method keeps the lockout and the tokens of the user who
+    /// logs in as `name`, the canonical one first. Returns none if names count as they are written.
+    fn user_names(
+        &self,
+        view: &dyn View,
+        name: &str,
+    ) -> impl Future<Output = Result<Vec<String>>> + Send {
+        let _ = (view, name);
+        async { Ok(Vec::new()) }
+    }
+
     /// Does regular maintenance. The active node calls this about once a minute for each mount.
     fn periodic(&self, call: BackgroundCall<'_>) -> impl Future<Output = Result<()>> + Send {
         let _ = call;

@@ -15,6 +15,9 @@ use crate::{
 };
 
 const MFA_HEADER: &str = "x-vault-mfa";
+/// `strongroom login` recognizes this warning by the path in it.
+const WRAPPED_MFA: &str = "The wrapped response has no token, because this login needs a second \
+                           factor. Unwrap it, and send the code to sys/mfa/validate.";
 
 /// Returns the response to an authorized request. All writes go into the transaction of `view`.
 pub(crate) async fn execute(
@@ -189,8 +192,9 @@ async fn issue_token(
     let name = format!("{}{}", target.mount.record.path.replace('/', "-"), login.display_name);
     name.strip_suffix('-').unwrap_or(&name).clone_into(&mut login.display_name);
     // Another spelling of a user's name must not evade a revocation by prefix.
-    let lower = target.path_in_lower_case();
-    let path = lower.as_deref().unwrap_or(&identified.routed.request.path);
+    let canonical = login.path.take().map(|path| format!("{}{path}", target.mount.path()));
+    let canonical = canonical.or_else(|| target.path_in_lower_case());
+    let path = canonical.as_deref().unwrap_or(&identified.routed.request.path);
     let (routed, now) = (&identified.routed, identified.now);
     let headers = routed.request.headers.iter().chain(routed.withheld_headers);
     let codes = Codes::of_headers(headers.filter(|it| it.0 == MFA_HEADER).map(|it| it.1.as_str()));
@@ -250,6 +254,7 @@ async fn wrap(
     let info = identified.namespace().access.wrapping.wrap(view, request).await?;
     // The client that has sent the parameters does not see the wrapped warning about them.
     let mut outer = Response::none();
+    outer.warnings.extend(response.mfa_requirement.is_some().then(|| WRAPPED_MFA.to_owned()));
     outer.report_ignored(response.ignored_parameters().as_slice());
     Ok(Response {
         wrap_info: Some(Box::new(info)),

@@ -12,7 +12,9 @@ use super::{
     keys::{Guess, Keys},
     rules::{Lineage, Method},
 };
-use crate::{Change, Identities, Link, Profile, change::Work, tickets::Tickets};
+use crate::{
+    Change, Identities, Link, Profile, change::Work, link::choose_alias, tickets::Tickets,
+};
 
 pub(super) const PENDING: Tickets<PendingLogin> = Tickets::new("mfa/pending/", 8);
 
@@ -40,6 +42,9 @@ pub struct PendingLogin {
     /// ID and external groups of the user's alias at the first step.
     #[serde(default)]
     alias: Option<AliasState>,
+    /// IDs of the entities that the user has under other names in this auth method.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    other_entities: Vec<String>,
 }
 
 type AliasState = (String, BTreeMap<String, String>);
@@ -72,7 +77,16 @@ impl PendingLogin {
     pub fn new(login: Login, path: &str, accessor: &str, kind: &str) -> Self {
         let [path, accessor, kind] = [path, accessor, kind].map(str::to_owned);
         let (enforcements, new_keys) = (Vec::new(), BTreeMap::new());
-        Self { login, path, accessor, kind, enforcements, new_keys, alias: None }
+        Self {
+            login,
+            path,
+            accessor,
+            kind,
+            enforcements,
+            new_keys,
+            alias: None,
+            other_entities: Vec::new(),
+        }
     }
 
     /// Names the user in the audit entry of the response, whatever the result of the request is.
@@ -136,6 +150,15 @@ impl Demands {
                 self.keys.get(other).is_none_or(|key| guess.is_some_and(|it| key.has_accepted(it)))
                     && (other != id || method.settings.enable_self_enrollment)
             })
+    }
+
+    /// Reports whether these demands have each enforcement of `other`, and a key where it has one.
+    fn covers(&self, other: &Self) -> bool {
+        other.enforcements.iter().all(|(name, methods)| {
+            let has_key = |keys: &Keys| methods.iter().any(|it| keys.get(&it.0).is_some());
+            self.enforcements.iter().any(|it| it.0 == *name)
+                && (has_key(&self.keys) || !has_key(&other.keys))
+        })
     }
 
     /// Returns the member `mfa_constraints`. The methods that the user can use come first.
@@ -235,6 +258,7 @@ impl Identities {
         let mount = &self.mount_view(view)?;
         let lineage = self.lineage(mount).await?;
         pending.login.entity_id.clear();
+        pending.other_entities = choose_alias(mount, &pending.accessor, &mut pending.login).await?;
         if let Some(link) = pending.link() {
             link.check()?;
             let link = if lineage.has_enforcements() { link.bare() } else { link };
@@ -249,7 +273,8 @@ impl Identities {
             pending.note_user(memo);
             if codes.is_empty() {
                 let enforcements = demands.enforcements.iter().map(|it| it.0.clone()).collect();
-                let alias = pending.alias_in(&demands.profile);
+                let own = self.profile_in_mount(mount, &pending.login.entity_id).await?;
+                let alias = own.and_then(|profile| pending.alias_in(&profile));
                 let pending = PendingLogin { enforcements, alias, ..pending.clone() };
                 let id = PENDING.issue(mount, &demands.profile.entity.id, pending, now).await?;
                 let constraints = demands.constraints();
@@ -316,7 +341,8 @@ impl Identities {
         self.link(view, memo, Link { creates: false, ..link }).await.map(drop)
     }
 
-    /// Returns what a login must show, or `None` if no enforcement applies.
+    /// Returns what a login must show, or `None` if no enforcement applies. If the user has several
+    /// entities, the strictest one counts, with its keys.
     pub(super) async fn demands(
         &self,
         view: &dyn View,
@@ -329,6 +355,32 @@ impl Identities {
                 None => Ok(None),
             };
         };
+        let mut all = Vec::from_iter(self.demands_of(view, lineage, pending, profile).await?);
+        for id in &pending.other_entities {
+            let Some(other) = self.profile_in_mount(view, id).await? else { continue };
+            if other.entity.disabled {
+                return Err(Error::denied());
+            }
+            all.extend(self.demands_of(view, lineage, pending, other).await?);
+        }
+        match all.iter().position(|one| all.iter().all(|other| one.covers(other))) {
+            Some(index) => Ok(Some(all.swap_remove(index))),
+            None if all.is_empty() => Ok(None),
+            None => Err(Error::new(
+                Code::PermissionDenied,
+                "permission denied: this user has several entities that need different MFA \
+                 methods; ask an administrator to merge the entities",
+            )),
+        }
+    }
+
+    async fn demands_of(
+        &self,
+        view: &dyn View,
+        lineage: &Lineage,
+        pending: &PendingLogin,
+        profile: Arc<Profile>,
+    ) -> Result<Option<Demands>> {
         let after = self.profile_after(view, &profile, pending.link()).await?;
         let mut enforcements = applying(lineage, pending, Some(&*after));
         // The first factor alone must not end an enforcement, as with a role that reports no groups.

@@ -160,6 +160,8 @@ impl TokenParams {
             alias_custom_metadata: self.alias_metadata.clone(),
             groups: subject.groups,
             entity_id: String::new(),
+            alias_candidates: Vec::new(),
+            path: None,
             failures_key: None,
             quota_role: String::new(),
         }
