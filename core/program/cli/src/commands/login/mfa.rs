@@ -2,7 +2,7 @@
 
 use std::io::{IsTerminal, stdin};
 
-use client::ApiRequest;
+use client::{ApiRequest, Token};
 use serde_json::{Map, Value, json};
 use terminal::{
     failure::{Failure, Outcome},
@@ -11,7 +11,7 @@ use terminal::{
 };
 
 use super::attempt::Attempt;
-use crate::prompt;
+use crate::{prompt, session::Session};
 
 /// Number of times that the user can enter the codes.
 const TRIES_MAX: usize = 3;
@@ -21,8 +21,9 @@ const RETRIED: [&str; 2] = ["failed to validate TOTP", "code already used"];
 /// Asks for the codes that a response demands, and returns the response with the token. Without a
 /// terminal, returns the demand, so that a script can call `sys/mfa/validate`.
 pub(super) fn complete(attempt: &Attempt<'_>, secret: Secret) -> Outcome<Secret> {
-    let requirement = secret.auth().and_then(|auth| auth.get("mfa_requirement")?.as_object());
     let is_interactive = stdin().is_terminal() && !attempt.args.flags.is("non-interactive");
+    let secret = unwrap_demand(attempt, secret, is_interactive)?;
+    let requirement = secret.auth().and_then(|auth| auth.get("mfa_requirement")?.as_object());
     let Some(requirement) = requirement.filter(|_| is_interactive) else { return Ok(secret) };
     let id = requirement.get("mfa_request_id");
     let constraints = requirement.get("mfa_constraints").and_then(Value::as_object);
@@ -35,7 +36,7 @@ pub(super) fn complete(attempt: &Attempt<'_>, secret: Secret) -> Outcome<Secret>
         methods.iter().filter(|it| it.get("self_enrollment_enabled") == Some(&Value::Bool(true)))
     {
         let body = json!({"mfa_request_id": id, "method_id": text(method, "id")});
-        let key = send(attempt, "identity/mfa/method/totp/self-enroll", body)?;
+        let key = send_unwrapped(attempt, None, "identity/mfa/method/totp/self-enroll", body)?;
         out::warning(&format!(
             "You have no key yet. Add this one to your authenticator app:\n\n  {}\n",
             text(key.data(), "url")
@@ -44,7 +45,7 @@ pub(super) fn complete(attempt: &Attempt<'_>, secret: Secret) -> Outcome<Secret>
     let mut tries = 1;
     loop {
         let body = json!({"mfa_request_id": id, "mfa_payload": ask(&methods)?});
-        match send(attempt, "sys/mfa/validate", body) {
+        match send(&attempt.session, "sys/mfa/validate", body) {
             Err(Failure::Remote(why))
                 if tries < TRIES_MAX && RETRIED.iter().any(|it| why.contains(it)) =>
             {
@@ -54,6 +55,31 @@ pub(super) fn complete(attempt: &Attempt<'_>, secret: Secret) -> Outcome<Secret>
             result => return result,
         }
     }
+}
+
+/// Unwraps a response that has a demand for codes instead of a token. Returns any other unchanged.
+fn unwrap_demand(attempt: &Attempt<'_>, secret: Secret, is_interactive: bool) -> Outcome<Secret> {
+    let is_demand = secret.warnings().iter().any(|it| it.contains("sys/mfa/validate"));
+    let token = secret.wrap_info().and_then(|info| Token::parse(info.get("token")?.as_str()?));
+    match token.filter(|_| is_demand) {
+        None => Ok(secret),
+        token if is_interactive => send_unwrapped(attempt, token, "sys/wrapping/unwrap", json!({})),
+        Some(_) => Err(Failure::remote(
+            "You are not logged in: this login needs a one-time code. Add -mfa=METHOD:CODE.",
+        )),
+    }
+}
+
+/// Sends a request whose response the command must read itself, also with `-wrap-ttl`.
+fn send_unwrapped(
+    attempt: &Attempt<'_>,
+    token: Option<Token>,
+    path: &str,
+    body: Value,
+) -> Outcome<Secret> {
+    let mut session = Session::without_stored_token(attempt.args)?.without_wrapping();
+    session.use_token(token);
+    send(&session, path, body)
 }
 
 fn ask(methods: &[&Value]) -> Outcome<Map<String, Value>> {
@@ -71,10 +97,9 @@ fn ask(methods: &[&Value]) -> Outcome<Map<String, Value>> {
     methods.iter().map(code_of).collect()
 }
 
-fn send(attempt: &Attempt<'_>, path: &str, body: Value) -> Outcome<Secret> {
-    let reply = attempt
-        .session
-        .request("Error validating the second factor", &ApiRequest::put(path, body))?;
+fn send(session: &Session, path: &str, body: Value) -> Outcome<Secret> {
+    let reply =
+        session.request("Error validating the second factor", &ApiRequest::put(path, body))?;
     Secret::of(&reply)
         .ok_or_else(|| Failure::remote("Error validating the second factor: the response is empty"))
 }
