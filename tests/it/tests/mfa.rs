@@ -4,6 +4,7 @@ mod clusters;
 mod commands;
 mod enrolment;
 mod groups;
+mod names;
 
 use std::process::Command;
 
@@ -230,7 +231,6 @@ async fn a_parent_demands_codes_in_its_namespaces() {
     let team = root.with(|it| it.namespace = "team".to_owned());
     let (entity, _) = staff(&team).await;
     let method = method(&root, json!({})).await;
-    root.write("sys/auth/own", json!({"type": "userpass"})).await;
     enforce(&root, "all", &method, json!({"auth_method_types": "userpass"})).await;
     // The tenant can neither see nor replace the rule.
     team.ok("DELETE identity/mfa/login-enforcement/all", Value::Null).await;

@@ -119,6 +119,31 @@ async fn a_code_gives_tokens_once_and_the_access_token_opens_nothing_else() {
 }
 
 #[tokio::test]
+async fn max_age_counts_from_the_login_also_for_tokens_that_the_user_creates() {
+    let (_server, root) = dev().await;
+    let ((entity, ada), app) = (user(&root).await, App::create(&root, json!({})).await);
+    refused(&app.authorize(&ada, json!({"max_age": 0})).await, 400, "max_age_violation");
+    let policy = r#"path "auth/token/create*" { capabilities = ["update"] }"#;
+    root.write("sys/policies/acl/own", json!({ "policy": policy })).await;
+    root.write("auth/token/roles/r", json!({"allowed_entity_aliases": "ada"})).await;
+    let accessor = root.read("sys/auth").await["token/"]["accessor"].take();
+    let alias = json!({"name": "ada", "mount_accessor": accessor, "canonical_id": entity});
+    root.write("identity/entity-alias", alias).await;
+    let login = ada.read("auth/token/lookup-self").await["creation_time"].take();
+    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+    let mut holder = ada;
+    for (path, body) in
+        [("", json!({})), ("/r", json!({"entity_alias": "ada"})), ("", json!({"type": "batch"}))]
+    {
+        let created = holder.call(&format!("POST auth/token/create{path}"), body).await;
+        holder = root.with_token(&token(&created));
+        refused(&app.authorize(&holder, json!({"max_age": 1})).await, 400, "max_age_violation");
+        let code = app.code(&holder, json!({"max_age": 3600})).await;
+        assert_eq!(claims(&app.redeem(&root, &code, json!({})).await)["auth_time"], login);
+    }
+}
+
+#[tokio::test]
 async fn a_code_is_bound_to_its_client_address_and_verifier() {
     let (_server, root) = dev().await;
     let ((_, ada), app) = (user(&root).await, App::create(&root, json!({})).await);

@@ -63,6 +63,23 @@ async fn the_audit_log_has_no_secret_of_mfa_or_of_the_provider() {
 }
 
 #[tokio::test]
+async fn the_audit_log_hashes_secrets_that_are_sent_as_numbers() {
+    let shared = Shared::get().await;
+    let root = namespace(&shared, "audited-numbers").await;
+    let user = User::create(&root).await;
+    let number: u32 = user.code(0).parse().unwrap();
+    let id = begin(&root).await["mfa_request_id"].take();
+    let body = json!({"mfa_request_id": id, "mfa_payload": {"phone": [number]}, "code": number});
+    token(&root.call("POST sys/mfa/validate", body).await);
+    root.call("POST auth/token/lookup", json!({ "token": number })).await;
+    root.call("POST sys/tools/hash", json!({ "input": number })).await;
+    let log = shared.hashed_log();
+    for start in ["\"phone\":[", "\"code\":", "\"token\":", "\"input\":"] {
+        assert!(log.contains(start) && !log.contains(&format!("{start}{number}")), "{start}");
+    }
+}
+
+#[tokio::test]
 async fn the_audit_log_names_whose_second_factor_is_asked_for_guessed_or_passed() {
     let shared = Shared::get().await;
     let root = namespace(&shared, "named-user").await;

@@ -65,6 +65,22 @@ async fn our_login_shows_a_new_key_and_asks_again_after_a_wrong_code() {
 }
 
 #[tokio::test]
+async fn a_wrapped_login_asks_for_the_code_or_fails() {
+    let (server, root) = dev().await;
+    let (entity, _) = staff(&root).await;
+    let method = method(&root, json!({"enable_self_enrollment": true})).await;
+    enforce(&root, "all", &method, json!({"identity_entity_ids": entity})).await;
+    let mut script = Prompt::open(&binary(), "-wrap-ttl=1m -non-interactive", &server);
+    assert!(!script.0.0.wait().unwrap().success());
+    script.shows("not logged in", 1);
+    let mut prompt = Prompt::open(&binary(), "-wrap-ttl=1m", &server);
+    let screen = prompt.shows("One-time code", 1);
+    let url = screen.split_whitespace().find(|it| it.starts_with("otpauth://")).unwrap();
+    prompt.enter(&code(url, 0));
+    prompt.shows("wrapped_accessor", 1);
+}
+
+#[tokio::test]
 async fn the_login_of_vault_asks_for_the_code() {
     let (server, root) = dev().await;
     let user = User::create(&root).await;

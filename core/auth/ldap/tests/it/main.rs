@@ -8,6 +8,7 @@ mod configuration;
 mod connections;
 #[cfg(test)]
 mod logins;
+mod names;
 #[cfg(test)]
 mod scripted;
 #[cfg(test)]

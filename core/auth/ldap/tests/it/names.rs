@@ -1,0 +1,70 @@
+//! Accounts that have several names.
+
+use sdk::{Lockout, testing::Kit};
+use serde_json::json;
+use testkit::slapd::Slapd;
+
+use crate::support::{REFUSAL, assert_fails, groups, login, login_with, mount, set};
+
+const MAIL: &str = "ada@example.org";
+const BOB: &str = "uid=bob,ou=people,dc=test";
+
+async fn by_uid_or_mail(slapd: &Slapd) -> Kit {
+    let filter = "(|(mail={{.Username}})(uid={{.Username}}))";
+    mount(slapd.config(), json!({"userfilter": filter, "username_as_alias": true})).await
+}
+
+#[tokio::test]
+async fn each_name_gets_the_same_alias_groups_and_policies() {
+    let slapd = Slapd::start();
+    let by = |it: &str| json!({"userfilter": format!("(|{it}(uid={{{{.Username}}}}))")});
+    for (config, second) in [
+        (by("(mail={{.Username}})"), MAIL),
+        (by(r"(mail=\41{{.Username}}.ORG)"), "da@example"),
+        (by("(mail={{.Username}}.*)"), "ada@example"),
+        (json!({"upndomain": "corp.test", "enable_samaccountname_login": true}), "old-ada"),
+    ] {
+        let mut kit = by_uid_or_mail(&slapd).await;
+        kit.write("config", json!({"userfilter": ""})).await.unwrap();
+        kit.write("config", config).await.unwrap();
+        kit.write("users/ada", json!({"policies": "first"})).await.unwrap();
+        kit.write(&format!("users/{second}"), json!({"policies": "second"})).await.unwrap();
+        for name in [second, "ada"] {
+            let token = login(&mut kit, name).await.unwrap();
+            assert_eq!(token.policies, ["first", "second"], "{second}");
+            assert_eq!(groups(&token), ["Staff", "a/b"]);
+            kit.renew_login("login/ada", &token).await.unwrap();
+            assert_eq!([token.alias.unwrap().name, token.path.unwrap()], ["ada", "login/ada"]);
+        }
+    }
+}
+
+#[tokio::test]
+async fn all_names_share_one_lockout() {
+    let slapd = Slapd::start();
+    let mut kit = by_uid_or_mail(&slapd).await;
+    kit.mount.lockout.threshold = 2;
+    for name in [MAIL, "ada"] {
+        assert_eq!(login_with(&mut kit, name, "wrong").await.unwrap_err().public, REFUSAL);
+    }
+    assert_eq!(Lockout::locked(&kit.storage, &kit.mount, kit.now).await.unwrap(), ["ada"]);
+    auth_ldap::import::lock(&kit.storage, "Bob@example.org", kit.now).unwrap();
+    for name in [MAIL, "ada", "bob"] {
+        assert_fails(login_with(&mut kit, name, "wrong").await, "permission denied");
+        assert_fails(login(&mut kit, name).await, "permission denied");
+    }
+}
+
+#[tokio::test]
+async fn a_name_that_another_entry_has_gives_no_rights() {
+    let slapd = Slapd::start();
+    let mut kit = by_uid_or_mail(&slapd).await;
+    kit.write("users/ada", json!({"policies": "own"})).await.unwrap();
+    set(&slapd, BOB, "mail", &["ada"]).await;
+    let bob = login(&mut kit, "bob").await.unwrap();
+    assert!(bob.policies.is_empty() && bob.groups.is_empty() && bob.alias_candidates.is_empty());
+    // Now `ada` is the login name of Bob, and only the DN of Ada has it.
+    kit.write("config", json!({"userfilter": "(mail={{.Username}})"})).await.unwrap();
+    let ada = login(&mut kit, MAIL).await.unwrap();
+    assert!(ada.policies.is_empty() && ada.alias_candidates.is_empty());
+}

@@ -1,0 +1,146 @@
+//! One user under several names: entities, MFA, lockouts and revocations.
+
+use testkit::slapd::{PASSWORD, Slapd};
+
+use super::*;
+
+const MAIL: &str = "ada@example.org";
+const BY_UID: &str = "(uid={{.Username}})";
+const BY_MAIL: &str = "(mail={{.Username}})";
+const BY_BOTH: &str = "(|(mail={{.Username}})(uid={{.Username}}))";
+
+/// Enables the auth method `ldap`, and returns its accessor.
+async fn mount(root: &Api, slapd: &Slapd, filter: &str) -> String {
+    root.write("sys/auth/ldap", json!({"type": "ldap"})).await;
+    root.write("auth/ldap/config", slapd.config()).await;
+    set_filter(root, filter).await;
+    text(&root.read("sys/auth").await["ldap/"]["accessor"])
+}
+
+async fn set_filter(root: &Api, filter: &str) {
+    root.write("auth/ldap/config", json!({"userfilter": filter, "username_as_alias": true})).await;
+}
+
+async fn log_in(root: &Api, name: &str) -> Reply {
+    let line = format!("POST auth/ldap/login/{name}");
+    root.with_token("").call(&line, json!({ "password": PASSWORD })).await
+}
+
+fn auth(reply: &Reply, member: &str) -> Value {
+    reply.member("auth").unwrap_or_else(|| panic!("{}", reply.text))[member].clone()
+}
+
+async fn works(root: &Api, token: &str) -> bool {
+    root.with_token(token).status("GET auth/token/lookup-self", Value::Null).await == 200
+}
+
+/// Creates an alias with an entity of its own, and returns the ID of the entity.
+async fn alias(root: &Api, accessor: &str, name: &str) -> String {
+    let body = json!({"name": name, "mount_accessor": accessor});
+    text(&root.write("identity/entity-alias", body).await["canonical_id"])
+}
+
+#[tokio::test]
+async fn each_name_of_an_account_finds_its_existing_alias() {
+    let ((_server, root), slapd) = (dev().await, Slapd::start());
+    let accessor = mount(&root, &slapd, BY_BOTH).await;
+    let bob = alias(&root, &accessor, "bob@example.org").await;
+    assert_eq!(auth(&log_in(&root, "bob").await, "entity_id"), bob);
+    let ada = auth(&log_in(&root, MAIL).await, "entity_id");
+    // Vault 2 calls the alias `ada` even if the filter accepts only the address.
+    for (filter, name) in [(BY_BOTH, "ada"), (BY_UID, "ada"), (BY_MAIL, MAIL)] {
+        set_filter(&root, filter).await;
+        assert_eq!(auth(&log_in(&root, name).await, "entity_id"), ada, "{filter}");
+    }
+}
+
+#[tokio::test]
+async fn a_second_entity_stays_but_evades_neither_mfa_nor_a_disabled_entity() {
+    let ((_server, root), slapd) = (dev().await, Slapd::start());
+    let accessor = mount(&root, &slapd, BY_BOTH).await;
+    let (first, second) =
+        (alias(&root, &accessor, "ada").await, alias(&root, &accessor, MAIL).await);
+    let phone = method(&root, json!({"enable_self_enrollment": true})).await;
+    let url = key(&root, &phone, &first).await;
+    let targets = [json!({ "identity_entity_ids": first }), json!({"auth_method_types": "ldap"})];
+    for (period, target) in (0..).zip(targets) {
+        enforce(&root, "rule", &phone, target).await;
+        let pending = auth(&log_in(&root, MAIL).await, "mfa_requirement");
+        let body = json!({"mfa_request_id": pending["mfa_request_id"], "method_id": phone});
+        refused(&root.call(&format!("POST {TOTP}/self-enroll"), body).await, 403, "cannot create");
+        let reply = validate(&root, &pending, &[(&phone, &code(&url, period))]).await;
+        assert_eq!(auth(&reply, "entity_id"), second);
+    }
+    enforce(&root, "other", &phone, json!({ "identity_entity_ids": second })).await;
+    refused(&log_in(&root, MAIL).await, 403, "merge the entities");
+    for name in ["rule", "other"] {
+        root.ok(&format!("DELETE identity/mfa/login-enforcement/{name}"), Value::Null).await;
+    }
+    assert_eq!(auth(&log_in(&root, "ada").await, "entity_id"), first);
+    root.write(&format!("identity/entity/id/{first}"), json!({"disabled": true})).await;
+    assert_eq!(log_in(&root, MAIL).await.status, 403);
+}
+
+#[tokio::test]
+async fn an_unlock_takes_any_name_of_the_user() {
+    let ((_server, root), slapd) = (dev().await, Slapd::start());
+    let (ldap, (_, userpass)) = (mount(&root, &slapd, BY_BOTH).await, staff(&root).await);
+    for (path, accessor, right, name) in
+        [("ldap", ldap, PASSWORD, "Ada@example.org"), ("staff", userpass, "secret", "ADA")]
+    {
+        let rules = json!({"user_lockout_config": {"lockout_threshold": "1"}});
+        root.write(&format!("sys/auth/{path}/tune"), rules).await;
+        let (line, right) = (format!("POST auth/{path}/login/ada"), json!({ "password": right }));
+        assert_eq!(root.status(&line, json!({"password": "wrong"})).await, 400);
+        assert_eq!(root.status(&line, right.clone()).await, 403);
+        root.write(&format!("sys/locked-users/{accessor}/unlock/{name}"), json!({})).await;
+        token(&root.call(&line, right).await);
+    }
+}
+
+#[tokio::test]
+async fn a_revocation_by_path_covers_all_names_also_without_the_directory() {
+    let ((_server, root), slapd) = (dev().await, Slapd::start());
+    mount(&root, &slapd, BY_MAIL).await;
+    let mut tokens = vec![token(&log_in(&root, MAIL).await)];
+    set_filter(&root, BY_BOTH).await;
+    tokens.push(token(&log_in(&root, MAIL).await));
+    let found = root.with_token(&tokens[1]).read("auth/token/lookup-self").await;
+    assert_eq!(found["path"], "auth/ldap/login/ada");
+    // The account loses the name in the path of its first token.
+    set_filter(&root, BY_UID).await;
+    tokens.push(token(&log_in(&root, "ada").await));
+    let bob = token(&log_in(&root, "bob").await);
+    drop(slapd);
+
+    let line = "POST sys/leases/revoke-prefix/auth/ldap/login";
+    root.ok(&format!("{line}/ADA"), json!({})).await;
+    for token in tokens {
+        assert!(!works(&root, &token).await);
+    }
+    assert!(works(&root, &bob).await);
+    let reply = root.call(&format!("{line}/cy"), json!({})).await;
+    assert!(reply.notice().unwrap().contains("other names"), "{reply:?}");
+}
+
+#[tokio::test]
+async fn another_spelling_evades_no_denial_of_a_revocation_or_an_unlock() {
+    let (_server, root) = dev().await;
+    let (_, accessor) = staff(&root).await;
+    let ada = token(&root.call(LOGIN, password()).await);
+    let unlock = format!("sys/locked-users/{accessor}/unlock");
+    for path in [unlock.as_str(), "sys/leases/revoke-prefix/auth/staff/login"] {
+        let policy = format!(
+            "path \"{path}/*\" {{ capabilities = [\"update\", \"sudo\"] }}\n\
+             path \"{path}/ada\" {{ capabilities = [\"deny\"] }}"
+        );
+        root.write("sys/policies/acl/desk", json!({ "policy": policy })).await;
+        let created = root.call("POST auth/token/create", json!({"policies": ["desk"]})).await;
+        let desk = root.with_token(&token(&created));
+        assert_eq!(desk.status(&format!("POST {path}/BOB"), json!({})).await, 204);
+        assert_eq!(desk.status(&format!("POST {path}/ADA"), json!({})).await, 403);
+        assert!(works(&root, &ada).await);
+        root.write(&format!("{path}/ADA"), json!({})).await;
+    }
+    assert!(!works(&root, &ada).await);
+}
