@@ -117,7 +117,9 @@ impl Leased for User {
     const KIND: &'static str = "iam_user";
 
     async fn renew(self, _: &AwsEngine, call: LeaseCall<'_>, by: Duration) -> Result<LeaseTerms> {
-        Ok(LeaseTerms { ttl: by, ..lease_terms(&PeekView(call.view)).await? })
+        let terms = lease_terms(&PeekView(call.view)).await?;
+        let ttl = [by, terms.ttl].into_iter().find(|it| !it.is_zero());
+        Ok(LeaseTerms { ttl: ttl.unwrap_or(call.mount.default_ttl), ..terms })
     }
 
     async fn revoke(self, engine: &AwsEngine, call: LeaseCall<'_>) -> Result<()> {

@@ -103,6 +103,8 @@ impl Leased for User {
             ))
         })?;
         let connection = Connection::for_role(&view, &self.db_name, &self.role).await?;
+        let increment = [increment, role.default_ttl.into()].into_iter().find(|it| !it.is_zero());
+        let increment = increment.unwrap_or(call.mount.default_ttl);
         let end = after(call.issued, max_ttl(&role, call.mount.max_ttl));
         let expiration = after(after(call.now, increment).min(end), GRACE_TIME);
         if connection.renews_users()? {

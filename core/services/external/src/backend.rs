@@ -154,6 +154,8 @@ impl Backend for ExternalBackend {
         let lease = secret.lease.unwrap_or_default();
         // As in Vault, the increment takes precedence over the TTL of the plugin.
         let ttl = if increment.is_zero() { duration(lease.ttl) } else { increment };
+        // A plugin that returns the TTL which it was sent repeats the last increment.
+        stored.ttl = ttl.as_secs();
         let max_ttl = duration(lease.max_ttl);
         Ok(LeaseTerms { ttl, max_ttl, renewable: lease.renewable, internal: Some(stored.into()) })
     }

@@ -20,7 +20,8 @@ pub trait Leased: Record {
     /// Name of this kind of lease. It is stored, so it must never change.
     const KIND: &'static str;
 
-    /// Returns the terms for a renewal by `increment`. The node limits them to the mount's maximum.
+    /// Returns the terms for a renewal by `increment`, which is zero if the client has named none.
+    /// The node limits them to the mount's maximum.
     fn renew(
         self,
         engine: &Self::Engine,

@@ -67,7 +67,7 @@ async fn a_user_lives_as_long_as_its_lease(server: &Server) {
     assert!(user.password.len() == 20 && server.accepts(&user.name, &user.password));
     let lifetime = format!("extract(epoch FROM rolvaliduntil)::bigint - {now}");
     assert_eq!(column(server, &lifetime, &user), "1005");
-    for (increment, expected) in [(2000, "2005"), (9000, "3005")] {
+    for (increment, expected) in [(2000, "2005"), (0, "1005"), (9000, "3005")] {
         mount.renew(&user.lease, Duration::from_secs(increment)).await.unwrap();
         assert_eq!(column(server, &lifetime, &user), expected);
     }

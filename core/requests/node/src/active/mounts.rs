@@ -88,9 +88,6 @@ impl MountLookup for NodeMounts {
             issued: lease.issued,
             now,
         };
-        // An external plugin expects to learn that the client has named no increment.
-        let is_default = increment.is_zero() && !mount.record.is_external;
-        let increment = if is_default { lease.ttl } else { increment };
         call_in_time(&mount, mount.backend.renew(call, increment)).await
     }
 

@@ -185,7 +185,7 @@ impl Leases {
         }
     }
 
-    /// Renews a lease by `increment`, or by its initial lifetime if `increment` is zero.
+    /// Renews a lease by `increment`, or by the TTL that its backend sets if `increment` is zero.
     pub async fn renew(
         &self,
         view: &dyn View,

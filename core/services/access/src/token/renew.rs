@@ -6,7 +6,7 @@ use logical::{Call, Result};
 
 use crate::{
     Error, TokenEntry, TokenRenewal, Tokens, TtlLimits,
-    time::after,
+    time::{after, until},
     token::role::ROLES,
     ttl::{Lifetime, TtlRequest},
 };
@@ -21,7 +21,7 @@ pub(crate) struct RenewedToken {
 }
 
 impl Tokens {
-    /// Renews a token by `increment`. If that is zero, the token gets its initial lifetime, or the
+    /// Renews a token by `increment`. If that is zero, the token gets its last TTL again, or the
     /// one that its auth method sets. `limits` apply to tokens that were created with another token.
     pub(crate) async fn renew(
         &self,
@@ -38,7 +38,7 @@ impl Tokens {
         }
         let (limits, default) = match self.renew_login(call, &mut entry).await? {
             Some(terms) => terms,
-            None => (limits, entry.ttl),
+            None => (limits, last_ttl(&entry)),
         };
         let (period, explicit_max) = times(view, &entry).await?;
         let request = TtlRequest {
@@ -85,6 +85,14 @@ impl Tokens {
         }
         Ok(Some((limits, terms.ttl)))
     }
+}
+
+/// Returns the TTL that the last renewal has granted, or else the initial TTL.
+fn last_ttl(entry: &TokenEntry) -> Duration {
+    let granted = entry.renewed.zip(entry.expires).map(|(renewed, end)| until(renewed, end));
+    // Vault reads its clock once for each of the two times, so an imported token needs rounding.
+    let seconds = granted.map(|it| it.saturating_add(Duration::from_millis(500)).as_secs());
+    seconds.filter(|it| *it > 0).map_or(entry.ttl, Duration::from_secs)
 }
 
 /// Returns the period and the explicit maximum TTL for a renewal, within the present limits of the
