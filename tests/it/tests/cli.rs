@@ -18,6 +18,7 @@ mod policy_explain;
 mod progress;
 mod proxy;
 mod raft;
+mod revocation;
 mod run;
 mod server;
 mod token_helper;

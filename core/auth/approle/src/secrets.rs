@@ -235,9 +235,10 @@ async fn destroy(_: &AppRole, cx: Context<'_>, input: ById) -> Result<Reply> {
     let role = role(&cx, &input.name).await?;
     let hash = role.hash(checked_id("secret_id", input.secret_id.expose())?);
     let secrets = Secrets::of(cx.view, &role);
-    if let Some(secret) = secrets.get(&hash).await? {
-        secrets.remove(&hash, &secret)?;
-    }
+    let Some(secret) = secrets.get(&hash).await? else {
+        return Ok(Reply::unmatched("secret ID of this role"));
+    };
+    secrets.remove(&hash, &secret)?;
     Ok(Reply::none())
 }
 

@@ -7,7 +7,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::{cell::RefCell, env};
+use std::{cell::RefCell, convert::Infallible, env};
 
 use client::{ApiRequest, Client, ClientSettings, Method, Reply, Transfer};
 use serde_json::Value;
@@ -109,13 +109,27 @@ impl Session {
 
     /// Sends or prints a request. Returns responses with any status.
     pub(crate) fn send(&self, request: &ApiRequest) -> Outcome<Result<Reply, client::Error>> {
+        self.send_during(request, std::future::pending())
+    }
+
+    /// Works like [`send`](Self::send), and runs `work` until the response arrives.
+    pub(crate) fn send_during(
+        &self,
+        request: &ApiRequest,
+        work: impl Future<Output = Infallible>,
+    ) -> Outcome<Result<Reply, client::Error>> {
         let request = &cleaned(request)?;
         // With a stray space, a deletion or revocation finds nothing and still succeeds.
         if request.method != Method::GET && request.path.ends_with(char::is_whitespace) {
             out::warning("WARNING! The path ends in a space, which is part of the name.");
         }
         self.print_all(std::slice::from_ref(request))?;
-        let reply = self.runtime.block_on(self.client.send(request));
+        let reply = self.runtime.block_on(async {
+            tokio::select! {
+                reply = self.client.send(request) => reply,
+                never = work => match never {},
+            }
+        });
         if let Some(notice) = reply.as_ref().ok().and_then(Reply::notice) {
             out::warning(&format!("WARNING! {notice}"));
         }

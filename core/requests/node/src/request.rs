@@ -8,6 +8,7 @@
 //! `standby` runs the same stages on a standby, for requests that write nothing.
 //! `space` handles commits that are too large, or that a full storage refuses.
 //! `external` calls plugins, and `undelivered` revokes their secrets that get no lease.
+//! `revocation` waits for the leases below a revoked prefix.
 //! `headers` applies the header settings of a mount, and `help` answers requests for help.
 //! On a performance secondary, `placement` finds shared writes, and `forward` sends them to `remote`.
 
@@ -25,6 +26,7 @@ pub(crate) mod pipeline;
 mod placement;
 pub(crate) mod remote;
 mod replica;
+mod revocation;
 pub(crate) mod role;
 mod space;
 pub(crate) mod stages;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use access::{Lease, LeaseId, LeaseState, RevokeMode};
+use access::{AwaitedRevocation, LEASES_FOLLOW, Lease, LeaseId, LeaseState, RevokeMode};
 use sdk::{
     Context, Error, Flag, JsonSchema, Keys, LeaseTerms, Nothing, Outcome, PathAuth, Reply, Result,
     Routes, Seconds, SignedSeconds, Writes,
@@ -40,7 +40,7 @@ struct Prefix {
 struct Renewal {
     #[serde(flatten)]
     target: Target,
-    /// Requested lease time. Default: the original time.
+    /// Requested lease time. Default: the TTL of the role or mount.
     #[serde(default)]
     increment: SignedSeconds,
 }
@@ -113,6 +113,16 @@ struct Irrevocable {
     error: Option<String>,
 }
 
+#[derive(JsonSchema, Serialize)]
+struct Progress {
+    /// Number of leases that wait for their revocation. Above 100, it is an upper bound.
+    pending: usize,
+    /// Number of leases whose last revocation has failed.
+    failed: usize,
+    /// Up to ten leases of each kind.
+    leases: Vec<Irrevocable>,
+}
+
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("leases/lookup", "Returns the details of a lease, or lists leases.")
@@ -157,10 +167,14 @@ fn renew_and_revoke_routes(routes: &mut Routes<Services>) {
         .write(revoke)
         .writes(Writes::Local);
     routes
-        .at("leases/revoke-prefix/:prefix*", "Revokes all leases below a prefix.")
+        .at(
+            "leases/revoke-prefix/:prefix*",
+            "Revokes all leases below a prefix, or shows the progress.",
+        )
         .also_at("revoke-prefix/:prefix*")
         .flags(&[Flag::InNamespaces])
         .auth(PathAuth::Sudo)
+        .read(progress)
         .write(revoke_prefix)
         .writes(Writes::Local);
     let help = "Revokes all leases below a prefix, even if the backend fails.";
@@ -260,8 +274,31 @@ async fn renew(sys: &Services, cx: Context<'_>, input: Renewal) -> Result<Reply>
 }
 
 async fn revoke(sys: &Services, cx: Context<'_>, input: Revocation<Target>) -> Result<Reply> {
-    sys.leases.revoke(cx.view, input.target.id(sys, &cx).await?, input.mode(), cx.now).await?;
-    Ok(Reply::none())
+    let id = input.target.id(sys, &cx).await?;
+    if !sys.leases.exists(cx.view, id).await? {
+        return Ok(Reply::unmatched("lease"));
+    }
+    sys.leases.revoke(cx.view, id, input.mode(), cx.now).await?;
+    Ok(revoked(id))
+}
+
+/// Reports whether a lease ID or a prefix names the leases of tokens.
+fn is_of_tokens(prefix: &str) -> bool {
+    prefix.split('/').next() == Some("auth")
+}
+
+/// Returns the reply to a revocation that has found leases with this ID or prefix.
+pub(crate) fn revoked(prefix: &str) -> Reply {
+    if is_of_tokens(prefix) { Reply::none().with_notice(LEASES_FOLLOW) } else { Reply::none() }
+}
+
+async fn progress(sys: &Services, cx: Context<'_>, input: Prefix) -> Result<Reply<Progress>> {
+    if input.prefix.is_empty() {
+        return Err(Error::unsupported_path());
+    }
+    let left = sys.leases.unfinished(cx.view, &input.prefix, cx.now).await?;
+    let leases = left.named.into_iter().map(|(lease_id, error)| Irrevocable { lease_id, error });
+    Reply::new(&Progress { pending: left.pending, failed: left.failed, leases: leases.collect() })
 }
 
 async fn revoke_prefix(
@@ -286,8 +323,14 @@ async fn revoke_below(
     if prefix.is_empty() {
         return Err(Error::unsupported_path());
     }
+    let matches = sys.leases.matches(cx.view, prefix).await?;
+    if matches && mode != RevokeMode::Queued {
+        // Tokens are invalid from the commit on, and a forced revocation must not fail.
+        let must_finish = mode == RevokeMode::Inline && !is_of_tokens(prefix);
+        AwaitedRevocation::request(cx.memo, prefix, must_finish);
+    }
     sys.leases.revoke_prefix(cx.view, prefix, mode, cx.now).await?;
-    Ok(Reply::none())
+    Ok(if matches { revoked(prefix) } else { Reply::unmatched("lease") })
 }
 
 async fn tidy(_: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use access::RevokeMode;
+use access::{AwaitedRevocation, RevokeMode};
 use logical::budget;
 use mount::MountClass;
 use sdk::{Context, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes};
@@ -126,13 +126,21 @@ async fn disable(sys: &Services, cx: Context<'_>, input: MountPath) -> Result<Re
     let (class, path) = (class(&cx), input.path.as_str());
     let mounts = sys.mounts()?;
     let full = format!("{}{}", class.prefix(), path.trim_end_matches('/'));
+    let mut reply = Reply::none();
     if let Some(mount) = mounts.at(&full).filter(|mount| mount.class == class && !mount.builtin) {
         // Revoking a lease calls the backend, so the leases end before the mount is removed.
         let prefix = mount.path();
+        if sys.leases.matches(cx.view, prefix).await? {
+            AwaitedRevocation::request(cx.memo, prefix, false);
+            reply = crate::leases::revoked(prefix);
+        }
         sys.leases.revoke_prefix(cx.view, prefix, RevokeMode::Inline, cx.now).await?;
     }
-    if mounts.disable(cx.view, class, path).await? && class == MountClass::Auth {
+    if !mounts.disable(cx.view, class, path).await? {
+        return Ok(Reply::unmatched("mount"));
+    }
+    if class == MountClass::Auth {
         sys.identities.auth_method_disabled(cx.view);
     }
-    Ok(Reply::none())
+    Ok(reply)
 }

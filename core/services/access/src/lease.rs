@@ -16,6 +16,7 @@ pub(crate) mod records;
 pub(crate) mod revoked;
 pub(crate) mod timers;
 pub(crate) mod undelivered;
+pub(crate) mod unfinished;
 
 /// Record of a lease.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -42,7 +43,7 @@ pub struct Lease {
     /// Time of the last renewal of the lease.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renewed: Option<Timestamp>,
-    /// Initial TTL of the lease, which is also the default for renewals.
+    /// Initial TTL of the lease, which a renewal repeats if neither client nor backend names one.
     #[serde(with = "seconds")]
     pub ttl: Duration,
     /// Maximum lifetime of the lease, including renewals; zero for the maximum of the mount.

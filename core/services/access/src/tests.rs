@@ -10,6 +10,7 @@ mod roles;
 pub(crate) mod server;
 pub(crate) mod store;
 mod tokens;
+mod validity;
 mod wrapping;
 
 /// Returns the members of a JSON object.

@@ -34,13 +34,17 @@ const POLICIES_AND_TOKENS: &[Case] = &[
     ok("token lookup", &["id                  root\n", "policies            [root]\n"]),
     fails(2, "token lookup nosuch", &["Error looking up token", "* bad token"]),
     ok("token capabilities secret/data/x", &["root\n"]),
-    ok("token revoke -accessor nosuch", &["Success! Revoked token (if it existed)\n"]),
+    ok("token revoke -accessor nosuch", &["Success! Revoked token (if it existed)\n"])
+        .err(&["No token found"]),
     fails(1, "token revoke", &["Not enough arguments (expected 1 or -self, got 0)\n"]),
     fails(2, "lease lookup nosuch", &["* invalid lease"]),
     fails(2, "lease renew nosuch", &["* lease not found"]),
-    ok("lease revoke nosuch", &["All revocation operations queued successfully!\n"]),
-    ok("lease revoke -sync nosuch", &["Success! Revoked lease: nosuch\n"]),
-    ok("lease revoke -sync -prefix nosuch/", &["Success! Revoked any leases"]),
+    ok("lease revoke nosuch", &["All revocation operations queued successfully!\n"])
+        .err(&["No lease matched"]),
+    ok("lease revoke -sync nosuch", &["Success! Revoked lease: nosuch\n"])
+        .err(&["No lease matched"]),
+    ok("lease revoke -sync -prefix nosuch/", &["Success! Revoked any leases"])
+        .err(&["No lease matched"]),
     fails(1, "lease revoke -force x", &["requires also specifying -prefix"]),
 ];
 
@@ -67,7 +71,7 @@ const MOUNTS: &[Case] = &[
     ok("secrets list -detailed", &["k2/           kv           kv_", " 3600 "]),
     fails(2, "secrets tune -default-lease-ttl=1h nosuch/", &["no mount entry found"]),
     ok("secrets disable k2", &["Success! Disabled the secrets engine (if it existed) at: k2/\n"]),
-    ok("secrets disable k2", &["Success!"]),
+    ok("secrets disable k2", &["Success!"]).err(&["No mount matched"]),
     ok("auth list", &["Path      Type     Accessor", "token/    token    auth_token_"]),
     fails(2, "audit list", &[]).out(&["No audit devices are enabled.\n"]),
     ok(

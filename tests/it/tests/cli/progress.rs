@@ -6,7 +6,7 @@ use super::Terminal;
 use crate::support::{FILE, RAFT, TestServer, binary, cluster_listener};
 
 /// Runs a command line with standard error on a terminal, and returns what the terminal has got.
-fn shown(terminal: &Terminal, line: &str) -> String {
+pub(super) fn shown(terminal: &Terminal, line: &str) -> String {
     let mut script = Command::new("script");
     script.args(["-qec", &format!("\"$PROGRAM\" {line} >stdout"), "/dev/null"]);
     script.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("PROGRAM", binary());

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::{
     link::PERFORMANCE,
-    site::{Site, Storage},
+    site::{Site, SiteSettings, Storage},
 };
 use crate::advisories::{RawReply, raw};
 
@@ -38,6 +38,33 @@ async fn retried(site: &Site, index: &str, value: &str) -> RawReply {
 
 fn index_of(reply: &RawReply) -> &str {
     reply.text.lines().find_map(|line| line.strip_prefix("x-vault-index: ")).unwrap()
+}
+
+#[tokio::test]
+async fn standbys_and_secondaries_say_that_a_revocation_has_found_nothing() {
+    let west =
+        SiteSettings { nodes: 2, is_steady: true, ..SiteSettings::new("west", Storage::Raft) };
+    let (west, mut south) = tokio::join!(west.start(), Site::start("south", Storage::File));
+    west.write("sys/auth/approle", json!({"type": "approle"})).await;
+    west.write("auth/approle/role/a", json!({})).await;
+    south.join(PERFORMANCE, &west).await;
+    retried(&south, "", "ready").await;
+    for (site, number) in [(&west, 0), (&west, 1), (&south, 0)] {
+        for (line, body) in [
+            ("PUT /v1/auth/approle/role/a/secret-id/destroy", r#"{"secret_id": "a"}"#),
+            ("PUT /v1/auth/token/revoke", r#"{"token": "a"}"#),
+            ("PUT /v1/auth/token/revoke-orphan", r#"{"token": "a"}"#),
+            ("PUT /v1/sys/leases/revoke", r#"{"lease_id": "a\n"}"#),
+            ("PUT /v1/sys/leases/revoke-prefix/a", "{}"),
+            ("PUT /v1/sys/leases/revoke-force/a", "{}"),
+            ("DELETE /v1/sys/auth/a", ""),
+        ] {
+            let head = format!("{line} HTTP/1.1\r\nX-Vault-Token: {}", site.token);
+            let reply = raw(&site[number].server, &head, body).await;
+            let warns = reply.text.contains("x-strongroom-warning: No ");
+            assert!(reply.status == 204 && warns, "{} {number} {line}: {reply:?}", site.name);
+        }
+    }
 }
 
 #[tokio::test]

@@ -1,5 +1,7 @@
 //! `lease …`: looks up, renews and revokes leases.
 
+mod prefix;
+
 use client::{ApiRequest, StatusCode};
 use serde_json::{Map, Value, json};
 use terminal::{
@@ -91,6 +93,24 @@ fn renew(args: &Args) -> Outcome {
     show::reply(args, &reply)
 }
 
+/// Sends the request that revokes the lease `id`.
+fn revoke_one(
+    session: &Session,
+    context: &str,
+    id: &str,
+    sync: bool,
+    request: &ApiRequest,
+) -> Outcome {
+    match session.send(request)?.and_then(client::Reply::check) {
+        // A policy for Vault's command line names the lease in the path.
+        Err(error) if error.status() == Some(StatusCode::FORBIDDEN) => {
+            let path = format!("sys/leases/revoke/{id}");
+            session.change(context, &ApiRequest::put(path, json!({ "sync": sync })))
+        }
+        reply => reply.map(drop).map_err(|error| Failure::request(context, &error)),
+    }
+}
+
 fn revoke(args: &Args) -> Outcome {
     let (force, prefix) = (args.flags.is("force"), args.flags.is("prefix"));
     // An ID ends in random letters, but a prefix can end in the space of a name.
@@ -120,14 +140,10 @@ fn revoke(args: &Args) -> Outcome {
         (false, false) => format!("Error revoking lease {id}"),
     };
     let session = Session::open(args)?;
-    match session.send(&request)?.and_then(client::Reply::check) {
-        // A policy for Vault's command line names the lease in the path.
-        Err(error) if !prefix && error.status() == Some(StatusCode::FORBIDDEN) => {
-            let path = format!("sys/leases/revoke/{path}");
-            session.request(&context, &ApiRequest::put(path, json!({ "sync": sync })))?
-        }
-        reply => reply.map_err(|error| Failure::request(&context, &error))?,
-    };
+    match prefix {
+        true => prefix::revoke(&session, &context, &request, path)?,
+        false => revoke_one(&session, &context, path, sync, &request)?,
+    }
     out::line(&match (force, prefix, sync) {
         (true, _, _) => format!("Success! Force revoked any leases with prefix: {id}"),
         (false, true, true) => format!("Success! Revoked any leases with prefix: {id}"),

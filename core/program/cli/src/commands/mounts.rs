@@ -11,7 +11,7 @@ use terminal::{
     failure::{Failure, Outcome},
     flags::{Flag, FlagType},
     out,
-    show::{self, Document, table, text},
+    show::{self, Document, Secret, table, text},
 };
 
 use crate::{commands::lacking, session::Session};
@@ -300,6 +300,7 @@ pub(super) fn relocate(args: &Args, what: &str) -> Outcome {
     let request = ApiRequest::post("sys/remount", json!({ "from": from, "to": to }));
     let context = format!("Error moving {what} {from} to {to}");
     let reply = session.request(&context, &request)?;
+    Secret::of(&reply).iter().for_each(show::warnings);
     let id = reply.data().and_then(|data| data.get("migration_id")).and_then(Value::as_str);
     let Some(id) = id else {
         out::line(&format!("Success! Moved {what} {from} to: {to}"));

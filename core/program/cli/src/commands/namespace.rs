@@ -157,7 +157,10 @@ fn delete(args: &Args) -> Outcome {
     let request = ApiRequest::delete(path(args, ""));
     let reply = Session::open(args)?.request("Error deleting namespace", &request)?;
     match reply.data().is_some_and(Value::is_object) {
-        true => out::line(&format!("Success! Namespace deleted at: {}/", args.path(0))),
+        true => {
+            out::line(&format!("Success! Namespace deleted at: {}/", args.path(0)));
+            out::note("The server revokes its leases and deletes its data in the background.");
+        }
         false => out::warning("Requested namespace does not exist"),
     }
     Ok(())

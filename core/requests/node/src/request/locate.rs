@@ -80,7 +80,7 @@ fn subject<'r>(request: &'r Request, path: &str) -> Option<Subject<'r>> {
     if has_flag(path, Flag::FollowsNamedToken) {
         let named = request.data.get("token").and_then(|token| token.as_str());
         if let Some(token) = named.filter(|token| !token.is_empty()) {
-            return namespace_of_token(token).map(Subject::Named);
+            return namespace_of_token(token.trim_end_matches(['\r', '\n'])).map(Subject::Named);
         }
     } else if !has_flag(path, Flag::FollowsOwnToken) {
         return None;

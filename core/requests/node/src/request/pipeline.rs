@@ -25,7 +25,7 @@ use crate::{
         locate::locate,
         remote::Remote,
         replica::Replica,
-        space,
+        revocation, space,
         stages::{Authorized, Decided, Identified, Received, Routed, Target, capability},
     },
 };
@@ -71,6 +71,12 @@ pub(super) async fn serve_from(
     {
         let completed = Box::pin(external::complete(active, audited, first)).await;
         (result, committed) = (completed, true);
+    }
+    if let (Some(RequestAudit { memo, .. }), Ok(response)) = (&audited, &mut result)
+        && access::AwaitedRevocation::requested(memo).is_some()
+    {
+        let done = Box::pin(revocation::finish(active, &received.namespace, memo, response)).await;
+        result = done.and(result);
     }
     let result = Replica(active).complete(audited.as_ref(), result, &mut committed).await;
     match audited {

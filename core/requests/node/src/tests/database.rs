@@ -20,6 +20,7 @@ mod hanging;
 mod hold;
 mod moves;
 mod namespaces;
+mod prefixes;
 mod space;
 
 async fn wait_until(done: impl AsyncFn() -> bool) {

@@ -1,7 +1,7 @@
 //! Revocation of all leases below a prefix, and continuation of unfinished revocations.
 
 use jiff::Timestamp;
-use logical::{Result, View, Walk};
+use logical::{Code, Error, Result, View, Walk};
 
 use crate::{
     Leases, REVOKE_INTENTS,
@@ -12,6 +12,19 @@ use crate::{
         revoked::predates,
     },
 };
+
+/// Adds to the error of a backend which leases remain. The failed request commits nothing.
+fn stopped_at(mut error: Error, id: &str, prefix: &str) -> Error {
+    if error.code == Code::Upstream {
+        error.public = format!(
+            "{}; the revocation has stopped at the lease {id}, and all leases below {prefix} \
+             remain; retry it, or queue it with \"strongroom lease revoke -prefix\"",
+            error.public
+        )
+        .into();
+    }
+    error
+}
 
 impl Leases {
     /// Revokes the lease with this ID and all leases below it. With the commit their tokens become
@@ -118,7 +131,8 @@ impl Leases {
             match self.records.get_to_revoke(view, &id).await? {
                 Some(lease) if !budget.has_room_for(view, &lease) => break,
                 Some(lease) if before.is_none_or(|at| predates(lease.issued, at, now)) => {
-                    self.end(view, &id, &lease, mode, now, &mut budget).await?;
+                    let ended = self.end(view, &id, &lease, mode, now, &mut budget).await;
+                    ended.map_err(|error| stopped_at(error, &id, &intent.prefix))?;
                 }
                 _ => budget.spend(1),
             }

@@ -24,7 +24,7 @@ pub(crate) fn predates(issued: Timestamp, before: Timestamp, now: Timestamp) -> 
 #[derive(Debug, Default)]
 pub(crate) struct RevokedPrefixes(RwLock<Vec<RevokedPrefix>>);
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct RevokedPrefix {
     /// Prefix of lease IDs with a trailing `/`.
     prefix: String,
@@ -42,6 +42,11 @@ impl RevokedPrefixes {
         }
         revoked.push(RevokedPrefix { prefix: intent.prefix.clone(), before });
         true
+    }
+
+    /// Returns a copy that later changes do not affect.
+    pub(crate) fn snapshot(&self) -> Self {
+        Self(RwLock::new(self.0.read().clone()))
     }
 
     /// Replaces the list with the stored intents.

@@ -7,7 +7,7 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use logical::{Page, Result, View};
+use logical::{Page, PrefixView, Result, View};
 use parking_lot::Mutex;
 
 /// An in-memory test store. Each value has the number of the commit that has written it.
@@ -42,6 +42,44 @@ struct State {
 /// A value that the transaction has read was changed.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) struct Conflict;
+
+/// The part of a transaction that belongs to one namespace.
+struct NamespaceView<'a>(&'a Transaction, PrefixView<'a>);
+
+#[async_trait]
+impl View for NamespaceView<'_> {
+    async fn get(&self, key: &str) -> Result<Option<Bytes>> {
+        self.1.get(key).await
+    }
+
+    async fn peek(&self, key: &str) -> Result<Option<Bytes>> {
+        self.1.peek(key).await
+    }
+
+    async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Page> {
+        self.1.list(prefix, after, limit).await
+    }
+
+    fn put(&self, key: &str, value: Bytes) -> Result<()> {
+        self.1.put(key, value)
+    }
+
+    fn delete(&self, key: &str) -> Result<()> {
+        self.1.delete(key)
+    }
+
+    fn local(&self) -> PrefixView<'_> {
+        PrefixView::local_of(self)
+    }
+
+    fn in_namespace(&self, storage_prefix: &str) -> Result<Box<dyn View + '_>> {
+        self.0.in_namespace(storage_prefix)
+    }
+
+    fn on_commit(&self, effect: Box<dyn FnOnce() + Send>) {
+        self.0.on_commit(effect);
+    }
+}
 
 impl Store {
     pub(crate) fn begin(&self) -> Transaction {
@@ -173,8 +211,12 @@ impl View for Transaction {
         Ok(())
     }
 
-    fn local(&self) -> logical::PrefixView<'_> {
-        logical::PrefixView::local_of(self)
+    fn local(&self) -> PrefixView<'_> {
+        PrefixView::local_of(self)
+    }
+
+    fn in_namespace(&self, storage_prefix: &str) -> Result<Box<dyn View + '_>> {
+        Ok(Box::new(NamespaceView(self, PrefixView::new(self, storage_prefix.to_owned()))))
     }
 
     fn on_commit(&self, effect: Box<dyn FnOnce() + Send>) {

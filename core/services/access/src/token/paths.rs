@@ -15,6 +15,7 @@ use crate::{
         ancestry::ANCESTORS_MAX,
         create::{CreateInput, CreateRequest, Parent},
         info::TokenInfo,
+        remains::has_dependents,
         role::{ROLES, TokenRole},
         role_paths::{self, RoleName},
     },
@@ -70,7 +71,7 @@ struct Own {
 struct Renew<T> {
     #[serde(flatten)]
     named: T,
-    /// New lifetime; by default the initial one.
+    /// New lifetime; by default the last one, or that of the auth method.
     #[serde(default)]
     increment: SignedSeconds,
 }
@@ -312,12 +313,12 @@ impl TokenBackend {
         let Some(found) = self.find(&cx, target).await? else {
             return Ok(match target {
                 Target::Accessor(_) => Reply::warning("No token found with this accessor"),
-                Target::Own | Target::Token(_) => Reply::none(),
+                Target::Own | Target::Token(_) => Reply::unmatched("valid token"),
             });
         };
         Error::require_service_token(found.entry.kind, "be revoked")?;
         self.tokens.revoke(cx.view, &found.id, cx.now).await?;
-        Ok(Reply::none())
+        revoked(&cx, &found.id).await
     }
 
     async fn revoke_orphan(&self, cx: Context<'_>, input: ByToken) -> Result<Reply> {
@@ -325,10 +326,12 @@ impl TokenBackend {
         if !self.has_sudo(&cx, caller(&cx)?).await? {
             return Err(Error::SudoRequired("revoke and orphan").into());
         }
-        let Some(found) = self.find(&cx, target).await? else { return Ok(Reply::none()) };
+        let Some(found) = self.find(&cx, target).await? else {
+            return Ok(Reply::unmatched("valid token"));
+        };
         Error::require_service_token(found.entry.kind, "be revoked")?;
         self.tokens.revoke_orphan(cx.view, &found.id, cx.now).await?;
-        Ok(Reply::none())
+        revoked(&cx, &found.id).await
     }
 
     /// Reads the token that a request is about from the store.
@@ -345,7 +348,12 @@ impl TokenBackend {
             }
             Target::Token(named) => named,
         };
-        let found = self.tokens.lookup(call.view, token, call.now).await?;
+        // A token from a file ends in a line break, but a custom ID may really have one.
+        let line = token.trim_end_matches(['\r', '\n']);
+        let (found, token) = match self.tokens.lookup(call.view, token, call.now).await? {
+            None if line != token => (self.tokens.lookup(call.view, line, call.now).await?, line),
+            found => (found, token),
+        };
         let token = token.to_owned();
         Ok(found.map(|(id, entry)| TargetToken { id, entry, token }))
     }
@@ -356,6 +364,14 @@ impl TokenBackend {
         let capabilities = acl.capabilities(&call.request.path);
         Ok(capabilities.iter().any(|name| matches!(*name, "root" | "sudo")))
     }
+}
+
+/// Returns the reply to the revocation of a token, with a warning if secrets may outlast the request.
+async fn revoked(call: &Call<'_>, id: &str) -> Result<Reply> {
+    Ok(match has_dependents(&PeekView(call.view), id).await? {
+        true => Reply::none().with_notice(crate::LEASES_FOLLOW),
+        false => Reply::none(),
+    })
 }
 
 fn caller<'a>(call: &Call<'a>) -> Result<&'a Caller> {

@@ -66,7 +66,11 @@ pub(super) async fn destroy(
     input: OfEntity,
 ) -> Result<Reply> {
     let (_, entity) = find(backend, cx, &input).await?;
-    Keys::of(cx.view, &entity).await?.remove(cx.view, &input.method_id).map(|()| Reply::none())
+    let keys = Keys::of(cx.view, &entity).await?;
+    if keys.get(&input.method_id).is_none() {
+        return Ok(Reply::unmatched("TOTP key of this entity"));
+    }
+    keys.remove(cx.view, &input.method_id).map(|()| Reply::none())
 }
 
 /// Gives a pending login a key, which its entity gets together with the first right code.

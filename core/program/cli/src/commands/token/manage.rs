@@ -107,7 +107,7 @@ pub(super) fn revoke(args: &Args) -> Outcome {
         }
         (Some(_), other) => return Err(Failure::Local(format!("Invalid mode: {other}"))),
     };
-    Session::open(args)?.request("Error revoking token", &request)?;
+    Session::open(args)?.change("Error revoking token", &request)?;
     out::line("Success! Revoked token (if it existed)");
     Ok(())
 }

@@ -1,0 +1,95 @@
+//! Waits for the revocation of a lease prefix, and shows its progress.
+
+use std::{
+    convert::Infallible,
+    io::{IsTerminal, stderr},
+    time::{Duration, Instant},
+};
+
+use client::{ApiRequest, Reply};
+use serde_json::Value;
+use terminal::failure::{Failure, Outcome};
+use tokio::time::sleep;
+
+use crate::{progress::Progress, session::Session};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Time without progress after which the command stops waiting.
+const STALL_MAX: Duration = Duration::from_secs(60);
+
+/// Words in the error of a server that has committed the revocation, but waits no longer.
+const CONTINUES: &str = "continues in the background";
+
+/// The leases whose revocation has not ended.
+struct Remaining {
+    pending: u64,
+    failed: u64,
+    /// One line for each of the first leases.
+    lines: Vec<String>,
+}
+
+/// Sends a request that revokes the leases below `prefix`. Goes on waiting after the time limit of
+/// the server, if the token may read the progress.
+pub(super) fn revoke(
+    session: &Session,
+    context: &str,
+    request: &ApiRequest,
+    prefix: &str,
+) -> Outcome {
+    let show = async {
+        if stderr().is_terminal() {
+            let progress = Progress::spinner("Revoking leases");
+            while poll(session, prefix, &progress).await.is_some() {}
+            // The spinner stays until the response arrives.
+            std::future::pending::<()>().await;
+        }
+        std::future::pending::<Infallible>().await
+    };
+    let Err(error) = session.send_during(request, show)?.and_then(Reply::check) else {
+        return Ok(());
+    };
+    let continues = error.errors().iter().any(|text| text.contains(CONTINUES));
+    match continues.then(|| session.block_on(wait(session, prefix))).flatten() {
+        None => Err(Failure::request(context, &error)),
+        Some(Remaining { pending: 0, failed: 0, .. }) => Ok(()),
+        Some(Remaining { pending, failed, lines }) => Err(Failure::Remote(format!(
+            "{context}: leases are left ({pending} pending, {failed} failed), and their secrets \
+             may still work. The server keeps trying. The first leases are:\n{}",
+            lines.join("\n")
+        ))),
+    }
+}
+
+/// Waits until no lease is pending, or until their number stops falling.
+async fn wait(session: &Session, prefix: &str) -> Option<Remaining> {
+    let progress = Progress::spinner("Revoking leases");
+    let (mut fewest, mut since) = (u64::MAX, Instant::now());
+    loop {
+        let left = poll(session, prefix, &progress).await?;
+        if left.pending < fewest {
+            (fewest, since) = (left.pending, Instant::now());
+        }
+        if left.pending == 0 || since.elapsed() > STALL_MAX {
+            return Some(left);
+        }
+    }
+}
+
+/// Reads and shows the progress after a pause. Returns `None` if the server does not report it.
+async fn poll(session: &Session, prefix: &str, progress: &Progress) -> Option<Remaining> {
+    sleep(POLL_INTERVAL).await;
+    let path = terminal::api_path::clean(&format!("sys/leases/revoke-prefix/{prefix}")).ok()?;
+    let reply = session.client().with_wrap_ttl("").send(&ApiRequest::get(path)).await.ok()?;
+    let data = reply.data()?;
+    let (pending, failed) = (data.get("pending")?.as_u64()?, data.get("failed")?.as_u64()?);
+    if pending > 0 {
+        progress.say(&format!("Revoking leases: {pending} left, {failed} failed"));
+    }
+    let line = |lease: &Value| {
+        let state = lease.get("error").and_then(Value::as_str).unwrap_or("pending");
+        Some(format!("  {}: {state}", lease.get("lease_id")?.as_str()?))
+    };
+    let lines = data.get("leases")?.as_array()?.iter().filter_map(line).collect();
+    Some(Remaining { pending, failed, lines })
+}

@@ -1,0 +1,112 @@
+//! Progress of the revocation of a lease prefix, which continues after the commit of its request.
+
+use std::time::Instant;
+
+use jiff::Timestamp;
+use logical::{Memo, PeekView, Result, View, Walk, budget};
+
+use crate::{
+    LeaseState, Leases,
+    lease::records::{LEASES, is_id},
+};
+
+/// Warning of a request that has revoked tokens which may have leases.
+pub const LEASES_FOLLOW: &str = "Revoked tokens are invalid at once. If they have leases, the server \
+    revokes these secrets in the background. To wait for that, use \"strongroom lease revoke -sync\".";
+
+/// Number of pending leases after which the remaining ones are counted without being read.
+const PENDING_READS_MAX: usize = 100;
+
+/// Maximum number of failed leases that a report names, and likewise of pending leases.
+const NAMED_MAX: usize = 10;
+
+/// The revocation of a prefix for which a response waits. The handler stores it in the memo.
+#[derive(Clone, Debug)]
+pub struct AwaitedRevocation {
+    /// Prefix of lease IDs.
+    pub prefix: String,
+    /// Whether remaining leases cause an error instead of a warning.
+    pub must_finish: bool,
+    /// Start of the time limit.
+    pub started: Instant,
+}
+
+impl AwaitedRevocation {
+    /// Makes the response wait until the revoked leases below a prefix are gone.
+    pub fn request(memo: &Memo, prefix: &str, must_finish: bool) {
+        let prefix = prefix.trim_matches('/').to_owned();
+        memo.insert((), Self { prefix, must_finish, started: Instant::now() });
+    }
+
+    /// Returns the revocation that the handler of a request has asked to wait for.
+    pub fn requested(memo: &Memo) -> Option<Self> {
+        memo.get(&())
+    }
+}
+
+/// The leases below a prefix whose revocation has begun but not ended.
+#[derive(Clone, Debug, Default)]
+pub struct UnfinishedLeases {
+    /// Number of leases that wait for an attempt. Above 100, it is an upper bound.
+    pub pending: usize,
+    /// Number of leases whose last attempt has failed.
+    pub failed: usize,
+    /// IDs of the first of these leases, each with its error if it has failed.
+    pub named: Vec<(String, Option<String>)>,
+}
+
+impl UnfinishedLeases {
+    fn add(&mut self, id: String, error: Option<String>) {
+        let count = if error.is_some() { &mut self.failed } else { &mut self.pending };
+        *count += 1;
+        if *count <= NAMED_MAX {
+            self.named.push((id, error));
+        }
+    }
+}
+
+impl Leases {
+    /// Reports whether a lease with this ID is stored.
+    pub async fn exists(&self, view: &dyn View, id: &str) -> Result<bool> {
+        Ok(self.records.get(&PeekView(view), id).await?.is_some())
+    }
+
+    /// Reports whether a prefix matches a lease, as in [`revoke_prefix`](Self::revoke_prefix).
+    pub async fn matches(&self, view: &dyn View, prefix: &str) -> Result<bool> {
+        let id = prefix.trim_matches('/');
+        let mut walk = Walk::new(view, format!("{LEASES}{id}/")).with_page_size(1);
+        Ok(is_id(id) && (walk.next().await?.is_some() || self.exists(view, id).await?))
+    }
+
+    /// Returns the revoked leases that a prefix matches and that still exist.
+    pub async fn unfinished(
+        &self,
+        view: &dyn View,
+        prefix: &str,
+        now: Timestamp,
+    ) -> Result<UnfinishedLeases> {
+        // An intent may mark a lease and end after the lease was read, so the list is copied first.
+        let revoked = self.records.revoked.snapshot();
+        let (prefix, mut left) = (prefix.trim_matches('/'), UnfinishedLeases::default());
+        let mut walk = Walk::new(view, format!("{LEASES}{prefix}/"));
+        let mut next = is_id(prefix).then(|| prefix.to_owned());
+        while let Some(id) = next {
+            budget::spend(1).await;
+            if left.pending >= PENDING_READS_MAX {
+                left.pending += 1;
+            } else if let Some(lease) = self.records.get(&PeekView(view), &id).await? {
+                // An intent gives a lease that has failed earlier another attempt.
+                let is_covered = revoked.covers(&lease.path, lease.issued, now);
+                match lease.state {
+                    LeaseState::Failing { error, .. } | LeaseState::Irrevocable { error } => {
+                        left.add(id, (!is_covered).then_some(error));
+                    }
+                    _ if is_covered || lease.revoked => left.add(id, None),
+                    LeaseState::Live | LeaseState::Forced => {}
+                }
+            }
+            next = walk.next().await?.map(|name| format!("{prefix}/{name}"));
+        }
+        Ok(left)
+    }
+}
