@@ -6,6 +6,7 @@ mod confinement;
 pub(crate) mod databases;
 mod faults;
 mod published;
+mod raw;
 mod requests;
 pub(crate) mod seals;
 mod vault;

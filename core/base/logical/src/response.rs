@@ -29,7 +29,7 @@ pub struct Response {
     /// endpoints do.
     pub top_level_data: bool,
     /// Whether the response body consists of the members of `data` only, as for the endpoints of
-    /// key holders. Such a response is never wrapped.
+    /// key holders. Such a response is wrapped only if a policy requires that.
     pub only_data: bool,
     /// Lease terms of the secret in `data`.
     pub lease: Option<LeaseTerms>,

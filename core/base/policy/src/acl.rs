@@ -184,7 +184,10 @@ impl Rules {
             | Capability::Recover
             | Capability::Deny => None,
         };
-        Ok(Grant::new(permissions.granting(request.capability), page_limit, list_filter))
+        let mut grant =
+            Grant::new(permissions.granting(request.capability), page_limit, list_filter);
+        grant.requires_wrapping = permissions.restrictions.check_wrapping(None).is_err();
+        Ok(grant)
     }
 
     /// Returns the permissions on a path, if they have a capability.

@@ -14,6 +14,7 @@ pub struct Grant {
     policies: Option<Arc<[String]>>,
     root: bool,
     pub(crate) controls_twins: bool,
+    pub(crate) requires_wrapping: bool,
     page_limit: Option<u64>,
     list_filter: Option<Arc<ListFilter>>,
 }
@@ -35,7 +36,14 @@ impl Grant {
         page_limit: Option<u64>,
         list_filter: Option<Arc<ListFilter>>,
     ) -> Self {
-        Self { policies, root: false, controls_twins: true, page_limit, list_filter }
+        Self {
+            policies,
+            root: false,
+            controls_twins: true,
+            requires_wrapping: false,
+            page_limit,
+            list_filter,
+        }
     }
 
     /// Reports whether the root policy allowed the request.
@@ -47,6 +55,11 @@ impl Grant {
     /// also true if the caller may do the same to the first twin, and update all twins at will.
     pub fn controls_twins(&self) -> bool {
         self.controls_twins
+    }
+
+    /// Reports whether the caller may get the response only in wrapped form.
+    pub fn requires_wrapping(&self) -> bool {
+        self.requires_wrapping
     }
 
     /// Returns the names of the policies that allowed the request.

@@ -67,7 +67,7 @@ impl Restrictions {
         }
     }
 
-    fn check_wrapping(&self, ttl: Option<Duration>) -> Result<(), Refusal> {
+    pub(crate) fn check_wrapping(&self, ttl: Option<Duration>) -> Result<(), Refusal> {
         // A response is not wrapped if the lifetime is 0.
         let ttl = ttl.filter(|ttl| !ttl.is_zero());
         let long_enough = self.min_wrapping_ttl.is_none_or(|min| ttl.is_some_and(|ttl| ttl >= min));

@@ -9,6 +9,7 @@
 //! `space` handles commits that are too large, or that a full storage refuses.
 //! `external` calls plugins, and `undelivered` revokes their secrets that get no lease.
 //! `revocation` waits for the leases below a revoked prefix.
+//! `wrapping` wraps responses.
 //! `headers` applies the header settings of a mount, and `help` answers requests for help.
 //! On a performance secondary, `placement` finds shared writes, and `forward` sends them to `remote`.
 
@@ -32,3 +33,4 @@ mod space;
 pub(crate) mod stages;
 pub(crate) mod standby;
 mod undelivered;
+mod wrapping;

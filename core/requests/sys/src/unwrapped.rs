@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use crypto::Secret;
 use logical::{Auth, Data, LeaseTerms, Raw, Response, TokenType};
@@ -21,7 +22,8 @@ pub(crate) fn response(body: &Secret<String>) -> Response {
 }
 
 fn from_json(members: &Data) -> Response {
-    let data = members.get("data").and_then(Value::as_object).cloned();
+    let raw = wrapped_raw(members);
+    let data = members.get("data").and_then(Value::as_object).filter(|_| raw.is_none()).cloned();
     let is_mirrored =
         |data: &Data| !data.is_empty() && data.keys().all(|k| members.contains_key(k));
     let ttl = seconds(members.get("lease_duration"));
@@ -36,6 +38,7 @@ fn from_json(members: &Data) -> Response {
         mfa_requirement: requirement.cloned().map(Box::new),
         top_level_data: data.as_ref().is_some_and(is_mirrored),
         data,
+        raw,
         lease: (!ttl.is_zero()).then_some(terms),
         lease_id: text(members.get("lease_id")),
         auth: granted.filter(|_| requirement.is_none()).map(auth).map(Box::new),
@@ -44,6 +47,13 @@ fn from_json(members: &Data) -> Response {
         unwrapped: true,
         ..Response::none()
     }
+}
+
+/// Returns the raw response that the top level describes. In `data`, a client could forge one.
+fn wrapped_raw(members: &Data) -> Option<Box<Raw>> {
+    let status = u16::try_from(members.get("http_status_code")?.as_u64()?).ok()?;
+    let body = STANDARD.decode(members.get("http_raw_body")?.as_str()?).ok()?.into();
+    Some(Box::new(Raw { status, content_type: text(members.get("http_content_type")), body }))
 }
 
 fn auth(members: &Data) -> Auth {

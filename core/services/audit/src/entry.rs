@@ -3,7 +3,7 @@
 use std::{borrow::Cow, collections::BTreeMap, time::Duration};
 
 use jiff::Timestamp;
-use logical::{Code, Data, Error, Request, Response, WrapInfo};
+use logical::{Code, Data, Error, Raw, Request, Response, WrapInfo};
 
 pub(crate) use crate::entry::format::EntryFormat;
 use crate::{
@@ -40,6 +40,9 @@ pub(crate) struct SharedFields {
 
 /// Typical length of the audit entry of a request, in bytes.
 const CAPACITY: usize = 1024;
+
+/// Maximum size of a raw body that an entry has in plain text. A CRL can exceed what a device takes.
+const PLAIN_BODY_BYTES_MAX: usize = 32 << 10;
 
 impl EntryFormat {
     /// Formats the fields that the audit entries of a request and its response have in common.
@@ -236,7 +239,10 @@ impl EntryFormat {
             secret.text("lease_id", &response.lease_id);
             secret.end();
         }
-        match response.members() {
+        if let Some(raw) = &response.raw {
+            self.raw_data(object.key("data"), raw);
+        }
+        match response.members().filter(|_| response.raw.is_none()) {
             Some(Ok(data)) if !data.is_empty() => {
                 self.response_data(object.key("data"), info, response, &data);
             }
@@ -250,6 +256,19 @@ impl EntryFormat {
         }
         object.texts("warnings", &response.warnings);
         object.end();
+    }
+
+    /// Writes a raw response with the member names of Vault. Its status shows a refusal.
+    fn raw_data(&self, out: &mut Vec<u8>, raw: &Raw) {
+        let mut data = ObjectWriter::begin(out);
+        data.text("http_content_type", &raw.content_type);
+        let is_plain = raw.body.is_empty() || (self.raw && raw.body.len() <= PLAIN_BODY_BYTES_MAX);
+        match is_plain.then(|| std::str::from_utf8(&raw.body)) {
+            Some(Ok(text)) => data.text("http_raw_body", text),
+            Some(Err(_)) | None => data.text("http_raw_body", &self.hash_bytes(&raw.body)),
+        }
+        data.number("http_status_code", i64::from(raw.status));
+        data.end();
     }
 
     fn response_data(

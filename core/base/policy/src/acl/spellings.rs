@@ -50,13 +50,15 @@ impl Acl {
         for twin in &spellings.twins {
             self.check_twin(path, twin, capability, spellings, &mut report)?;
         }
-        let mut grant = None;
+        let (mut grant, mut requires_wrapping) = (None, false);
         self.each_reading(path, capability, spellings, |reading| {
             report(reading);
             grant = Some(reading.rules.grant(&AccessRequest { path: reading.path, ..*request })?);
+            requires_wrapping |= grant.as_ref().is_some_and(Grant::requires_wrapping);
             Ok(())
         })?;
         let mut grant = grant.ok_or(Refusal::NoRule)?;
+        grant.requires_wrapping = requires_wrapping;
         grant.controls_twins = self.controls_twins(rules, request, &spellings.twins);
         Ok(grant)
     }

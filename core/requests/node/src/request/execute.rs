@@ -3,21 +3,20 @@
 
 use std::time::Instant;
 
-use access::{LoginContext, Registration, WrapRequest};
+use access::{LoginContext, Registration};
 use identity::mfa::{Codes, PendingLogin};
-use logical::{Envelope, Error, Login, Memo, Outcome, PathAuth, Response, Result, TokenType, View};
+use logical::{Error, Login, Memo, PathAuth, Response, Result, TokenType, View};
 use mount::{IssuedTokens, Mount, MountClass, Scope};
 
 use crate::{
     active::{Active, mounts::limits},
     background::dr_wait,
-    request::{external, listing, remote, replica::Replica, role, stages::Authorized},
+    request::{
+        external, listing, remote, replica::Replica, role, stages::Authorized, wrapping::wrap,
+    },
 };
 
 const MFA_HEADER: &str = "x-vault-mfa";
-/// `strongroom login` recognizes this warning by the path in it.
-const WRAPPED_MFA: &str = "The wrapped response has no token, because this login needs a second \
-                           factor. Unwrap it, and send the code to sys/mfa/validate.";
 
 /// Returns the response to an authorized request. All writes go into the transaction of `view`.
 pub(crate) async fn execute(
@@ -215,51 +214,4 @@ async fn issue_token(
     response.auth = Some(Box::new(auth));
     response.warnings.extend(warnings);
     Ok(())
-}
-
-/// Stores the response and returns a wrapping token instead, if the client asked for response
-/// wrapping. Errors, empty responses, raw responses, archives and wrapping tokens are not
-/// wrapped.
-async fn wrap(
-    active: &Active,
-    authorized: &Authorized<'_>,
-    view: &dyn View,
-    response: Response,
-) -> Result<Response> {
-    let Authorized { identified, operation, .. } = authorized;
-    let request = identified.routed.request;
-    let requested = request.wrap.filter(|wrap| !wrap.ttl.is_zero() && !response.only_data);
-    let Some(wrap) = requested else { return Ok(response) };
-    let names = response.data.as_ref().is_some_and(|data| data.contains_key("keys"));
-    let nothing = response.is_empty() || (operation.lists() && !names);
-    if nothing
-        || matches!(response.outcome, Outcome::Accepted | Outcome::NotFound)
-        || response.raw.is_some()
-        || response.archive.is_some()
-        || response.wrap_info.is_some()
-    {
-        return Ok(response);
-    }
-    let envelope = Envelope { request_id: &request.id, response: &response };
-    let body = serde_json::to_string(&envelope).map_err(Error::internal)?;
-    let accessor = response.auth.as_ref().map(|auth| auth.accessor.as_str());
-    let request = WrapRequest {
-        body: &body,
-        path: &request.path,
-        wrap,
-        wrapped_accessor: accessor.or(response.data_accessor.as_deref()).unwrap_or_default(),
-        address: &active.address,
-        now: identified.now,
-    };
-    let info = identified.namespace().access.wrapping.wrap(view, request).await?;
-    // The client that has sent the parameters does not see the wrapped warning about them.
-    let mut outer = Response::none();
-    outer.warnings.extend(response.mfa_requirement.is_some().then(|| WRAPPED_MFA.to_owned()));
-    outer.report_ignored(response.ignored_parameters().as_slice());
-    Ok(Response {
-        wrap_info: Some(Box::new(info)),
-        mount_type: Some("".into()),
-        awaited_intent: response.awaited_intent,
-        ..outer
-    })
 }

@@ -46,6 +46,18 @@ fn tokens_and_top_level_data_are_restored() {
 }
 
 #[test]
+fn only_the_top_level_describes_a_raw_response() {
+    let stored = json!({
+        "http_status_code": 201, "http_content_type": "a/b", "http_raw_body": "/wA=",
+        "lease_duration": 0,
+    });
+    let raw = parse(&stored).raw.unwrap();
+    assert_eq!((raw.status, raw.content_type.as_str()), (201, "a/b"));
+    assert_eq!(raw.body.to_vec(), [255_u8, 0]);
+    assert!(parse(&json!({"lease_duration": 0, "data": stored})).raw.is_none());
+}
+
+#[test]
 fn other_texts_are_returned_unchanged() {
     for body in ["[1]", "plain", r#"{"a":1}"#] {
         let response = response(&Secret::new(body.to_owned()));

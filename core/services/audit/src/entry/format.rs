@@ -79,7 +79,11 @@ impl EntryFormat {
 
     /// Returns the HMAC of a text as `hmac-sha256:…`.
     pub(crate) fn hash(&self, text: &str) -> String {
-        format!("hmac-sha256:{}", self.hmac.sign_hex(text.as_bytes()))
+        self.hash_bytes(text.as_bytes())
+    }
+
+    pub(super) fn hash_bytes(&self, bytes: &[u8]) -> String {
+        format!("hmac-sha256:{}", self.hmac.sign_hex(bytes))
     }
 
     /// Writes a text as a JSON string, hashed unless the device logs plain text.
