@@ -54,6 +54,19 @@ pub trait Backend: Send + Sync {
         Vec::new()
     }
 
+    /// Returns warnings about the credentials that stay valid although the leases below `prefix` are
+    /// revoked. The prefix is relative to the mount, and empty for the whole mount.
+    fn survivors_below(&self, prefix: &str) -> Vec<&'static str> {
+        let _ = prefix;
+        Vec::new()
+    }
+
+    /// Returns a warning if the secret of a lease stays valid after the revocation of the lease.
+    fn survivor_of_lease(&self, internal: &Data) -> Option<&'static str> {
+        let _ = internal;
+        None
+    }
+
     /// Reports whether the target of a write exists. `None` means that the endpoint does not
     /// distinguish between create and update, and the write counts as an update.
     async fn exists(&self, target: WriteTarget<'_>) -> Result<Option<bool>> {

@@ -108,6 +108,14 @@ impl<E: Engine> Backend for Mounted<E> {
         crate::twins::of_path(E::TWINS, path)
     }
 
+    fn survivors_below(&self, prefix: &str) -> Vec<&'static str> {
+        self.endpoints().filter_map(|endpoint| endpoint.survivor_below(prefix)).collect()
+    }
+
+    fn survivor_of_lease(&self, internal: &logical::Data) -> Option<&'static str> {
+        self.routes.lease_kind(internal).ok()?.survivor
+    }
+
     async fn exists(&self, target: WriteTarget<'_>) -> Result<Option<bool>> {
         let Some((endpoint, pattern)) = self.find(target.path) else { return Ok(None) };
         let Some(exists) = &endpoint.exists else { return Ok(None) };
@@ -142,6 +150,9 @@ impl<E: Engine> Backend for Mounted<E> {
         route.hide_sensitive(&mut response)?;
         if !endpoint.is_free_form && (call.operation.writes() || !response.is_empty()) {
             response.report_ignored(&values.ignored(call.operation));
+        }
+        if route.revokes_nothing {
+            response.add_notice(crate::survivors::NOT_REVOKED);
         }
         Ok(response)
     }

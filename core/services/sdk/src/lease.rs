@@ -20,6 +20,9 @@ pub trait Leased: Record {
     /// Name of this kind of lease. It is stored, so it must never change.
     const KIND: &'static str;
 
+    /// The warning of a revocation, if [`revoke`](Self::revoke) cannot end the secret.
+    const SURVIVOR: Option<&'static str> = None;
+
     /// Returns the terms for a renewal by `increment`, which is zero if the client has named none.
     /// The node limits them to the mount's maximum.
     fn renew(
@@ -41,6 +44,7 @@ pub trait Leased: Record {
 /// The methods of a [`Leased`] type.
 pub(crate) struct LeaseKind<E> {
     name: &'static str,
+    pub(crate) survivor: Option<&'static str>,
     pub(crate) renew: for<'a> fn(&'a E, LeaseCall<'a>, Duration) -> BoxFuture<'a, LeaseTerms>,
     pub(crate) revoke: for<'a> fn(&'a E, LeaseCall<'a>) -> BoxFuture<'a, ()>,
 }
@@ -50,6 +54,7 @@ impl<E: Engine> Routes<E> {
     pub fn lease<L: Leased<Engine = E>>(&mut self) {
         self.leases.push(LeaseKind {
             name: L::KIND,
+            survivor: L::SURVIVOR,
             renew: |engine, call, increment| {
                 Box::pin(async move { record::<L>(call)?.renew(engine, call, increment).await })
             },

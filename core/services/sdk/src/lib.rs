@@ -26,6 +26,7 @@ mod reply;
 mod resource;
 mod routes;
 mod slow;
+mod survivors;
 mod template;
 #[cfg(feature = "testing")]
 pub mod testing;

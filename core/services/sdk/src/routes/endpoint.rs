@@ -26,6 +26,8 @@ pub struct Endpoint<E> {
     pub(crate) is_free_form: bool,
     pub(crate) is_enabled: fn(&E) -> bool,
     pub(crate) is_hidden: bool,
+    /// Warning about the endpoint's credentials that survive a revocation.
+    pub(crate) survivor: Option<&'static str>,
     /// The parameters for each pattern: those of writes and patches, and those of other operations.
     fields: Vec<[&'static [Field]; 2]>,
     help: &'static str,
@@ -54,6 +56,7 @@ impl<E: Engine> Endpoint<E> {
             is_free_form: false,
             is_enabled: |_| true,
             is_hidden: false,
+            survivor: None,
             fields: Vec::new(),
             help,
         }

@@ -19,6 +19,7 @@ type Handle<E> =
 pub(crate) struct Route<E> {
     pub(crate) operation: Operation,
     pub(crate) writes: Writes,
+    pub(crate) revokes_nothing: bool,
     pub(crate) handle: Box<Handle<E>>,
     /// Set for a login.
     pub(crate) renew_login: Option<RenewLogin<E>>,
@@ -43,6 +44,7 @@ impl<E> Route<E> {
             operation,
             writes: if reads { Writes::Nothing } else { Writes::Shared },
             handle: Box::new(handle),
+            revokes_nothing: false,
             renew_login: None,
             input: schema::of_input::<I>,
             output,
