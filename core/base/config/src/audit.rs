@@ -60,6 +60,11 @@ fn device(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Audit
             }
         },
     };
+    for name in ["filter", "exclude"] {
+        if options.get(name).is_some_and(|value| !value.is_empty()) {
+            return Err(section.error(name, "is not supported; remove it to log everything"));
+        }
+    }
     let stanza = AuditStanza {
         kind: section.label(0),
         path: section.label(1).trim_matches('/').to_owned(),

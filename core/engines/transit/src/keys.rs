@@ -16,8 +16,9 @@ use crate::{
     rotation,
 };
 
-/// Parameters for managed and post-quantum keys of Vault Enterprise.
-pub(crate) const ENTERPRISE: [&str; 5] = [
+/// Parameters for managed and post-quantum keys of Vault Enterprise, and external keys of OpenBao.
+pub(crate) const ENTERPRISE: [&str; 6] = [
+    "external_key_ref",
     "managed_key_name",
     "managed_key_id",
     "parameter_set",

@@ -67,6 +67,7 @@ impl Broker {
             ));
         }
         let record = DeviceRecord::new(crypto::random::uuid(), path, requested);
+        refuse_filters(&record)?;
         let name = format!("{NAMES}{}", record.path.trim_end_matches('/'));
         if record.path.len() > DEVICE_PATH_MAX || record.path == "/" {
             return Err(Error::invalid(format!(
@@ -239,4 +240,15 @@ async fn salt(view: &dyn View, uuid: &str) -> Result<String> {
 
 pub(crate) fn salt_key(uuid: &str) -> String {
     format!("audit/{uuid}/salt")
+}
+
+/// Fails for options that would keep entries or fields from a new device. A stored device must still
+/// open with them.
+fn refuse_filters(record: &DeviceRecord) -> Result<()> {
+    match ["filter", "exclude"].into_iter().find(|name| !record.option(name).is_empty()) {
+        Some(name) => {
+            Err(Error::invalid(format!("{name} is not supported; remove it to log everything")))
+        }
+        None => Ok(()),
+    }
 }

@@ -1,5 +1,6 @@
-//! Tests that a parameter without effect gets a warning, unless its value is empty.
+//! Tests that a parameter without effect gets a warning or an error, unless its value is empty.
 
+use client::ApiRequest;
 use serde_json::json;
 
 use super::{get, put, set};
@@ -45,4 +46,20 @@ async fn parameters_without_effect_get_a_warning() {
         assert!(warnings.contains(name) && warnings.contains("no effect"), "{path}: {warnings}");
     }
     assert_eq!(get(&root, "sys/mounts/a").await.data().unwrap()["seal_wrap"], true);
+}
+
+#[tokio::test]
+async fn parameters_that_would_be_unsafe_to_ignore_are_rejected() {
+    let (_server, root) = TestServer::dev().await;
+    set(&root, "sys/mounts/transit", json!({"type": "transit"})).await;
+    let plugin = json!({"command": "p", "sha256": "0".repeat(64), "oci_image": "p"});
+    for request in [
+        ApiRequest::put("transit/keys/k", json!({"external_key_ref": "hsm:k"})),
+        ApiRequest::put("sys/plugins/catalog/secret/p", plugin),
+        ApiRequest::get("cubbyhole/a").query("read_snapshot_id", "1"),
+        ApiRequest::put("cubbyhole/a", json!({"a": "b"})).query("recover_snapshot_id", "1"),
+    ] {
+        let reply = root.send(&request).await.unwrap();
+        assert!(reply.status == 400 && reply.text.contains("not supported"), "{}", reply.text);
+    }
 }

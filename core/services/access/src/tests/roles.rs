@@ -115,7 +115,7 @@ async fn a_batch_token_gets_no_limit_of_uses_from_a_role() -> Result<()> {
 
 #[tokio::test]
 async fn wrong_roles_are_not_stored() -> Result<()> {
-    let unset = json!({"token_ttl": 0, "token_max_ttl": "0s", "token_policies": []});
+    let unset = json!({"token_ttl": 0, "token_max_ttl": "0s", "token_policies": [], "token_strictly_bind_ip": false});
     let (server, _) = with_role(unset).await?;
     for (rules, want) in [
         (json!({"path_suffix": "abc/../def"}), "path suffix"),
@@ -123,6 +123,7 @@ async fn wrong_roles_are_not_stored() -> Result<()> {
         (json!({"path_suffix": "a".repeat(513)}), "at most 512 bytes"),
         (json!({"token_max_ttl": "1h"}), "no setting token_max_ttl"),
         (json!({"token_policies": "a"}), "no setting token_policies"),
+        (json!({"token_strictly_bind_ip": true}), "token_bound_cidrs"),
         (json!({"token_num_uses": -1}), "token_num_uses"),
         (json!({"token_type": "batch", "orphan": true}), "renewable tokens"),
     ] {

@@ -20,9 +20,10 @@ const OLDER_NAMES: [&str; 3] = ["bound_cidrs", "explicit_max_ttl", "period"];
 
 /// Settings of auth methods that token roles lack, each with the setting to use instead. The
 /// Terraform provider always sends them, without a value.
-const UNSUPPORTED: [(&str, &str); 3] = [
+const UNSUPPORTED: [(&str, &str); 4] = [
     ("token_max_ttl", "token_explicit_max_ttl"),
     ("token_policies", "allowed_policies"),
+    ("token_strictly_bind_ip", "token_bound_cidrs"),
     ("token_ttl", "token_explicit_max_ttl, or ttl in each request"),
 ];
 
@@ -126,9 +127,9 @@ fn check_sent(sent: &Data) -> Result<()> {
         return Err(Error::invalid(format!("invalid 'token_type' value {text:?}")));
     }
     let is_set = |value: &Value| match value {
-        Value::Null => false,
+        Value::Null | Value::Bool(false) => false,
         Value::Array(items) => !items.is_empty(),
-        Value::String(text) => logical::duration::seconds(text) != Ok(0),
+        Value::String(text) => text != "false" && logical::duration::seconds(text) != Ok(0),
         other => other.as_u64() != Some(0),
     };
     match UNSUPPORTED.iter().find(|(name, _)| sent.get(*name).is_some_and(is_set)) {

@@ -152,3 +152,9 @@ fn a_misspelled_key_is_an_error_only_if_a_protection_is_lost() {
         assert_eq!(load(text).unwrap().warnings.len(), 1, "{text}");
     }
 }
+
+#[test]
+fn an_audit_device_gets_nothing_that_its_options_exclude() {
+    let error = load("audit \"file\" \"a\" { options { exclude = \"x\" } }").unwrap_err();
+    assert!(error.contains("exclude: is not supported"), "{error}");
+}
