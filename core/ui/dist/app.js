@@ -1706,7 +1706,10 @@ async function raw(method, path, options = {}) {
   }
 }
 async function call(method, path, options) {
-  return jsonOf(await raw(method, path, options));
+  const response = await raw(method, path, options);
+  const warning = response.status === 204 && response.headers.get("X-Strongroom-Warning");
+  const answer = await jsonOf(response);
+  return warning ? { ...answer, warnings: [warning] } : answer;
 }
 async function read(path, options) {
   return (await call("GET", path, options)).data;
@@ -2977,8 +2980,8 @@ function Actions2({ lease: { id, renewable }, onRenewed }) {
   const [renew, revoke] = ["renew", "revoke"].map((verb) => paths(verb).find((path) => can(path, "update")));
   const body = (path) => path.endsWith(id) ? {} : { lease_id: id };
   const end = async (path) => {
-    await api.write(path, body(path));
-    toast("Revoked the lease");
+    const { warnings } = await api.write(path, body(path));
+    toast(warnings?.join(" ") || "Revoked the lease");
     openParent(id);
   };
   return /* @__PURE__ */ a3($, { children: [

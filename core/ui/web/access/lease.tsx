@@ -85,8 +85,8 @@ function Actions({ lease: { id, renewable }, onRenewed }: { lease: Lease; onRene
   const [renew, revoke] = ["renew", "revoke"].map((verb) => paths(verb).find((path) => can(path, "update")));
   const body = (path: string): object => (path.endsWith(id) ? {} : { lease_id: id });
   const end = async (path: string): Promise<void> => {
-    await api.write(path, body(path));
-    toast("Revoked the lease");
+    const { warnings } = await api.write(path, body(path));
+    toast(warnings?.join(" ") || "Revoked the lease");
     openParent(id);
   };
   return (

@@ -39,7 +39,11 @@ async function raw(method: string, path: string, options: RequestOptions = {}): 
 }
 
 async function call<T = Answer>(method: string, path: string, options?: RequestOptions): Promise<T> {
-  return jsonOf<T>(await raw(method, path, options));
+  const response = await raw(method, path, options);
+  // An answer without a body has its warnings in a header.
+  const warning = response.status === 204 && response.headers.get("X-Strongroom-Warning");
+  const answer = await jsonOf<T>(response);
+  return warning ? { ...answer, warnings: [warning] } : answer;
 }
 
 /** Returns the `data` of an answer. */
