@@ -9,7 +9,7 @@ use sdk::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Services, permissions::Permissions, values::Time};
+use crate::{Services, permissions::Permissions, user_names, values::Time};
 
 /// Maximum number of irrevocable leases in a response, unless the request sets `limit`.
 const DEFAULT_LIMIT: usize = 10_000;
@@ -323,14 +323,20 @@ async fn revoke_below(
     if prefix.is_empty() {
         return Err(Error::unsupported_path());
     }
+    let (prefixes, warning) = user_names::lease_prefixes(sys, &cx, prefix).await?;
+    let prefix = prefixes.first().map_or(prefix, String::as_str);
     let matches = sys.leases.matches(cx.view, prefix).await?;
     if matches && mode != RevokeMode::Queued {
         // Tokens are invalid from the commit on, and a forced revocation must not fail.
         let must_finish = mode == RevokeMode::Inline && !is_of_tokens(prefix);
         AwaitedRevocation::request(cx.memo, prefix, must_finish);
     }
-    sys.leases.revoke_prefix(cx.view, prefix, mode, cx.now).await?;
-    Ok(if matches { revoked(prefix) } else { Reply::unmatched("lease") })
+    sys.leases.revoke_prefixes(cx.view, &prefixes, mode, cx.now).await?;
+    let reply = if matches { revoked(prefix) } else { Reply::unmatched("lease") };
+    Ok(match warning {
+        Some(text) => reply.with_notice(&text),
+        None => reply,
+    })
 }
 
 async fn tidy(_: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {

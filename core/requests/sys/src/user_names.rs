@@ -28,7 +28,7 @@ pub(crate) async fn all(
     (names, warning)
 }
 
-/// Returns the prefixes that a revocation of `prefix` covers, and the warning of [`all`].
+/// Returns the prefixes that a revocation of `prefix` covers, and a warning if some may be missing.
 ///
 /// The login path of a user stands for all their names in every spelling. Tokens of plugins, of
 /// earlier releases and of an import have the path as the client has sent it.
@@ -40,7 +40,7 @@ pub(crate) async fn lease_prefixes(
     let found = sys.mounts()?.resolve(prefix).filter(|it| it.0.class == MountClass::Auth);
     let found = found.and_then(|(mount, path)| Some((mount, path.strip_prefix("login/")?)));
     let Some((mount, name)) = found else { return Ok((vec![prefix.to_owned()], None)) };
-    let (names, warning) = all(&mount, cx, name).await;
+    let (names, mut warning) = all(&mount, cx, name).await;
     let names: BTreeSet<_> = names.iter().map(|it| folded(it)).collect();
     let root = format!("{}login/", mount.path());
     let (mut prefixes, mut folders) = (Vec::new(), vec![String::new()]);
@@ -57,6 +57,12 @@ pub(crate) async fn lease_prefixes(
     }
     if prefixes.is_empty() {
         prefixes.push(prefix.to_owned());
+    }
+    if prefixes.len() > cx.view.writes_max() {
+        prefixes.truncate(cx.view.writes_max());
+        let text =
+            "Tokens under further spellings of this name are still valid. Repeat the request.";
+        warning = Some(text.to_owned());
     }
     for other in &prefixes {
         check_denial(sys, cx, prefix, other).await?;

@@ -36,19 +36,35 @@ impl Leases {
         mode: RevokeMode,
         now: Timestamp,
     ) -> Result<()> {
-        let id = prefix.trim_matches('/');
-        if !is_id(id) {
-            return Ok(());
-        }
+        self.revoke_prefixes(view, &[prefix.to_owned()], mode, now).await
+    }
+
+    /// Works like [`revoke_prefix`](Self::revoke_prefix) for up to [`View::writes_max`] prefixes.
+    pub async fn revoke_prefixes(
+        &self,
+        view: &dyn View,
+        prefixes: &[String],
+        mode: RevokeMode,
+        now: Timestamp,
+    ) -> Result<()> {
         let mut budget = Budget::full(view);
-        if let Some(lease) = self.records.get_to_revoke(view, id).await? {
-            self.end(view, id, &lease, mode, now, &mut budget).await?;
+        // Each further prefix may need an intent.
+        budget.spend(prefixes.len().saturating_sub(1));
+        for prefix in prefixes {
+            let id = prefix.trim_matches('/');
+            if !is_id(id) {
+                continue;
+            }
+            if let Some(lease) = self.records.get_to_revoke(view, id).await? {
+                self.end(view, id, &lease, mode, now, &mut budget).await?;
+            }
+            let forced = mode == RevokeMode::Forced;
+            let (prefix, after) = (format!("{id}/"), String::new());
+            let intent = PrefixIntent { prefix, after, forced, before: Some(now) };
+            // All leases that this transaction sees are older, whatever another node's clock has said.
+            self.end_below(view, intent, None, mode, now, &mut budget).await?;
         }
-        let forced = mode == RevokeMode::Forced;
-        let (prefix, after) = (format!("{id}/"), String::new());
-        let intent = PrefixIntent { prefix, after, forced, before: Some(now) };
-        // All leases that this transaction sees are older, whatever the clock of another node has said.
-        self.end_below(view, intent, None, mode, now, budget).await
+        Ok(())
     }
 
     /// Revokes as many of all leases after the ID `after` as fit into the transaction. Returns the
@@ -99,7 +115,7 @@ impl Leases {
             Some(Intent::Prefix(intent)) => {
                 let mode = if intent.forced { RevokeMode::Forced } else { RevokeMode::Queued };
                 let before = intent.before;
-                self.end_below(view, intent, before, mode, now, Budget::full(view)).await
+                self.end_below(view, intent, before, mode, now, &mut Budget::full(view)).await
             }
         }
     }
@@ -113,7 +129,7 @@ impl Leases {
         before: Option<Timestamp>,
         mode: RevokeMode,
         now: Timestamp,
-        mut budget: Budget,
+        budget: &mut Budget,
     ) -> Result<()> {
         let root = format!("{LEASES}{}", intent.prefix);
         let walk = match intent.after.as_str() {
@@ -131,7 +147,7 @@ impl Leases {
             match self.records.get_to_revoke(view, &id).await? {
                 Some(lease) if !budget.has_room_for(view, &lease) => break,
                 Some(lease) if before.is_none_or(|at| predates(lease.issued, at, now)) => {
-                    let ended = self.end(view, &id, &lease, mode, now, &mut budget).await;
+                    let ended = self.end(view, &id, &lease, mode, now, budget).await;
                     ended.map_err(|error| stopped_at(error, &id, &intent.prefix))?;
                 }
                 _ => budget.spend(1),
