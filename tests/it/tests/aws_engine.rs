@@ -2,6 +2,7 @@
 
 mod credentials;
 mod kills;
+mod lag;
 mod rotations;
 mod vault;
 
@@ -41,6 +42,13 @@ impl Moto {
         Self(Emulation::start("tests/it/tests/aws_engine/double.py", &[]))
     }
 
+    /// Starts an emulation that neither lags nor throttles, for Vault.
+    pub(crate) fn ideal() -> Self {
+        let moto = Self::start();
+        moto.control(json!({"is_ideal": true}));
+        moto
+    }
+
     pub(crate) fn url(&self) -> String {
         format!("http://{}", self.0.address())
     }
@@ -53,7 +61,7 @@ impl Moto {
     pub(crate) fn config(&self) -> Value {
         let [(id, secret)] = <[_; 1]>::try_from(self.keys("server")).unwrap();
         let url = self.url();
-        json!({"access_key": id, "secret_key": secret, "iam_endpoint": url, "sts_endpoint": url, "region": "us-east-1", "max_retries": 0})
+        json!({"access_key": id, "secret_key": secret, "iam_endpoint": url, "sts_endpoint": url, "region": "us-east-1", "max_retries": 1})
     }
 
     /// Returns the IDs and the secrets of the keys of a user.

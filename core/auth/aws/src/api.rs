@@ -1,7 +1,7 @@
 //! The calls to IAM and EC2 in one account, with the credentials of the server.
 
 use bytes::Bytes;
-use cloud::aws::{self, Credentials, FORM, Signer, explanation, is_temporary, xml};
+use cloud::aws::{self, Credentials, FORM, Propagation, Signer, explanation, is_temporary, xml};
 use sdk::{Code, Error, MountInfo, Result, View};
 
 use crate::{
@@ -10,6 +10,9 @@ use crate::{
     config::{Config, endpoint},
     connection::{Access, Connection, upstream},
 };
+
+/// Error codes that IAM and EC2 also return for an object that has just been created.
+const MISSING_CODES: [&str; 2] = ["NoSuchEntity", "InvalidInstanceID.NotFound"];
 
 /// A client for one account. It refuses each answer that is about another account.
 pub(crate) struct Api<'a> {
@@ -203,7 +206,15 @@ impl<'a> Api<'a> {
         let signer = Signer { credentials, service, region };
         let request = signer.post(&format!("{}/", call.url), &[FORM], form).map_err(upstream)?;
         let http = self.connection.http(self.config).await?;
-        let response = http.send(request).await.map_err(upstream)?;
+        let mut propagation = Propagation::default();
+        let response = loop {
+            let response = http.send(request.clone()).await.map_err(upstream)?;
+            let why = explanation(response.body());
+            if !MISSING_CODES.iter().any(|code| why.starts_with(code)) || !propagation.wait().await
+            {
+                break response;
+            }
+        };
         let status = response.status().as_u16();
         if matches!(status, 401 | 403) {
             self.connection.note_rejection(&self.access);

@@ -1,6 +1,6 @@
 //! The settings at `config/client`: credentials, endpoints, and the checks of signed requests.
 
-use cloud::{Retries, aws::is_temporary};
+use cloud::Retries;
 use http::HeaderName;
 use sdk::{
     Changes, Context, Error, Item, JsonSchema, MountInfo, Nothing, Reply, Result, Sensitive, View,
@@ -13,8 +13,6 @@ use crate::{Aws, arn::is_region};
 const CONFIG: Item<Config> = Item::new("config/client");
 /// The remedy for a mount that cannot use the credentials of the server.
 pub(crate) const OWN_KEY: &str = "set access_key and secret_key at config/client";
-/// Maximum of `max_retries`.
-const RETRIES_MAX: u32 = 10;
 /// Maximum number of `allowed_sts_header_values`.
 const HEADERS_MAX: usize = 64;
 
@@ -39,7 +37,7 @@ pub(crate) struct Config {
     pub(crate) iam_server_id_header_value: String,
     /// Further headers `X-Amz-…` that a signed request may have.
     pub(crate) allowed_sts_header_values: Vec<String>,
-    /// Number of retries of a call after a temporary error; -1 for the default, 2.
+    /// Number of retries of a call after a temporary error; -1 for 2, or 10 after throttling.
     max_retries: i64,
 }
 
@@ -67,11 +65,7 @@ impl Config {
     }
 
     pub(crate) fn retries(&self) -> Retries {
-        Retries {
-            count: u32::try_from(self.max_retries).unwrap_or(2).min(RETRIES_MAX),
-            is_temporary,
-            ..Retries::default()
-        }
+        cloud::aws::retries(self.max_retries)
     }
 
     /// Fails if the mount has no credentials that it may use for IAM and EC2.

@@ -2,6 +2,7 @@
 
 mod chain;
 mod errors;
+mod propagation;
 mod stanza;
 mod transport;
 pub mod xml;
@@ -24,7 +25,8 @@ use tracing::{instrument::WithSubscriber, subscriber::NoSubscriber};
 use self::transport::Transport;
 pub use self::{
     chain::{ca_file, profile_changes, sdk_config, variables},
-    errors::{explanation, is_temporary},
+    errors::{explanation, is_temporary, retries},
+    propagation::Propagation,
     stanza::storage_credentials,
 };
 use crate::{Http, Variables, failed, invalid, reason};

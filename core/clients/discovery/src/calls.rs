@@ -10,9 +10,10 @@ pub(crate) const PAGES_MAX: usize = 200;
 
 /// Returns the error for a call that a service has answered with an error status.
 pub(crate) fn refused(call: &str, status: u16, explanation: &str, permission: &str) -> Error {
-    let remedy = match status {
-        429 | 500.. => "the service is busy or out of order".to_owned(),
-        _ => {
+    // ECS reports throttling with the status 400.
+    let remedy = match matches!(status, 429 | 500..) || explanation.contains("Throttling") {
+        true => "the service is busy or out of order".to_owned(),
+        false => {
             format!("check the keys of auto_join, the credentials, and the permission {permission}")
         }
     };

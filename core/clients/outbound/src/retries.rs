@@ -1,6 +1,9 @@
 //! Repetition of requests that change nothing, for callers that the server does not retry.
 
-use std::time::{Duration, Instant};
+use std::{
+    hash::{BuildHasher, RandomState},
+    time::{Duration, Instant},
+};
 
 use backoff::Backoff;
 use bytes::Bytes;
@@ -24,6 +27,10 @@ pub struct Retries {
     pub delay_max: Duration,
     /// Recognizes the temporary errors that a service reports with other statuses.
     pub is_temporary: fn(&Response<Bytes>) -> bool,
+    /// Recognizes a throttled request. It has had no effect, so even a write can be repeated.
+    pub is_throttled: fn(&Response<Bytes>) -> bool,
+    /// Maximum number of repetitions of such a request, besides `count`.
+    pub throttled_count: u32,
 }
 
 impl Default for Retries {
@@ -33,6 +40,8 @@ impl Default for Retries {
             delay: Duration::from_millis(100),
             delay_max: Duration::from_secs(2),
             is_temporary: |_| false,
+            is_throttled: |_| false,
+            throttled_count: 0,
         }
     }
 }
@@ -44,23 +53,29 @@ impl Retries {
         F: Future<Output = Result<Response<Bytes>>>,
     {
         let (start, mut backoff) = (Instant::now(), Backoff::new(self.delay, self.delay_max));
-        for _ in 0..self.count {
+        let (mut count, mut throttled_count) = (self.count, self.throttled_count);
+        loop {
             let attempt = Instant::now();
             let result = send().await;
-            let requested = match &result {
-                Ok(response) if self.repeats(response) => {
-                    requested_length(|name| response.headers().get(name)?.to_str().ok())
+            let pause = backoff.next_pause();
+            let (left, pause) = match &result {
+                Ok(response) if (self.is_throttled)(response) => {
+                    (&mut throttled_count, with_jitter(pause))
                 }
-                Err(error) if error.retryable => None,
+                Ok(response) if self.repeats(response) => (&mut count, pause),
+                Err(error) if error.retryable => (&mut count, pause),
                 _ => return result,
             };
-            let pause = backoff.next_pause().max(requested.unwrap_or_default());
-            if !has_time(start.elapsed(), pause, attempt.elapsed()) {
+            let requested = result.as_ref().ok().and_then(|response| {
+                requested_length(|name| response.headers().get(name)?.to_str().ok())
+            });
+            let pause = pause.max(requested.unwrap_or_default());
+            if *left == 0 || !has_time(start.elapsed(), pause, attempt.elapsed()) {
                 return result;
             }
+            *left -= 1;
             tokio::time::sleep(pause).await;
         }
-        send().await
     }
 
     fn repeats(&self, response: &Response<Bytes>) -> bool {
@@ -70,6 +85,12 @@ impl Retries {
             _ => (self.is_temporary)(response),
         }
     }
+}
+
+/// Shortens a pause by up to a half, so that requests that were throttled together return apart.
+fn with_jitter(pause: Duration) -> Duration {
+    let [random, ..] = RandomState::new().hash_one(0_u8).to_le_bytes();
+    pause.saturating_sub(pause / 512 * u32::from(random))
 }
 
 /// Reports whether a pause and an attempt as long as the last one end in time. So an unreachable

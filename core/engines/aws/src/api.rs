@@ -2,8 +2,10 @@
 
 use bytes::Bytes;
 use cloud::{
-    Http, Retries,
-    aws::{self, Credentials, Environment, FORM, Signer, explanation, is_temporary, xml},
+    Http,
+    aws::{
+        self, Credentials, Environment, FORM, Propagation, Signer, explanation, is_temporary, xml,
+    },
     cache::Cache,
 };
 use logical::PeekView;
@@ -18,8 +20,8 @@ use crate::{
 /// The remedy for a mount that cannot use the credentials of the server.
 const OWN_KEY: &str = "set access_key and secret_key at config/root";
 const DEFAULT_REGION: &str = "us-east-1";
-/// Maximum of `max_retries`.
-const RETRIES_MAX: u32 = 10;
+/// Error code for an object that does not exist, or that IAM does not show yet.
+pub(crate) const MISSING: &str = "NoSuchEntity";
 /// Maximum number of pages of one list of IAM.
 const PAGES_MAX: usize = 100;
 
@@ -68,7 +70,7 @@ impl<'a> Api<'a> {
         Ok(Self { connection: &engine.connection, mount, config })
     }
 
-    /// Calls IAM. `CreateAccessKey` is sent once, because each repetition could create a key.
+    /// Calls IAM.
     pub(crate) async fn iam(&self, action: &'static str, with: Parameters<'_>) -> Result<Answer> {
         let region = self.region();
         let (region, url) = match endpoint(&self.config.iam_endpoint, "iam_endpoint")? {
@@ -80,6 +82,24 @@ impl<'a> Api<'a> {
             }
         };
         self.send(&Target { service: "iam", region, url }, action, with).await
+    }
+
+    /// Calls IAM about objects that may be new. Repeats the call for some seconds while it fails
+    /// with one of the `codes`.
+    pub(crate) async fn iam_despite(
+        &self,
+        codes: &[&str],
+        action: &'static str,
+        with: Parameters<'_>,
+    ) -> Result<Answer> {
+        let mut propagation = Propagation::default();
+        loop {
+            let answer = self.iam(action, with).await?;
+            let may_lag = codes.iter().any(|code| answer.is_error(code));
+            if !may_lag || !propagation.wait().await {
+                return Ok(answer);
+            }
+        }
     }
 
     /// Returns the texts at `path` in all pages of a list of IAM, or `None` if the user or group
@@ -154,7 +174,7 @@ impl<'a> Api<'a> {
             ));
         }
         self.mount.check_server_identity(OWN_KEY)?;
-        let (http, region) = (self.http().await?.with_retries(Retries::default()), self.region());
+        let (http, region) = (self.http().await?.with_retries(aws::retries(-1)), self.region());
         let cache = async {
             let changes = aws::profile_changes(cloud::process_variables());
             let fetch = move || own_credentials(http.clone(), region.clone());
@@ -164,7 +184,26 @@ impl<'a> Api<'a> {
         Ok(Credentials::clone(&*found.map_err(upstream)?))
     }
 
+    /// Sends a call. Repeats it for some seconds while AWS does not know the key of `config/root`,
+    /// which may be new.
     async fn send(
+        &self,
+        to: &Target,
+        action: &'static str,
+        with: Parameters<'_>,
+    ) -> Result<Answer> {
+        let mut propagation = Propagation::default();
+        loop {
+            let answer = self.sign_and_send(to, action, with).await?;
+            let may_lag =
+                answer.is_error("InvalidClientTokenId") && !self.config.access_key.is_empty();
+            if !may_lag || !propagation.wait().await {
+                return Ok(answer);
+            }
+        }
+    }
+
+    async fn sign_and_send(
         &self,
         to: &Target,
         action: &'static str,
@@ -180,12 +219,15 @@ impl<'a> Api<'a> {
         let form = form.replace('*', "%2A").replace("%7E", "~");
         let signer = Signer { credentials: &self.credentials().await?, service, region };
         let request = signer.post(&format!("{url}/"), &[FORM], form).map_err(upstream)?;
-        let count = match action {
-            "CreateAccessKey" => 0,
-            _ => u32::try_from(self.config.max_retries).unwrap_or(2).min(RETRIES_MAX),
-        };
-        let http =
-            self.http().await?.with_retries(Retries { count, is_temporary, ..Retries::default() });
+        let mut retries = aws::retries(self.config.max_retries);
+        if action == "CreateAccessKey" {
+            // Unless the call was throttled, each repetition could create a key.
+            retries.count = 0;
+        } else if *service == "sts" && !self.config.sts_fallback_endpoints.is_empty() {
+            // The other endpoints need the time.
+            retries.throttled_count = retries.count;
+        }
+        let http = self.http().await?.with_retries(retries);
         let response = http.send(request).await.map_err(upstream)?;
         let (status, is_temporary) = (response.status().as_u16(), is_temporary(&response));
         if let Some(own) = self.connection.own.get().filter(|_| matches!(status, 401 | 403)) {
@@ -220,7 +262,7 @@ impl Answer {
 
     /// Works like [`ok`](Self::ok), but returns `None` if the object does not exist.
     pub(crate) fn found(self) -> Result<Option<Self>> {
-        if self.is_error("NoSuchEntity") { Ok(None) } else { self.ok().map(Some) }
+        if self.is_error(MISSING) { Ok(None) } else { self.ok().map(Some) }
     }
 
     /// Returns the texts of all elements with this path in the result.

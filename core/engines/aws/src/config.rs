@@ -45,7 +45,7 @@ pub(crate) struct Config {
     pub(crate) sts_fallback_endpoints: Vec<String>,
     /// Region of each of the `sts_fallback_endpoints`.
     pub(crate) sts_fallback_regions: Vec<String>,
-    /// Number of retries of a call after a temporary error; -1 for the default, 2.
+    /// Number of retries of a call after a temporary error; -1 for 2, or 10 after throttling.
     pub(crate) max_retries: i64,
     /// Template for the names of users and sessions, with `.Type`, `.DisplayName` and `.PolicyName`.
     username_template: String,

@@ -1,10 +1,11 @@
 //! The calls of IAM for users and their access keys.
 
+use cloud::aws::Propagation;
 use jiff::Timestamp;
 use sdk::{Result, Sensitive};
 use serde::{Deserialize, Serialize};
 
-use crate::api::Api;
+use crate::api::{Api, MISSING};
 
 /// Number of access keys that IAM allows for a user.
 pub(crate) const KEYS_MAX: usize = 2;
@@ -27,17 +28,38 @@ pub(crate) struct Account {
 
 impl Api<'_> {
     /// Returns the user with this name, or else the user of the mount's credentials.
-    pub(crate) async fn account(&self, username: Option<&str>) -> Result<Account> {
+    /// `is_expected` works as in [`keys`](Self::keys).
+    pub(crate) async fn account(
+        &self,
+        username: Option<&str>,
+        is_expected: impl Fn(&[String]) -> bool,
+    ) -> Result<Account> {
         let parameters = Vec::from_iter(username.map(|name| ("UserName", name)));
-        let user = self.iam("GetUser", &parameters).await?.ok()?;
+        let user = self.iam_despite(&[MISSING], "GetUser", &parameters).await?.ok()?;
         let (name, id) = (user.text("User/UserName")?, user.text("User/UserId")?);
-        let keys = self.keys(&name).await?;
+        let keys = self.keys(&name, is_expected).await?;
         Ok(Account { name, id, keys })
     }
 
-    /// Returns the IDs of the access keys of a user, the oldest first.
-    pub(crate) async fn keys(&self, username: &str) -> Result<Vec<String>> {
-        let list = self.iam("ListAccessKeys", &[("UserName", username)]).await?.ok()?;
+    /// Returns the IDs of the access keys of a user, the oldest first. A list may be outdated, so
+    /// the call waits some seconds for one that `is_expected`. Then it returns the last one.
+    pub(crate) async fn keys(
+        &self,
+        username: &str,
+        is_expected: impl Fn(&[String]) -> bool,
+    ) -> Result<Vec<String>> {
+        let mut propagation = Propagation::default();
+        loop {
+            let keys = self.list_keys(username).await?;
+            if is_expected(&keys) || !propagation.wait().await {
+                return Ok(keys);
+            }
+        }
+    }
+
+    async fn list_keys(&self, username: &str) -> Result<Vec<String>> {
+        let user = &[("UserName", username)];
+        let list = self.iam_despite(&[MISSING], "ListAccessKeys", user).await?.ok()?;
         let field = |name| list.texts(&format!("AccessKeyMetadata/member/{name}"));
         let (times, ids) = (field("CreateDate")?, field("AccessKeyId")?);
         if times.len() != ids.len() {
@@ -49,8 +71,11 @@ impl Api<'_> {
         Ok(keys.into_iter().map(|(_, id)| id).collect())
     }
 
-    pub(crate) async fn create_key(&self, username: &str) -> Result<AccessKey> {
-        let key = self.iam("CreateAccessKey", &[("UserName", username)]).await?.ok()?;
+    /// Creates an access key. If it `replaces` a deleted key, IAM may still count that one.
+    pub(crate) async fn create_key(&self, username: &str, replaces: bool) -> Result<AccessKey> {
+        let codes: &[&str] = if replaces { &[MISSING, "LimitExceeded"] } else { &[MISSING] };
+        let key =
+            self.iam_despite(codes, "CreateAccessKey", &[("UserName", username)]).await?.ok()?;
         let secret = key.text("AccessKey/SecretAccessKey")?.into();
         Ok(AccessKey { id: key.text("AccessKey/AccessKeyId")?, secret })
     }
@@ -58,6 +83,6 @@ impl Api<'_> {
     /// Deletes an access key, if it exists.
     pub(crate) async fn delete_key(&self, username: &str, id: &str) -> Result<()> {
         let parameters = &[("UserName", username), ("AccessKeyId", id)];
-        self.iam("DeleteAccessKey", parameters).await?.found().map(drop)
+        self.iam_despite(&[MISSING], "DeleteAccessKey", parameters).await?.found().map(drop)
     }
 }

@@ -93,9 +93,9 @@ async fn run(engine: &AwsEngine, call: BackgroundCall<'_>, task: Task) -> Result
     match task {
         Task::CreateUser(creation) => users::create(&api, call.now, &creation).await,
         Task::DeleteUser(username) => {
-            users::delete_leftover(&api, &users::User::named(username)).await
+            users::delete_leftover(&api, call.now, &users::User::named(username)).await
         }
-        Task::DeleteLeasedUser(user) => users::delete_leftover(&api, &user).await,
+        Task::DeleteLeasedUser(user) => users::delete_leftover(&api, call.now, &user).await,
         Task::CreateRootKey => root::create_key(&api, &engine.new_keys, call.view).await,
         Task::DeleteRootKey => root::delete_old_key(&api, call.view).await,
         Task::RotateRole(name) => static_roles::rotate(&api, &engine.new_keys, call, &name).await,

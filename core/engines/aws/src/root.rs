@@ -3,8 +3,6 @@
 //! A task creates the new key and commits it. Only then, a second task deletes the old key. A crash
 //! before that commit leaves a key whose secret is lost, which the operator must delete.
 
-use std::time::Duration;
-
 use sdk::{Context, Error, Item, JsonSchema, Nothing, Reply, Result, Routes, View, add_task};
 use serde::{Deserialize, Serialize};
 
@@ -20,8 +18,8 @@ use crate::{
 pub(crate) const ROTATION: Item<Rotation> = Item::new("config/rotation");
 
 const TASK: &str = "root";
-/// Number of seconds for which the deletion of the old key waits until IAM accepts the new one.
-const SPREAD_SECONDS: usize = 30;
+/// Number of calls, of some seconds each, in which IAM should accept a new key.
+const ACCEPTANCE_CALLS_MAX: usize = 5;
 
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Rotation {
@@ -61,7 +59,8 @@ async fn start(engine: &AwsEngine, cx: Context<'_>, _: Nothing) -> Result<Reply<
         Some(_) => {}
         None => {
             let api = Api::of(engine, cx.mount, cx.view).await?;
-            let account = cx.once(api.config.clone(), api.account(None)).await?;
+            let lookup = api.account(None, |ids| ids.len() < KEYS_MAX);
+            let account = cx.once(api.config.clone(), lookup).await?;
             if account.keys.len() >= KEYS_MAX {
                 return Err(Error::invalid(format!(
                     "the IAM user {:?} has {KEYS_MAX} access keys, and IAM allows no further one; \
@@ -84,7 +83,7 @@ pub(crate) async fn create_key(api: &Api<'_>, new_keys: &NewKeys, view: &dyn Vie
     let Some(Rotation { username, old_key }) = rotation else {
         return new_keys.finish(view, TASK, Some(config.access_key.as_str()));
     };
-    let listed = api.keys(&username).await?;
+    let listed = api.keys(&username, |ids| ids.contains(&old_key)).await?;
     let keys = UserKeys { username: &username, listed: &listed, kept: Some(&old_key), old: &[] };
     let key = new_keys.obtain(api, TASK, &keys).await?;
     (config.access_key, config.secret_key) = (key.id, key.secret);
@@ -108,12 +107,11 @@ pub(crate) async fn delete_old_key(api: &Api<'_>, view: &dyn View) -> Result<()>
 
 /// Waits for the few seconds in which IAM does not know a new key everywhere.
 async fn wait_until_accepted(api: &Api<'_>, username: &str) -> Result<()> {
-    for _ in 0..SPREAD_SECONDS {
+    for _ in 0..ACCEPTANCE_CALLS_MAX {
         let answer = api.iam("ListAccessKeys", &[("UserName", username)]).await?;
         if !answer.is_error("InvalidClientTokenId") {
             break;
         }
-        tokio::time::sleep(Duration::from_secs(1)).await;
     }
     Ok(())
 }

@@ -45,13 +45,18 @@ impl NewKeys {
         task: &str,
         keys: &UserKeys<'_>,
     ) -> Result<AccessKey> {
-        if let Some(new) = self.of(task).into_iter().find(|it| keys.listed.contains(&it.key.id)) {
-            return Ok(new.key);
+        let earlier = self.of(task).into_iter().rfind(|it| it.username == keys.username);
+        if let Some(NewKey { key, .. }) = earlier {
+            let listed = api.keys(keys.username, |ids| ids.contains(&key.id)).await?;
+            if listed.contains(&key.id) {
+                return Ok(key);
+            }
         }
-        if let Some(id) = keys.surplus()? {
+        let surplus = keys.surplus()?;
+        if let Some(id) = surplus {
             api.delete_key(keys.username, id).await?;
         }
-        let key = api.create_key(keys.username).await?;
+        let key = api.create_key(keys.username, surplus.is_some()).await?;
         let (task, username) = (task.to_owned(), keys.username.to_owned());
         self.lock().push(NewKey { task, username, key: key.clone() });
         Ok(key)

@@ -192,7 +192,7 @@ async fn new_role(engine: &AwsEngine, cx: Context<'_>, input: &Write) -> Result<
     role.validate()?;
     role.claim_user(cx.view, &input.name).await?;
     let api = Api::of(engine, cx.mount, cx.view).await?;
-    let account = cx.once(api.config.clone(), api.account(Some(&role.username))).await?;
+    let account = cx.once(api.config.clone(), api.account(Some(&role.username), |_| true)).await?;
     check_not_own(&api, &account.keys).await?;
     (role.user_id, role.foreign_key) = (account.id.clone(), account.keys.last().cloned());
     role.old_keys = Some(account.keys.clone());
@@ -284,7 +284,9 @@ pub(crate) async fn rotate(
             return new_keys.finish(call.view, &task, stored.as_deref());
         }
     };
-    let account = api.account(Some(&role.username)).await?;
+    let present = role.key.as_ref().map(|key| key.id.clone());
+    let has_present = |ids: &[String]| present.as_ref().is_none_or(|id| ids.contains(id));
+    let account = api.account(Some(&role.username), has_present).await?;
     if account.id != role.user_id {
         return Err(Error::invalid(format!(
             "the IAM user {:?} was deleted and created again; delete the static role {name:?} and \
@@ -318,7 +320,9 @@ pub(crate) async fn rotate(
     let key = new_keys.obtain(api, &task, &keys).await?;
     new_keys.finish(call.view, &task, Some(key.id.as_str()))?;
     let known = account.keys.into_iter().filter(|id| old.contains(id) || Some(id) == kept.as_ref());
-    (role.key, role.old_keys) = (Some(key), Some(known.collect()));
+    // If IAM has only failed to list the role's key, the next rotation deletes it.
+    let unlisted = present.filter(|id| Some(id) != kept.as_ref());
+    (role.key, role.old_keys) = (Some(key), Some(known.chain(unlisted).collect()));
     let due = after(call.now, role.rotation_period.into());
     role.store(call.view, name, Some(due))
 }

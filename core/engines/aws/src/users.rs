@@ -6,9 +6,13 @@
 //!
 //! Without a random part, a name does not show which lease has created the user. Such a user gets a
 //! tag in the call that creates it, and a lease changes only the user with its own tag.
+//!
+//! IAM is eventually consistent, so its lists prove nothing about a recent user. A successful
+//! `DeleteUser` does, because IAM refuses that call while the user has a key.
 
 use std::time::Duration;
 
+use cloud::aws::Propagation;
 use jiff::Timestamp;
 use logical::PeekView;
 use sdk::{
@@ -18,7 +22,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     AwsEngine, Task, after,
-    api::{Api, borrowed, tag_parameters},
+    api::{Api, MISSING, borrowed, tag_parameters},
     config::{NameInputs, lease_terms},
     credentials::Issued,
     roles::{Settings, items},
@@ -28,6 +32,8 @@ use crate::{
 const RESERVED: Collection<Timestamp> = Collection::new("users/");
 /// Time after which no request waits for a creation, and its lease has ended.
 const CREATION_TIME: Duration = Duration::from_secs(120);
+/// Age of a lease up to which IAM may miss its user.
+const RECENT_TIME: Duration = Duration::from_secs(180);
 /// Key of the tag whose value is [`User::mark`].
 const MARK_TAG: &str = "strongroom-request";
 
@@ -52,6 +58,18 @@ pub(crate) struct User {
     /// ID of the request that has created the user; `None` if the name is random or imported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     mark: Option<String>,
+    /// Time until which a task looks for the user, which the revocation has not found.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    search_until: Option<Timestamp>,
+}
+
+/// The result of one attempt to delete a user.
+enum Deletion {
+    Done,
+    /// IAM does not show the user of the lease.
+    Missing,
+    /// The user has something that IAM has not listed.
+    Refused(Error),
 }
 
 /// The task that creates a user.
@@ -79,7 +97,7 @@ pub(crate) fn task_name(username: &str) -> String {
 impl User {
     /// Returns a user without a mark.
     pub(crate) fn named(username: String) -> Self {
-        Self { username, mark: None }
+        Self { username, mark: None, search_until: None }
     }
 
     /// Returns the name of the lease's tasks. So a revocation replaces its own open creation.
@@ -104,10 +122,13 @@ impl User {
     }
 
     async fn check_own(&self, api: &Api<'_>) -> Result<()> {
-        match self.is_own(api).await? {
-            true => Ok(()),
-            false => Err(name_error(&self.username, "was created or deleted by somebody else")),
+        let mut propagation = Propagation::default();
+        while !self.is_own(api).await? {
+            if !propagation.wait().await {
+                return Err(name_error(&self.username, "was created or deleted by somebody else"));
+            }
         }
+        Ok(())
     }
 }
 
@@ -122,12 +143,14 @@ impl Leased for User {
         Ok(LeaseTerms { ttl: ttl.unwrap_or(call.mount.default_ttl), ..terms })
     }
 
-    async fn revoke(self, engine: &AwsEngine, call: LeaseCall<'_>) -> Result<()> {
+    async fn revoke(mut self, engine: &AwsEngine, call: LeaseCall<'_>) -> Result<()> {
         let api = Api::of(engine, call.mount, call.view).await?;
-        delete(&api, &self).await.map_err(|error| {
+        let recent_until = Some(after(call.issued, RECENT_TIME)).filter(|end| call.now < *end);
+        let is_deleted = delete(&api, &self, recent_until.is_some()).await.map_err(|error| {
             let text = format!("cannot delete the IAM user {:?}: {error}", self.username);
             Error::new(Code::Upstream, text)
         })?;
+        self.search_until = recent_until.filter(|_| !is_deleted);
         let (local, task) = (call.view.local(), self.task_name());
         RESERVED.delete(&local, &task_name(&self.username))?;
         add_task(&local, &task, &Task::DeleteLeasedUser(self))
@@ -146,7 +169,7 @@ pub(crate) async fn begin(
     let is_random = api.config.new_name(inputs)? != fresh;
     // All attempts of a request use one name, because the detached call must know it.
     let user: User = cx.memo.get(&ChosenUser).unwrap_or_else(|| {
-        let user = User { username: fresh, mark: (!is_random).then(|| cx.request.id.clone()) };
+        let user = User { mark: (!is_random).then(|| cx.request.id.clone()), ..User::named(fresh) };
         cx.memo.insert(ChosenUser, user.clone());
         user
     });
@@ -198,28 +221,30 @@ pub(crate) async fn create(api: &Api<'_>, now: Timestamp, creation: &Creation) -
         parameters
             .extend([("Tags.member.1.Key", MARK_TAG), ("Tags.member.1.Value", mark.as_str())]);
     }
-    let created = api.iam("CreateUser", &parameters).await?;
+    let created = api.iam_despite(&[MISSING], "CreateUser", &parameters).await?;
     if created.is_error("EntityAlreadyExists") {
         leased.check_own(api).await?;
     } else {
         created.ok()?;
     }
     for arn in items(&role.policy_arns) {
-        api.iam("AttachUserPolicy", &[user, ("PolicyArn", arn)]).await?.ok()?;
+        api.iam_despite(&[MISSING], "AttachUserPolicy", &[user, ("PolicyArn", arn)]).await?.ok()?;
     }
     if !role.policy_document.is_empty() {
         let policy = &[user, ("PolicyName", role_name), ("PolicyDocument", &role.policy_document)];
-        api.iam("PutUserPolicy", policy).await?.ok()?;
+        api.iam_despite(&[MISSING], "PutUserPolicy", policy).await?.ok()?;
     }
     for group in items(&role.iam_groups) {
-        api.iam("AddUserToGroup", &[user, ("GroupName", group)]).await?.ok()?;
+        api.iam_despite(&[MISSING], "AddUserToGroup", &[user, ("GroupName", group)]).await?.ok()?;
     }
     // A tag of the role must not replace the mark.
     let tags = tag_parameters(
         role.iam_tags.iter().flatten().filter(|tag| !tag.0.eq_ignore_ascii_case(MARK_TAG)),
     );
     if !tags.is_empty() {
-        api.iam("TagUser", &[vec![user], borrowed(&tags)].concat()).await?.ok()?;
+        api.iam_despite(&[MISSING], "TagUser", &[vec![user], borrowed(&tags)].concat())
+            .await?
+            .ok()?;
     }
     Ok(())
 }
@@ -229,32 +254,65 @@ pub(crate) async fn create_key(api: &Api<'_>, cx: Context<'_>) -> Result<Reply<I
     let user: Option<User> = cx.memo.get(&ChosenUser);
     let user = user.ok_or_else(|| Error::internal("the request has created no user"))?;
     user.check_own(api).await?;
-    let key = api.create_key(&user.username).await?;
+    let key = api.create_key(&user.username, false).await?;
     let secret_key = key.secret.expose().to_owned();
     Reply::new(&Issued { access_key: key.id, secret_key, ..Issued::default() })
 }
 
-/// Deletes the user of a lease, if it exists.
-async fn delete(api: &Api<'_>, leased: &User) -> Result<()> {
-    if !leased.is_own(api).await? {
-        return Ok(());
+/// Deletes the user of a lease. Returns false if IAM does not show the user.
+async fn delete(api: &Api<'_>, leased: &User, waits_for_user: bool) -> Result<bool> {
+    let (mut propagation, mut result) = (Propagation::default(), Ok(false));
+    loop {
+        match try_delete(api, leased).await? {
+            Deletion::Done => return Ok(true),
+            Deletion::Missing if waits_for_user => {}
+            Deletion::Missing => return result,
+            Deletion::Refused(error) => result = Err(error),
+        }
+        if !propagation.wait().await {
+            return result;
+        }
     }
-    let user = ("UserName", leased.username.as_str());
+}
+
+async fn try_delete(api: &Api<'_>, leased: &User) -> Result<Deletion> {
+    if !leased.is_own(api).await? {
+        return Ok(Deletion::Missing);
+    }
+    let (user, mut is_shown) = (("UserName", leased.username.as_str()), false);
     for (list, path, remove, parameter) in BELONGINGS {
-        let Some(names) = api.list(list, user, path).await? else { return Ok(()) };
+        let Some(names) = api.list(list, user, path).await? else { break };
+        is_shown = true;
         for name in names {
             api.iam(remove, &[user, (parameter, &name)]).await?.found()?;
         }
     }
-    api.iam("DeleteUser", &[user]).await?.found().map(drop)
+    let answer = api.iam("DeleteUser", &[user]).await?;
+    // A permission for the users below a path does not cover a missing user.
+    if answer.is_error(MISSING) || (!is_shown && answer.is_error("AccessDenied")) {
+        return Ok(Deletion::Missing);
+    }
+    let is_conflict = answer.is_error("DeleteConflict");
+    match answer.ok() {
+        Err(error) if is_conflict => Ok(Deletion::Refused(error)),
+        other => other.map(|_| Deletion::Done),
+    }
 }
 
-/// Deletes a user whose creation has reached IAM after the revocation, or was never finished.
-pub(crate) async fn delete_leftover(api: &Api<'_>, user: &User) -> Result<()> {
+/// Deletes a user that IAM shows only after the revocation, or whose creation was never finished.
+pub(crate) async fn delete_leftover(api: &Api<'_>, now: Timestamp, user: &User) -> Result<()> {
     let answer = api.iam("ListAccessKeys", &[("UserName", user.username.as_str())]).await?;
     // A permission for the users below a path does not cover a missing user.
-    if answer.is_error("AccessDenied") || answer.found()?.is_none() {
+    let is_shown = !answer.is_error("AccessDenied") && answer.found()?.is_some();
+    let is_deleted = is_shown && delete(api, user, false).await?;
+    let Some(end) = user.search_until.filter(|end| !is_deleted && now < *end) else {
         return Ok(());
-    }
-    delete(api, user).await
+    };
+    // The node repeats a failed task, also after a restart and for a disabled mount.
+    let text = format!(
+        "IAM does not show the user {:?} of a revoked lease, but may lag; the server looks for it \
+         until {end}, and you need not act",
+        user.username
+    );
+    Err(Error::new(Code::Upstream, text))
 }

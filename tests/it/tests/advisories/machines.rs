@@ -132,6 +132,7 @@ async fn only_the_whole_response_counts(aws: &Aws) {
         aws.login("a", "web").await
     };
     login(200, "text/xml", &good).await.auth();
+    aws.mount.write("config/client", json!({"max_retries": 0})).await;
     for (status, media_type, body) in [
         (200, "application/json", good.clone()),
         (200, "text/xml", json!({"Subject": good}).to_string()),

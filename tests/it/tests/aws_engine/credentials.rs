@@ -103,12 +103,12 @@ async fn failures_leave_no_user(root: &Caller, moto: &Moto) {
         moto.until_no_users().await;
         poll::until("the lease ends", async || root.leases().await == 0).await;
     }
-    moto.control(json!({"fail": "DeleteUser"}));
+    moto.control(json!({"fail": "DeleteUser", "is_ideal": true}));
     let user = root.read("aws/creds/app").await;
     let revocation = json!({"lease_id": user["lease_id"], "sync": true});
     assert!(root.send("POST sys/leases/revoke", revocation).await.0 >= 400);
     assert!(root.leases().await == 1 && !moto.accepts(&user["data"]));
-    moto.control(json!({"fail": null}));
+    moto.control(json!({"fail": null, "is_ideal": false}));
     root.revoke(&user).await;
 
     // The revocation finds no user, because its creation is still on the way.
@@ -125,7 +125,7 @@ async fn failures_leave_no_user(root: &Caller, moto: &Moto) {
 }
 
 async fn with_a_fallback(root: &Caller, moto: &Moto) {
-    let (broken, heads) = scripted(&[("503", "")]).unwrap();
+    let (broken, heads) = scripted(&[("503", ""), ("503", "")]).unwrap();
     let config = json!({
         "sts_endpoint": broken, "sts_region": "eu-west-1",
         "sts_fallback_endpoints": moto.url(), "sts_fallback_regions": "eu-north-1",

@@ -3,12 +3,19 @@
 Prints the port. The user `server` has only the permissions that the manual lists. POST /control
 changes these settings, and returns them with the users and the calls so far:
 
-- `hold`: the response to the next call of this action waits until `held` is set to false.
+- `hold`: the response to the next successful call of this action waits until `held` is set to false.
 - `is_early`: the held call also takes effect only then.
 - `fail`: each call of this action gets status 500, without an effect.
 - `add_key`: gives this user a further access key.
 - `remove_key`: deletes the key with this ID.
 - `remove`: deletes this user.
+- `throttle`: the number of the next calls that are throttled, by action. It starts at 1 for each.
+- `miss`: each action that starts with one of these words gets NoSuchEntity.
+- `is_ideal`: turns throttling and lag off.
+
+The lag counts calls, so it does not depend on the speed of the machine. The first write, list and
+lookup miss a new user. The first deletion misses a rotated key, and its first signature is refused.
+After each change of a user's keys, one list still shows the earlier keys.
 """
 
 import json
@@ -31,6 +38,10 @@ from werkzeug.wrappers import Request, Response
 IAM = iam_backends["123456789012"]["aws"]
 MOTO = DomainDispatcherApplication(create_backend_app)
 STATE: dict[str, Any] = {"hold": None, "is_early": False, "held": False, "fail": None, "calls": []}
+STATE.update(throttle={}, miss=[], is_ideal=False)
+# Pairs of a new user or key, and the kind of call that misses it once.
+UNSEEN: set[tuple[str, str]] = set()
+EARLIER_KEYS: dict[str, list[Any]] = {}
 CHANGED = threading.Condition()
 ACTIONS = """iam:GetUser iam:CreateUser iam:DeleteUser iam:TagUser iam:CreateAccessKey iam:ListAccessKeys
 iam:DeleteAccessKey iam:AttachUserPolicy iam:DetachUserPolicy iam:ListAttachedUserPolicies iam:PutUserPolicy
@@ -55,6 +66,8 @@ def describe(user: Any) -> dict[str, Any]:
 
 
 def control(changes: dict[str, Any]) -> dict[str, Any]:
+    if changes.keys() & {"add_key", "remove_key"}:
+        EARLIER_KEYS.clear()
     if name := changes.pop("add_key", None):
         IAM.create_access_key(name)
     if key := changes.pop("remove_key", None):
@@ -71,6 +84,51 @@ def pause() -> None:
     CHANGED.wait_for(lambda: not STATE["held"])
 
 
+def error(status: int, code: str) -> Response:
+    return Response(f"<ErrorResponse><Error><Code>{code}</Code></Error></ErrorResponse>", status)
+
+
+def misses(name: str, kind: str) -> bool:
+    is_unseen = (name, kind) in UNSEEN
+    UNSEEN.discard((name, kind))
+    return is_unseen
+
+
+def keys_of(name: str) -> list[Any]:
+    return list(IAM.users[name].access_keys) if name in IAM.users else []
+
+
+def disturbance(request: Request, call: dict[str, str]) -> Response | None:
+    """Returns the response to a call that is throttled, or that misses a change."""
+    action, name = call["Action"], call.get("UserName", "")
+    if STATE["throttle"].setdefault(action, 1):
+        STATE["throttle"][action] -= 1
+        return error(400, "Throttling")
+    if misses(request.headers.get("Authorization", "").partition("=")[2].partition("/")[0], "sign"):
+        return error(403, "InvalidClientTokenId")
+    kind = next((it for it in ("Get", "List") if action.startswith(it)), "write")
+    if action.startswith(tuple(STATE["miss"])) or misses(call.get("AccessKeyId", name), kind):
+        return error(404, "NoSuchEntity")
+    if action != "ListAccessKeys" or name not in EARLIER_KEYS:
+        return None
+    member = "<member><AccessKeyId>{0.access_key_id}</AccessKeyId><CreateDate>{1}Z</CreateDate></member>"
+    text = "".join(member.format(key, key.create_date.isoformat()) for key in EARLIER_KEYS.pop(name))
+    for tag in ("AccessKeyMetadata", "ListAccessKeysResult", "ListAccessKeysResponse"):
+        text = f"<{tag}>{text}</{tag}>"
+    return Response(text)
+
+
+def begin_lag(action: str, name: str, earlier_keys: list[Any]) -> None:
+    if action == "CreateUser":
+        UNSEEN.update((name, kind) for kind in ("Get", "List", "write"))
+    if action == "CreateAccessKey" and not name.startswith("vault-"):
+        UNSEEN.update((keys_of(name)[-1].access_key_id, kind) for kind in ("sign", "write"))
+    if action in ("CreateAccessKey", "DeleteAccessKey"):
+        EARLIER_KEYS[name] = earlier_keys
+    if action == "DeleteUser":
+        EARLIER_KEYS.pop(name, None)
+
+
 def answer(request: Request) -> Response:
     if request.path == "/control":
         return Response(json.dumps(control(json.loads(request.data))))
@@ -78,10 +136,21 @@ def answer(request: Request) -> Response:
     STATE["calls"].append(call)
     if call["Action"] == STATE["fail"]:
         return Response(status=500)
+    if not STATE["is_ideal"] and (disturbed := disturbance(request, call)):
+        return disturbed
     if call["Action"] == STATE["hold"] and STATE["is_early"]:
         pause()
     again = Request.from_values(method="POST", headers=list(request.headers), data=request.get_data())
+    name = call.get("UserName", "")
+    earlier_keys = keys_of(name)
+    # Unlike IAM, moto deletes a user that still has keys.
+    if call["Action"] == "DeleteUser" and earlier_keys:
+        return error(409, "DeleteConflict")
     response = Response.from_app(MOTO, again.environ, buffered=True)
+    if response.status_code != 200:
+        return response
+    if not STATE["is_ideal"]:
+        begin_lag(call["Action"], name, earlier_keys)
     if call["Action"] == STATE["hold"]:
         pause()
     return response

@@ -101,7 +101,7 @@ async fn unknown_keys_stay(root: &Caller, moto: &Moto) {
 }
 
 async fn a_new_key_survives_a_conflict(root: &Caller, moto: &Moto) {
-    let change = ("POST aws/config/root", json!({"max_retries": 1}));
+    let change = ("POST aws/config/root", json!({"max_retries": 2}));
     let rotated = overlap(root, moto, ("aws/config/rotate-root", json!({})), change).await;
     poll::until("the old key is deleted", async || moto.keys("server").len() == 1).await;
     assert_eq!(rotated["data"]["access_key"], moto.keys("server")[0].0);

@@ -127,11 +127,12 @@ async fn clients_and_aws_see_what_they_see_with_vault() {
     let (vault, (_server, root)) = (Vault::start(""), TestServer::dev_with(no_metadata()).await);
     let settings = ClientSettings::at(format!("http://{}", vault.address()));
     let theirs = Caller(Client::from_settings(settings.with_token(vault.root_token())).unwrap());
-    let named = async |root: Caller| {
+    let named = async |root: Caller, moto: Moto| {
         let token = crate::support::create_token(&root.0, json!({"display_name": "ci"})).await;
-        journey(Caller(root.0.with_token(client::Token::parse(&token))), Moto::start()).await
+        journey(Caller(root.0.with_token(client::Token::parse(&token))), moto).await
     };
-    let (theirs, ours) = tokio::join!(named(theirs), named(Caller(root)));
+    let (theirs, ours) =
+        tokio::join!(named(theirs, Moto::ideal()), named(Caller(root), Moto::start()));
     let different: Vec<_> = theirs.iter().zip(&ours).filter(|(a, b)| a != b).collect();
     let lines: Vec<_> =
         different.iter().map(|(a, b)| format!("{}: {}\n{}: {}", a.0, a.1, b.0, b.1)).collect();

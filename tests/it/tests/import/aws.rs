@@ -31,7 +31,7 @@ pub(super) struct Aws {
 
 impl Area for Aws {
     async fn fill(vault: &Api) -> Self {
-        let (root, moto) = (Caller(vault.client.clone()), Moto::start());
+        let (root, moto) = (Caller(vault.client.clone()), Moto::ideal());
         root.mount(&moto).await;
         let assumed = json!({
             "credential_type": "assumed_role", "role_arns": ROLE_ARN, "external_id": "abc",
@@ -79,6 +79,7 @@ impl Area for Aws {
 
     async fn after(&self, strongroom: &Api) {
         let (root, moto) = (Caller(strongroom.client.clone()), &self.moto);
+        moto.control(json!({"is_ideal": false}));
         testkit::poll::until("the unfinished user is deleted", async || moto.created().len() == 1)
             .await;
         let renewal = json!({"lease_id": self.user["lease_id"], "increment": "3h"});

@@ -28,7 +28,7 @@ impl Aws {
         let variables = vec![("AWS_EC2_METADATA_SERVICE_ENDPOINT", url.clone())];
         let mount = Mount::start("aws", &proxy, variables).await;
         let config =
-            json!({"endpoint": url, "iam_endpoint": url, "sts_endpoint": url, "max_retries": 0});
+            json!({"endpoint": url, "iam_endpoint": url, "sts_endpoint": url, "max_retries": 1});
         mount.write("config/client", config).await;
         Self { mount, emulation, proxied }
     }
@@ -123,7 +123,6 @@ async fn by_unique_id_or_name(aws: &Aws) {
 async fn after_throttling(aws: &Aws) {
     let body = "<ErrorResponse><Error><Code>Throttling</Code></Error></ErrorResponse>";
     let throttle = || aws.control(json!({"reply": {"status": 400, "headers": {}, "body": body}}));
-    aws.mount.write("config/client", json!({"max_retries": 1})).await;
     throttle();
     aws.login("web", "web").await.auth();
     throttle();
@@ -131,6 +130,7 @@ async fn after_throttling(aws: &Aws) {
     aws.mount.write("config/client", json!({"max_retries": 0})).await;
     throttle();
     aws.login("web", "web").await.refused(502, "Throttling");
+    aws.mount.write("config/client", json!({"max_retries": -1})).await;
 }
 
 async fn with_each_alias(aws: &Aws) {
@@ -210,7 +210,8 @@ async fn as_an_instance(aws: &Aws) {
 async fn in_the_region_of_the_client(aws: &Aws) {
     let wish = json!({"region": "eu-west-1", "url": "https://sts.eu-west-1.amazonaws.com/"});
     for (by_client, host) in [(false, "sts.amazonaws.com"), (true, "sts.eu-west-1.amazonaws.com")] {
-        let config = json!({"sts_endpoint": "", "use_sts_region_from_client": by_client});
+        let config =
+            json!({"sts_endpoint": "", "use_sts_region_from_client": by_client, "max_retries": 0});
         aws.mount.write("config/client", config).await;
         aws.login_with("web", "web", wish.clone()).await.refused(502, host);
         assert_eq!(aws.proxied.recv().unwrap(), format!("CONNECT {host}:443 HTTP/1.1\r\n"));

@@ -6,9 +6,12 @@ Prints the port. The accounts HOME and OTHER both have a role `web`. Further pat
 - POST /sign returns the parameters of a login that botocore has signed.
 - POST /control sets `reply`, which replaces the next response, or creates `alice` anew. It returns
   the IDs of the fixtures, and the number of calls that have arrived.
+
+The first call of each action is throttled, and the next one misses its user, role or instance.
 """
 
 import base64
+import io
 import json
 import logging
 import sys
@@ -36,6 +39,10 @@ FORM = "application/x-www-form-urlencoded; charset=utf-8"
 READING = ["iam:GetUser", "iam:GetRole", "iam:GetInstanceProfile", "ec2:DescribeInstances"]
 CALLERS: dict[str, Credentials] = {}
 STATE: dict[str, Any] = {"calls": 0, "reply": None}
+MISSING = dict.fromkeys(("GetUser", "GetRole", "GetInstanceProfile"), "NoSuchEntity")
+MISSING["DescribeInstances"] = "InvalidInstanceID.NotFound"
+# The error codes that the next calls of each action get.
+FAULTS = {action: ["Throttling", code] for action, code in MISSING.items()}
 MOTO = DomainDispatcherApplication(create_backend_app)
 
 
@@ -137,7 +144,7 @@ def presigned(request: Request) -> Response:
 
 
 def application(environ: dict[str, Any], start: Callable[..., Any]) -> Iterable[bytes]:
-    request = Request(environ)
+    request = Request(environ, populate_request=False)
     if request.path in ("/sign", "/control"):
         handler = sign if request.path == "/sign" else control
         return Response(json.dumps(handler(json.loads(request.data))))(environ, start)
@@ -149,6 +156,11 @@ def application(environ: dict[str, Any], start: Callable[..., Any]) -> Iterable[
         STATE["reply"] = None
         request.get_data()
         return Response(reply["body"], reply["status"], reply["headers"])(environ, start)
+    environ["wsgi.input"] = io.BytesIO(request.get_data())
+    if faults := FAULTS.setdefault(request.values.get("Action", ""), ["Throttling"]):
+        code = faults.pop(0)
+        body = f"<ErrorResponse><Error><Code>{code}</Code></Error></ErrorResponse>"
+        return Response(body, 404 if code == "NoSuchEntity" else 400)(environ, start)
     return (presigned(request) if request.method == "GET" else MOTO)(environ, start)
 
 

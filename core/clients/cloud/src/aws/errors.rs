@@ -4,21 +4,44 @@ use bytes::Bytes;
 use http::{Response, StatusCode};
 
 use super::xml;
+use crate::Retries;
 
-/// Starts of the error codes after which a call is repeated.
-const TEMPORARY_CODES: [&str; 5] = [
-    "Throttling",
-    "RequestLimitExceeded",
-    "RequestThrottled",
+/// Starts of the error codes of throttled calls. STS and IAM send them with the status 400.
+const THROTTLING_CODES: [&str; 3] = ["Throttling", "RequestLimitExceeded", "RequestThrottled"];
+/// Starts of the other error codes after which a call is repeated.
+const TEMPORARY_CODES: [&str; 4] = [
     "RequestTimeout",
     "IDPCommunicationError",
+    "ConcurrentModification",
+    "EntityTemporarilyUnmodifiable",
 ];
+/// Maximum of `max_retries`, and its default for throttled calls.
+const RETRIES_MAX: u32 = 10;
 
-/// Reports whether a service asks its client to try again. STS and IAM use the status 400 for that.
+/// Returns the rules for the setting `max_retries`. A negative number selects the defaults.
+pub fn retries(max_retries: i64) -> Retries {
+    let (given, default) = (u32::try_from(max_retries).ok(), Retries::default());
+    Retries {
+        count: given.unwrap_or(default.count).min(RETRIES_MAX),
+        throttled_count: given.unwrap_or(RETRIES_MAX).min(RETRIES_MAX),
+        is_temporary,
+        is_throttled,
+        ..default
+    }
+}
+
+/// Reports whether a service asks its client to try again.
 pub fn is_temporary(response: &Response<Bytes>) -> bool {
-    let text = explanation(response.body());
-    response.status() == StatusCode::TOO_MANY_REQUESTS
-        || TEMPORARY_CODES.iter().any(|code| text.starts_with(code))
+    is_throttled(response) || has_code(response, &TEMPORARY_CODES)
+}
+
+fn is_throttled(response: &Response<Bytes>) -> bool {
+    response.status() == StatusCode::TOO_MANY_REQUESTS || has_code(response, &THROTTLING_CODES)
+}
+
+fn has_code(response: &Response<Bytes>, starts: &[&str]) -> bool {
+    let text = (!response.status().is_success()).then(|| explanation(response.body()));
+    text.is_some_and(|text| starts.iter().any(|start| text.starts_with(start)))
 }
 
 /// Returns the code and the message of an error of STS, IAM or EC2.

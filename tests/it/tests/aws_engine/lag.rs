@@ -1,0 +1,31 @@
+//! Tests with more lag and throttling than the emulation has by default.
+
+use serde_json::json;
+
+use super::{Caller, Moto, no_metadata};
+use crate::support::TestServer;
+
+#[tokio::test]
+async fn no_key_outlasts_its_lease_while_iam_lags_or_throttles() {
+    let ((server, root), moto) = (TestServer::dev_with(no_metadata()).await, Moto::start());
+    let root = Caller(root);
+    root.mount(&moto).await;
+    root.write("aws/config/root", json!({"max_retries": -1})).await;
+    moto.control(json!({"throttle": {"CreateAccessKey": 4}}));
+    let user = root.read("aws/creds/app").await;
+    assert_eq!(moto.keys(&moto.created()[0].0).len(), 1);
+
+    // Only the refused deletion shows that the user exists.
+    moto.control(json!({"miss": ["Get", "List"]}));
+    let revocation = json!({"lease_id": user["lease_id"], "sync": true});
+    let (status, body) = root.send("POST sys/leases/revoke", revocation).await;
+    assert!(status >= 400 && body.to_string().contains("DeleteConflict"), "{body}");
+    assert_eq!(root.leases().await, 1);
+
+    // Nothing tells this user from one that was never created.
+    moto.control(json!({"miss": ["Get", "List", "Delete"]}));
+    root.revoke(&user).await;
+    server.logged("IAM does not show the user").await;
+    moto.control(json!({"miss": []}));
+    moto.until_no_users().await;
+}
