@@ -173,7 +173,7 @@ async fn each_endpoint_that_vault_lacks_declares_its_twins() {
     let open = members(&ours["paths"])
         .filter(|(path, item)| !known.contains(&bare(path)) && !is_decided(item));
     let open: Vec<_> = open.map(|(path, _)| path).collect();
-    assert!(open.is_empty(), "add these endpoints to TWINS of their engine: {open:#?}");
+    assert!(open.is_empty(), "declare `reaches` or `distinct` for these endpoints: {open:#?}");
     assert_eq!(ours["paths"]["/sys/policy/{name}"]["x-twins"], json!(["/sys/policies/acl/{name}"]));
 }
 

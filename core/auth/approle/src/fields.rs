@@ -119,10 +119,18 @@ struct Shown<F> {
 pub(crate) fn routes(routes: &mut Routes<AppRole>) {
     let help = "Reads, sets or resets one setting of a role.";
     manage::<BindSecretId>(routes.at("role/:role_name/bind-secret-id", help));
-    manage::<BoundCidrList>(routes.at("role/:role_name/bound-cidr-list", help));
+    manage::<BoundCidrList>(
+        routes
+            .at("role/:role_name/bound-cidr-list", help)
+            .part_of(&["role/:role_name/secret-id-bound-cidrs"]),
+    );
     manage::<Period>(routes.at("role/:role_name/period", help));
     manage::<Policies>(routes.at("role/:role_name/policies", help));
-    manage::<SecretIdBoundCidrs>(routes.at("role/:role_name/secret-id-bound-cidrs", help));
+    manage::<SecretIdBoundCidrs>(
+        routes
+            .at("role/:role_name/secret-id-bound-cidrs", help)
+            .part_of(&["role/:role_name/bound-cidr-list"]),
+    );
     manage::<SecretIdNumUses>(routes.at("role/:role_name/secret-id-num-uses", help));
     manage::<SecretIdTtl>(routes.at("role/:role_name/secret-id-ttl", help));
     manage::<TokenBoundCidrs>(routes.at("role/:role_name/token-bound-cidrs", help));
@@ -136,6 +144,7 @@ pub(crate) fn routes(routes: &mut Routes<AppRole>) {
 }
 
 fn manage<F: Field>(endpoint: &mut Endpoint<AppRole>) {
+    endpoint.part_of(&["role/:role_name"]);
     endpoint.ignoring_case().read(read::<F>).write(write::<F>).delete(reset::<F>);
 }
 

@@ -20,7 +20,7 @@ mod sts;
 use std::sync::Arc;
 
 use logical::Call;
-use sdk::{Backend, Engine, Error, LoginAttempt, Nothing, Reply, Resource, Result, Routes, Twins};
+use sdk::{Backend, Engine, Error, LoginAttempt, Nothing, Reply, Resource, Result, Routes};
 
 use crate::connection::Connection;
 
@@ -44,7 +44,6 @@ impl Engine for Aws {
     const HELP: &'static str = "Logs IAM users and roles in with a signed request. Bind them at \
                                 role/<name>. The settings at config/ are optional.";
     const HAS_LOGIN_ROLES: bool = true;
-    const TWINS: &'static [Twins] = &[Twins::Renamed(&["role", "roles"])];
 
     fn routes(routes: &mut Routes<Self>) {
         routes.at("login", "Logs an IAM user or role in.").login(login::login);
@@ -63,7 +62,7 @@ impl Engine for Aws {
             "Manages the role with which the server reads the account with this ID.",
             Resource::new(accounts::ACCOUNTS).validate(accounts::validate),
         );
-        routes.at("role", "Lists the roles.").also_at("roles").list_records(roles::RESOURCE);
+        routes.at("role", "Lists the roles.").formerly_at("roles").list_records(roles::RESOURCE);
         routes
             .at("role/:role", "Manages a role.")
             .record_exists(roles::RESOURCE)

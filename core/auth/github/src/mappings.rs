@@ -94,13 +94,17 @@ pub(crate) fn routes(routes: &mut Routes<GitHub>) {
         ("map/teams", "Lists the teams that have policies."),
         ("map/users", "Lists the users that have policies."),
     ] {
-        routes.at(pattern, help).read(names).list_records(Resource::new(collection(pattern)));
+        routes
+            .at(pattern, help)
+            .distinct()
+            .read(names)
+            .list_records(Resource::new(collection(pattern)));
     }
     for (pattern, help) in [
         ("map/teams/:key", "Manages the policies of a team."),
         ("map/users/:key", "Manages the policies of a user."),
     ] {
-        let endpoint = routes.at(pattern, help).ignoring_case();
+        let endpoint = routes.at(pattern, help).distinct().ignoring_case();
         endpoint.exists(exists).read(read).write(write).delete(delete);
     }
 }

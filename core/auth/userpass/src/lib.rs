@@ -33,10 +33,12 @@ impl Engine for Userpass {
             .delete_record(users::RESOURCE);
         routes
             .at("users/:username/password", "Changes the password of a user.")
+            .part_of(&["users/:username"])
             .ignoring_case()
             .write(users::set_password);
         routes
             .at("users/:username/policies", "Changes the policies of a user.")
+            .part_of(&["users/:username"])
             .ignoring_case()
             .write(users::set_policies);
     }

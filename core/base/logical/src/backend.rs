@@ -48,9 +48,10 @@ pub trait Backend: Send + Sync {
     }
 
     /// Returns the paths of other endpoints that reach the same object. A policy that denies one of
-    /// them also denies `path`. All paths are relative to the mount.
-    fn twins(&self, path: &str) -> Vec<crate::Twin> {
-        let _ = path;
+    /// them also denies `path`. All paths are relative to the mount. The `parameters` of the request
+    /// can name the object too.
+    fn twins(&self, path: &str, parameters: &crate::Data) -> Vec<crate::Twin> {
+        let _ = (path, parameters);
         Vec::new()
     }
 

@@ -21,6 +21,10 @@ pub struct EndpointInfo {
     pub ignores_case: bool,
     /// Whether the path `a/` never leads to the object `a`.
     pub keeps_final_slash: bool,
+    /// Whether the endpoint may have [twins](crate::Backend::twins).
+    pub has_twins: bool,
+    /// Whether the twins also matter for a caller whose policies deny nothing.
+    pub has_protecting_twins: bool,
     /// Whether the requested operation is a patch, which gives `null` another meaning.
     pub is_patch: bool,
     /// Whether the requested operation revokes or deletes, and so may use the reserve of a full

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::ListFilter;
+use crate::{Acl, ListFilter};
 
 /// Proof that a request is allowed. [`decide`](crate::decide) is the only source of grants.
 ///
@@ -14,6 +14,8 @@ pub struct Grant {
     policies: Option<Arc<[String]>>,
     root: bool,
     pub(crate) controls_twins: bool,
+    /// The policies of the caller, if they deny anything and the request has twins.
+    pub(crate) denials: Option<Arc<Acl>>,
     pub(crate) requires_wrapping: bool,
     page_limit: Option<u64>,
     list_filter: Option<Arc<ListFilter>>,
@@ -40,6 +42,7 @@ impl Grant {
             policies,
             root: false,
             controls_twins: true,
+            denials: None,
             requires_wrapping: false,
             page_limit,
             list_filter,
@@ -60,6 +63,16 @@ impl Grant {
     /// Reports whether the caller may get the response only in wrapped form.
     pub fn requires_wrapping(&self) -> bool {
         self.requires_wrapping
+    }
+
+    /// Reports whether a rule denies the path `{folder}{name}/{rest}` by one of an object's `names`,
+    /// which only the handler knows. A rule that allows it by the name `sent` is an exception. The
+    /// result is always `false` for an endpoint without twins.
+    pub fn denies_other_name(&self, folder: &str, sent: &str, names: &[&str], rest: &str) -> bool {
+        let Some(acl) = &self.denials else { return false };
+        let denies = |name: &str| acl.denies_by_name(folder, name, rest);
+        denies(sent) != Some(false)
+            && names.iter().any(|it| *it != sent && denies(it) == Some(true))
     }
 
     /// Returns the names of the policies that allowed the request.

@@ -52,11 +52,16 @@ pub struct Spellings {
 }
 
 /// The path of another endpoint that reaches the object of a request.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Twin {
     /// The path, with the name of the object.
     pub path: String,
-    /// For an older endpoint: the number of segments before the name of the object. A rule with no
-    /// further segment closes only that endpoint.
+    /// For an endpoint that can be closed alone, such as an older one: the number of segments before
+    /// the name of the object. A rule with no further segment closes only that endpoint.
     pub older_segments: Option<usize>,
+    /// Index of the segment that names the endpoint in the requested path. A rule that spells out this
+    /// segment can make an exception from a `deny` for the twin. `None` permits no exception.
+    pub explicit_segment: Option<usize>,
+    /// Whether the twin counts for [`Grant::controls_twins`](crate::Grant::controls_twins).
+    pub is_protecting: bool,
 }

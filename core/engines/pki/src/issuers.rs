@@ -54,7 +54,10 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .at("config/issuers", "Selects the default issuer.")
         .read(defaults::read_issuer)
         .write(defaults::write_issuer);
-    routes.at("root/replace", "Makes another issuer the default.").write(defaults::replace_root);
+    routes
+        .at("root/replace", "Makes another issuer the default.")
+        .part_of(&["config/issuers"])
+        .write(defaults::replace_root);
     routes.at("root", "Deletes all issuers and keys.").delete(root::delete).auth(PathAuth::Sudo);
     routes
         .at("root/sign-intermediate", "Signs the request of an intermediate CA.")
@@ -95,13 +98,19 @@ fn creation_routes(routes: &mut Routes<Pki>) {
         .also_at("issuers/generate/root/:exported")
         .write(root::generate);
     let help = "Generates a self-signed issuer, by default with the name `next`.";
-    routes.at("root/rotate/:exported", help).write(root::rotate);
+    routes
+        .at("root/rotate/:exported", help)
+        .part_of(&["root/generate/:exported", "issuers/generate/root/:exported"])
+        .write(root::rotate);
     routes
         .at("intermediate/generate/:exported", "Generates the signing request of an issuer.")
         .also_at("issuers/generate/intermediate/:exported")
         .write(intermediate::generate);
     let help = "Generates a signing request for an existing key.";
-    routes.at("intermediate/cross-sign", help).write(intermediate::cross_sign);
+    routes
+        .at("intermediate/cross-sign", help)
+        .part_of(&["intermediate/generate/existing", "issuers/generate/intermediate/existing"])
+        .write(intermediate::cross_sign);
     routes
         .at("config/ca", "Imports issuers and keys.")
         .also_at("issuers/import/bundle")
@@ -116,6 +125,7 @@ fn key_routes(routes: &mut Routes<Pki>) {
     routes.at("keys", "Lists the keys.").list(keys::list);
     routes
         .at("keys/generate/internal", "Generates a key, and returns it only under `exported`.")
+        .distinct()
         .also_at("keys/generate/exported")
         .also_at("keys/generate/kms")
         .write(keys::generate);

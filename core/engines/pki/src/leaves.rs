@@ -68,6 +68,7 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
     routes
         .at("issue/:role", "Generates a private key and a certificate that the role allows.")
         .also_at("issuer/:issuer_ref/issue/:role")
+        .closing_alone("issuer/:issuer_ref/issue/:role")
         .write(issue)
         .writes(Writes::Local);
     routes
@@ -76,6 +77,7 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
             "Signs a certificate for the key of a CSR, with names that the role allows.",
         )
         .also_at("issuer/:issuer_ref/sign/:role")
+        .closing_alone("issuer/:issuer_ref/sign/:role")
         .write(sign)
         .writes(Writes::Local);
     routes

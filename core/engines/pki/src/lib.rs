@@ -14,7 +14,7 @@ mod store;
 mod urls;
 mod x509;
 
-use sdk::{BackgroundCall, Engine, Result, Routes, Twins};
+use sdk::{BackgroundCall, Engine, Result, Routes};
 use serde::{Deserialize, Serialize};
 
 pub use crate::acme::AddressRules;
@@ -46,11 +46,7 @@ pub fn open() -> std::sync::Arc<dyn sdk::Backend> {
 impl Engine for Pki {
     const HELP: &'static str = "Issues and revokes X.509 certificates. Generate or import an \
                                 issuer first, and then write a role that names what it may sign.";
-    const TWINS: &'static [Twins] = &[
-        Twins::Reaches("certs/detailed", &["certs"]),
-        // The entries of the list.
-        Twins::Reaches("certs/detailed/:serial", &["cert/:serial"]),
-    ];
+    const SEGMENT_DEFAULTS: &'static [(&'static str, &'static str)] = &[("issuer_ref", "default")];
 
     fn routes(routes: &mut Routes<Self>) {
         issuers::routes(routes);

@@ -114,6 +114,8 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
     routes.at("certs", "Lists the serial numbers of the stored certificates.").list(list);
     routes
         .at("certs/detailed", "Lists the stored certificates with their names and expiry.")
+        .reaches(&["certs"])
+        .reaches_from("certs/detailed/:serial", &["cert/:serial"])
         .list(list_detailed);
     routes
         .at("cert/:serial", "Returns a certificate and the time of its revocation.")

@@ -93,15 +93,23 @@ pub(crate) fn routes(routes: &mut Routes<Ssh>) {
         .read(default_public_key);
     routes
         .at("config/issuers", "Selects the default issuer.")
+        .reaches(&["config/ca"])
         .read(read_default)
         .write(set_default);
-    routes.at("issuers", "Lists the issuers.").list(list);
+    routes
+        .at("issuers", "Lists the issuers.")
+        .reaches(&["config/ca"])
+        .reaches_from("issuers/:issuer_ref", &["issuer/:issuer_ref"])
+        .list(list);
     routes
         .at("issuers/import", "Generates or imports a further issuer.")
+        .reaches(&["config/ca", "config/issuers"])
+        .closing_alone("issuers/import/:issuer_name")
         .also_at("issuers/import/:issuer_name")
         .write(import);
     routes
         .at("issuer/:issuer_ref", "Shows, renames or deletes an issuer.")
+        .reaches(&["config/ca"])
         .read(read)
         .write(rename)
         .delete(delete);

@@ -27,7 +27,7 @@ mod sign;
 
 use std::sync::Arc;
 
-use sdk::{Backend, Engine, Routes, Twins};
+use sdk::{Backend, Engine, Routes};
 
 /// Returns the backend for one mount.
 pub fn open() -> Arc<dyn Backend> {
@@ -41,14 +41,6 @@ impl Engine for Ssh {
                                 create a key at config/ca and a role at roles/<role>, and send \
                                 public keys to sign/<role>. Passwords come from creds/<role>, and \
                                 hosts check them at verify.";
-    const TWINS: &'static [Twins] = &[
-        Twins::Reaches("config/issuers", &["config/ca"]),
-        Twins::Reaches("issuer/:issuer_ref", &["config/ca"]),
-        Twins::Reaches("issuers", &["config/ca"]),
-        Twins::Reaches("issuers/import/:issuer_name*", &["config/ca", "config/issuers"]),
-        // The entries of the list.
-        Twins::Reaches("issuers/:issuer_ref", &["issuer/:issuer_ref"]),
-    ];
 
     fn routes(routes: &mut Routes<Self>) {
         issuers::routes(routes);

@@ -31,9 +31,11 @@ pub(crate) fn routes(routes: &mut Routes<Transit>) {
     routes.at("keys/:name", "Manages a key.").read(read).write(create).delete(delete);
     routes
         .at("keys/:name/soft-delete", "Blocks all use of a key, until it is restored.")
+        .reaches(&["keys/:name", "keys/:name/config"])
         .delete(soft_delete);
     routes
         .at("keys/:name/soft-delete-restore", "Allows the use of a soft-deleted key again.")
+        .reaches(&["keys/:name", "keys/:name/config"])
         .write(soft_restore);
 }
 

@@ -24,7 +24,7 @@ mod tools;
 
 use std::sync::Arc;
 
-use sdk::{Backend, BackgroundCall, Engine, Result, Routes, Twins};
+use sdk::{Backend, BackgroundCall, Engine, Result, Routes};
 
 /// Returns the backend for one mount.
 pub fn open() -> Arc<dyn Backend> {
@@ -41,10 +41,7 @@ pub(crate) struct Transit {
 impl Engine for Transit {
     const HELP: &'static str = "Encrypts, decrypts, signs and verifies data with named keys. The \
                                 engine stores the keys, but not the data.";
-    const TWINS: &'static [Twins] = &[
-        Twins::Reaches("keys/:name/soft-delete", &["keys/:name", "keys/:name/config"]),
-        Twins::Reaches("keys/:name/soft-delete-restore", &["keys/:name", "keys/:name/config"]),
-    ];
+    const SEGMENT_DEFAULTS: &'static [(&'static str, &'static str)] = &[("version", "latest")];
 
     fn routes(routes: &mut Routes<Self>) {
         // The first matching pattern wins, so the most frequent requests come first.

@@ -155,7 +155,11 @@ async fn on_path(
             Capability::List | Capability::Scan if rest.ends_with('/') => Operation::List,
             _ => Operation::Read,
         };
-        acl.keeps(rest, capability, &Probe::new(&mounts, operation, rest).spellings)
+        acl.keeps(
+            rest,
+            capability,
+            &Probe::new(&mounts, operation, rest).spellings(&sdk::Data::new()),
+        )
     };
     names.retain(|name| Capability::parse(name).is_some_and(holds));
     Ok(if names.is_empty() { nothing.into() } else { names })

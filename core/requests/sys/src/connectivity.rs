@@ -93,10 +93,12 @@ struct NodeAddress {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("ha-status/connectivity", "Tests the connections to the nodes of the cluster.")
+        .reaches(&["ha-status"])
         .flags(&[Flag::OnDrSecondaries])
         .read(test);
     routes
         .at("ha-status/forget", "Forgets a node of a shared storage that is gone for good.")
+        .reaches(&["ha-status"])
         .flags(&[Flag::OnDrSecondaries])
         .write(forget)
         .writes(Writes::Local);

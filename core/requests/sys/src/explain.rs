@@ -125,12 +125,14 @@ impl ShownRule {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("policies/explain", "Explains which rule of which policy allows or denies a request.")
+        .distinct()
         .flags(&[Flag::InNamespaces])
         .auth(PathAuth::AnyToken)
         .write(explain)
         .writes(Writes::Nothing);
     routes
         .at("policies/who-can", "Lists the policies for a path, and their entities and groups.")
+        .distinct()
         .flags(&[Flag::InNamespaces])
         .auth(PathAuth::AnyToken)
         .write(who_can::list)
@@ -185,7 +187,7 @@ async fn explain(sys: &Services, cx: Context<'_>, input: Input) -> Result<Reply<
     let probe = target.probe(input.operation.into());
     let wrap_ttl = Some(Duration::from(input.wrap_ttl));
     let request = AccessRequest { wrap_ttl, ..probe.request(&input.parameters) };
-    let explanation = acl.explain(&request, &probe.spellings, cx.now);
+    let explanation = acl.explain(&request, &probe.spellings(&input.parameters), cx.now);
     let (reason, message) = reason(&explanation, &probe, &acl, &subject);
     let is_readable = |name: &str| subject.is_local && permissions.may_read(&policy_path(name));
     let mut hints = hints::for_path(&permissions, &target, &probe);

@@ -16,10 +16,12 @@ struct Status {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("hold", "Shows whether the cluster holds its work on other systems.")
+        .distinct()
         .flags(&[Flag::OnDrSecondaries])
         .read(status);
     routes
         .at("hold/release", "Begins the held work, and opens the links to other clusters.")
+        .distinct()
         .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .write(release)

@@ -50,6 +50,7 @@ struct RouterEntry {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("internal/counters/tokens", "Counts the service tokens.")
+        .distinct()
         .flags(&[Flag::InNamespaces])
         .read(tokens);
     routes

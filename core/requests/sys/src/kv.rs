@@ -76,10 +76,16 @@ struct Carried {
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     let help = "Copies a KV secret or folder with all versions and metadata.";
-    routes.at("kv/copy", help).flags(&[Flag::InNamespaces]).auth(PathAuth::AnyToken).write(copy);
+    routes
+        .at("kv/copy", help)
+        .distinct()
+        .flags(&[Flag::InNamespaces])
+        .auth(PathAuth::AnyToken)
+        .write(copy);
     let help = "Moves a KV secret or folder with all versions and metadata.";
     routes
         .at("kv/move", help)
+        .distinct()
         .flags(&[Flag::InNamespaces])
         .auth(PathAuth::AnyToken)
         .write(relocate);

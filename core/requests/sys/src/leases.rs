@@ -156,13 +156,13 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
 fn renew_and_revoke_routes(routes: &mut Routes<Services>) {
     routes
         .at("leases/renew/:url_lease_id*", "Renews a lease.")
-        .also_at("renew/:url_lease_id*")
+        .formerly_at("renew/:url_lease_id*")
         .flags(&[Flag::InNamespaces])
         .write(renew)
         .writes(Writes::Local);
     routes
         .at("leases/revoke/:url_lease_id*", "Revokes a lease.")
-        .also_at("revoke/:url_lease_id*")
+        .formerly_at("revoke/:url_lease_id*")
         .flags(&[Flag::InNamespaces])
         .write(revoke)
         .writes(Writes::Local);
@@ -171,7 +171,7 @@ fn renew_and_revoke_routes(routes: &mut Routes<Services>) {
             "leases/revoke-prefix/:prefix*",
             "Revokes all leases below a prefix, or shows the progress.",
         )
-        .also_at("revoke-prefix/:prefix*")
+        .formerly_at("revoke-prefix/:prefix*")
         .flags(&[Flag::InNamespaces])
         .auth(PathAuth::Sudo)
         .read(progress)
@@ -180,7 +180,7 @@ fn renew_and_revoke_routes(routes: &mut Routes<Services>) {
     let help = "Revokes all leases below a prefix, even if the backend fails.";
     routes
         .at("leases/revoke-force/:prefix*", help)
-        .also_at("revoke-force/:prefix*")
+        .formerly_at("revoke-force/:prefix*")
         .flags(&[Flag::InNamespaces])
         .auth(PathAuth::Sudo)
         .write(revoke_by_force)

@@ -72,7 +72,6 @@ mod sys;
 mod take_over;
 mod token_cipher;
 mod tools;
-mod twins;
 mod ui_headers;
 mod unwrapped;
 mod user_names;

@@ -44,6 +44,10 @@ struct Server {
     witness: bool,
 }
 
+/// Paths with which Vault's policies protect the list of a cluster's members.
+pub(crate) const MEMBER_PATHS: &[&str] =
+    &["storage/raft/configuration", "storage/raft/remove-peer"];
+
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("storage/raft/configuration", "Lists the members of the storage.")
@@ -51,11 +55,13 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .read(list);
     routes
         .at("storage/raft/promote", "Gives a member a vote.")
+        .reaches(MEMBER_PATHS)
         .flags(&[Flag::OnDrSecondaries])
         .write(promote)
         .writes(Writes::Local);
     routes
         .at("storage/raft/demote", "Takes the vote from a member. The member keeps the data.")
+        .reaches(MEMBER_PATHS)
         .flags(&[Flag::OnDrSecondaries])
         .write(demote)
         .writes(Writes::Local);

@@ -24,31 +24,43 @@ struct MountPath {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("mounts", "Lists the secrets engines.")
+        .distinct()
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .read(list);
     routes
         .at("mounts/:path*/tune", "Reads or changes the settings of a mount.")
+        .distinct()
+        .reaches_from("mounts/auth/:first/:path*", &["auth/:first/:path*"])
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .read(read_tune)
         .write(tune);
     routes
         .at("mounts/:path*", "Enables, reads or disables a secrets engine.")
+        .distinct()
+        .reaches_from("mounts/auth/:first/:path*", &["auth/:first/:path*"])
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .read(read)
         .write(enable)
         .delete(disable);
     routes
         .at("auth", "Lists the auth methods.")
+        .distinct()
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .read(list);
     routes
         .at("auth/:path*/tune", "Reads or changes the settings of an auth method.")
+        .distinct()
+        .reaches(&["mounts/auth/:path*/tune"])
+        .closing_alone("mounts/auth/:path*/tune")
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .auth(PathAuth::Sudo)
         .read(read_tune)
         .write(tune);
     routes
         .at("auth/:path*", "Enables, reads or disables an auth method.")
+        .distinct()
+        .reaches(&["mounts/auth/:path*"])
+        .closing_alone("mounts/auth/:path*")
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .auth(PathAuth::Sudo)
         .read(read)

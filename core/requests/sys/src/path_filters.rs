@@ -64,11 +64,13 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
     let help = "Lists the namespaces and mounts that the filter of a secondary excludes.";
     routes
         .at("replication/performance/primary/dynamic-filter/:id", help)
+        .distinct()
         .flags(&[Flag::BeforeFirstCopy])
         .read(filtered);
     // Only the primary has the filter, and a secondary forwards what declares shared writes.
     routes
         .at("replication/performance/secondary/dynamic-filter/:id", help)
+        .distinct()
         .flags(&[Flag::BeforeFirstCopy])
         .read(filtered)
         .writes(Writes::Shared);

@@ -15,7 +15,6 @@ pub(crate) struct Probe {
     pub(crate) operation: Operation,
     pub(crate) mount: Option<Arc<Mount>>,
     pub(crate) endpoint: EndpointInfo,
-    pub(crate) spellings: Spellings,
 }
 
 impl Probe {
@@ -24,20 +23,25 @@ impl Probe {
         let slash = if operation.lists() && !path.ends_with('/') { "/" } else { "" };
         let path = format!("{path}{slash}");
         let Some((mount, rest)) = mounts.resolve(&path) else {
-            let (endpoint, spellings) = Default::default();
-            return Self { path, operation, mount: None, endpoint, spellings };
+            let endpoint = EndpointInfo::default();
+            return Self { path, operation, mount: None, endpoint };
         };
         // Clients send a creation as an update.
         let sent = if operation == Operation::Create { Operation::Update } else { operation };
         let endpoint = mount.backend.endpoint(rest, sent);
-        let spellings = mount.spellings(rest, &endpoint);
-        Self { path, operation, mount: Some(mount), endpoint, spellings }
+        Self { path, operation, mount: Some(mount), endpoint }
     }
 
     /// Returns the path relative to the mount.
     pub(crate) fn rest(&self) -> &str {
         let rest = self.mount.as_ref().and_then(|mount| self.path.strip_prefix(mount.path()));
         rest.unwrap_or_default()
+    }
+
+    /// Returns the further spellings of the path that policies check.
+    pub(crate) fn spellings(&self, parameters: &Data) -> Spellings {
+        let Some(mount) = &self.mount else { return Spellings::default() };
+        mount.spellings(self.rest(), &self.endpoint, Some(parameters))
     }
 
     /// Returns what policies check of the request, without response wrapping.
@@ -72,7 +76,8 @@ impl Permissions {
         parameters: &Data,
     ) -> Result<Option<ListFilter>> {
         let probe = Probe::new(&self.mounts, operation, path);
-        self.acl.would_allow(&probe.request(parameters), &probe.spellings).map_err(|refusal| {
+        let spellings = probe.spellings(parameters);
+        self.acl.would_allow(&probe.request(parameters), &spellings).map_err(|refusal| {
             let text = format!(
                 "permission denied: this needs {} on {path:?}, but {refusal}",
                 operation.name()
@@ -99,7 +104,7 @@ impl Permissions {
     /// Fails if a rule denies `path`, which a write to `requested` reaches through a parameter.
     pub(crate) fn require_no_denial(&self, requested: &str, path: &str) -> Result<()> {
         let probe = Probe::new(&self.mounts, Operation::Update, path);
-        match self.acl.denies_through(requested, path, &probe.spellings) {
+        match self.acl.denies_through(requested, path, &probe.spellings(&Data::new())) {
             true => Err(Error::denied()),
             false => Ok(()),
         }

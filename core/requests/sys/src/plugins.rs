@@ -52,6 +52,7 @@ struct Reloaded {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("plugins/runtime", "Returns the status of all providers and plugins of this node.")
+        .reaches(&["config/state/sanitized"])
         .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .read(read_all)
@@ -59,6 +60,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
     let help = "Returns the file, permissions and call statistics of a provider.";
     routes
         .at("plugins/runtime/:name", help)
+        .reaches(&["config/state/sanitized"])
         .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .read(read_one);

@@ -126,11 +126,14 @@ struct DetailedList {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("policy", "Lists the policies. Deprecated path.")
+        .reaches(&["policies/acl"])
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .read(deprecated_list)
         .list(deprecated_list);
     routes
         .at("policy/:name*", "Reads, writes or deletes a policy. Deprecated path.")
+        .strict_twins()
+        .closing_alone("policy/:name*")
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .ignoring_case()
         .read(deprecated_read)
@@ -142,6 +145,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .list(list);
     routes
         .at("policies/acl/:name*", "Reads, writes or deletes a policy.")
+        .strict_twins()
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .ignoring_case()
         .read(read)
@@ -149,6 +153,11 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .delete(delete);
     routes
         .at("policies/detailed/acl", "Lists the policies with their texts and settings.")
+        .reaches(&["policies/acl"])
+        .reaches_from(
+            "policies/detailed/acl/:first/:name*",
+            &["policies/acl/:first/:name*", "policy/:first/:name*"],
+        )
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .ignoring_case()
         .list(detailed);

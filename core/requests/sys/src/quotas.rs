@@ -87,20 +87,24 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
     config::routes(routes);
     routes
         .at("quotas/rate-limit", "Lists the rate-limit quotas.")
+        .distinct()
         .flags(&[Flag::RepairsQuotas])
         .list(list);
     routes
         .at("quotas/rate-limit/:name", "Reads, sets or deletes a limit on the rate of requests.")
+        .distinct()
         .flags(&[Flag::RepairsQuotas])
         .read(read_rate)
         .write(write_rate)
         .delete(delete);
     routes
         .at("quotas/lease-count", "Lists the lease-count quotas.")
+        .distinct()
         .flags(&[Flag::RepairsQuotas])
         .list(list);
     routes
         .at("quotas/lease-count/:name", "Reads, sets or deletes a limit on the number of leases.")
+        .distinct()
         .flags(&[Flag::RepairsQuotas])
         .read(read_leases)
         .write(write_leases)

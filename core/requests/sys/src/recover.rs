@@ -71,6 +71,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
     // A performance secondary cannot forward an upload, so it always runs the handler itself.
     routes
         .at("storage/raft/snapshot-recover", help)
+        .reaches(&["storage/raft/snapshot"])
         .flags(&[Flag::InNamespaces, Flag::OnDrSecondaries, Flag::Archive])
         .auth(PathAuth::Sudo)
         .write(recover)

@@ -56,6 +56,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         let help = "Begins, shows or cancels the creation of new unseal keys or recovery keys.";
         routes
             .at(pattern, help)
+            .acting_on(keys_of)
+            .strict_twins()
             .flags(flags)
             .auth(auth)
             .read(status)
@@ -68,6 +70,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
     let help = "Creates a new root key. The unseal keys and recovery keys remain valid.";
     routes
         .at("rotate/root", help)
+        .reaches(&["rotate", "rekey/init"])
         .flags(ROTATE)
         .auth(PathAuth::Sudo)
         .write(rotate_root)
@@ -85,12 +88,16 @@ fn key_routes(routes: &mut Routes<Services>) {
     ] {
         routes
             .at(update_path, "Enters a present key. The last required key returns the new keys.")
+            .acting_on(keys_of)
+            .strict_twins()
             .flags(flags)
             .auth(auth)
             .write(update)
             .writes(Writes::Local);
         routes
             .at(verify_path, "Enters a new key, to prove that its holder has received it.")
+            .acting_on(keys_of)
+            .strict_twins()
             .flags(flags)
             .auth(auth)
             .read(verification)
@@ -176,6 +183,11 @@ fn target(path: &str) -> RekeyTarget {
         true => RekeyTarget::Recovery,
         false => RekeyTarget::Root,
     }
+}
+
+/// Names the keys on which a route acts. Only routes for the same keys are twins.
+fn keys_of(pattern: &str) -> &'static str {
+    if matches!(target(pattern), RekeyTarget::Recovery) { "recovery" } else { "root" }
 }
 
 async fn status(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<Status>> {

@@ -108,6 +108,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
     ] {
         routes
             .at(attempt_path, "Begins, shows or cancels the generation of a root token.")
+            .acting_on(token_of)
+            .strict_twins()
             .flags(flags)
             .flags(&[Flag::CarriesKeys])
             .auth(auth)
@@ -119,6 +121,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         let help = "Enters a key. The last required key returns the encrypted root token.";
         routes
             .at(update_path, help)
+            .acting_on(token_of)
+            .strict_twins()
             .flags(flags)
             .flags(&[Flag::CarriesKeys])
             .auth(auth)
@@ -131,6 +135,11 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .auth(PathAuth::None)
         .write(decode)
         .writes(Writes::Nothing);
+}
+
+/// Names the token that a route generates. Only routes for the same token are twins.
+fn token_of(pattern: &str) -> &'static str {
+    if pattern.starts_with(OF_DR_SECONDARY) { "operation" } else { "root" }
 }
 
 fn api(sys: &Services, call: &Call<'_>) -> Result<Api> {

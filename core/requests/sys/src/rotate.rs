@@ -57,6 +57,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .read(status);
     routes
         .at("rotate", "Rotates the encryption key: all new data is encrypted with a new key.")
+        .strict_twins()
         .also_at("rotate/keyring")
         .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
@@ -64,6 +65,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .writes(Writes::Local);
     routes
         .at("rotate/config", "Reads or changes the settings of the automatic key rotation.")
+        .strict_twins()
         .also_at("rotate/keyring/config")
         .flags(&[Flag::OnDrSecondaries])
         .read(config)

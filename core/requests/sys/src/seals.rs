@@ -92,15 +92,21 @@ struct Rewrapped {
     rewrapped: Vec<String>,
 }
 
+/// Paths that create new unseal keys or recovery keys.
+const REKEYS: &[&str] =
+    &["rekey/init", "rekey-recovery-key/init", "rotate/root/init", "rotate/recovery/init"];
+
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("seals", "Lists the seals. Any one of them can unseal the server.")
+        .distinct()
         .flags(&[Flag::OnDrSecondaries, Flag::CarriesKeys])
         .auth(PathAuth::Sudo)
         .list(list)
         .read(list);
     routes
         .at("seals/:name", "Reads a seal, or creates or removes a Shamir seal.")
+        .reaches(REKEYS)
         .flags(&[Flag::OnDrSecondaries, Flag::CarriesKeys])
         .auth(PathAuth::Sudo)
         .read(read)
@@ -110,6 +116,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .writes(Writes::Local);
     routes
         .at("seals/root-key/rewrap", "Wraps the root key again for each seal that cannot unseal.")
+        .reaches(REKEYS)
         .flags(&[Flag::OnDrSecondaries, Flag::CarriesKeys])
         .auth(PathAuth::Sudo)
         .write(rewrap)

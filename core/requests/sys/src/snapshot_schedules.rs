@@ -79,6 +79,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
     let help = "Returns the times of the last snapshots: downloaded ones and automatic ones.";
     routes
         .at("storage/raft/snapshot-status", help)
+        .reaches(&["storage/raft/snapshot-auto/status"])
         .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .read(overview);

@@ -23,6 +23,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .writes(Writes::Local);
     routes
         .at("storage/raft/snapshot-copy", "Restores a snapshot of any cluster as a test copy.")
+        .reaches(&["storage/raft/snapshot-force"])
         .flags(&[Flag::OnDrSecondaries, Flag::Archive])
         .write(restore_copy)
         .writes(Writes::Local);

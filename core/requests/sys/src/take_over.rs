@@ -47,6 +47,7 @@ pub struct TakeOver {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("storage/raft/take-over", "Lets the survivor of two voters continue alone.")
+        .reaches(crate::members::MEMBER_PATHS)
         .flags(&[Flag::OnDrSecondaries, Flag::TakeOver])
         .auth(PathAuth::Sudo)
         .write(with_token)

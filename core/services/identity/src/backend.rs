@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use logical::{BackgroundCall, Result, View};
-use sdk::{Context, Engine, Flag, Routes, Twins};
+use sdk::{Context, Engine, Flag, Routes};
 
 use crate::{Identities, Profile, chores, endpoints, mfa, oidc};
 
@@ -40,10 +40,6 @@ impl Engine for IdentityBackend {
                                 tokens. An entity is a person or an application that logs in.";
     // Most endpoints below `oidc/` use the address of the active node as the default issuer.
     const FLAGS: &'static [Flag] = &[];
-    const TWINS: &'static [Twins] = &[
-        Twins::Renamed(&["entity-alias", "alias", "persona"]),
-        Twins::Renamed(&["entity-alias/id/:id*", "alias/id/:id*", "persona/id/:id*"]),
-    ];
 
     fn routes(routes: &mut Routes<Self>) {
         endpoints::routes(routes);

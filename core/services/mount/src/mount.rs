@@ -115,13 +115,19 @@ impl Mount {
     }
 
     /// Returns the further spellings of a path that policies check. `path` is relative to the mount,
-    /// and `endpoint` handles it.
-    pub fn spellings(&self, path: &str, endpoint: &logical::EndpointInfo) -> logical::Spellings {
-        let mut twins = self.backend.twins(path);
+    /// and `endpoint` handles it. Without the request's `parameters`, the result has no twins.
+    pub fn spellings(
+        &self,
+        path: &str,
+        endpoint: &logical::EndpointInfo,
+        parameters: Option<&logical::Data>,
+    ) -> logical::Spellings {
+        let mut twins = parameters.map(|it| self.backend.twins(path, it)).unwrap_or_default();
         let depth = || self.path().matches('/').count();
         for twin in &mut twins {
             twin.path.insert_str(0, self.path());
             twin.older_segments = twin.older_segments.map(|count| count + depth());
+            twin.explicit_segment = twin.explicit_segment.map(|index| index + depth());
         }
         logical::Spellings {
             twins,

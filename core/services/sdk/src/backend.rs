@@ -104,8 +104,12 @@ impl<E: Engine> Backend for Mounted<E> {
         self.engine.check_programs(view).await
     }
 
-    fn twins(&self, path: &str) -> Vec<logical::Twin> {
-        crate::twins::of_path(E::TWINS, path)
+    fn twins(&self, path: &str, parameters: &logical::Data) -> Vec<logical::Twin> {
+        match self.find(path) {
+            Some((endpoint, pattern)) => endpoint.twins_of(Some(pattern), path, parameters),
+            // The entry of a list may have no endpoint.
+            None => self.endpoints().flat_map(|it| it.twins_of(None, path, parameters)).collect(),
+        }
     }
 
     fn survivors_below(&self, prefix: &str) -> Vec<&'static str> {

@@ -3,7 +3,7 @@
 use logical::{BackgroundCall, Call, Flag, LoginAttempt, Operation, Result, View};
 use serde::Serialize;
 
-use crate::{Nothing, Reply, Routes, Twins, encode};
+use crate::{Nothing, Reply, Routes, encode};
 
 /// A secrets engine or an auth method. Each mount has one value of this type.
 ///
@@ -23,9 +23,9 @@ pub trait Engine: Send + Sync + Sized + 'static {
     /// Whether [`periodic`](Self::periodic) runs every 5 s. It must then ask no other system.
     const HAS_SHORT_PERIOD: bool = false;
 
-    /// The twins of the endpoints. Each endpoint that Vault lacks must be here, unless it needs no
-    /// token, because policies that were written for Vault do not know it.
-    const TWINS: &'static [Twins] = &[];
+    /// The values that handlers assume for named segments that a path lacks. They complete the paths
+    /// of twins, such as `issuer/default/sign-verbatim` for `sign-verbatim`.
+    const SEGMENT_DEFAULTS: &'static [(&'static str, &'static str)] = &[];
 
     /// Whether a last segment `:name*` that ends in a slash is a folder, and never names an object.
     const HAS_FOLDERS: bool = false;

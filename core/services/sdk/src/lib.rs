@@ -63,5 +63,4 @@ pub use crate::{
     routes::{Endpoint, Handler, Routes},
     slow::generate_rsa,
     template::Templates,
-    twins::Twins,
 };

@@ -56,6 +56,7 @@ impl<E: Engine> Routes<E> {
         };
         E::routes(&mut routes);
         routes.endpoints.iter_mut().for_each(Endpoint::finish);
+        crate::twins::derive(&mut routes.endpoints);
         routes
     }
 

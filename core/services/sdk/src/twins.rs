@@ -1,55 +1,263 @@
-//! Twins: endpoints that reach the same object, so that a `deny` for one must hold for the others.
+//! Twins: paths that reach the same object, so that a `deny` for one must hold for the others.
+//!
+//! Patterns that share a handler are twins without any declaration. The methods here declare the
+//! exceptions, and the twins that have other handlers.
 
-use logical::{Pattern, Twin};
+use logical::{Data, PathAuth, Pattern, Twin};
 
-/// A declaration of twins, by patterns as in [`Routes::at`](crate::Routes::at). A named segment of a
-/// twin gets the text of the segment with the same name in the request.
-#[derive(Clone, Copy, Debug)]
-pub enum Twins {
-    /// These paths do the same. A `deny` for one of them holds for all.
-    Same(&'static [&'static str]),
-    /// These paths do the same, and all but the first are older ones that Vault has too. A `deny` for
-    /// an object holds for all of them. A `deny` for a whole older endpoint closes only that one.
-    Renamed(&'static [&'static str]),
-    /// The first path reaches what the others protect, so a `deny` for one of the others holds for it.
-    /// A `deny` for the first path closes only that path.
-    Reaches(&'static str, &'static [&'static str]),
-    /// The endpoints with exactly these patterns reach nothing that another path protects, or their
-    /// handlers check the policies for that path.
-    None(&'static [&'static str]),
+use crate::{Endpoint, Engine, params::schema::is_same_setting};
+
+/// What an endpoint declares about its twins, and the result of [`derive()`].
+#[derive(Default)]
+pub(crate) struct Twins {
+    /// Maps a pattern to a name for its object.
+    object: Option<fn(&'static str) -> &'static str>,
+    is_strict: bool,
+    closing_alone: Vec<&'static str>,
+    links: Vec<Link>,
 }
 
-/// Returns the twins of a path. The first declaration that matches counts.
-pub(crate) fn of_path(declared: &[Twins], path: &str) -> Vec<Twin> {
-    let (path, slash) = path.strip_suffix('/').map_or((path, ""), |bare| (bare, "/"));
-    let matches = |pattern: &&'static str| Pattern(pattern).matches(path, |_, _| ());
-    let found = declared.iter().find_map(|twins| match *twins {
-        Twins::Same(all) => Some((all.iter().copied().find(matches)?, all, false)),
-        Twins::Renamed(all) => Some((all.iter().copied().find(matches)?, all, true)),
-        Twins::Reaches(own, others) => matches(&own).then_some((own, others, false)),
-        Twins::None(_) => None,
-    });
-    let Some((own, all, is_renamed)) = found else { return Vec::new() };
-    let mut values = Vec::new();
-    Pattern(own).matches(path, |name, text| values.push((name, text)));
-    let fill = |segment: &'static str| match Pattern(segment).names().next() {
-        Some(name) => values.iter().find(|it| it.0 == name).map_or("", |it| it.1),
-        None => segment,
-    };
-    let twin = |pattern: &&'static str| {
-        let segments = pattern.split('/').map(fill).filter(|segment| !segment.is_empty());
-        let fixed = || pattern.split('/').take_while(|segment| !segment.starts_with(':')).count();
-        Twin {
-            path: segments.collect::<Vec<_>>().join("/") + slash,
-            older_segments: (is_renamed && all.first() != Some(pattern)).then(fixed),
+/// The fact that a `deny` for the pattern `to` also holds for some paths of an endpoint.
+struct Link {
+    from: Source,
+    to: &'static str,
+    strength: Strength,
+    closes_alone: bool,
+}
+
+/// The paths to which a [`Link`] applies.
+#[derive(Clone, Copy)]
+enum Source {
+    /// All paths of the endpoint.
+    All,
+    /// The paths that this pattern of the endpoint serves.
+    Route(&'static str),
+    /// The paths that match a pattern that is no route.
+    Matching(&'static str),
+}
+
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Strength {
+    /// An explicit rule for the requested path makes an exception from the `deny`.
+    Yielding,
+    /// The `deny` has no such exception.
+    Strict,
+    /// The twin is strict, and counts for `Grant::controls_twins`.
+    Protecting,
+}
+
+impl<E: Engine> Endpoint<E> {
+    /// Declares that each pattern has an object of its own, even if it shares a handler. An endpoint
+    /// that Vault lacks needs either this or a twin, because policies for Vault do not know it.
+    pub fn distinct(&mut self) -> &mut Self {
+        self.acting_on(|pattern| pattern)
+    }
+
+    /// Declares that the handlers choose their object by the path. Patterns are twins only if
+    /// `object` returns the same name for them.
+    pub fn acting_on(&mut self, object: fn(&'static str) -> &'static str) -> &mut Self {
+        self.twins.object = Some(object);
+        self
+    }
+
+    /// Declares that a `deny` for a twin with the same handler holds even against an explicit rule.
+    pub fn strict_twins(&mut self) -> &mut Self {
+        self.twins.is_strict = true;
+        self
+    }
+
+    /// Serves the endpoint under a deprecated pattern, which a policy can close alone.
+    pub fn formerly_at(&mut self, pattern: &'static str) -> &mut Self {
+        self.also_at(pattern).closing_alone(pattern).strict_twins()
+    }
+
+    /// Declares that a `deny` for all paths of a pattern closes only these paths. A `deny` that names
+    /// an object in the last named segment still holds for the twins.
+    pub fn closing_alone(&mut self, pattern: &'static str) -> &mut Self {
+        self.twins.closing_alone.push(pattern);
+        self
+    }
+
+    /// Declares that the endpoint does a part of what these patterns do. A `deny` for one of them
+    /// holds for the endpoint, unless a rule allows the endpoint explicitly.
+    pub fn part_of(&mut self, patterns: &[&'static str]) -> &mut Self {
+        self.link(Source::All, patterns, Strength::Yielding)
+    }
+
+    /// Declares that the endpoint reaches what these patterns protect. A `deny` for one of them holds
+    /// for the endpoint, but not the reverse.
+    pub fn reaches(&mut self, patterns: &[&'static str]) -> &mut Self {
+        self.info.has_protecting_twins = true;
+        self.link(Source::All, patterns, Strength::Protecting)
+    }
+
+    /// Declares the same as [`reaches`](Self::reaches) for the paths that match `own`. These are some
+    /// paths of the endpoint, or the entries of its list.
+    pub fn reaches_from(&mut self, own: &'static str, patterns: &[&'static str]) -> &mut Self {
+        self.link(Source::Matching(own), patterns, Strength::Strict)
+    }
+
+    fn link(&mut self, from: Source, patterns: &[&'static str], strength: Strength) -> &mut Self {
+        self.info.has_twins = true;
+        self.twins.links.extend(patterns.iter().map(|&to| Link {
+            from,
+            to,
+            strength,
+            closes_alone: false,
+        }));
+        self
+    }
+
+    /// Returns the pairs of an own pattern and its twin in `other`, which may be the same endpoint.
+    fn pairs_with(&self, other: &Self) -> Vec<(Pattern, Pattern)> {
+        let has = |handler| other.routes.iter().any(|route| route.handler == handler);
+        let shared = self.routes.iter().filter(|route| has(route.handler)).count();
+        let are_public = self.info.auth == PathAuth::None && other.info.auth == PathAuth::None;
+        if shared == 0 || are_public {
+            return Vec::new();
         }
-    };
-    all.iter().filter(|pattern| **pattern != own).map(twin).collect()
+        let are_twins = |&(from, to): &(Pattern, Pattern)| {
+            from.0 != to.0
+                && self.twins.object.map(|it| it(from.0)) == other.twins.object.map(|it| it(to.0))
+                // A path such as `entity` shares a handler with `entity/id/:id`, but does not replace it.
+                && (shared == self.routes.len() || from.names().count() <= to.names().count())
+        };
+        let pairs =
+            self.patterns.iter().flat_map(|&from| other.patterns.iter().map(move |&to| (from, to)));
+        pairs.filter(are_twins).collect()
+    }
+
+    /// Returns the twins of a path. `route` is the pattern of the endpoint that serves the path.
+    pub(crate) fn twins_of(&self, route: Option<Pattern>, path: &str, given: &Data) -> Vec<Twin> {
+        let (path, slash) = path.strip_suffix('/').map_or((path, ""), |bare| (bare, "/"));
+        let mut twins = Vec::new();
+        for link in &self.twins.links {
+            let own = match link.from {
+                Source::Matching(own) => Some(Pattern(own)),
+                Source::All | Source::Route(_) => route.filter(|route| link.starts_at(*route)),
+            };
+            let Some(own) = own else { continue };
+            let mut values = Vec::new();
+            if !own.matches(path, |name, text| values.push((name, text))) {
+                continue;
+            }
+            let start = Twin {
+                path: String::new(),
+                older_segments: last_segment(link.to, true)
+                    .or(Some(link.to.split('/').count()))
+                    .filter(|_| link.closes_alone),
+                explicit_segment: link.explicit_segment(own),
+                is_protecting: link.strength == Strength::Protecting,
+            };
+            self.complete(start, link.to, &values, given, &mut twins);
+        }
+        twins.iter_mut().for_each(|twin| twin.path.push_str(slash));
+        twins
+    }
+
+    /// Appends the pattern `rest` to the path of a twin, and adds the results to `twins`.
+    ///
+    /// A named segment gets its text from the `values` of the requested path. If it has none, each
+    /// parameter for it yields a twin. So does its default, because a handler may ignore the parameter.
+    fn complete(
+        &self,
+        mut twin: Twin,
+        mut rest: &'static str,
+        values: &[(&'static str, &str)],
+        given: &Data,
+        twins: &mut Vec<Twin>,
+    ) {
+        while !rest.is_empty() {
+            let (segment, after) = rest.split_once('/').unwrap_or((rest, ""));
+            rest = after;
+            let Some(name) = Pattern(segment).names().next() else {
+                append(&mut twin, segment);
+                continue;
+            };
+            if let Some((_, text)) = values.iter().find(|it| it.0 == name) {
+                append(&mut twin, text);
+                continue;
+            }
+            let default = E::SEGMENT_DEFAULTS.iter().find(|it| it.0 == name).map(|it| it.1);
+            let fields = self.info.fields;
+            for field in fields.iter().filter(|it| is_same_setting(fields, it, name)) {
+                let value = given.get(field.name).and_then(|it| field.decode(it, false).ok()?);
+                let Some(value) = value.filter(|it| !it.is_null()) else { continue };
+                let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+                if text.is_empty() || default == Some(text.as_str()) {
+                    continue;
+                }
+                // No rule for the requested path names an object in a parameter.
+                let mut chosen = Twin { explicit_segment: None, ..twin.clone() };
+                if field.name != name {
+                    // A policy may close `sign/key/*`, so that clients must use `hash_algorithm`.
+                    chosen.older_segments = Some(twin.path.split('/').count());
+                }
+                append(&mut chosen, &text);
+                self.complete(chosen, rest, values, given, twins);
+            }
+            let Some(default) = default else { return };
+            append(&mut twin, default);
+        }
+        twins.push(twin);
+    }
 }
 
-/// Returns the patterns of an endpoint's twins, or `None` if no declaration covers the endpoint.
-pub(crate) fn of_pattern(declared: &[Twins], pattern: Pattern) -> Option<Vec<String>> {
-    let has_none = |twins: &Twins| matches!(twins, Twins::None(all) if all.contains(&pattern.0));
-    let twins: Vec<_> = of_path(declared, pattern.0).into_iter().map(|it| it.path).collect();
-    (!twins.is_empty() || declared.iter().any(has_none)).then_some(twins)
+impl Link {
+    fn starts_at(&self, route: Pattern) -> bool {
+        match self.from {
+            Source::All => true,
+            Source::Route(own) => own == route.0,
+            Source::Matching(_) => false,
+        }
+    }
+
+    /// Computes [`Twin::explicit_segment`] for a request to the pattern `own`.
+    fn explicit_segment(&self, own: Pattern) -> Option<usize> {
+        // A rule for `users/ada/*` is explicit enough beside a `deny` for `users/ada`.
+        let is_below = own.0.strip_prefix(self.to).is_some_and(|rest| rest.starts_with('/'));
+        let index = last_segment(if is_below { self.to } else { own.0 }, false);
+        index.filter(|_| self.strength == Strength::Yielding)
+    }
+}
+
+impl Twins {
+    /// Returns the patterns of a route's twins, or `None` if it has neither twins nor a declaration.
+    pub(crate) fn of_pattern(&self, route: Pattern) -> Option<Vec<String>> {
+        let links = self.links.iter().filter(|link| link.starts_at(route));
+        let twins: Vec<_> = links.map(|link| link.to.to_owned()).collect();
+        (!twins.is_empty() || self.object.is_some()).then_some(twins)
+    }
+}
+
+/// Links all patterns of an engine that share a handler and act on the same object.
+pub(crate) fn derive<E: Engine>(endpoints: &mut [Endpoint<E>]) {
+    let pairs_of = |own: &Endpoint<E>| -> Vec<_> {
+        endpoints.iter().flat_map(|other| own.pairs_with(other)).collect()
+    };
+    let pairs: Vec<_> = endpoints.iter().map(pairs_of).collect();
+    let closing: Vec<_> =
+        endpoints.iter().flat_map(|it| &it.twins.closing_alone).copied().collect();
+    for (endpoint, pairs) in endpoints.iter_mut().zip(pairs) {
+        let strength = if endpoint.twins.is_strict { Strength::Strict } else { Strength::Yielding };
+        for (from, to) in pairs {
+            endpoint.link(Source::Route(from.0), &[to.0], strength);
+        }
+        for link in &mut endpoint.twins.links {
+            link.closes_alone = closing.contains(&link.to);
+        }
+    }
+}
+
+/// Returns the index of a pattern's last named segment, or of its last literal one.
+fn last_segment(pattern: &str, is_named: bool) -> Option<usize> {
+    let segments = pattern.split('/').enumerate();
+    segments.filter(|(_, it)| it.starts_with(':') == is_named).map(|(index, _)| index).max()
+}
+
+fn append(twin: &mut Twin, segment: &str) {
+    if !twin.path.is_empty() && !segment.is_empty() {
+        twin.path.push('/');
+    }
+    twin.path.push_str(segment);
 }

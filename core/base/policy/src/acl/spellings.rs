@@ -3,6 +3,8 @@
 //! The rules must allow the path as it was sent, as in Vault. They must also allow the path as the
 //! endpoint reads it: without a final slash, and in any case. No rule may deny a twin.
 
+use std::sync::Arc;
+
 use crate::{
     AccessRequest, Acl, Capability, Grant, Refusal, Spellings, Twin,
     acl::{Rules, RulesBuilder, Table, case, matched_path, pattern::Pattern},
@@ -60,12 +62,27 @@ impl Acl {
         let mut grant = grant.ok_or(Refusal::NoRule)?;
         grant.requires_wrapping = requires_wrapping;
         grant.controls_twins = self.controls_twins(rules, request, &spellings.twins);
+        if rules.has_denials && !spellings.twins.is_empty() {
+            grant.denials = Some(Arc::new(self.below("")));
+        }
         Ok(grant)
+    }
+
+    /// Reports whether the rule for `{folder}{name}/{rest}` denies. Returns `None` if the rule has only
+    /// a wildcard for the name, or neither denies nor allows updates.
+    pub(crate) fn denies_by_name(&self, folder: &str, name: &str, rest: &str) -> Option<bool> {
+        let Table::Rules(rules) = &*self.table else { return None };
+        let folder = self.full(folder);
+        let rule = rules.find(&format!("{folder}{name}/{rest}"), Capability::Update)?;
+        let is_named = spelled(&rule.pattern).nth(folder.matches('/').count()) != Some(0);
+        let decides = rule.set.denies() || rule.set.contains(Capability::Update);
+        (is_named && decides).then_some(rule.set.denies())
     }
 
     /// Computes [`Grant::controls_twins`].
     fn controls_twins(&self, rules: &Rules, request: &AccessRequest<'_>, twins: &[Twin]) -> bool {
-        let Some(first) = twins.first() else { return true };
+        let mut twins = twins.iter().filter(|twin| twin.is_protecting);
+        let Some(first) = twins.clone().next() else { return true };
         let find = |path: &str, capability| rules.permitting(&self.full(path), capability);
         let may = |twin: &Twin, capability| {
             // A twin has the final slash of the request, with which it would miss an exact rule.
@@ -78,7 +95,7 @@ impl Acl {
             let shared = path.split('/').zip(twin.split('/')).take_while(|it| it.0 == it.1).count();
             pattern.trim_end_matches('*').split('/').nth(shared) == path.split('/').nth(shared)
         };
-        (may(first, request.capability) && twins.iter().all(|twin| may(twin, Capability::Update)))
+        (may(first, request.capability) && twins.all(|twin| may(twin, Capability::Update)))
             || find(request.path, request.capability).is_ok_and(|it| names_endpoint(&it.pattern))
     }
 
@@ -100,9 +117,12 @@ impl Acl {
     /// as an entry of a list. `spellings` are those of `object`.
     pub fn denies_through(&self, requested: &str, object: &str, spellings: &Spellings) -> bool {
         let requested = requested.trim_end_matches('/');
-        let own = Twin { path: object.to_owned(), older_segments: None };
-        let mut paths = [&own].into_iter().chain(&spellings.twins);
-        paths.any(|it| self.check_twin(requested, it, Capability::List, spellings, |_| ()).is_err())
+        let own = Twin { path: object.to_owned(), ..Twin::default() };
+        // The rule for the request does not name the object, so it makes no exception for a twin.
+        let twins = spellings.twins.iter().map(|it| Twin { explicit_segment: None, ..it.clone() });
+        let mut paths = [own].into_iter().chain(twins);
+        paths
+            .any(|it| self.check_twin(requested, &it, Capability::List, spellings, |_| ()).is_err())
     }
 
     /// Fails if a rule denies a twin of the requested path.
@@ -125,13 +145,26 @@ impl Acl {
             let Some(denial) = denial else { return Ok(()) };
             let (requested, start) =
                 (self.full(requested), denial.pattern.trim_end_matches(['*', '+', '/']));
-            let shared = common_start(&reading.spell(&requested), reading.path);
+            let requested = reading.spell(&requested);
+            let shared = common_start(&requested, reading.path);
             let is_broad =
                 denial.pattern.ends_with('*') && Pattern::new(&denial.pattern).matches(&shared);
-            let closes_endpoint = |older: usize| {
-                start.split_terminator('/').count() <= older + self.prefix.matches('/').count()
+            let depth = self.prefix.matches('/').count();
+            let closes_endpoint =
+                |older: usize| start.split_terminator('/').count() <= older + depth;
+            let has_exception = |segment: usize| {
+                reading.rules.find(&requested, capability).is_some_and(|own| {
+                    is_exception(
+                        (&own.pattern, &requested),
+                        (&denial.pattern, reading.path),
+                        segment + depth,
+                    )
+                })
             };
-            if is_broad || twin.older_segments.is_some_and(closes_endpoint) {
+            if is_broad
+                || twin.older_segments.is_some_and(closes_endpoint)
+                || twin.explicit_segment.is_some_and(has_exception)
+            {
                 return Ok(());
             }
             refusing(reading);
@@ -187,6 +220,29 @@ impl Acl {
         }
         builder.finish()
     }
+}
+
+/// Reports whether the rule for a request makes an exception from the `deny` for a twin. Each pair is
+/// the pattern of a rule and the path that it matches.
+///
+/// The rule must spell out the segment with the index `endpoint`, and must not also match the twin. It
+/// must be as exact as the `deny` in all that both paths share, such as the name of a role.
+fn is_exception(
+    (own, requested): (&str, &str),
+    (denial, twin): (&str, &str),
+    endpoint: usize,
+) -> bool {
+    let segments = || requested.split('/').zip(spelled(own));
+    let mut denied = twin.split('/').zip(spelled(denial)).filter(|(_, length)| *length != 0);
+    segments().nth(endpoint).is_some_and(|(word, length)| word.len() == length)
+        && !Pattern::new(own).matches(twin.trim_end_matches('/'))
+        && denied.all(|(word, needed)| segments().all(|it| it.0 != word || it.1 >= needed))
+}
+
+/// Returns how many bytes of each path segment a pattern spells out. The iterator never ends.
+fn spelled(pattern: &str) -> impl Iterator<Item = usize> {
+    let segments = pattern.strip_suffix('*').unwrap_or(pattern).split('/');
+    segments.map(|it| if it == "+" { 0 } else { it.len() }).chain(std::iter::repeat(0))
 }
 
 fn common_start(one: &str, other: &str) -> String {

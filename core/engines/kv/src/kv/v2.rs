@@ -4,9 +4,7 @@
 //! change versions. `subkeys/` returns the keys inside a secret without the values.
 
 use logical::{Call, Operation};
-use sdk::{
-    BackgroundCall, Context, Engine, Nothing, Outcome, Reply, Result, Routes, Twins, Writes,
-};
+use sdk::{BackgroundCall, Context, Engine, Nothing, Outcome, Reply, Result, Routes, Writes};
 
 mod archival;
 mod author;
@@ -45,8 +43,6 @@ impl Engine for Kv2 {
         A deleted version can be restored until it is destroyed. With check-and-set, a write \
         succeeds only if nobody has changed the secret in the meantime.";
     const HAS_FOLDERS: bool = true;
-    const TWINS: &'static [Twins] =
-        &[Twins::Reaches("detailed-metadata/:path*", &["metadata/:path*"])];
 
     fn routes(routes: &mut Routes<Self>) {
         data::routes(routes);

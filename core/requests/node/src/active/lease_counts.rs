@@ -29,8 +29,12 @@ impl NamespaceQuotas {
         let place = Place { namespaces: &self.lineage, role, ..Place::default() };
         match self.mounts.upgrade().and_then(|mounts| mounts.resolve(path)) {
             Some((mount, path)) => {
-                let ignores_case = mount.backend.endpoint(path, Operation::Update).ignores_case;
-                let twins = &mount.backend.twins(path);
+                let logical::EndpointInfo { ignores_case, has_twins, .. } =
+                    mount.backend.endpoint(path, Operation::Update);
+                let twins = &match has_twins {
+                    true => mount.backend.twins(path, &logical::Data::new()),
+                    false => Vec::new(),
+                };
                 inspect(&Place { mount: &mount.info.accessor, path, twins, ignores_case, ..place })
             }
             None => inspect(&place),

@@ -1,6 +1,6 @@
 //! Policy rules for lists: the page size, and the filter that removes names and details from the response.
 
-use logical::{Operation, PathAuth, Request, Response, Result, View, budget};
+use logical::{Data, Operation, PathAuth, Request, Response, Result, View, budget};
 use policy::{Capability, Grant};
 use serde_json::Value;
 
@@ -48,7 +48,8 @@ pub(crate) async fn filter(
     budget::spend(data.get("keys").and_then(Value::as_array).map_or(0, Vec::len)).await;
     let listed = identified.routed.request.path.as_str();
     let denies = |key: &str| {
-        let spellings = target.mount.spellings(&format!("{}{key}", target.path), &target.endpoint);
+        let path = format!("{}{key}", target.path);
+        let spellings = target.mount.spellings(&path, &target.endpoint, Some(&Data::new()));
         acl.denies_through(listed, &format!("{listed}{key}"), &spellings)
     };
     // A scan must not reveal folders that the caller may not list.

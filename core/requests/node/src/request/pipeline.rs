@@ -429,7 +429,7 @@ async fn check_policies(
         Some(acl) => acl,
         None => policies.acl_of_request(view, identity, identified.now).await?,
     };
-    let spellings = target.map(Target::spellings).unwrap_or_default();
+    let spellings = target.map(|it| it.spellings(&acl, &request.data)).unwrap_or_default();
     Ok(policy::decide_spellings(Some(&acl), &access, &spellings))
 }
 

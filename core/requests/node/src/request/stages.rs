@@ -116,8 +116,15 @@ impl Routed<'_> {
 
 impl Target<'_> {
     /// Returns the further spellings of the path that policies check.
-    pub(crate) fn spellings(&self) -> logical::Spellings {
-        self.mount.spellings(self.path, &self.endpoint)
+    pub(crate) fn spellings(
+        &self,
+        acl: &policy::Acl,
+        parameters: &logical::Data,
+    ) -> logical::Spellings {
+        // Twins need allocations, and most tokens have no rule for which they matter.
+        let needs_twins =
+            self.endpoint.has_protecting_twins || (self.endpoint.has_twins && acl.has_denials());
+        self.mount.spellings(self.path, &self.endpoint, needs_twins.then_some(parameters))
     }
 
     /// Returns the full path in lower case, if the endpoint ignores case.

@@ -108,7 +108,7 @@ fn reach(name: String, acl: &Acl, probes: &[Probe], now: jiff::Timestamp) -> Rea
     let (mut reach, parameters) = (Reach { name, ..Reach::default() }, Data::new());
     for probe in probes {
         let request = probe.request(&parameters);
-        let mut told = acl.explain(&request, &probe.spellings, now);
+        let mut told = acl.explain(&request, &probe.spellings(&parameters), now);
         told.rules.retain(|found| match found.effect {
             Effect::Denies | Effect::Grants => true,
             Effect::Unfilled => found.rule.capabilities.contains(request.capability),

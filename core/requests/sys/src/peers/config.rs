@@ -98,6 +98,7 @@ impl PeerConfig {
 pub(super) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("peers/config", "Reads or changes the settings that new nodes receive.")
+        .reaches(&["config/state/sanitized"])
         .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .read(read)

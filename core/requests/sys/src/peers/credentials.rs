@@ -110,6 +110,7 @@ struct CredentialId {
 pub(super) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("peers/credentials", "Creates a peer credential for one new node, or lists all.")
+        .reaches(&["storage/raft/configuration", "storage/raft/join"])
         .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .list(list)
@@ -117,6 +118,7 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
         .writes(Writes::Local);
     routes
         .at("peers/credentials/:id", "Revokes a peer credential.")
+        .reaches(&["storage/raft/configuration", "storage/raft/join"])
         .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .delete(revoke)

@@ -128,6 +128,7 @@ struct NodeId {
 pub(super) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("peers/nodes", "Lists the enrolled nodes and their certificates.")
+        .reaches(&["storage/raft/configuration"])
         .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .list(list);
@@ -136,6 +137,7 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
             "peers/nodes/:node_id",
             "Ends the enrollment of a node, so that it gets no certificates.",
         )
+        .reaches(&["storage/raft/configuration"])
         .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .delete(delete)

@@ -31,6 +31,8 @@ struct BackupDetails {
 pub(super) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("rekey/backup", "Returns or deletes the copies of the unseal keys or recovery keys.")
+        .acting_on(super::keys_of)
+        .strict_twins()
         .also_at("rekey/recovery-key-backup")
         .also_at("rotate/root/backup")
         .also_at("rotate/recovery/backup")

@@ -60,6 +60,7 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
     ] {
         routes
             .at(path, "Makes this cluster a primary.")
+            .distinct()
             .flags(flags)
             .write(enable)
             .writes(Writes::Local);
@@ -69,14 +70,14 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
         ("replication/performance/primary/demote", PERFORMANCE_COMMAND),
     ] {
         let help = "Makes this primary a secondary. It still sends its remaining commits.";
-        routes.at(path, help).flags(flags).write(demote).writes(Writes::Local);
+        routes.at(path, help).distinct().flags(flags).write(demote).writes(Writes::Local);
     }
     for (path, flags) in [
         ("replication/dr/primary/disable", DR_COMMAND),
         ("replication/performance/primary/disable", PERFORMANCE_COMMAND),
     ] {
         let help = "Ends the replication of this primary, and forgets its secondaries.";
-        routes.at(path, help).flags(flags).write(disable).writes(Writes::Local);
+        routes.at(path, help).distinct().flags(flags).write(disable).writes(Writes::Local);
     }
     secondary_routes(routes);
     move_routes(routes);
@@ -90,6 +91,7 @@ fn secondary_routes(routes: &mut Routes<Services>) {
         let help = "Creates the one-time token with which a cluster becomes a secondary.";
         routes
             .at(path, help)
+            .distinct()
             .flags(flags)
             .auth(PathAuth::Sudo)
             .write(issue_token)
@@ -100,7 +102,7 @@ fn secondary_routes(routes: &mut Routes<Services>) {
         ("replication/performance/primary/revoke-secondary", PERFORMANCE_COMMAND),
     ] {
         let help = "Closes the link to a secondary for good, or revokes its unused token.";
-        routes.at(path, help).flags(flags).write(revoke).writes(Writes::Local);
+        routes.at(path, help).distinct().flags(flags).write(revoke).writes(Writes::Local);
     }
 }
 
@@ -110,6 +112,7 @@ fn move_routes(routes: &mut Routes<Services>) {
             "replication/dr/primary/compare",
             "Lets a secondary compare all entries with this primary.",
         )
+        .distinct()
         .flags(DR_COMMAND)
         .auth(PathAuth::Sudo)
         .write(compare)
@@ -119,12 +122,14 @@ fn move_routes(routes: &mut Routes<Services>) {
             "replication/dr/primary/move",
             "Makes a secondary the primary, and relays requests to it.",
         )
+        .reaches(&["replication/dr/primary/demote"])
         .flags(DR_COMMAND)
         .auth(PathAuth::Sudo)
         .write(move_to)
         .writes(Writes::Local);
     routes
         .at("replication/dr/primary/check-move", "Runs the checks of a move, and changes nothing.")
+        .distinct()
         .flags(DR_COMMAND)
         .auth(PathAuth::Sudo)
         .write(check_move)

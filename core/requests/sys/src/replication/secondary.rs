@@ -71,21 +71,32 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
         ("replication/performance/secondary/enable", PERFORMANCE_COMMAND),
     ] {
         let help = "Makes this cluster a secondary. The data of the primary replaces its data.";
-        routes.at(path, help).flags(flags).auth(PathAuth::Sudo).write(enable).writes(Writes::Local);
+        routes
+            .at(path, help)
+            .distinct()
+            .flags(flags)
+            .auth(PathAuth::Sudo)
+            .write(enable)
+            .writes(Writes::Local);
     }
     for (path, flags) in [
         ("replication/dr/secondary/generate-public-key", DR_COMMAND),
         ("replication/performance/secondary/generate-public-key", PERFORMANCE_COMMAND),
     ] {
         let help = "Returns a new key with which the primary encrypts an activation token.";
-        routes.at(path, help).flags(flags).write(generate_public_key).writes(Writes::Local);
+        routes
+            .at(path, help)
+            .distinct()
+            .flags(flags)
+            .write(generate_public_key)
+            .writes(Writes::Local);
     }
     for (path, flags) in [
         ("replication/dr/secondary/update-primary", DR_COMMAND),
         ("replication/performance/secondary/update-primary", PERFORMANCE_COMMAND),
     ] {
         let help = "Lets this secondary follow another primary, and discard commits that it lacks.";
-        routes.at(path, help).flags(flags).write(update_primary).writes(Writes::Local);
+        routes.at(path, help).distinct().flags(flags).write(update_primary).writes(Writes::Local);
     }
     role_routes(routes);
 }
@@ -97,6 +108,7 @@ fn role_routes(routes: &mut Routes<Services>) {
     ] {
         routes
             .at(path, "Makes this secondary a primary.")
+            .distinct()
             .flags(flags)
             .write(promote)
             .writes(Writes::Local);
@@ -106,12 +118,13 @@ fn role_routes(routes: &mut Routes<Services>) {
         ("replication/performance/secondary/disable", PERFORMANCE_COMMAND),
     ] {
         let help = "Ends the replication of this secondary, which keeps its data.";
-        routes.at(path, help).flags(flags).write(disable).writes(Writes::Local);
+        routes.at(path, help).distinct().flags(flags).write(disable).writes(Writes::Local);
     }
     for path in ["replication/reindex", "replication/dr/secondary/reindex"] {
         let help = "Lets this secondary compare all its data with the primary, and correct it.";
         routes
             .at(path, help)
+            .distinct()
             .flags(DR_COMMAND)
             .auth(PathAuth::Sudo)
             .write(reindex)
@@ -121,6 +134,7 @@ fn role_routes(routes: &mut Routes<Services>) {
         let help = "Lets this secondary connect to its primary again at once.";
         routes
             .at(path, help)
+            .distinct()
             .flags(DR_COMMAND)
             .auth(PathAuth::Sudo)
             .write(recover)

@@ -34,19 +34,19 @@ struct AliasInput {
 pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
     routes
         .at("entity-alias", "Creates an entity alias, or changes the one with this ID or name.")
-        .also_at("alias")
-        .also_at("persona")
+        .formerly_at("alias")
+        .formerly_at("persona")
         .write(write);
     routes
         .at("entity-alias/id", "Lists the entity aliases by ID.")
-        .also_at("alias/id")
-        .also_at("persona/id")
+        .formerly_at("alias/id")
+        .formerly_at("persona/id")
         .flags(&[Flag::OnStandbys])
         .list(list);
     routes
         .at("entity-alias/id/:id", "Manages an entity alias by its ID.")
-        .also_at("alias/id/:id")
-        .also_at("persona/id/:id")
+        .formerly_at("alias/id/:id")
+        .formerly_at("persona/id/:id")
         .flags(&[Flag::OnStandbys])
         .read(read)
         .write(write)

@@ -59,7 +59,12 @@ struct Summary {
 }
 
 pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
-    routes.at("entity", "Creates an entity, or changes the one with this ID or name.").write(write);
+    routes
+        .at("entity", "Creates an entity, or changes the one with this ID or name.")
+        .ignoring_case()
+        .part_of(&["entity/name/:name*"])
+        .closing_alone("entity/name/:name*")
+        .write(write);
     routes.at("entity/id", "Lists the entities by ID.").flags(&[Flag::OnStandbys]).list(list_ids);
     routes
         .at("entity/id/:id", "Manages an entity by its ID.")

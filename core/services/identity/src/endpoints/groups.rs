@@ -67,7 +67,12 @@ struct Summary {
 }
 
 pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
-    routes.at("group", "Creates a group, or changes the one with this ID or name.").write(write);
+    routes
+        .at("group", "Creates a group, or changes the one with this ID or name.")
+        .ignoring_case()
+        .part_of(&["group/name/:name*"])
+        .closing_alone("group/name/:name*")
+        .write(write);
     routes.at("group/id", "Lists the groups by ID.").flags(&[Flag::OnStandbys]).list(list_ids);
     routes
         .at("group/id/:id", "Manages a group by its ID.")

@@ -85,11 +85,12 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .also_at("mfa/method/okta")
         .also_at("mfa/method/pingid")
         .hidden()
+        .distinct()
         .list(none)
         .write(refuse);
     let others = routes.at("mfa/method/duo/:method_id", "Refuses the other types of methods.");
     others.also_at("mfa/method/okta/:method_id").also_at("mfa/method/pingid/:method_id");
-    others.hidden().read(none).write(refuse).delete(none);
+    others.hidden().distinct().read(none).write(refuse).delete(none);
     routes
         .at("mfa/method/:method_id", "Returns an MFA method.")
         .flags(&[Flag::OnStandbys])

@@ -12,6 +12,7 @@ use crate::{
         schema::{self, is_same_setting},
     },
     routes::{BoxFuture, Route},
+    twins::Twins,
 };
 
 type Exists<E> =
@@ -26,6 +27,7 @@ pub struct Endpoint<E> {
     pub(crate) is_free_form: bool,
     pub(crate) is_enabled: fn(&E) -> bool,
     pub(crate) is_hidden: bool,
+    pub(crate) twins: Twins,
     /// Warning about the endpoint's credentials that survive a revocation.
     pub(crate) survivor: Option<&'static str>,
     /// The parameters for each pattern: those of writes and patches, and those of other operations.
@@ -56,6 +58,7 @@ impl<E: Engine> Endpoint<E> {
             is_free_form: false,
             is_enabled: |_| true,
             is_hidden: false,
+            twins: Twins::default(),
             survivor: None,
             fields: Vec::new(),
             help,
@@ -127,7 +130,7 @@ impl<E: Engine> Endpoint<E> {
         self
     }
 
-    /// Serves the endpoint under a further pattern.
+    /// Serves the endpoint under a further pattern. Its patterns are twins of each other.
     pub fn also_at(&mut self, pattern: &'static str) -> &mut Self {
         self.patterns.push(Pattern(pattern));
         self
@@ -253,7 +256,7 @@ impl<E: Engine> Endpoint<E> {
             distinguishes_create: self.exists.is_some(),
             is_free_form: self.is_free_form,
             body: self.info.body,
-            twins: crate::twins::of_pattern(E::TWINS, pattern),
+            twins: self.twins.of_pattern(pattern),
             operations: self.routes.iter().map(|route| route.describe(auth(route))).collect(),
         }
     }

@@ -1,6 +1,6 @@
 //! One operation of an endpoint: its handler, without the types of its input and output.
 
-use std::any::TypeId;
+use std::any::{Any, TypeId};
 
 use logical::{Operation, OperationDescription, PathAuth, Response, Result, Writes};
 use serde_json::Value;
@@ -21,6 +21,8 @@ pub(crate) struct Route<E> {
     pub(crate) writes: Writes,
     pub(crate) revokes_nothing: bool,
     pub(crate) handle: Box<Handle<E>>,
+    /// Identity of the handler. Each function has a type of its own, and so has a closure around it.
+    pub(crate) handler: TypeId,
     /// Set for a login.
     pub(crate) renew_login: Option<RenewLogin<E>>,
     pub(crate) input: fn() -> Value,
@@ -43,6 +45,7 @@ impl<E> Route<E> {
         Self {
             operation,
             writes: if reads { Writes::Nothing } else { Writes::Shared },
+            handler: Any::type_id(&handle),
             handle: Box::new(handle),
             revokes_nothing: false,
             renew_login: None,

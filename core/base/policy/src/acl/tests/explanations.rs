@@ -59,7 +59,7 @@ proptest! {
         auth in select(&[PathAuth::Token, PathAuth::Token, PathAuth::Sudo][..]),
         parameters in select(vec![json!({}), json!({"x": "1"}), json!({"y": 2})]),
     ) {
-        let twins = Vec::from_iter(twin.map(|path| crate::Twin { path, older_segments: None }));
+        let twins = Vec::from_iter(twin.map(|path| crate::Twin { path, ..Default::default() }));
         let (acl, spellings) = (Acl::new(&policies), Spellings { twins, ignores_case_after, keeps_final_slash });
         let parameters = &object(parameters);
         let request =

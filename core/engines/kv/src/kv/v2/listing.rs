@@ -60,6 +60,7 @@ impl KeyTree for SecretTree<'_> {
 pub(super) fn routes(routes: &mut Routes<Kv2>) {
     routes
         .at("detailed-metadata/:path*", "Lists secrets together with their metadata.")
+        .reaches(&["metadata/:path*"])
         .list(list_detailed)
         .scan(list_detailed);
 }
