@@ -65,6 +65,11 @@ impl Grant {
         self.requires_wrapping
     }
 
+    /// Reports whether [`denies_other_name`](Self::denies_other_name) can return `true`.
+    pub fn has_denials(&self) -> bool {
+        self.denials.is_some()
+    }
+
     /// Reports whether a rule denies the path `{folder}{name}/{rest}` by one of an object's `names`,
     /// which only the handler knows. A rule that allows it by the name `sent` is an exception. The
     /// result is always `false` for an endpoint without twins.

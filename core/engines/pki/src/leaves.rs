@@ -174,6 +174,10 @@ impl Order {
                 ));
             }
         }
+        // The author of a role may choose an issuer that the caller may not choose.
+        if is_in_path || self.role.is_empty() {
+            issuers.check_denials(cx, reference)?;
+        }
         Signer::load(cx.view, &issuers, reference, Usage::IssuingCertificates).await
     }
 

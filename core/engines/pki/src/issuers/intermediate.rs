@@ -231,6 +231,7 @@ fn parse_key_id(text: &str) -> Result<Vec<u8>> {
 async fn load_signer(cx: &Context<'_>, reference: Option<&str>) -> Result<Signer> {
     let issuers = Issuers::load(cx.view).await?;
     let reference = reference.filter(|it| !it.is_empty()).unwrap_or(DEFAULT);
+    issuers.check_denials(cx, reference)?;
     Signer::load(cx.view, &issuers, reference, Usage::IssuingCertificates).await
 }
 
