@@ -8,6 +8,8 @@ use crate::{
     support::{TestServer, binary, create_token},
 };
 
+mod equivalents;
+
 struct World {
     server: TestServer,
     root: Client,

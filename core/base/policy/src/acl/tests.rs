@@ -12,8 +12,10 @@ use crate::{
 };
 
 mod explanations;
+mod parameters;
 mod patterns;
 mod restrictions;
+mod spellings;
 
 const ENFORCED: &str = r#"
 path "kv/a" { capabilities = ["read"] }

@@ -119,4 +119,16 @@ fn filtered_lists() {
         .filter(|key| acl.shows(filter, "s/metadata/", key))
         .collect();
     assert_eq!(shown, ["a", "c/"]);
+    let request = AccessRequest {
+        path: "s/metadata/",
+        capability: Capability::List,
+        auth: PathAuth::Token,
+        parameters: &Map::new(),
+        endpoint: &Verbatim,
+        wrap_ttl: None,
+    };
+    assert_eq!(
+        acl.would_allow(&request, &crate::Spellings::default()).unwrap().as_ref(),
+        Some(filter)
+    );
 }

@@ -1,0 +1,165 @@
+//! Tests that rules hold for equivalent routes and parameters, and that explicit grants keep working.
+
+use super::*;
+
+const ALL: &str = "create read update delete list sudo";
+
+impl World {
+    /// Creates a token with all capabilities on one pattern, and a `deny` for another.
+    async fn token_except(&self, allowed: &str, denied: &str) -> String {
+        self.token(&[&format!("{allowed} {ALL}"), &format!("{denied} deny")]).await
+    }
+}
+
+#[tokio::test]
+async fn a_deny_holds_for_each_route_with_the_same_handler() {
+    let world = World::with(&["pki", "transit", "aws", "auth/approle", "auth/userpass"]).await;
+    for (denied, line) in [
+        ("pki/root/sign-intermediate", "POST pki/issuer/default/sign-intermediate"),
+        ("pki/issuer/+/sign-intermediate", "POST pki/root/sign-intermediate"),
+        ("pki/root/*", "POST pki/issuer/a/sign-self-issued"),
+        ("pki/root/*", "POST pki/issuers/generate/root/internal"),
+        ("pki/root/generate/exported", "POST pki/root/rotate/exported"),
+        ("pki/config/ca", "POST pki/issuers/import/bundle"),
+        ("pki/config/issuers", "POST pki/root/replace"),
+        ("pki/sign-verbatim", "POST pki/issuer/a/sign-verbatim/web"),
+        ("pki/issue/admin", "POST pki/issuer/a/issue/admin"),
+        ("pki/issuer/+/sign/admin", "POST pki/sign/admin"),
+        ("transit/export/+/k", "GET transit/export/hmac-key/k/1/"),
+        ("transit/export/hmac-key/k/*", "GET transit/export/hmac-key/k"),
+        ("transit/sign/k", "POST transit/sign/k/sha2-256"),
+        ("aws/creds/admin", "POST aws/sts/admin"),
+        ("auth/userpass/users/admin", "POST auth/userpass/users/Admin/password"),
+        ("auth/approle/role/admin", "POST auth/approle/role/admin/policies"),
+        ("identity/persona/id/a", "GET identity/entity-alias/id/a"),
+        ("sys/tools/random", "POST sys/tools/random/8"),
+        ("sys/auth/token/*", "GET sys/mounts/auth/token/tune"),
+        ("sys/mounts/auth/token/*", "GET sys/auth/token/tune"),
+        ("sys/rekey/recovery-key-backup", "GET sys/rotate/recovery/backup"),
+    ] {
+        // `+` ranks below a longer prefix, so the grant is as broad as possible.
+        world.check(&world.token_except("*", denied).await, line, 403).await;
+    }
+}
+
+#[tokio::test]
+async fn a_deny_spares_other_objects_and_explicit_grants() {
+    let world = World::with(&["pki", "transit", "auth/github"]).await;
+    for (allowed, denied, line, status) in [
+        (
+            "pki/issuer/a/sign-intermediate",
+            "pki/root/*",
+            "POST pki/issuer/a/sign-intermediate",
+            400,
+        ),
+        ("pki/issuer/*", "pki/root/*", "POST pki/issuer/a/sign-intermediate", 403),
+        ("pki/issuer/a/issue/*", "pki/issue/*", "POST pki/issuer/a/issue/web", 400),
+        ("pki/issuer/a/issue/*", "pki/issue/web", "POST pki/issuer/a/issue/web", 403),
+        ("pki/sign-verbatim/*", "pki/sign-verbatim", "POST pki/sign-verbatim/web", 400),
+        ("transit/sign/k/sha2-512", "transit/sign/k", "POST transit/sign/k/sha2-512", 400),
+        ("sys/policy/default", "sys/policies/acl/default", "GET sys/policy/default", 403),
+        ("*", "pki/issuer/*", "POST pki/issue/web", 400),
+        ("*", "pki/keys/generate/exported", "POST pki/keys/generate/kms", 400),
+        ("*", "auth/github/map/teams/a", "DELETE auth/github/map/users/a", 204),
+        ("*", "identity/entity", "GET identity/entity/id/a", 404),
+        ("*", "sys/auth", "GET sys/mounts", 200),
+        ("*", "sys/rekey-recovery-key/*", "GET sys/rotate/root/init", 200),
+    ] {
+        world.check(&world.token_except(allowed, denied).await, line, status).await;
+    }
+}
+
+#[tokio::test]
+async fn a_deny_holds_for_an_object_that_a_parameter_names() {
+    let world = World::with(&["transit"]).await;
+    for (path, denied, body, is_denied) in [
+        ("identity/entity", "/id/7", json!({"id": 7}), true),
+        ("identity/group", "/name/admins", json!({"name": "Admins"}), true),
+        ("identity/group", "/name/*", json!({"name": "new"}), false),
+        ("transit/restore", "/k", json!({"name": "k"}), true),
+        ("transit/sign/k", "/sha1", json!({"hash_algorithm": "sha1"}), true),
+        ("transit/sign/k", "/*", json!({"hash_algorithm": "sha1"}), false),
+    ] {
+        let token = world.token_except(path, &format!("{path}{denied}")).await;
+        let question = json!({"path": path, "operation": "update", "parameters": body});
+        let told = world.json(&token, "POST sys/policies/explain", question).await;
+        let status = world.send(&token, &format!("POST {path}"), body).await.status;
+        let found = (status == 403, told["data"]["allowed"] == false);
+        assert_eq!(found, (is_denied, is_denied), "{path}{denied}");
+    }
+}
+
+#[tokio::test]
+async fn a_denied_issuer_signs_under_none_of_its_names() {
+    let world = World::with(&["pki"]).await;
+    let generate = async |kind: &str, name: &str| {
+        let body = json!({"common_name": name, "issuer_name": name, "key_type": "ec"});
+        world.json("root", &format!("POST pki/{kind}/generate/internal"), body).await["data"].take()
+    };
+    let main = generate("root", "main").await;
+    generate("root", "team").await;
+    let csr = generate("intermediate", "new").await["csr"].take();
+    let id = main["issuer_id"].as_str().unwrap();
+    let token = world.token_except("pki/*", "pki/issuer/main/*").await;
+    for (reference, status) in [("main", 403), (id, 403), ("default", 403), ("team", 200)] {
+        let body = json!({"csr": csr, "common_name": "new", "ttl": "1h", "issuer_ref": reference});
+        for line in [
+            "POST pki/root/sign-intermediate".to_owned(),
+            format!("POST pki/issuer/{reference}/sign-intermediate"),
+            format!("POST pki/issuer/{reference}/sign-verbatim"),
+        ] {
+            let reply = world.send(&token, &line, body.clone()).await;
+            assert_eq!(reply.status, status, "{line}, {reference}: {reply:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_a_value_that_takes_effect_meets_a_requirement() {
+    let world = World::with(&["transit"]).await;
+    let mount = |config: Value| json!({"type": "kv", "config": config});
+    let hash = json!({"input": "", "algorithm": "sha2-512"});
+    for (path, name, body, status) in [
+        ("sys/mounts/a", "local", mount(json!({"local": true})), 403),
+        ("sys/mounts/a", "config", mount(json!({"local": true})), 403),
+        ("sys/mounts/a", "max_lease_ttl", mount(json!({"max_lease_ttl": null})), 403),
+        ("sys/mounts/a", "max_lease_ttl", mount(json!({"MAX_LEASE_TTL": "1h"})), 403),
+        ("sys/mounts/a", "max_lease_ttl", mount(json!({"max_lease_ttl": "1h"})), 204),
+        ("sys/mounts/b", "options", json!({"type": "kv", "options": {}}), 403),
+        ("sys/mounts/b", "local", json!({"type": "kv", "local": false}), 204),
+        ("secret/data/a", "options", json!({"data": {"options": "a"}}), 403),
+        ("secret/data/a", "version", json!({"data": {}, "version": 1}), 403),
+        ("secret/data/a", "version", json!({"data": {"version": 1}}), 200),
+        ("transit/hash/sha2-224", "algorithm", hash.clone(), 403),
+        ("transit/hash", "algorithm", hash, 200),
+    ] {
+        let rule = json!({"capabilities": ["create", "update"], "required_parameters": [name]});
+        let token = world.token_of(json!({ path: rule })).await;
+        let reply = world.send(&token, &format!("POST {path}"), body.clone()).await;
+        assert_eq!(reply.status, status, "{path} {name} {body}");
+    }
+    let rule = json!({"capabilities": ["patch"], "required_parameters": ["owner"]});
+    let token = world.token_of(json!({ "secret/*": rule })).await;
+    let headers = format!("{token}\r\nContent-Type: application/merge-patch+json");
+    for (owner, status) in [(json!("ada"), 200), (json!(null), 403)] {
+        let body = json!({"data": {"owner": owner}});
+        assert_eq!(world.send(&headers, "PATCH secret/data/a", body).await.status, status);
+    }
+}
+
+#[tokio::test]
+async fn a_rule_can_close_an_older_name_and_holds_for_each_other_name() {
+    let world = World::with(&["transit"]).await;
+    let rule = json!({"capabilities": ["update"], "denied_parameters": {"lease": []},
+        "allowed_parameters": {"ttl": ["1h"], "algorithm": ["sha2-512"], "*": []}});
+    let token = world.token_of(json!({ "*": rule })).await;
+    for (line, name, value, status) in [
+        ("POST auth/token/create", "ttl", "1h", 200),
+        ("POST auth/token/create", "lease", "1h", 403),
+        ("POST transit/hash", "urlalgorithm", "sha2-512", 200),
+        ("POST transit/hash", "urlalgorithm", "sha2-224", 403),
+    ] {
+        let reply = world.send(&token, line, json!({"input": "", name: value})).await;
+        assert_eq!(reply.status, status, "{name} {value}");
+    }
+}
