@@ -53,7 +53,8 @@ pub(crate) fn routes(routes: &mut Routes<AppRole>) {
         .record_exists(RESOURCE)
         .read(read)
         .write(write)
-        .delete(delete);
+        .delete(delete)
+        .revoking_nothing();
     routes
         .at("role/:role_name/role-id", "Shows or replaces the role ID of a role.")
         .ignoring_case()

@@ -17,6 +17,10 @@ use crate::{
     secret::{Secret, Secrets},
 };
 
+/// Warning of a revocation that cannot end secret IDs.
+const SURVIVOR: &str = "Secret IDs have no lease. They stay valid until they expire, or until you \
+    destroy them or delete their role.";
+
 /// Time fields of a lookup, which audit entries contain in clear text.
 const TIMES: &[&str] = &["creation_time", "expiration_time", "last_updated_time"];
 /// Expiry time that Vault shows for a secret ID that never expires.
@@ -113,12 +117,14 @@ pub(crate) fn routes(routes: &mut Routes<AppRole>) {
         .ignoring_case()
         .list(list)
         .parsing("metadata", crate::metadata::meaning)
+        .survives_revocation(SURVIVOR)
         .write(generate)
         .writes(Writes::SharedOrLocal);
     routes
         .at("role/:role_name/custom-secret-id", "Stores a secret ID that the client has chosen.")
         .ignoring_case()
         .parsing("metadata", crate::metadata::meaning)
+        .survives_revocation(SURVIVOR)
         .write(create_custom)
         .writes(Writes::SharedOrLocal);
     routes

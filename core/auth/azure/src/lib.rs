@@ -50,7 +50,8 @@ impl Engine for Azure {
             .record_exists(roles::RESOURCE)
             .read_record(roles::RESOURCE)
             .write(roles::write)
-            .delete_record(roles::RESOURCE);
+            .delete_record(roles::RESOURCE)
+            .revoking_nothing();
     }
 
     async fn login_role(&self, login: LoginAttempt<'_>) -> Result<Option<String>> {

@@ -43,7 +43,8 @@ impl Engine for CertMethod {
             .at("certs/:name", "Manages a role with its trusted certificates.")
             .read_record(roles::RESOURCE)
             .write(roles::write)
-            .delete(roles::delete);
+            .delete(roles::delete)
+            .revoking_nothing();
         routes.at("crls", "Lists the revocation lists.").list(crls::list);
         routes
             .at("crls/:name", "Manages a certificate revocation list.")

@@ -105,7 +105,7 @@ pub(crate) fn routes(routes: &mut Routes<GitHub>) {
         ("map/users/:key", "Manages the policies of a user."),
     ] {
         let endpoint = routes.at(pattern, help).distinct().ignoring_case();
-        endpoint.exists(exists).read(read).write(write).delete(delete);
+        endpoint.exists(exists).read(read).write(write).delete(delete).revoking_nothing();
     }
 }
 

@@ -53,7 +53,8 @@ impl Engine for JwtAuth {
             .record_exists(roles::RESOURCE)
             .read_record(roles::RESOURCE)
             .write(roles::write)
-            .delete_record(roles::RESOURCE);
+            .delete_record(roles::RESOURCE)
+            .revoking_nothing();
     }
 
     async fn login_role(&self, attempt: LoginAttempt<'_>) -> Result<Option<String>> {

@@ -44,14 +44,16 @@ impl Engine for LdapMethod {
             .ignoring_case()
             .read(mappings::read_group)
             .write(mappings::write_group)
-            .delete(mappings::delete_group);
+            .delete(mappings::delete_group)
+            .revoking_nothing();
         routes.at("users", "Lists the users that have own settings.").list(mappings::list_users);
         routes
             .at("users/:name*", "Manages the policies and further groups of a user.")
             .ignoring_case()
             .read(mappings::read_user)
             .write(mappings::write_user)
-            .delete(mappings::delete_user);
+            .delete(mappings::delete_user)
+            .revoking_nothing();
         routes.task(rotation::run);
     }
 

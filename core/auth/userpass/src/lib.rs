@@ -30,7 +30,8 @@ impl Engine for Userpass {
             .record_exists(users::RESOURCE)
             .read_record(users::RESOURCE)
             .write(users::write)
-            .delete_record(users::RESOURCE);
+            .delete_record(users::RESOURCE)
+            .revoking_nothing();
         routes
             .at("users/:username/password", "Changes the password of a user.")
             .part_of(&["users/:username"])

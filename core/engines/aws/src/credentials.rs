@@ -53,7 +53,12 @@ pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
         ("sts/:name", "Creates credentials with a lease, like creds/<name>."),
     ] {
         let endpoint = routes.at(pattern, help);
-        endpoint.read(issue).writes(Writes::Local).write(issue).writes(Writes::Local);
+        endpoint
+            .survives_revocation(sts::SURVIVOR)
+            .read(issue)
+            .writes(Writes::Local)
+            .write(issue)
+            .writes(Writes::Local);
     }
     routes.lease::<users::User>();
     routes.lease::<sts::Session>();

@@ -232,7 +232,8 @@ pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
         .at("roles/:name", "Manages a role.")
         .read(read)
         .write(write)
-        .delete_record(Resource::new(ROLES));
+        .delete_record(Resource::new(ROLES))
+        .revoking_nothing();
 }
 
 async fn read(_: &AwsEngine, cx: Context<'_>, input: Named) -> Result<Reply<Settings>> {

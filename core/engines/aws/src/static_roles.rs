@@ -19,6 +19,10 @@ use crate::{
     rotation::{NewKeys, UserKeys, add_deletion},
 };
 
+/// Warning of a revocation that cannot end the keys of static roles.
+const SURVIVOR: &str = "The access keys of static roles have no lease. They stay valid until they \
+    are rotated or deleted.";
+
 pub(crate) const STATIC_ROLES: Collection<StaticRole> = Collection::new("static-role/");
 /// The names of the roles, by the names of their users in lower case.
 const OWNERS: Collection<String> = Collection::new("static-user/");
@@ -145,7 +149,10 @@ pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
         .read(read)
         .write(write)
         .delete(delete);
-    routes.at("static-creds/:name", "Returns the access key of a static role.").read(credentials);
+    routes
+        .at("static-creds/:name", "Returns the access key of a static role.")
+        .survives_revocation(SURVIVOR)
+        .read(credentials);
 }
 
 async fn read(_: &AwsEngine, cx: Context<'_>, input: Named) -> Result<Reply<Shown>> {

@@ -16,6 +16,10 @@ use crate::{
     roles::{CredentialType, Settings, items},
 };
 
+/// Warning of a revocation that cannot end temporary credentials.
+pub(crate) const SURVIVOR: &str = "STS credentials cannot be revoked, and stay valid until they \
+    expire. To block them, add a deny policy in IAM.";
+
 const DEFAULT_TTL: Seconds = Seconds(3600);
 /// Maximum length of `role_session_name` and of `mfa_code`.
 const TEXT_BYTES_MAX: usize = 64;
@@ -28,6 +32,7 @@ impl Leased for Session {
     type Engine = AwsEngine;
 
     const KIND: &'static str = "sts";
+    const SURVIVOR: Option<&'static str> = Some(SURVIVOR);
 
     async fn renew(self, _: &AwsEngine, _: LeaseCall<'_>, _: Duration) -> Result<LeaseTerms> {
         Err(Error::invalid("lease is not renewable"))

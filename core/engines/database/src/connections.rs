@@ -84,6 +84,7 @@ pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
         .read(read)
         .write(write)
         .delete(delete)
+        .revoking_nothing()
         .exists(exists);
     // The sessions belong to the active node of each cluster.
     routes

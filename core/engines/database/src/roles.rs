@@ -91,6 +91,7 @@ pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
         .read_record(RESOURCE)
         .write(write)
         .delete_record(RESOURCE)
+        .revoking_nothing()
         .record_exists(RESOURCE);
 }
 

@@ -15,6 +15,10 @@ use crate::{
     username,
 };
 
+/// Warning of a revocation that cannot end the passwords of static roles.
+const SURVIVOR: &str = "The passwords of static roles have no lease. They stay valid until they \
+    are changed.";
+
 /// The shortest `rotation_period`. The node looks for due rotations at this interval.
 const PERIOD_MIN: Seconds = Seconds(5);
 const WINDOW_MIN: Seconds = Seconds(3600);
@@ -59,8 +63,12 @@ pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
         .read(read)
         .write(write)
         .delete(delete)
+        .revoking_nothing()
         .record_exists(RESOURCE);
-    routes.at("static-creds/:name", "Returns the password of a static role.").read(credentials);
+    routes
+        .at("static-creds/:name", "Returns the password of a static role.")
+        .survives_revocation(SURVIVOR)
+        .read(credentials);
     routes.at("rotate-role/:name", "Replaces the password of a static role.").write(rotate);
 }
 

@@ -49,7 +49,8 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .read(settings::read)
         .write(settings::write)
         .patch(settings::patch)
-        .delete(settings::delete);
+        .delete(settings::delete)
+        .revoking_nothing();
     routes
         .at("config/issuers", "Selects the default issuer.")
         .read(defaults::read_issuer)
@@ -58,10 +59,15 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .at("root/replace", "Makes another issuer the default.")
         .part_of(&["config/issuers"])
         .write(defaults::replace_root);
-    routes.at("root", "Deletes all issuers and keys.").delete(root::delete).auth(PathAuth::Sudo);
+    routes
+        .at("root", "Deletes all issuers and keys.")
+        .delete(root::delete)
+        .revoking_nothing()
+        .auth(PathAuth::Sudo);
     routes
         .at("root/sign-intermediate", "Signs the request of an intermediate CA.")
         .also_at("issuer/:issuer_ref/sign-intermediate")
+        .survives_revocation(crate::leaves::SURVIVOR)
         .write(intermediate::sign)
         .writes(Writes::Local);
     let help = "Signs a self-issued CA certificate, without any check of its content.";

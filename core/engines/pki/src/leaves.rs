@@ -24,6 +24,10 @@ use crate::{
     x509::{AltNames, Certificate, Constraints, Csr, Key, KeySpec, KeyType, Scheme, Template, oid},
 };
 
+/// Warning of a revocation that cannot end certificates.
+pub(crate) const SURVIVOR: &str = "Only certificates with a lease (generate_lease) are revoked. \
+    All certificates stay valid for clients that get no new CRL or OCSP response from the mount.";
+
 /// The parameters of all three endpoints.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -69,6 +73,7 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .at("issue/:role", "Generates a private key and a certificate that the role allows.")
         .also_at("issuer/:issuer_ref/issue/:role")
         .closing_alone("issuer/:issuer_ref/issue/:role")
+        .survives_revocation(SURVIVOR)
         .write(issue)
         .writes(Writes::Local);
     routes
@@ -78,6 +83,7 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         )
         .also_at("issuer/:issuer_ref/sign/:role")
         .closing_alone("issuer/:issuer_ref/sign/:role")
+        .survives_revocation(SURVIVOR)
         .write(sign)
         .writes(Writes::Local);
     routes
@@ -85,6 +91,7 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .also_at("sign-verbatim/:role")
         .also_at("issuer/:issuer_ref/sign-verbatim")
         .also_at("issuer/:issuer_ref/sign-verbatim/:role")
+        .survives_revocation(SURVIVOR)
         .write(verbatim::sign)
         .writes(Writes::Local);
     routes.lease::<CertificateLease>();

@@ -48,7 +48,8 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .read_record(RESOURCE)
         .write(write)
         .patch(patch)
-        .delete_record(RESOURCE);
+        .delete_record(RESOURCE)
+        .revoking_nothing();
 }
 
 /// Reads a role. A missing role is the client's mistake.

@@ -86,7 +86,8 @@ pub(crate) fn routes(routes: &mut Routes<Ssh>) {
         .at("config/ca", "Creates or shows the default issuer, or deletes all issuers.")
         .read(read_ca)
         .write(write_ca)
-        .delete(delete_all);
+        .delete(delete_all)
+        .revoking_nothing();
     routes
         .at("public_key", "Returns the public key of the default issuer as plain text.")
         .auth(PathAuth::None)
@@ -112,7 +113,8 @@ pub(crate) fn routes(routes: &mut Routes<Ssh>) {
         .reaches(&["config/ca"])
         .read(read)
         .write(rename)
-        .delete(delete);
+        .delete(delete)
+        .revoking_nothing();
     routes
         .at("issuer/:issuer_ref/public_key", "Returns the public key of an issuer as plain text.")
         .auth(PathAuth::None)

@@ -68,7 +68,8 @@ pub(crate) fn routes(routes: &mut Routes<Ssh>) {
         .at("roles/:role", "Manages a role. A write resets the fields that it does not give.")
         .read(read)
         .write(write)
-        .delete(delete);
+        .delete(delete)
+        .revoking_nothing();
     routes
         .at("tidy/dynamic-keys", "Does nothing: the roles of the type dynamic no longer exist.")
         .delete(tidy);

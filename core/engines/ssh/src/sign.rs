@@ -16,6 +16,10 @@ use crate::{
     role::{ROLES, Role},
 };
 
+/// Warning of a revocation that cannot end certificates.
+const SURVIVOR: &str = "SSH certificates cannot be revoked. They stay valid until they expire, or \
+    until the hosts stop trusting their CA.";
+
 /// The parameters that `sign` and `issue` share.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -90,9 +94,14 @@ struct Approved {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Ssh>) {
-    routes.at("sign/:role", "Signs a public key.").write(sign).writes(Writes::Nothing);
+    routes
+        .at("sign/:role", "Signs a public key.")
+        .survives_revocation(SURVIVOR)
+        .write(sign)
+        .writes(Writes::Nothing);
     routes
         .at("issue/:role", "Generates a key pair, and signs its public key.")
+        .survives_revocation(SURVIVOR)
         .write(issue)
         .writes(Writes::Nothing);
 }

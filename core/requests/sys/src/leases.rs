@@ -9,7 +9,7 @@ use sdk::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Services, permissions::Permissions, user_names, values::Time};
+use crate::{Services, permissions::Permissions, survivors, user_names, values::Time};
 
 /// Maximum number of irrevocable leases in a response, unless the request sets `limit`.
 const DEFAULT_LIMIT: usize = 10_000;
@@ -278,8 +278,9 @@ async fn revoke(sys: &Services, cx: Context<'_>, input: Revocation<Target>) -> R
     if !sys.leases.exists(cx.view, id).await? {
         return Ok(Reply::unmatched("lease"));
     }
+    let warning = survivors::of_lease(sys, cx.view, id).await?;
     sys.leases.revoke(cx.view, id, input.mode(), cx.now).await?;
-    Ok(revoked(id))
+    Ok(survivors::warn(revoked(id), warning))
 }
 
 /// Reports whether a lease ID or a prefix names the leases of tokens.
@@ -325,6 +326,7 @@ async fn revoke_below(
     }
     let (prefixes, warning) = user_names::lease_prefixes(sys, &cx, prefix).await?;
     let prefix = prefixes.first().map_or(prefix, String::as_str);
+    let warnings = survivors::below(sys, cx.view, prefix, mode).await?;
     let matches = sys.leases.matches(cx.view, prefix).await?;
     if matches && mode != RevokeMode::Queued {
         // Tokens are invalid from the commit on, and a forced revocation must not fail.
@@ -333,6 +335,7 @@ async fn revoke_below(
     }
     sys.leases.revoke_prefixes(cx.view, &prefixes, mode, cx.now).await?;
     let reply = if matches { revoked(prefix) } else { Reply::unmatched("lease") };
+    let reply = survivors::warn(reply, warnings);
     Ok(match warning {
         Some(text) => reply.with_notice(&text),
         None => reply,

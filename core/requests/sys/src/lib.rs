@@ -68,6 +68,7 @@ mod snapshot_control;
 mod snapshot_schedules;
 mod snapshots;
 mod storage_cluster;
+mod survivors;
 mod sys;
 mod take_over;
 mod token_cipher;

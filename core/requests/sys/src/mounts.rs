@@ -146,6 +146,10 @@ async fn disable(sys: &Services, cx: Context<'_>, input: MountPath) -> Result<Re
             AwaitedRevocation::request(cx.memo, prefix, false);
             reply = crate::leases::revoked(prefix);
         }
+        // Only an auth method itself accepts its credentials, so they all end with it.
+        if class == MountClass::Secret {
+            reply = crate::survivors::warn(reply, mount.backend.survivors_below(""));
+        }
         sys.leases.revoke_prefix(cx.view, prefix, RevokeMode::Inline, cx.now).await?;
     }
     if !mounts.disable(cx.view, class, path).await? {

@@ -7,7 +7,7 @@ use access::RevokeMode;
 use sdk::{Context, Error, Flag, Item, JsonSchema, PathAuth, Reply, Result, Routes, View};
 use serde::{Deserialize, Serialize};
 
-use crate::{PathFilters, Services, namespaces};
+use crate::{PathFilters, Services, namespaces, survivors};
 
 /// The latest moves in a namespace, the newest first. Those of local mounts are local data.
 const MOVES: Item<Vec<Status>> = Item::new("sys/remounts");
@@ -63,6 +63,7 @@ async fn remount(sys: &Services, cx: Context<'_>, input: Move) -> Result<Reply<M
     let to = own_path(sys, &cx, "to", &input.to).await?;
     let mounts = sys.mounts()?;
     let is_local = mounts.at(&from).is_some_and(|mount| mount.record.local);
+    let warnings = mounts.at(&from).map(|mount| survivors::of_move(&mount)).unwrap_or_default();
     mounts.remount(cx.view, &from, &to).await?;
     mounts.check_no_namespace(cx.view, &to).await?;
     // The mount still exists afterwards, so a backend that fails need not prevent the move.
@@ -84,9 +85,10 @@ async fn remount(sys: &Services, cx: Context<'_>, input: Move) -> Result<Reply<M
     moves.insert(0, Status { migration_id: migration_id.clone(), migration_info });
     moves.truncate(MOVES_MAX);
     MOVES.put(view, &moves)?;
-    Ok(Reply::new(&MoveId { migration_id })?.with_top_level_data().with_warning(
+    let reply = Reply::new(&MoveId { migration_id })?.with_top_level_data().with_warning(
         "The mount has moved, and its leases are being revoked. Policies still name the old path.",
-    ))
+    );
+    Ok(survivors::warn(reply, warnings))
 }
 
 /// Checks that a path lies in the namespace of the request, and returns it with a trailing `/`.

@@ -22,6 +22,10 @@ use serde::Serialize;
 pub(crate) use self::keys::rotate_due;
 use crate::IdentityBackend;
 
+/// Warning of a revocation that cannot end identity tokens and the tokens of the OIDC provider.
+const SURVIVOR: &str = "OIDC codes and tokens have no lease, and stay valid until they expire. To \
+    end them, disable their entity and rotate their key with verification_ttl=0.";
+
 /// Declares the endpoints below `oidc/`.
 pub(crate) fn routes(routes: &mut Routes<IdentityBackend>) {
     routes
@@ -51,8 +55,12 @@ pub(crate) fn routes(routes: &mut Routes<IdentityBackend>) {
         .record_exists(roles::RESOURCE)
         .read_record(roles::RESOURCE)
         .write(roles::write)
-        .delete(roles::delete);
-    routes.at("oidc/token/:name", "Creates an identity token for the caller.").read(tokens::create);
+        .delete(roles::delete)
+        .revoking_nothing();
+    routes
+        .at("oidc/token/:name", "Creates an identity token for the caller.")
+        .survives_revocation(SURVIVOR)
+        .read(tokens::create);
     routes
         .at("oidc/introspect", "Reports whether an identity token is valid.")
         .write(tokens::introspect)

@@ -159,7 +159,7 @@ fn delete(args: &Args) -> Outcome {
     match reply.data().is_some_and(Value::is_object) {
         true => {
             out::line(&format!("Success! Namespace deleted at: {}/", args.path(0)));
-            out::note("The server revokes its leases and deletes its data in the background.");
+            Secret::of(&reply).iter().for_each(show::warnings);
         }
         false => out::warning("Requested namespace does not exist"),
     }

@@ -189,5 +189,5 @@ async fn delete(_: &Services, cx: Context<'_>, input: NodeId) -> Result<Reply> {
         ));
     }
     NODES.delete(cx.view, &input.node_id)?;
-    Ok(Reply::none())
+    Ok(Reply::none().with_notice(crate::survivors::OF_NODE))
 }

@@ -6,13 +6,14 @@ use jiff::Timestamp;
 use logical::{Memo, PeekView, Result, View, Walk, budget};
 
 use crate::{
-    LeaseState, Leases,
+    Lease, LeaseState, Leases,
     lease::records::{LEASES, is_id},
 };
 
 /// Warning of a request that has revoked tokens which may have leases.
 pub const LEASES_FOLLOW: &str = "Revoked tokens are invalid at once. If they have leases, the server \
-    revokes these secrets in the background. To wait for that, use \"strongroom lease revoke -sync\".";
+    revokes these secrets in the background. To wait for that, use \"strongroom lease revoke -sync\". \
+    STS credentials, and secrets without a lease such as most certificates, stay valid.";
 
 /// Number of pending leases after which the remaining ones are counted without being read.
 const PENDING_READS_MAX: usize = 100;
@@ -68,7 +69,12 @@ impl UnfinishedLeases {
 impl Leases {
     /// Reports whether a lease with this ID is stored.
     pub async fn exists(&self, view: &dyn View, id: &str) -> Result<bool> {
-        Ok(self.records.get(&PeekView(view), id).await?.is_some())
+        Ok(self.peek(view, id).await?.is_some())
+    }
+
+    /// Returns the stored record of a lease. The commit does not check this read.
+    pub async fn peek(&self, view: &dyn View, id: &str) -> Result<Option<Lease>> {
+        self.records.get(&PeekView(view), id).await
     }
 
     /// Reports whether a prefix matches a lease, as in [`revoke_prefix`](Self::revoke_prefix).

@@ -71,7 +71,8 @@ pub(super) fn routes(routes: &mut Routes<TokenBackend>) {
         .record_exists(RESOURCE)
         .read(read)
         .write(write)
-        .delete_record(RESOURCE);
+        .delete_record(RESOURCE)
+        .revoking_nothing();
 }
 
 async fn read(_: &TokenBackend, cx: Context<'_>, name: RoleName) -> Result<Reply<Shown>> {

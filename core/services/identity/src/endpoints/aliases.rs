@@ -50,7 +50,8 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .flags(&[Flag::OnStandbys])
         .read(read)
         .write(write)
-        .delete(delete);
+        .delete(delete)
+        .revoking_nothing();
 }
 
 async fn write(

@@ -16,6 +16,11 @@ use crate::{
     store::{self, Metadata},
 };
 
+/// Warning of a request that disables or deletes an entity.
+const SURVIVORS: &str = "The tokens of a disabled or deleted entity are denied, but not revoked. \
+    The secrets, certificates, ID tokens and orphan tokens that they have obtained stay valid. \
+    Revoke the tokens to end their leases. After a deletion, the next login creates a new entity.";
+
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct EntityInput {
@@ -124,7 +129,8 @@ async fn write(
         entity.name = input.name;
     }
     backend.identities.update_entity(cx.view, &mut entity, cx.now)?;
-    Ok(super::updated(cx))
+    let reply = super::updated(cx);
+    Ok(if input.disabled == Some(true) { reply.with_notice(SURVIVORS) } else { reply })
 }
 
 /// Returns the entity that a write changes, or `None` if it creates one.
@@ -163,7 +169,7 @@ async fn read_by_name(
 
 async fn delete_by_id(backend: &IdentityBackend, cx: Context<'_>, input: ById) -> Result<Reply> {
     backend.identities.delete_entities(cx.view, &[input.id]).await?;
-    Ok(Reply::none())
+    Ok(Reply::none().with_notice(SURVIVORS))
 }
 
 async fn delete_by_name(
@@ -173,7 +179,7 @@ async fn delete_by_name(
 ) -> Result<Reply> {
     match Entity::by_name(cx.view, &input.name).await? {
         Some(entity) => delete_by_id(backend, cx, ById { id: entity.id }).await,
-        None => Ok(Reply::none()),
+        None => Ok(Reply::unmatched("entity")),
     }
 }
 
@@ -186,12 +192,13 @@ async fn batch_delete(
     if ids.is_empty() {
         return Err(Error::invalid("missing entity ids to delete"));
     }
+    let reply = Reply::none().with_notice(SURVIVORS);
     if ids.len() <= deletions_max(cx.view) {
         backend.identities.delete_entities(cx.view, &ids).await?;
-        return Ok(Reply::none());
+        return Ok(reply);
     }
     let change = Change(Work::Delete(ids));
-    if change.is_confirmed(cx.memo) { Ok(Reply::none()) } else { Err(change.request(cx.memo)) }
+    if change.is_confirmed(cx.memo) { Ok(reply) } else { Err(change.request(cx.memo)) }
 }
 
 async fn merge(backend: &IdentityBackend, cx: Context<'_>, mut input: Merge) -> Result<Reply> {

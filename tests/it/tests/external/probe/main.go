@@ -124,6 +124,13 @@ func (p *probe) issue(ctx context.Context, r *logical.Request, fields *framework
 		return nil, err
 	}
 	response := p.Secret("user").Response(data{"user": "user" + number}, data{"number": number})
+	// This folder stands for an account in another system. The revocation removes it.
+	if folder := fields.Get("name").(string); folder != "" {
+		response.Secret.InternalData["folder"] = folder
+		if err := os.Mkdir(folder, 0o700); err != nil {
+			return nil, err
+		}
+	}
 	response.Secret.TTL, response.Secret.MaxTTL = time.Hour, 3*time.Hour
 	switch fields.Get("value") {
 	case "error":
@@ -143,6 +150,9 @@ func (p *probe) renew(ctx context.Context, r *logical.Request, _ *framework.Fiel
 }
 
 func (p *probe) revoke(ctx context.Context, r *logical.Request, _ *framework.FieldData) (*logical.Response, error) {
+	if folder, ok := r.Secret.InternalData["folder"].(string); ok {
+		return nil, os.RemoveAll(folder)
+	}
 	return nil, put(ctx, r, fmt.Sprint("revoked/", r.Secret.InternalData["number"]), r.Data["user"])
 }
 

@@ -66,6 +66,7 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         )
         .read(authorize)
         .writes(Writes::Local)
+        .survives_revocation(crate::oidc::SURVIVOR)
         .write(authorize)
         .writes(Writes::Local);
 }

@@ -290,5 +290,6 @@ async fn delete(_: &IdentityBackend, cx: Context<'_>, Named { name }: Named) -> 
     if let Some(client) = Error::unless_damaged(CLIENTS.get(cx.view, &name).await)?.flatten() {
         IDS.delete(cx.view, &client.id)?;
     }
-    CLIENTS.delete(cx.view, &name).map(|()| Reply::none())
+    CLIENTS.delete(cx.view, &name)?;
+    Ok(Reply::none().with_notice("The ID tokens of this client stay valid until they expire."))
 }

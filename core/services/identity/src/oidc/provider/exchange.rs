@@ -52,6 +52,7 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
     routes
         .at("oidc/provider/:name/token", "Exchanges an authorization code for tokens.")
         .auth(PathAuth::None)
+        .survives_revocation(crate::oidc::SURVIVOR)
         .write(token)
         .writes(Writes::Local);
     routes

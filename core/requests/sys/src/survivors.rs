@@ -1,0 +1,75 @@
+//! Warnings about the credentials that stay valid after a revocation.
+//!
+//! The server has no record of most such credentials. So a warning names the kinds that a mount can
+//! issue, whether or not it has issued any.
+
+use std::collections::BTreeSet;
+
+use access::{LeaseSubject, RevokeMode};
+use mount::{Mount, MountClass};
+use sdk::{Reply, Result, View};
+
+use crate::Services;
+
+pub(crate) const OF_NAMESPACE: &str = "The leases of the namespace are revoked in the background. \
+    Its certificates, STS credentials, OIDC tokens and the credentials of static roles stay valid \
+    in other systems.";
+
+pub(crate) const OF_NODE: &str =
+    "A certificate that the node has received stays valid until it expires.";
+
+const OF_LOGINS: &str = "Logins that wait for MFA and batch tokens have no lease, and stay valid \
+    until they expire. To block them, disable their entity.";
+
+const OF_MOVED_LOGINS: &str = "If the auth method returns to its old path, its unexpired batch \
+    tokens become valid again.";
+
+const OF_FORCE: &str = "A forced revocation deletes a lease even if its secrets engine fails. Such \
+    secrets stay valid, so check the server's log and the other system.";
+
+/// Adds each distinct warning to a reply.
+pub(crate) fn warn<T>(
+    reply: Reply<T>,
+    warnings: impl IntoIterator<Item = &'static str>,
+) -> Reply<T> {
+    BTreeSet::from_iter(warnings).into_iter().fold(reply, |reply, text| reply.with_notice(text))
+}
+
+/// Returns the warning for the revocation of a lease, if the engine cannot end its secret.
+pub(crate) async fn of_lease(
+    sys: &Services,
+    view: &dyn View,
+    id: &str,
+) -> Result<Option<&'static str>> {
+    let Some(lease) = sys.leases.peek(view, id).await? else { return Ok(None) };
+    let LeaseSubject::Secret(internal) = &lease.subject else { return Ok(None) };
+    let mount = sys.mounts()?.by_data_prefix(&lease.mount);
+    Ok(mount.and_then(|mount| mount.backend.survivor_of_lease(internal)))
+}
+
+/// Returns the warnings for the revocation of a prefix, which may also cover several mounts.
+pub(crate) async fn below(
+    sys: &Services,
+    view: &dyn View,
+    prefix: &str,
+    mode: RevokeMode,
+) -> Result<Vec<&'static str>> {
+    let mut warnings = Vec::from_iter(of_lease(sys, view, prefix).await?);
+    let folder = format!("{prefix}/");
+    let routes = sys.mounts()?.routes();
+    for mount in routes.all() {
+        let whole = mount.path().starts_with(&folder).then_some("");
+        let Some(rest) = whole.or(folder.strip_prefix(mount.path())) else { continue };
+        warnings.extend(mount.backend.survivors_below(rest));
+        warnings.extend((mount.class == MountClass::Auth).then_some(OF_LOGINS));
+    }
+    warnings.extend((mode == RevokeMode::Forced).then_some(OF_FORCE));
+    Ok(warnings)
+}
+
+/// Returns the warnings for the move of a mount, which revokes its leases.
+pub(crate) fn of_move(mount: &Mount) -> Vec<&'static str> {
+    let mut warnings = mount.backend.survivors_below("");
+    warnings.extend((mount.class == MountClass::Auth).then_some(OF_MOVED_LOGINS));
+    warnings
+}
