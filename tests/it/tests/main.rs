@@ -95,6 +95,8 @@ mod replication;
 #[cfg(test)]
 mod requests;
 #[cfg(test)]
+mod revocation;
+#[cfg(test)]
 mod server;
 #[cfg(test)]
 mod setup;
