@@ -261,6 +261,15 @@ async fn a_wrapped_login_needs_its_code() {
 }
 
 #[tokio::test]
+async fn a_write_does_not_restore_a_deleted_method_with_its_keys() {
+    let (_server, root) = dev().await;
+    let path = format!("{TOTP}/{}", method(&root, json!({})).await);
+    root.ok(&format!("DELETE {path}"), Value::Null).await;
+    let reply = root.call(&format!("POST {path}"), json!({"issuer": "a"})).await;
+    refused(&reply, 400, "no MFA method has this method_id");
+}
+
+#[tokio::test]
 async fn wrong_settings_are_refused_with_their_cause() {
     let (_server, root) = dev().await;
     let User { method, .. } = User::create(&root).await;

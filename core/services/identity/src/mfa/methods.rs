@@ -129,6 +129,12 @@ async fn write(_: &IdentityBackend, cx: Context<'_>, input: Write) -> Result<Rep
         None => crypto::random::uuid(),
     };
     let before = rules.methods.get(&id);
+    // Entities keep their keys for a deleted method, so its ID must never come back.
+    if before.is_none() && !given.is_empty() {
+        return Err(Error::invalid(
+            "no MFA method has this method_id; leave it out to create a method",
+        ));
+    }
     let name = Some(name).filter(|it| !it.is_empty()).or_else(|| Some(before?.name.clone()));
     // As in Vault, a setting that the request leaves out gets its default.
     let settings: Settings = changes.apply(None)?;
@@ -173,9 +179,7 @@ impl Rules {
     ) -> Result<()> {
         settings.validate()?;
         if !store::is_id(&id) || id.len() < 36 {
-            return Err(Error::invalid(
-                "method_id must be a UUID; leave it out to create a method",
-            ));
+            return Err(Error::invalid("method_id must be a UUID"));
         }
         if name.len() > NAME_BYTES_MAX || name.contains(char::is_control) {
             let text = format!(
