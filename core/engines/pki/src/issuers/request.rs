@@ -221,9 +221,9 @@ impl CaFields {
         let (not_before, not_after) = self.lifetime.range(cx, warnings)?;
         let path_length = match self.max_path_length {
             None => path_length_max,
-            Some(..0) => None,
+            Some(-1) => None,
             Some(length) => Some(u8::try_from(length).map_err(|_| {
-                Error::invalid("max_path_length must be at most 255, or -1 for no limit")
+                Error::invalid("max_path_length must be from 0 to 255, or -1 for no limit")
             })?),
         };
         if let Some(max) = path_length_max

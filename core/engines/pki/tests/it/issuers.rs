@@ -105,6 +105,7 @@ async fn bad_parameters_of_a_root_are_refused() {
         (json!({"permitted_dns_domains": "*.example.com"}), "not a domain"),
         (json!({"ext_key_usage": "Server"}), "unknown"),
         (json!({"max_path_length": 256}), "max_path_length"),
+        (json!({"max_path_length": -2}), "max_path_length"),
         (json!({"managed_key_name": "hsm"}), "not supported"),
     ] {
         let parameters = merged(json!({"key_type": "ec"}), parameters);
