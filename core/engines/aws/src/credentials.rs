@@ -47,7 +47,6 @@ pub(crate) struct Issued {
 }
 
 pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
-    // The two are separate endpoints, because a policy may allow only one of them.
     for (pattern, help) in [
         ("creds/:name", "Creates credentials with a lease."),
         ("sts/:name", "Creates credentials with a lease, like creds/<name>."),
