@@ -3,7 +3,8 @@
 sandbox, servers, connection    run both servers without a network, and talk to them
 catalog, hints, keys            the endpoints, and valid values for their fields
 sequences, spellings, policies  generate calls
-pair, session                   run calls on both servers, and read the state afterwards
+lifecycles                      the steps from issuing a credential to using it after its revocation
+pair, session, results          run calls on both servers, and read the state afterwards
 fields, certificates            compare two responses
 findings, allowed               a difference, and whether the manual lists it
 shrink, run                     reduce a finding to a few calls, and print the report

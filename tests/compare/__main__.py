@@ -6,11 +6,14 @@ import secrets
 import shutil
 import sys
 
-from . import catalog, hints, keys, sandbox, servers
+from . import catalog, keys, sandbox, servers
 from .allowed import PAGE, Allowed
 from .connection import SetupError
 from .pair import Pair, Side
 from .run import Run
+
+# From this size on, each operation must succeed at least once.
+LONG_RUN_REQUESTS = 20_000
 
 
 def program(name: str) -> str:
@@ -44,17 +47,17 @@ def main() -> int:
     options = arguments()
     sandbox.enter()
     print(f"seed {options.seed}", flush=True)
+    is_long = options.requests >= LONG_RUN_REQUESTS and options.only == "*"
     try:
         allowed = Allowed(PAGE.read_text())
         vault, ours = servers.start_vault(options.vault), servers.start_single(options.strongroom)
-        areas = catalog.load(vault, ours)
-        chosen = [it for it in areas if hints.matches(options.only, it.name)]
-        if not chosen:
-            raise SetupError(f"no area matches {options.only}; there are: {', '.join(it.name for it in areas)}")
-        run = Run(chosen, allowed, shrinks=not options.no_shrink)
+        run = Run(catalog.load(vault, ours), options.only, allowed, shrinks=not options.no_shrink)
         constants, started = keys.create(), [vault, ours]
         on_cluster = options.requests * options.cluster_share
-        run.generate(Pair(Side(vault, constants), Side(ours, constants)), options.seed, options.requests - on_cluster)
+        single = Pair(Side(vault, constants), Side(ours, constants))
+        run.generate(single, options.seed, options.requests - on_cluster)
+        if is_long:
+            run.probe(single, options.seed)
         if on_cluster:
             vault, ours = servers.start_vault(options.vault), servers.start_cluster(options.strongroom)
             started += [vault, ours]
@@ -63,7 +66,10 @@ def main() -> int:
         print(servers.logs(), error, sep="\n", file=sys.stderr)
         return 2
     run.summarize(started, options.verbose)
-    return 1 if run.groups else 0
+    untested = run.untested() if is_long else []
+    for _, endpoint in untested:
+        print(f"{endpoint} has never succeeded; give it valid values in hints.toml, or a reason under [failing]")
+    return 1 if run.groups or untested else 0
 
 
 if __name__ == "__main__":

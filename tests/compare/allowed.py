@@ -1,5 +1,6 @@
 """The list of allowed differences, which is a table in the manual."""
 
+import json
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -29,7 +30,13 @@ class Line:
             return False
         if not self.conditions:
             return True
-        traits = finding.traits() + [f"after {it.endpoint} {name}".strip() for it in earlier for name in ("", *it.body)]
+        traits = finding.traits()
+        for call in earlier:
+            details = ["", *call.body, *(f"{name}={json.dumps(it)}" for name, it in call.body.items())]
+            traits += [f"after {call.endpoint} {it}".strip() for it in details]
+        writes = (it for it in earlier if it.endpoint.has_body and it is not finding.call)
+        name = finding.call.path.rpartition("/")[2]
+        traits += ["written before"] if any(name in it.path.split("/") for it in writes) else []
         return any(holds(it, traits) for it in self.conditions)
 
 

@@ -38,9 +38,11 @@ class Call:
     path: str
     body: dict[str, Json] = field(default_factory=dict)
     spelling: Spelling | None = None
-    # Without a policy, the call has a root token.
+    # Without a policy or a token, the call has a root token.
     policy: Policy | None = None
     on_standby: bool = False
+    token: str | None = None
+    header: str = ""
 
     def plain(self) -> "Call":
         return replace(self, spelling=None)
@@ -64,5 +66,7 @@ class Call:
     def __str__(self) -> str:
         path, body = self.spelled()
         text = f"{self.number}: {self.endpoint.method} {path}" + (f" {json.dumps(body)}" if body else "")
+        text += "" if self.token is None else f" with the token '{self.token}'"
+        text += f" with '{self.header}'" if self.header else ""
         text += " on the standby" if self.on_standby else ""
         return text + (f" with the policy {json.dumps(self.policy.rules)}" if self.policy else "")

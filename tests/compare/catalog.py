@@ -64,6 +64,8 @@ class Area:
     # The request that enables the mount, or None for built-in endpoints.
     mount: dict[str, Json] | None
     endpoints: dict[str, Endpoint] = field(default_factory=dict)
+    # The areas that the area of a lifecycle combines.
+    parts: list["Area"] = field(default_factory=list)
 
 
 def mount_endpoint(path: str) -> str:
@@ -109,7 +111,7 @@ def describe(endpoint: Endpoint, schema: Json, known_to_vault: set[str]) -> None
         if own.get("type") == "boolean" and samples and not isinstance(samples[0], bool):
             # The pattern of the hint means other fields with a similar name.
             samples = None
-        if samples == [] or own.get("description", "").startswith("Older name of `"):
+        if samples == [] or any(own.get("description") == f"Older name of `{it}`." for it in properties):
             continue
         old_names = [old for old, it in properties.items() if it.get("description") == f"Older name of `{name}`."]
         kind = "duration" if own.get("format") == "duration" else own.get("type", "any")

@@ -1,7 +1,8 @@
-"""Reads what a certificate of X.509 or SSH grants, because many fields of a request show their effect only there."""
+"""Reads what a certificate of X.509 or SSH, or a JWT, grants. Many fields of a request show their effect only there."""
 
 import base64
 import io
+import json
 import re
 from collections.abc import Iterator
 from datetime import UTC, datetime
@@ -79,4 +80,6 @@ def read(text: str) -> dict[str, Json] | None:
         return of_x509(base64.b64decode(text.split("-----")[2]))
     if "-cert-v01@openssh.com " in text:
         return of_ssh(base64.b64decode(text.split()[1]))
+    if text.startswith("eyJ"):
+        return dict(json.loads(base64.urlsafe_b64decode(text.split(".")[1] + "==")))
     return None

@@ -33,7 +33,9 @@ class Response:
 
     @property
     def error(self) -> str:
-        text = " ".join(" ".join(self.body.get("errors") or []).split())
+        # The OIDC provider has the error format of OAuth.
+        errors = self.body.get("errors") or [self.body.get("error_description") or self.data.get("error") or ""]
+        text = " ".join(" ".join(errors).split())
         return f"{self.status} {text.removeprefix('1 error occurred: * ')}".strip()
 
 
@@ -45,8 +47,9 @@ class Connection:
     def request(self, method: str, path: str, token: str, body: Json = None, headers: str = "") -> Response:
         content = b"" if body is None else json.dumps(body).encode()
         media_type = "merge-patch+json" if method == "PATCH" else "json"
+        headers += f"X-Vault-Token: {token}\r\n" if token else ""
         head = (
-            f"{method} /v1/{path} HTTP/1.1\r\nHost: 127.0.0.1\r\nX-Vault-Token: {token}\r\n{headers}"
+            f"{method} /v1/{path} HTTP/1.1\r\nHost: 127.0.0.1\r\n{headers}"
             f"Content-Type: application/{media_type}\r\nContent-Length: {len(content)}\r\n\r\n"
         )
         try:

@@ -2,6 +2,7 @@
 
 import json
 import re
+from collections import Counter
 from collections.abc import Iterator
 from datetime import datetime
 
@@ -10,12 +11,13 @@ from .connection import Json
 from .findings import Kind
 
 # IDs, serial numbers, tokens, accessors, generated names, keys and ciphertexts.
-RANDOM = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-|(?:[0-9a-f]{2}[:-]){8}|_[0-9a-f]{8}\b|^hv[sb]\.|[A-Za-z0-9+/]{22}")
+RANDOM = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-|(?:[0-9a-f]{2}[:-]){8}|_[0-9a-f]{8}\b|^hv[sb]\.|^st_|[A-Za-z0-9+/]{22}")
 TIME = re.compile(r"\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)")
+SERVER_ADDRESS = re.compile(r"^http://127\.0\.0\.1:8[23]\d0")
 # Generated durations differ by much more, so a slow machine changes no result.
 TOLERANCE_SECONDS = 200
 COUNTDOWNS = ("ttl", "lease_duration")
-CERTIFICATES = ("data.certificate", "data.signed_key")
+CERTIFICATES = ("data.certificate", "data.signed_key", "data.token", "id_token")
 UNIX_TIME_MIN = 10**9
 
 Difference = tuple[Kind, str, str]
@@ -42,9 +44,13 @@ class Comparison:
         elif theirs == ours and isinstance(theirs, bool) == isinstance(ours, bool):
             return
         elif is_empty(theirs) and is_empty(ours):
-            yield Kind.EMPTY, name, ""
+            yield Kind.EMPTY, name, f"{show(theirs)} → {show(ours)}"
         elif isinstance(theirs, list) and isinstance(ours, list) and len(theirs) == len(ours):
             yield from self.of_lists(theirs, ours, name)
+        elif name == "keys" and len(theirs or []) > len(ours or []):
+            # The IDs in a JSON Web Key Set are random, so a key is named by its algorithm.
+            expected, own = (Counter(key["alg"] for key in it or []) for it in (theirs, ours))
+            yield from ((Kind.MISSING, name, it) for it in expected - own)
         elif isinstance(theirs, str) and isinstance(ours, str) and theirs.lower() == ours.lower():
             yield Kind.CASE, name, ""
         elif name in CERTIFICATES and theirs and ours and (facts := certificates.read(theirs)):
@@ -89,7 +95,7 @@ class Comparison:
             yield from best
 
     def corresponds(self, theirs: Json, ours: Json, name: str) -> bool:
-        """Reports whether two unequal values differ only by chance or by the clock."""
+        """Reports whether two unequal values differ only by chance, by the clock or by the address of the server."""
         if type(theirs) is not type(ours) or not theirs or not ours:
             return False
         if hints.is_in("random", name):
@@ -102,8 +108,8 @@ class Comparison:
         if TIME.fullmatch(theirs) and TIME.fullmatch(ours):
             distance = datetime.fromisoformat(theirs) - datetime.fromisoformat(ours)
             return abs(distance.total_seconds()) <= TOLERANCE_SECONDS
-        if not RANDOM.search(theirs):
-            return False
+        if not RANDOM.search(theirs) or (SERVER_ADDRESS.match(theirs) and "?" not in theirs):
+            return SERVER_ADDRESS.sub("server", theirs) == SERVER_ADDRESS.sub("server", ours)
         if theirs.startswith(("-----", "vault:")):
             # The label of a PEM block and the version of a ciphertext are not random.
             return bool(re.split(r"\n|(?<=\d):", theirs)[0] == re.split(r"\n|(?<=\d):", ours)[0])

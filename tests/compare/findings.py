@@ -11,6 +11,7 @@ class Kind(StrEnum):
     """docs/from-vault/comparison.md explains the kinds."""
 
     ALLOWED = "allowed"
+    ACCEPTED = "accepted"
     DENIED = "denied"
     REFUSED = "refused"
     STATUS = "status"

@@ -34,13 +34,16 @@ def create() -> dict[str, str]:
     crl = "ca -gencrl -config ca.cnf -name ca -crlexts crl -cert ca.pem -keyfile ec.pem -md sha256 -crldays 365"
     point = openssl("pkey -in ec.pem -pubout -outform DER")[-65:]
     ssh_key = b"".join(len(part).to_bytes(4) + part for part in (b"ecdsa-sha2-nistp256", b"nistp256", point))
+    other_name = "-addext subjectAltName=DNS:other.test"
     values = {
         "service": SERVICE,
         "private_key": (FOLDER / "ec.pem").read_text(),
         "public_key": openssl("pkey -in ec.pem -pubout").decode(),
         "certificate": (FOLDER / "ca.pem").read_text(),
+        "leaf": openssl("req -x509 -key ec.pem -subj /CN=leaf -addext basicConstraints=CA:FALSE").decode(),
         "crl": openssl(crl).decode(),
         "csr": openssl("req -new -key ec.pem -subj /CN=dev.example.test").decode(),
+        "other_csr": openssl(f"req -new -key ec.pem -subj /CN=dev.example.test {other_name}").decode(),
         "ssh_key": f"ecdsa-sha2-nistp256 {base64.b64encode(ssh_key).decode()}",
         "jwt_key": openssl("pkey -in rsa.pem -pubout").decode(),
         "jwt": signed_token("rsa.pem"),

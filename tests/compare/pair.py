@@ -13,6 +13,9 @@ from .servers import Server
 
 # The name of the policy, the entity and the token role of calls with a policy.
 CALLER = "caller"
+# The policy of the tokens in lifecycles. It gives no `sudo`.
+USER = "user"
+USER_PATHS = ("auth/token/create*", "identity/oidc/token/*", "identity/mfa/method/totp/generate")
 ACCESSORS = "auth/token/accessors"
 
 
@@ -21,9 +24,11 @@ class Side:
 
     def __init__(self, server: Server, constants: dict[str, str]) -> None:
         self.server = server
-        self.values = dict(constants)
+        self.values = constants | {"address": f"http://127.0.0.1:{server.active.port}"}
         self.rules: Json = None
         self.initial: dict[str, Json] = {}
+        # Vault keeps listing some accessors that it cannot revoke. Later sequences must not see them.
+        self.dead_accessors: set[str] = set()
         server.require("POST", "sys/auth/people", {"type": "userpass"})
         mounts = server.require("GET", "sys/auth").data
         self.values["people_accessor"] = mounts["people/"]["accessor"]
@@ -33,14 +38,18 @@ class Side:
         alias = {"name": CALLER, "canonical_id": entity_id, "mount_accessor": self.values["token_accessor"]}
         server.require("POST", "identity/entity-alias", alias)
         server.require("POST", f"auth/token/roles/{CALLER}", {"allowed_entity_aliases": CALLER})
+        rules = {path: {"capabilities": ["read", "update"]} for path in USER_PATHS}
+        server.require("PUT", f"sys/policies/acl/{USER}", {"policy": json.dumps({"path": rules})})
         self.set_policy({"unused": {"capabilities": ["deny"]}})
         self.initial[ACCESSORS] = self.names("LIST", ACCESSORS)
         self.replace_tokens()
         self.entities = self.names("LIST", "identity/entity/id")
 
     def replace_tokens(self) -> None:
-        for accessor in self.names("LIST", ACCESSORS) - self.initial[ACCESSORS]:
+        for accessor in self.names("LIST", ACCESSORS) - self.initial[ACCESSORS] - self.dead_accessors:
             self.server.request("POST", "auth/token/revoke-accessor", {"accessor": accessor})
+        if self.server.name == "Vault":
+            self.dead_accessors = self.names("LIST", ACCESSORS) - self.initial[ACCESSORS]
         limited = {"policies": [CALLER], "no_default_policy": True, "entity_alias": CALLER}
         self.root_token = self.server.require("POST", "auth/token/create", {}).body["auth"]["client_token"]
         self.token = self.server.require("POST", f"auth/token/create/{CALLER}", limited).body["auth"]["client_token"]
@@ -73,7 +82,12 @@ class Side:
         connection = self.server.standby if call.on_standby else self.server.active
         token = self.token if call.policy else self.root_token
         headers = "X-Vault-Wrap-TTL: 1h\r\n" if hints.is_in("wrapped", str(call.endpoint)) else ""
-        return connection.request(call.endpoint.method, path, token, body, headers)
+        headers += f"{self.fill(call.header)}\r\n" if call.header else ""
+        token = token if call.token is None else self.fill(call.token)
+        response = connection.request(call.endpoint.method, path, token, body, headers)
+        if response.ok and call.endpoint.path == ACCESSORS:
+            response.data["keys"] = [it for it in response.data["keys"] if it not in self.dead_accessors]
+        return response
 
     def names(self, method: str, path: str) -> set[str]:
         data = self.server.request(method, path).data

@@ -1,15 +1,19 @@
 """Runs sequences, groups their findings, and prints the report."""
 
+import math
 import time
 from collections import Counter
 from collections.abc import Iterable
-from itertools import islice
+from itertools import count, islice
 from random import Random
 
+from . import hints
 from .allowed import Allowed
 from .calls import Call
 from .catalog import Area, Endpoint
+from .connection import SetupError
 from .findings import Finding, Kind
+from .lifecycles import LIFECYCLES
 from .pair import Pair
 from .sequences import Generator
 from .servers import Server
@@ -17,11 +21,32 @@ from .session import Session
 from .shrink import shrink
 
 SEQUENCE_CALLS_MAX = 60
+# A write costs much more on the cluster, and each area gets at least one sequence there.
+CLUSTER_CALLS_MAX = 20
+LIFECYCLE_WEIGHT = 6
+# How much the sequences of a lifecycle deviate from its steps, by their seed. Seed 1 does not deviate.
+NOISE = (0.4, 0, 0.2)
+PROBES_MAX = 40
+
+
+def endpoints_of(areas: list[Area]) -> dict[str, Endpoint]:
+    return {request: it for area in areas for request, it in area.endpoints.items()}
+
+
+def weight_of(area: Area) -> float:
+    return LIFECYCLE_WEIGHT if area.parts else math.pow(sum(it.weight for it in area.endpoints.values()), 0.7)
 
 
 class Run:
-    def __init__(self, areas: list[Area], allowed: Allowed, shrinks: bool) -> None:
-        self.areas = areas
+    def __init__(self, areas: list[Area], only: str, allowed: Allowed, shrinks: bool) -> None:
+        self.endpoints = endpoints_of(areas)
+        self.lifecycles = {f"lifecycle/{it.__name__}": it for it in LIFECYCLES}
+        for name, lifecycle in self.lifecycles.items():
+            parts = [it for it in areas if it.name in LIFECYCLES[lifecycle]]
+            areas = [*areas, Area(name, None, endpoints_of(parts), parts)]
+        self.areas = [it for it in areas if hints.matches(only, it.name)]
+        if not self.areas:
+            raise SetupError(f"no area matches {only}; there are: {', '.join(it.name for it in areas)}")
         self.allowed = allowed
         self.shrinks = shrinks
         self.sent: Counter[Endpoint] = Counter()
@@ -31,26 +56,48 @@ class Run:
 
     def generate(self, pair: Pair, seed: int, requests: float) -> None:
         """Gives each area its share of the requests. The sequences of an area have consecutive seeds."""
-        weights = [sum(it.weight for it in area.endpoints.values()) ** 0.7 for area in self.areas]
-        for area, weight in zip(self.areas, weights, strict=True):
-            goal, own_seed = self.sent.total() + requests * weight / sum(weights), seed
-            while self.sent.total() < goal:
+        goal, total = float(self.sent.total()), sum(map(weight_of, self.areas))
+        for area in self.areas if requests else []:
+            goal += requests * weight_of(area) / total
+            for own_seed in count(seed):
                 self.sequence(pair, area, own_seed)
-                own_seed += 1
+                if self.sent.total() >= goal:
+                    break
 
-    def sequence(self, pair: Pair, area: Area, seed: int) -> None:
+    def untested(self) -> list[tuple[Area, Endpoint]]:
+        """Returns the operations that have never succeeded on both servers, and for which the hints give no reason."""
+        pairs = ((area, it) for area in self.areas if not area.parts for it in area.endpoints.values())
+        return [(area, it) for area, it in pairs if not (self.succeeded[it] or any(hints.entries("failing", str(it))))]
+
+    def probe(self, pair: Pair, seed: int) -> None:
+        """Aims at each untested operation, so that bad luck does not fail a long run."""
+        for own_seed in range(seed, seed + PROBES_MAX):
+            for area, endpoint in self.untested():
+                self.sequence(pair, area, own_seed, endpoint)
+
+    def calls(self, session: Session, seed: int, probed: Endpoint | None) -> Iterable[Call]:
+        area, has_standby = session.area, session.pair.has_standby
+        random = Random(f"{area.name} {seed} {has_standby}")
+        generator = Generator(random, area, session)
+        if probed:
+            return generator.probe(probed)
+        if area.parts:
+            return generator.lifecycle(self.lifecycles[area.name](random), self.endpoints, NOISE[seed % len(NOISE)])
+        return islice(generator.calls(), CLUSTER_CALLS_MAX if has_standby else SEQUENCE_CALLS_MAX)
+
+    def sequence(self, pair: Pair, area: Area, seed: int, probed: Endpoint | None = None) -> None:
         with Session(pair, area) as session:
-            calls = Generator(Random(f"{area.name} {seed} {pair.has_standby}"), area, session).calls()
-            found = self.unlisted(session, islice(calls, SEQUENCE_CALLS_MAX))
+            found = self.unlisted(session, self.calls(session, seed, probed))
             self.sent.update(it.endpoint for it in session.calls)
             self.succeeded.update(it.endpoint for it in session.succeeded)
             found += self.unlisted(session, session.final_reads())
         self.sequences += 1
+        flags = f"--only {area.name} --seed {seed} --requests 1 --cluster-share {pair.has_standby:d}"
         for finding, length in found:
             group = (area.name, finding.signature())
             self.groups[group] += 1
             if self.groups[group] == 1:
-                self.report(pair, area, seed, finding, session.calls[:length])
+                self.report(pair, area, f"probe of {probed}" if probed else flags, finding, session.calls[:length])
 
     def unlisted(self, session: Session, calls: Iterable[Call]) -> list[tuple[Finding, int]]:
         """Runs calls while the servers have the same data. Returns each finding with the number of calls up to it."""
@@ -66,7 +113,7 @@ class Run:
                     session.has_diverged = True
         return found
 
-    def report(self, pair: Pair, area: Area, seed: int, finding: Finding, calls: list[Call]) -> None:
+    def report(self, pair: Pair, area: Area, origin: str, finding: Finding, calls: list[Call]) -> None:
         def fails(candidate: list[Call]) -> bool:
             nonlocal finding
             with Session(pair, area) as session:
@@ -80,8 +127,7 @@ class Run:
             *map(str, calls),
             *([f"then {finding.read.endpoint.method} {finding.read.path}"] if finding.read else []),
         ]
-        again = f"--only {area.name} --seed {seed} --requests 1 --cluster-share {pair.has_standby:d}"
-        print(f"{finding}    ({again})", *lines, sep="\n    ", flush=True)
+        print(f"{finding}    ({origin})", *lines, sep="\n    ", flush=True)
 
     def summarize(self, servers: list[Server], is_verbose: bool) -> None:
         def row(name: str, endpoints: list[Endpoint]) -> None:
@@ -91,11 +137,11 @@ class Run:
                 f"of {len(endpoints)} operations, {sum(map(bool, sent))} were sent and {sum(map(bool, succeeded))} succeeded"
             )
 
-        everything = [it for area in self.areas for it in area.endpoints.values()]
+        everything = list({*endpoints_of(self.areas).values(), *self.sent})
         if is_verbose:
-            for area in self.areas:
+            for area in (it for it in self.areas if not it.parts):
                 row(area.name, list(area.endpoints.values()))
-            print("never succeeded:", ", ".join(str(it) for it in everything if not self.succeeded[it]))
+            print("never succeeded:", ", ".join(sorted(str(it) for it in everything if not self.succeeded[it])))
             for line in (it for it in self.allowed.lines if it not in self.allowed.used):
                 print("unused line:", *line.requests, *line.differences)
         row(f"{self.sequences} sequences", everything)

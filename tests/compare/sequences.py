@@ -1,6 +1,8 @@
 """Generates the calls of one sequence. Later calls use the objects and the results of earlier ones."""
 
-from collections.abc import Iterator
+import json
+import re
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from itertools import accumulate, count
 from random import Random
@@ -9,11 +11,13 @@ from . import hints, policies, spellings
 from .calls import Call
 from .catalog import PARAMETER, SAMPLES, Area, Endpoint
 from .connection import Json
+from .lifecycles import Step
 from .session import Session
 
 EMPTY: dict[str, Json] = {"array": [], "object": {}, "duration": 0}
 # Stands for a result that no call has returned yet.
 UNKNOWN = "00000000-0000-0000-0000-000000000000"
+STEP_NAME = re.compile(r"(?<=<)[a-z]+(?=\.)")
 
 
 class Generator:
@@ -23,20 +27,53 @@ class Generator:
         self.session = session
         self.numbers = count(1)
         self.name = random.choice(list(policies.NAMES)[:2])
-        self.endpoints = list(area.endpoints.values())
+        self.endpoints = [it for it in area.endpoints.values() if it.weight]
         self.weights = list(accumulate(it.weight for it in self.endpoints))
 
     def calls(self) -> Iterator[Call]:
         """Yields calls without end. The session must run each before the next is generated."""
+        yield from self.opening()
+        while True:
+            yield from self.random_calls()
+
+    def probe(self, endpoint: Endpoint) -> Iterator[Call]:
+        """Yields a few calls of one endpoint that are likely to succeed."""
+        yield from self.opening()
+        for size in (0, 1, 1, 2):
+            yield self.numbered(Call(0, endpoint, self.path(endpoint, is_usual=True), self.body(endpoint, size)))
+
+    def lifecycle(self, steps: Iterable[Step], endpoints: dict[str, Endpoint], noise: float) -> Iterator[Call]:
+        """Yields the steps. With the probability `noise`, each gets a random field, or follows random calls."""
+        numbers: dict[str, int] = {}
+        for step in steps:
+            if self.chance(noise / 2):
+                yield from self.random_calls()
+            text = json.dumps([step.values, step.token, step.header]).replace("$name", self.name)
+            values, token, header = json.loads(STEP_NAME.sub(lambda it: str(numbers.get(it[0], it[0])), text))
+            endpoint = endpoints[step.request]
+            body = self.body(endpoint, int(self.chance(noise))) | values
+            body = {name: it for name, it in body.items() if it is not None and not name.startswith(":")}
+            path = self.path(endpoint, is_usual=True, given=values)
+            call = self.numbered(Call(0, endpoint, path, body, token=token, header=header))
+            if self.session.can_run(call):
+                yield call
+                if call in self.session.succeeded[-1:]:
+                    numbers[step.name] = call.number
+
+    def opening(self) -> Iterator[Call]:
         for path, *bodies in self.random.choice(hints.HINTS["openings"].get(self.area.name, [[]])):
             endpoint = self.area.endpoints[f"POST {path}"]
-            body = self.base(endpoint) | (bodies[0] if bodies else {})
-            yield Call(next(self.numbers), endpoint, self.path(endpoint, is_usual=True), body)
-        while True:
-            call = self.update() if self.session.written and self.chance(0.15) else self.fresh()
-            for variant in self.variants(call):
-                on_standby = self.chance(0.6) and self.session.pair.has_standby
-                yield replace(variant, number=next(self.numbers), on_standby=on_standby)
+            values = self.body(endpoint, 0) | (bodies[0] if bodies else {})
+            body = {name: it for name, it in values.items() if not name.startswith(":")}
+            yield Call(next(self.numbers), endpoint, self.path(endpoint, is_usual=True, given=values), body)
+
+    def random_calls(self) -> Iterator[Call]:
+        written = [it for it in self.session.written[-3:] if it.endpoint in self.endpoints]
+        call = self.update(self.random.choice(written)) if written and self.chance(0.15) else self.fresh()
+        return map(self.numbered, self.variants(call))
+
+    def numbered(self, call: Call) -> Call:
+        return replace(call, number=next(self.numbers), on_standby=self.chance(0.6) and self.session.pair.has_standby)
 
     def chance(self, probability: float) -> bool:
         return self.random.random() < probability
@@ -58,19 +95,15 @@ class Generator:
     def fresh(self) -> Call:
         while True:
             endpoint = self.random.choices(self.endpoints, cum_weights=self.weights)[0]
-            body = self.base(endpoint)
-            size = self.random.choice([0, 1, 1, 2, 2, 3])
-            for name in self.random.sample(list(endpoint.fields), min(size, len(endpoint.fields))):
-                body[name] = self.value(endpoint, name)
+            body = self.body(endpoint, self.random.choice([0, 1, 1, 2, 2, 3]))
             if body and self.chance(0.1):
                 self.clear(endpoint, body, self.random.choice(list(body)))
             call = Call(0, endpoint, self.path(endpoint, is_usual=self.chance(0.85)), body)
             if UNKNOWN not in f"{call.path}{body}" or self.chance(0.1):
                 return call
 
-    def update(self) -> Call:
+    def update(self, earlier: Call) -> Call:
         """Returns an earlier write in which a field is null, empty or omitted."""
-        earlier = self.random.choice(self.session.written[-3:])
         body = {name: it for name, it in earlier.body.items() if name in earlier.endpoint.base}
         optional = [name for name in earlier.body if name not in body]
         self.clear(earlier.endpoint, body, self.random.choice(optional or list(body)))
@@ -84,8 +117,11 @@ class Generator:
             empty = [None, None, "", EMPTY.get(endpoint.fields[name].kind, "")]
             body[name] = self.random.choice(empty) if endpoint.has_body else ""
 
-    def base(self, endpoint: Endpoint) -> dict[str, Json]:
-        return {name: self.value(endpoint, name) if it == "?" else it for name, it in endpoint.base.items()}
+    def body(self, endpoint: Endpoint, size: int) -> dict[str, Json]:
+        """Returns the usual fields, and `size` random ones."""
+        body = {name: self.value(endpoint, name) if it == "?" else it for name, it in endpoint.base.items()}
+        names = self.random.sample(list(endpoint.fields), min(size, len(endpoint.fields)))
+        return body | {name: self.value(endpoint, name) for name in names}
 
     def value(self, endpoint: Endpoint, name: str) -> Json:
         field = endpoint.fields[name]
@@ -104,8 +140,10 @@ class Generator:
             return f"<{self.random.choice(found[-3:])}>" if found else UNKNOWN
         return sample
 
-    def path(self, endpoint: Endpoint, is_usual: bool) -> str:
+    def path(self, endpoint: Endpoint, is_usual: bool, given: dict[str, str] | None = None) -> str:
         def segment(parameter: str) -> str:
+            if given and parameter in given:
+                return given[parameter]
             samples = hints.samples(str(endpoint), parameter)
             if samples is None:
                 return self.name if is_usual else self.random.choice(list(policies.NAMES))

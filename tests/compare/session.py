@@ -11,6 +11,7 @@ from .connection import Json, Response
 from .fields import RANDOM, Comparison
 from .findings import Finding, Kind
 from .pair import Pair
+from .results import texts
 
 TOKEN_LOOKUP = Endpoint("POST", "auth/token/lookup")
 UNCOMPARED = ("request_id", "warnings")
@@ -24,6 +25,19 @@ def content(response: Response) -> dict[str, Json]:
     if not any(body.get(it) for it in ("data", "auth", "wrap_info")):
         return {}
     return {name: it for name, it in body.items() if name == "data" or name not in (*response.data, *UNCOMPARED)}
+
+
+def acceptance(call: Call, theirs: Response, ours: Response) -> Finding:
+    """Returns the finding for a call that only we serve."""
+    if theirs.status == 403:
+        return Finding(Kind.ALLOWED, "against the policy" if call.policy else f"despite {theirs.error}", "", call)
+    if ours.body.get("auth") and call.endpoint.is_public:
+        return Finding(Kind.ALLOWED, f"login despite {theirs.error}", "", call)
+    if theirs.error == "404" and not call.endpoint.writes:
+        return Finding(Kind.STATUS, f"404 → {ours.status}", "", call)
+    # A check of a code or a signature answers with 200 in both cases.
+    verdict = "not valid" if ours.data.get("valid") is False else ""
+    return Finding(Kind.ACCEPTED, theirs.error, verdict, call)
 
 
 class Session:
@@ -44,12 +58,14 @@ class Session:
 
     def __enter__(self) -> Self:
         for side in self.pair:
-            side.enter(self.area)
+            for area in self.area.parts or [self.area]:
+                side.enter(area)
         return self
 
     def __exit__(self, *_: object) -> None:
         for side in self.pair:
-            side.leave(self.area)
+            for area in self.area.parts or [self.area]:
+                side.leave(area)
 
     def can_run(self, call: Call) -> bool:
         """Reports whether the results that a call uses exist. A shrunk sequence may lack them."""
@@ -58,7 +74,10 @@ class Session:
     def run(self, call: Call) -> list[Finding]:
         theirs, ours = (side.send(call) for side in self.pair)
         self.calls.append(call)
-        findings = list(self.judge(call, theirs, ours))
+        findings: list[Finding] = []
+        if ours.ok and not theirs.ok:
+            theirs, findings = self.retry_simpler(call, theirs)
+        findings += self.judge(call, theirs, ours)
         if theirs.ok and ours.ok:
             self.succeeded.append(call)
             if call.endpoint.writes:
@@ -75,6 +94,18 @@ class Session:
         elif call.endpoint.writes and theirs.status != 403 and hints.is_in("not_atomic", str(call.endpoint)):
             findings += [replace(it, follows_refusal=True) for it in self.check_state(call, [])]
         return findings
+
+    def retry_simpler(self, call: Call, theirs: Response) -> tuple[Response, list[Finding]]:
+        """Sends Vault simpler forms of a call that only we serve. Our result must equal the returned response."""
+        kind = Kind.ALLOWED if theirs.status == 403 else Kind.ACCEPTED
+        if call.spelling and (theirs := self.pair.vault.send(call.plain())).ok:
+            return theirs, [Finding(kind, "like the plain spelling", "", call)]
+        body = {name: it for name, it in call.body.items() if it not in (None, "")}
+        if body != call.body and theirs.status != 403:
+            response = self.pair.vault.send(replace(call.plain(), body=body))
+            if response.ok:
+                return response, [Finding(Kind.ACCEPTED, "like an omitted parameter", "", call)]
+        return theirs, []
 
     def judge(self, call: Call, theirs: Response, ours: Response) -> Iterator[Finding]:
         if theirs.ok and ours.ok:
@@ -93,35 +124,21 @@ class Session:
         elif not ours.status or (0 < theirs.status < 400 <= ours.status):
             yield Finding(Kind.REFUSED, ours.error, "", call)
         elif ours.ok:
-            yield from self.judge_acceptance(call, theirs, ours)
-
-    def judge_acceptance(self, call: Call, theirs: Response, ours: Response) -> Iterator[Finding]:
-        """Judges a call that only we accept. That is right if Vault merely takes it for invalid."""
-        # Vault may not know a spelling by which we reach an object that the policy protects.
-        plain = self.plain_status(call, theirs) if call.policy else theirs.status
-        if plain == 403:
-            yield Finding(Kind.ALLOWED, "against the policy", "", call)
-        elif theirs.status == 403:
-            yield Finding(Kind.ALLOWED, "like the plain spelling", "", call)
-        elif call.spelling is None and ours.body.get("auth") and call.endpoint.is_public:
-            yield Finding(Kind.ALLOWED, f"login despite {theirs.error}", "", call)
-        elif call.spelling is None and theirs.error == "404" and not call.endpoint.writes:
-            yield Finding(Kind.STATUS, f"404 → {ours.status}", "", call)
+            yield acceptance(call, theirs, ours)
 
     def plain_status(self, call: Call, theirs: Response) -> int:
         """Returns Vault's status for the plain spelling of a call."""
         return self.pair.vault.send(call.plain()).status if call.spelling else theirs.status
 
     def remember(self, call: Call, theirs: Response, ours: Response) -> list[str]:
-        """Makes placeholders for the random values of a response, and returns their names."""
-        names = []
-        for part in ("data", "auth", "wrap_info"):
-            for key, value in sorted((theirs.body.get(part) or {}).items()):
-                own = (ours.body.get(part) or {}).get(key)
-                if isinstance(value, str) and isinstance(own, str) and own and RANDOM.search(value):
-                    name = f"{call.number}.{part}.{key}"
-                    self.pair.vault.values[name], self.pair.ours.values[name] = value, own
-                    self.results.append((f"{call.endpoint.path} {key}", name))
+        """Makes placeholders for the texts of a response, and returns the names of the random ones."""
+        names, own = [], dict(texts(ours.body))
+        for key, value in texts(theirs.body):
+            if key in own:
+                name = f"{call.number}.{key}"
+                self.pair.vault.values[name], self.pair.ours.values[name] = value, own[key]
+                if RANDOM.search(value):
+                    self.results.append((f"{call.endpoint.path} {key.rpartition('.')[2]}", name))
                     names.append(name)
         return names
 
@@ -162,7 +179,7 @@ class Session:
             differing - harmless
             or is_ignored
             or is_other_token
-            or any(it.kind in (Kind.REFUSED, Kind.STATUS) for it in found)
+            or any(it.kind in (Kind.ACCEPTED, Kind.REFUSED, Kind.STATUS) for it in found)
         ):
             self.has_diverged = True
         if not read.body:
