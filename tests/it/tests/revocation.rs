@@ -161,7 +161,13 @@ async fn database_users() {
 
 #[tokio::test]
 async fn aws_credentials() {
-    check_rows(&World::start(false).await, |kind| kind.starts_with("aws")).await;
+    let world = World::start(false).await;
+    check_rows(&world, |kind| kind.starts_with("aws")).await;
+    let mut previous = Credential::issue(&world, "aws-static").await;
+    world.advance_clock().await;
+    previous.wait_for_rotation().await;
+    let said = Way::Role.revoke(&mut previous).await;
+    assert!(!previous.works().await || said.contains("previous key"), "{said}");
 }
 
 #[tokio::test]

@@ -225,7 +225,9 @@ async fn delete(_: &AwsEngine, cx: Context<'_>, input: Named) -> Result<Reply> {
     OWNERS.delete(cx.view, &role.owner_key())?;
     role.due.map_or(Ok(()), |due| cx.view.delete(&due_key(&input.name, due)))?;
     let Some(key) = role.key else { return Ok(Reply::none()) };
-    Ok(Reply::none().awaiting(add_deletion(cx.view, role.username, key.id)?))
+    let text = "Only the present access key is deleted. The previous key of the user, if there is \
+                one, stays valid until you delete it in IAM.";
+    Ok(Reply::none().with_notice(text).awaiting(add_deletion(cx.view, role.username, key.id)?))
 }
 
 async fn credentials(

@@ -61,6 +61,13 @@ impl Credential<'_> {
         .await;
     }
 
+    /// Waits until a static role of AWS has replaced this access key.
+    pub(super) async fn wait_for_rotation(&self) {
+        let key = &self.response["data"]["access_key"];
+        let is_replaced = async || self.admin.read(&self.path).await["access_key"] != *key;
+        poll::until("the access key is rotated", is_replaced).await;
+    }
+
     /// Uses the credential, and reports whether it was accepted.
     pub(super) async fn works(&mut self) -> bool {
         let data = &self.response["data"];

@@ -97,6 +97,12 @@ impl Way {
     pub(super) async fn revoke(self, credential: &mut Credential<'_>) -> String {
         let (line, body) = self.request(credential).unwrap();
         let sender = match self {
+            // A rotation keeps the key that clients have, so the key lasts for two periods.
+            Self::Expiry if credential.kind == "aws-static" => {
+                credential.wait_for_rotation().await;
+                credential.world.advance_clock().await;
+                return String::new();
+            }
             Self::Expiry => return String::new(),
             Self::Holder => credential.admin.with_token(credential.token().unwrap()),
             Self::Namespace => credential.world.root.clone(),

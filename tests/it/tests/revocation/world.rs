@@ -66,8 +66,8 @@ impl World {
     }
 
     pub(super) async fn advance_clock(&self) {
-        jump(&self.server, self.folder.path(), JUMP).await;
-        self.clock_offset.set(JUMP);
+        self.clock_offset.set(self.clock_offset.get() + JUMP);
+        jump(&self.server, self.folder.path(), self.clock_offset.get()).await;
     }
 
     /// Returns the time of the server, for programs that verify a credential.
