@@ -97,9 +97,10 @@ async fn run_with_retries<'r>(
     let shared =
         if received.request.operation.writes() { contention.share(path).await } else { None };
     let attempts = 0..SHARED_ATTEMPTS;
-    let result = hold(shared, pin!(retry(active, received, audited, committed, attempts))).await;
-    if !result.as_ref().is_err_and(Error::is_conflict) {
-        return result;
+    // A variable for this result would take room in the future until the function ends.
+    match hold(shared, pin!(retry(active, received, audited, committed, attempts))).await {
+        Err(error) if error.is_conflict() => {}
+        result => return result,
     }
     let own = contention.take(path).await;
     let attempts = SHARED_ATTEMPTS..ATTEMPTS_MAX;
