@@ -8,7 +8,7 @@ use logical::budget;
 use sdk::{Context, Error, JsonSchema, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
 
-use crate::{Transit, import::wrapping, key::Key};
+use crate::{Transit, export::check_denials, import::wrapping, key::Key};
 
 /// Units of work for the encryption of one version.
 const VERSION_UNITS: usize = 16;
@@ -51,9 +51,12 @@ async fn export(_: &Transit, cx: Context<'_>, input: Input) -> Result<Reply<Expo
         return Err(Error::invalid("key is not exportable"));
     }
     let digest = wrapping::hash_function(input.hash.as_deref())?;
+    let folder = format!("{}byok-export/{}/{}/", cx.mount.path, input.destination, input.source);
+    let version = input.version.as_deref().unwrap_or_default();
     let mut keys = BTreeMap::new();
-    for number in selected(&source, input.version.as_deref().unwrap_or_default())? {
+    for number in selected(&source, version)? {
         budget::spend(VERSION_UNITS).await;
+        check_denials(&cx, &folder, version, number)?;
         let secret = &source.version(number)?.secret;
         if secret.is_empty() {
             let text = format!("version {number} has only a public key; export another version");

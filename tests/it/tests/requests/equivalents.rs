@@ -115,6 +115,24 @@ async fn a_denied_issuer_signs_under_none_of_its_names() {
 }
 
 #[tokio::test]
+async fn no_export_contains_a_denied_version() {
+    let world = World::with(&["transit"]).await;
+    world.put("transit/keys/to", json!({"type": "rsa-2048"})).await;
+    world.put("transit/keys/k", json!({"exportable": true})).await;
+    world.put("transit/keys/k/rotate", json!({})).await;
+    for path in ["transit/export/hmac-key/k", "transit/byok-export/to/k"] {
+        let token = world.token_except("transit/*", &format!("{path}/2")).await;
+        for (end, status) in [("", 403), ("/latest", 403), ("/v2", 403), ("/02", 403), ("/1", 200)]
+        {
+            let reply = world.send(&token, &format!("GET {path}{end}"), json!({})).await;
+            assert_eq!(reply.status, status, "{path}{end}");
+        }
+        let token = world.token_except(&format!("{path}/latest"), &format!("{path}/*")).await;
+        world.check(&token, &format!("GET {path}/latest"), 200).await;
+    }
+}
+
+#[tokio::test]
 async fn only_a_value_that_takes_effect_meets_a_requirement() {
     let world = World::with(&["transit"]).await;
     let mount = |config: Value| json!({"type": "kv", "config": config});
