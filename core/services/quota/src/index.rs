@@ -63,8 +63,7 @@ impl Index {
     pub(crate) fn find(&self, place: &Place<'_>) -> Option<&Arc<Quota>> {
         let (own, ancestors) = place.namespaces.split_first()?;
         let mut inherited = ancestors.iter().flat_map(|id| self.at(id, ""));
-        (self.at(own, place.mount).iter())
-            .find(|quota| applies(&quota.record.scope, place))
+        most_specific(self.at(own, place.mount), place)
             .or_else(|| self.at(own, "").first())
             .or_else(|| inherited.find(|quota| quota.record.inheritable))
     }
@@ -82,6 +81,20 @@ impl Index {
 
     fn at(&self, namespace_id: &str, mount: &str) -> &[Arc<Quota>] {
         self.0.get(namespace_id).and_then(|mounts| mounts.get(mount)).map_or(&[], Vec::as_slice)
+    }
+}
+
+/// Chooses among the sorted quotas of a mount. Where twins permit exceptions, a quota that covers
+/// only the requested path comes first, so that `creds/*` and `sts/*` can have different limits.
+fn most_specific<'q>(quotas: &'q [Arc<Quota>], place: &Place<'_>) -> Option<&'q Arc<Quota>> {
+    let first = quotas.iter().find(|quota| applies(&quota.record.scope, place))?;
+    if place.twins.iter().all(|twin| twin.explicit_segment.is_none()) {
+        return Some(first);
+    }
+    let covers = |scope: &Scope, path: &str| applies(scope, &Place { path, twins: &[], ..*place });
+    match quotas.iter().find(|quota| covers(&quota.record.scope, place.path)) {
+        Some(own) if !place.twins.iter().any(|it| covers(&own.record.scope, &it.path)) => Some(own),
+        Some(_) | None => Some(first),
     }
 }
 

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use logical::{Code, testing::Memory};
+use logical::{Code, Twin, testing::Memory};
 
 use crate::{
     Kind, Limit, Place, Quotas, RateLimit, Record, Scope, Uncounted,
@@ -59,6 +59,25 @@ async fn the_most_specific_quota_applies_also_after_a_restart() {
             Place { namespaces: &namespaces, mount, path, role, ignores_case: true, twins: &[] };
         assert_eq!(quotas.find(Kind::LeaseCount, &place).unwrap().name, expected);
         assert!(quotas.find(Kind::RateLimit, &place).is_none());
+    }
+}
+
+#[tokio::test]
+async fn the_quota_of_a_twin_does_not_replace_the_quota_of_the_path() {
+    let (view, quotas, root) = (Memory::default(), Quotas::default(), [Arc::from("root")]);
+    for (name, suffix) in [("mount", ""), ("creds", "creds/*"), ("sts", "sts/a*")] {
+        quotas.put(&view, name, &record(["root", "m", suffix, ""], false)).await.unwrap();
+        view.commit();
+    }
+    for (path, twin, explicit_segment, expected) in [
+        ("sts/a", "creds/a", Some(0), "sts"),
+        ("sts/a", "creds/a", None, "creds"),
+        ("sts/b", "creds/b", Some(0), "creds"),
+        ("creds/a", "sts/a", Some(0), "creds"),
+    ] {
+        let twins = &[Twin { path: twin.to_owned(), explicit_segment, ..Twin::default() }];
+        let place = Place { namespaces: &root, mount: "m", path, twins, ..Place::default() };
+        assert_eq!(quotas.find(Kind::LeaseCount, &place).unwrap().name, expected, "{path}");
     }
 }
 
