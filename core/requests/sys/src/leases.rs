@@ -307,7 +307,11 @@ async fn revoke_prefix(
     cx: Context<'_>,
     input: Revocation<Prefix>,
 ) -> Result<Reply> {
-    revoke_below(sys, cx, &input.target.prefix, input.mode()).await
+    let mode = match input.mode() {
+        RevokeMode::Inline => RevokeMode::InlineThenQueued,
+        other => other,
+    };
+    revoke_below(sys, cx, &input.target.prefix, mode).await
 }
 
 async fn revoke_by_force(sys: &Services, cx: Context<'_>, input: Prefix) -> Result<Reply> {
@@ -330,7 +334,7 @@ async fn revoke_below(
     let matches = sys.leases.matches(cx.view, prefix).await?;
     if matches && mode != RevokeMode::Queued {
         // Tokens are invalid from the commit on, and a forced revocation must not fail.
-        let must_finish = mode == RevokeMode::Inline && !is_of_tokens(prefix);
+        let must_finish = mode == RevokeMode::InlineThenQueued && !is_of_tokens(prefix);
         AwaitedRevocation::request(cx.memo, prefix, must_finish);
     }
     sys.leases.revoke_prefixes(cx.view, &prefixes, mode, cx.now).await?;

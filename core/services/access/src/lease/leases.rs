@@ -82,6 +82,9 @@ pub enum RevokeMode {
     /// The request calls the backend to revoke the lease. If the backend fails, the request fails
     /// too.
     Inline,
+    /// For a prefix: like `Inline` until a backend fails. That lease and the later ones are queued,
+    /// so that one failure does not keep the other secrets valid.
+    InlineThenQueued,
     /// Forced revocation: the background worker calls the backend, and deletes the lease even if
     /// the backend fails.
     Forced,
@@ -315,7 +318,7 @@ impl Leases {
         let ended = match mode {
             // An operator has given up on the backend, so it must not block the removal of its mount.
             _ if lease.state == LeaseState::Forced => return Ok(()),
-            RevokeMode::Inline => {
+            RevokeMode::Inline | RevokeMode::InlineThenQueued => {
                 budget.spend(BACKEND_WRITES);
                 self.mounts.revoke(view, lease, internal, now).await?;
                 return self.records.remove(view, id, lease);

@@ -127,7 +127,7 @@ impl Leases {
         view: &dyn View,
         mut intent: PrefixIntent,
         before: Option<Timestamp>,
-        mode: RevokeMode,
+        mut mode: RevokeMode,
         now: Timestamp,
         budget: &mut Budget,
     ) -> Result<()> {
@@ -147,7 +147,16 @@ impl Leases {
             match self.records.get_to_revoke(view, &id).await? {
                 Some(lease) if !budget.has_room_for(view, &lease) => break,
                 Some(lease) if before.is_none_or(|at| predates(lease.issued, at, now)) => {
-                    let ended = self.end(view, &id, &lease, mode, now, budget).await;
+                    let mut ended = self.end(view, &id, &lease, mode, now, budget).await;
+                    if mode == RevokeMode::InlineThenQueued
+                        && matches!(
+                            ended,
+                            Err(Error { code: Code::Upstream | Code::Unconfirmed, .. })
+                        )
+                    {
+                        mode = RevokeMode::Queued;
+                        ended = self.end(view, &id, &lease, mode, now, budget).await;
+                    }
                     ended.map_err(|error| stopped_at(error, &id, &intent.prefix))?;
                 }
                 _ => budget.spend(1),

@@ -25,10 +25,10 @@ async fn a_prefix_is_revoked_completely_or_the_error_names_the_rest() {
     let id = open("all/z/session").await.lease_id;
     last.is_away.store(true, SeqCst);
     // The second request reaches the lease before its commit.
-    for code in [Code::Unconfirmed, Code::Upstream] {
+    for _ in 0..2 {
         let error = send(Operation::Update).await.unwrap_err();
         assert!(error.public.contains(&id) && error.public.contains("does not answer"), "{error}");
-        assert_eq!((error.code, first.count("revoke")), (code, MANY));
+        assert_eq!((error.code, first.count("revoke")), (Code::Unconfirmed, MANY));
     }
     let progress = send(Operation::Read).await.unwrap();
     let progress = json!(progress.members().unwrap().unwrap());
@@ -40,6 +40,25 @@ async fn a_prefix_is_revoked_completely_or_the_error_names_the_rest() {
     }
     assert_eq!(send(Operation::Update).await.unwrap().notice(), None);
     assert!(server.names("sys/expire/id/all/").await.is_empty());
+}
+
+#[tokio::test]
+async fn a_failure_of_the_first_lease_does_not_spare_the_others() {
+    let server = Server::start().await;
+    let failing = Database::mount_at(&server, "all/a").await;
+    let healthy = Database::mount_at(&server, "all/z").await;
+    let send = |operation, path: &'static str| server.send(TestRequest::new(operation, path));
+    let id = send(Operation::Read, "all/a/session").await.unwrap().lease_id;
+    for _ in 0..MANY {
+        send(Operation::Read, "all/z/session").await.unwrap();
+    }
+    failing.is_away.store(true, SeqCst);
+    let error = send(Operation::Update, "sys/leases/revoke-prefix/all").await.unwrap_err();
+    assert!(error.public.contains(&format!("(0 pending, 1 failed): {id}")), "{error}");
+    assert_eq!((error.code, healthy.count("revoke")), (Code::Unconfirmed, MANY));
+    // The operator needs the mount to repair its connection, so it cannot be disabled.
+    let error = send(Operation::Delete, "sys/mounts/all/a").await.unwrap_err();
+    assert!(error.code == Code::Upstream && error.public.contains(&id), "{error}");
 }
 
 #[tokio::test]
