@@ -7,7 +7,7 @@
 //! | `x` | The credential fails at once. |
 //! | `~` | It fails soon. The response has said that the work continues in the background. |
 //! | `!` | It still works, and the response has said so. |
-//! | `=` | It still works, because it does not belong to the token that has requested it. |
+//! | `=` | It still works, because it does not belong to the token that has requested it. The response has said so. |
 //! | `-` | There is no such request. `Way::request` gives the reason. |
 
 mod credential;
@@ -93,7 +93,11 @@ impl Row {
         let is_right = match mark {
             "x" | "~" => !works,
             "!" => works && !warning.is_empty() && said.contains(warning),
-            _ => works && matches!(way, Way::Parent | Way::Orphan | Way::Method),
+            _ => {
+                works
+                    && said.contains("stay valid")
+                    && matches!(way, Way::Parent | Way::Orphan | Way::Method)
+            }
         };
         (!is_right).then(|| format!("{}, {way:?}: not {mark}; works: {works}; {said}", self.kind))
     }

@@ -54,7 +54,7 @@ async fn a_token_from_a_file_is_revoked_in_each_namespace() {
         let token = terminal.output(&format!("token create {flag} -policy=default -field=token"));
         terminal.write("token", format!("{}\r\n", token.trim()));
         let revoke = || ok("write auth/token/revoke token=@token", &["Success!"]);
-        terminal.check(&[revoke(), revoke().err(&["No valid token matched"])]);
+        terminal.check(&[revoke().err(&["stay valid"]), revoke().err(&["No valid token matched"])]);
         assert!(!terminal.run(&format!("token lookup {token}"), "").status.success());
     }
 }

@@ -13,7 +13,8 @@ use crate::{
 /// Warning of a request that has revoked tokens which may have leases.
 pub const LEASES_FOLLOW: &str = "Revoked tokens are invalid at once. If they have leases, the server \
     revokes these secrets in the background. To wait for that, use \"strongroom lease revoke -sync\". \
-    STS credentials, and secrets without a lease such as most certificates, stay valid.";
+    Their orphan tokens, wrapping tokens, STS credentials, and secrets without a lease such as most \
+    certificates, stay valid.";
 
 /// Number of pending leases after which the remaining ones are counted without being read.
 const PENDING_READS_MAX: usize = 100;

@@ -318,7 +318,7 @@ impl TokenBackend {
         };
         Error::require_service_token(found.entry.kind, "be revoked")?;
         self.tokens.revoke(cx.view, &found.id, cx.now).await?;
-        revoked(&cx, &found.id).await
+        revoked(&cx, target, &found.id).await
     }
 
     async fn revoke_orphan(&self, cx: Context<'_>, input: ByToken) -> Result<Reply> {
@@ -331,7 +331,7 @@ impl TokenBackend {
         };
         Error::require_service_token(found.entry.kind, "be revoked")?;
         self.tokens.revoke_orphan(cx.view, &found.id, cx.now).await?;
-        revoked(&cx, &found.id).await
+        revoked(&cx, target, &found.id).await
     }
 
     /// Reads the token that a request is about from the store.
@@ -367,10 +367,15 @@ impl TokenBackend {
 }
 
 /// Returns the reply to the revocation of a token, with a warning if secrets may outlast the request.
-async fn revoked(call: &Call<'_>, id: &str) -> Result<Reply> {
+async fn revoked(call: &Call<'_>, target: Target<'_>, id: &str) -> Result<Reply> {
     Ok(match has_dependents(&PeekView(call.view), id).await? {
         true => Reply::none().with_notice(crate::LEASES_FOLLOW),
-        false => Reply::none(),
+        // A logout is routine, and the holder of the token knows what it has requested.
+        false if matches!(target, Target::Own) => Reply::none(),
+        false => Reply::none().with_notice(
+            "Revoked the token. If it has requested orphan tokens, wrapping tokens or secrets \
+             without a lease, such as certificates and secret IDs, they stay valid.",
+        ),
     })
 }
 
