@@ -46,6 +46,7 @@ const POLICIES_AND_TOKENS: &[Case] = &[
     ok("lease revoke -sync -prefix nosuch/", &["Success! Revoked any leases"])
         .err(&["No lease matched"]),
     fails(1, "lease revoke -force x", &["requires also specifying -prefix"]),
+    ok("delete identity/entity/id/nosuch", &["Success!"]).err(&["No entity matched"]),
 ];
 
 const MOUNTS: &[Case] = &[

@@ -168,6 +168,9 @@ async fn read_by_name(
 }
 
 async fn delete_by_id(backend: &IdentityBackend, cx: Context<'_>, input: ById) -> Result<Reply> {
+    if Entity::by_id(cx.view, &input.id).await?.is_none() {
+        return Ok(Reply::unmatched("entity"));
+    }
     backend.identities.delete_entities(cx.view, &[input.id]).await?;
     Ok(Reply::none().with_notice(SURVIVORS))
 }
