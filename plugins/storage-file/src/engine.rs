@@ -188,14 +188,18 @@ impl Engine {
         done
     }
 
+    /// Takes the next batches from the queue. Either all of them may use the reserve, or none.
     fn next_group(&self) -> Vec<PendingBatch> {
+        let uses_reserve =
+            |batch: &PendingBatch| batch.writes.iter().any(|write| write.key() == RESERVE_KEY);
         let mut queue = self.queue.lock();
+        let first_uses_reserve = queue.front().map(uses_reserve);
         let mut group = Vec::new();
         let mut bytes = 0;
         while let Some(batch) = queue.pop_front() {
             bytes += batch.writes.iter().map(Write::bytes).sum::<usize>();
             group.push(batch);
-            if bytes >= GROUP_BYTES_MAX {
+            if bytes >= GROUP_BYTES_MAX || queue.front().map(uses_reserve) != first_uses_reserve {
                 break;
             }
         }

@@ -5,6 +5,7 @@ use std::{
     collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
@@ -13,7 +14,7 @@ use plugin_api::{Check, Error, ErrorKind, Op, Result, Write};
 use tempfile::TempDir;
 
 use super::{
-    Engine, Health,
+    Engine, Health, PendingBatch, RESERVE_KEY,
     folder::{SyncError, sync, sync_folder},
     layout::{self, Name},
 };
@@ -404,4 +405,19 @@ fn missing_folders_are_placed_with_their_files() {
     let keys: Vec<_> = all.keys().map(String::as_str).collect();
     assert_eq!(keys, ["a/b/d", "a/e/f/g", "a/e/h", "top", "x/y"]);
     assert!(all.iter().all(|(key, value)| key.as_bytes() == value));
+}
+
+#[test]
+fn an_ordinary_batch_does_not_share_the_reserve_of_another() {
+    let (_folder, engine) = new_store();
+    let batch = |key: &str| PendingBatch {
+        op: op(),
+        checks: Vec::new(),
+        writes: vec![Write::Delete(key.to_owned())],
+        result: Arc::default(),
+    };
+    engine.queue.lock().extend(["a", "b", RESERVE_KEY, RESERVE_KEY, "c"].map(batch));
+    for size in [2, 2, 1, 0] {
+        assert_eq!(engine.next_group().len(), size);
+    }
 }
