@@ -1,8 +1,9 @@
 //! Tests of what other parts rely on: parameters for policies, descriptions, and stored formats.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use bytes::Bytes;
 use engine_kv::kv::{PlannedSecret, RecoveryProgress};
-use logical::{Code, FieldType, INTENTS, Operation, ValueFormat, View};
+use logical::{Code, FieldType, INTENTS, Operation, Page, PrefixView, ValueFormat, View};
 use serde_json::{Value, json};
 
 use crate::mount::Mount;
@@ -115,6 +116,59 @@ async fn no_step_of_a_recovery_shows_the_replaced_history() {
     }
     seen.dedup();
     assert_eq!(seen, [Err(Code::Unavailable), Ok(json!("saved"))]);
+}
+
+/// The view of a primary whose secondary stores only small values.
+struct SmallSecondary<'a>(&'a dyn View);
+
+#[async_trait::async_trait]
+impl View for SmallSecondary<'_> {
+    async fn get(&self, key: &str) -> logical::Result<Option<Bytes>> {
+        self.0.get(key).await
+    }
+
+    async fn peek(&self, key: &str) -> logical::Result<Option<Bytes>> {
+        self.0.peek(key).await
+    }
+
+    async fn list(&self, prefix: &str, after: &str, limit: usize) -> logical::Result<Page> {
+        self.0.list(prefix, after, limit).await
+    }
+
+    fn put(&self, key: &str, value: Bytes) -> logical::Result<()> {
+        match value.len() <= self.value_room() {
+            true => self.0.put(key, value),
+            false => Err(logical::Error::new(Code::TooLarge, "too large for the secondary")),
+        }
+    }
+
+    fn delete(&self, key: &str) -> logical::Result<()> {
+        self.0.delete(key)
+    }
+
+    fn value_room(&self) -> usize {
+        4096
+    }
+
+    fn on_commit(&self, effect: Box<dyn FnOnce() + Send>) {
+        self.0.on_commit(effect);
+    }
+
+    fn local(&self) -> PrefixView<'_> {
+        self.0.local()
+    }
+}
+
+#[tokio::test]
+async fn a_recovery_compresses_a_record_that_is_too_large_for_a_secondary() {
+    let (mut live, mut staged) = (Mount::kv("2").kit, Mount::kv("2").kit);
+    let value = json!("v".repeat(4000));
+    staged.write("data/a", json!({"data": {"k": value}})).await.unwrap();
+    let plan = sdk::encode("", &PlannedSecret { key: "keys/a".into(), replaces: None }).unwrap();
+    staged.storage.put(&PlannedSecret::key_of(0), plan).unwrap();
+    let mut progress = RecoveryProgress::default();
+    assert!(progress.advance(&SmallSecondary(&live.storage), "2", &staged.storage).await.unwrap());
+    assert_eq!(value_of(live.send(Operation::Read, "data/a", json!({})).await), Ok(value));
 }
 
 #[tokio::test]

@@ -298,6 +298,12 @@ impl<D> Record<D> {
         Self { origin: Origin::Copy, ..self }
     }
 
+    /// Returns a detached record for a commit without other records. The limits of the replication
+    /// secondaries then also decide whether the record is compressed.
+    pub(super) fn for_own_commit(self) -> Self {
+        Self { origin: Origin::Version2, ..self }
+    }
+
     /// Reports whether the secret's record was read from a KV version 1 entry.
     pub(super) fn is_version_1(&self) -> bool {
         self.origin == Origin::Version1

@@ -135,6 +135,7 @@ impl RecoveryProgress {
             if self.version.is_some() {
                 secret.record.incomplete_below = Some(secret.record.current);
             }
+            secret.record = secret.record.for_own_commit();
             secrets.put(path, &secret)?;
         } else {
             self.changed += 1;
