@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use crate::{
     active::{
         ATTEMPTS_MAX, Active, back_off,
-        intent_queue::{ATTEMPT_TIME, OpenIntent},
+        intent_queue::{ATTEMPT_TIME, OpenIntent, written_intents},
         namespaces::NamespaceState,
     },
     background::{awaited::Awaited, deletion, dr_wait, last_rollback, workers::catch_panic},
@@ -54,10 +54,6 @@ impl Work<'_> {
             // The maintenance of thousands of mounts may read nothing, but must yield too.
             budget::spend(1).await;
             let (mark, transaction) = (active.performance.whole().await, self.begin(active));
-            // This work completes revocations, or tasks that the storage has accepted already.
-            if !matches!(self, Self::Periodic(_) | Self::Failed(..)) {
-                transaction.allow_reserve();
-            }
             let view = namespace.view(&transaction);
             let done = catch_panic(async {
                 let done = self.attempt(active, namespace, &view, now).await;
@@ -65,6 +61,9 @@ impl Work<'_> {
                 namespace.admit(&transaction, false).await
             })
             .await;
+            if self.may_use_reserve(&transaction) {
+                transaction.allow_reserve();
+            }
             let done = match done {
                 Ok(()) => active.commit(transaction).await,
                 Err(error) => Err(error),
@@ -74,6 +73,19 @@ impl Work<'_> {
                 other => return other,
             }
             tried += 1;
+        }
+    }
+
+    /// Reports whether the work completes a revocation or an accepted task. A task that writes secrets
+    /// in many steps, such as a KV upgrade, would leave nothing of a full disk's reserve.
+    fn may_use_reserve(self, transaction: &Transaction) -> bool {
+        let writes = |folder| !written_intents(transaction, &[folder]).is_empty();
+        match self {
+            Self::Periodic(_) | Self::Failed(..) => false,
+            Self::Resume(open) if Namespace::split_key(&open.key).1.starts_with(INTENTS) => {
+                !(writes(INTENTS) && writes("logical/"))
+            }
+            _ => true,
         }
     }
 
