@@ -96,7 +96,12 @@ impl Question {
             return Ok(all);
         }
         let (attribute, value) = (&directory.config.userattr, ldap_escape(name.as_str()));
-        let filter = format!("(|({attribute}={value}){})", directory.filter(&name)?);
+        // The other conditions of the filter would hide a namesake who cannot log in at present.
+        let marked = directory.filter(MARK)?;
+        let comparisons: Vec<_> = marked.split(['(', ')']).filter(|it| it.contains(MARK)).collect();
+        let own = format!("{attribute}={MARK}");
+        let alternatives = [vec![own.as_str()], comparisons].concat().join(")(");
+        let filter = format!("(|({}))", alternatives.replace(MARK, &value));
         if self.only_entry(connection, &filter).await?.is_some_and(|it| it.dn == entry.dn) {
             all.push(name);
         }

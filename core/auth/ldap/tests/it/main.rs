@@ -8,6 +8,7 @@ mod configuration;
 mod connections;
 #[cfg(test)]
 mod logins;
+#[cfg(test)]
 mod names;
 #[cfg(test)]
 mod scripted;

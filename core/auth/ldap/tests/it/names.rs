@@ -68,3 +68,16 @@ async fn a_name_that_another_entry_has_gives_no_rights() {
     let ada = login(&mut kit, MAIL).await.unwrap();
     assert!(ada.policies.is_empty() && ada.alias_candidates.is_empty());
 }
+
+#[tokio::test]
+async fn the_name_in_a_dn_gives_no_rights_of_a_user_whom_the_filter_excludes() {
+    let slapd = Slapd::start();
+    let config = json!({
+        "userfilter": "(&(sAMAccountName={{.Username}})(!(sn=bob)))", "username_as_alias": true,
+    });
+    let mut kit = mount(slapd.config(), config).await;
+    set(&slapd, BOB, "sAMAccountName", &["ada"]).await;
+    kit.write("users/ada", json!({"policies": "of-bob"})).await.unwrap();
+    let ada = login(&mut kit, "old-ada").await.unwrap();
+    assert!(ada.policies.is_empty() && ada.alias_candidates.is_empty());
+}
