@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use logical::PeekView;
-use sdk::{Collection, Result, View};
+use sdk::{Collection, Error, Result, View};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -29,9 +29,24 @@ pub(crate) struct Known {
     /// and of an import have none.
     #[serde(default)]
     pub(crate) names: Vec<String>,
-    /// Earlier canonical names, the latest first. The paths of tokens may still have them.
+    /// True if a failed login has only read the names from the entry. They may belong to other users.
+    #[serde(default)]
+    is_unconfirmed: bool,
+    /// Earlier names, the canonical ones first. The paths of tokens may still have them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     former: Vec<String>,
+}
+
+impl Known {
+    /// Returns the record of names that only choose the lockout counter.
+    pub(crate) fn unconfirmed(names: Vec<String>) -> Self {
+        Self { names, is_unconfirmed: true, former: Vec::new() }
+    }
+}
+
+/// Returns the record with this key, or an empty one if its names are unconfirmed.
+async fn confirmed(local: &dyn View, key: &str) -> Result<Known> {
+    Ok(KNOWN.get(local, key).await?.filter(|it| !it.is_unconfirmed).unwrap_or_default())
 }
 
 /// Stores the names of an account under each of the names `under`. All are in lower case.
@@ -39,9 +54,12 @@ pub(crate) async fn store(view: &dyn View, under: &[String], all: &[String]) -> 
     let (local, mut written) = (view.local(), 0);
     for name in under {
         let key = names::key(name)?;
-        let mut known = KNOWN.get(&PeekView(&local), &key).await?.unwrap_or_default();
+        let mut known = confirmed(&PeekView(&local), &key).await?;
         if written < WRITES_MAX && known.names != all {
-            let former = known.names.into_iter().take(1).chain(known.former);
+            let mut before = known.names.into_iter();
+            let canonical = before.next();
+            let lost = before.filter(|it| !all.contains(it));
+            let former = canonical.into_iter().chain(known.former).chain(lost);
             known.former = former.filter(|it| Some(it) != all.first()).take(FORMER_MAX).collect();
             known.names = all.to_vec();
             KNOWN.put(&local, &key, &known)?;
@@ -57,12 +75,14 @@ pub(crate) async fn names_of(view: &dyn View, name: &str) -> Result<Vec<String>>
     let name = names::without_blanks(name);
     let lower_case = names::lower_case(&name);
     let Ok(key) = names::key(&lower_case) else { return Ok(Vec::new()) };
-    let Known { names: mut all, former } =
-        KNOWN.get(&view.local(), &key).await?.unwrap_or_default();
+    let Known { names: mut all, former, .. } = confirmed(&view.local(), &key).await?;
     if all.is_empty() {
         let asking = isolated(login::question(view, name).await?.all_names());
         let found = tokio::time::timeout(LOOKUP_TIME_MAX, asking).await;
         let found = found.map_err(|_| failed("the directory did not answer in time"))??;
+        if found.is_empty() {
+            return Err(Error::invalid("the directory shows no user with this name"));
+        }
         all = found.iter().map(|it| names::lower_case(it)).collect();
     }
     all.push(lower_case);

@@ -15,7 +15,7 @@ use crate::{
     config::{CONFIG, Config},
     connection::isolated,
     directory::{Check, Directory, Member, NO_USERS, Question},
-    known::{self, KNOWN},
+    known::{self, KNOWN, Known},
     mappings::{self, Rights},
     names, rotation,
 };
@@ -97,19 +97,20 @@ pub(crate) async fn login(
     let check = cx.once(question.clone(), checking).await?;
     let (Check::Correct(Member { names: found, .. }) | Check::Wrong(found)) = &*check;
     let found: Vec<_> = found.iter().map(|it| names::lower_case(it)).collect();
-    let mut under = vec![lower_case.clone()];
     let all = match &*check {
         Check::Correct(_) => {
+            let mut under = vec![lower_case.clone()];
             under.extend_from_slice(&found);
+            known::store(cx.view, &under, &found).await?;
             found
         }
         // Unconfirmed names only choose the counter of a failure, and replace no confirmed ones.
-        Check::Wrong(_) if stored.is_empty() => found,
+        Check::Wrong(_) if stored.is_empty() && !found.is_empty() => {
+            KNOWN.put(&cx.view.local(), &key, &Known::unconfirmed(found.clone()))?;
+            found
+        }
         Check::Wrong(_) => stored,
     };
-    if !all.is_empty() {
-        known::store(cx.view, &under, &all).await?;
-    }
     let canonical = all.first().unwrap_or(&lower_case);
     let lockout = Lockout::read(&cx, canonical, is_known || !all.is_empty()).await?;
     // The name may be new, or other logins may have failed while the directory checked the password.

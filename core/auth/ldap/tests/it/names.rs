@@ -81,3 +81,21 @@ async fn the_name_in_a_dn_gives_no_rights_of_a_user_whom_the_filter_excludes() {
     let ada = login(&mut kit, "old-ada").await.unwrap();
     assert!(ada.policies.is_empty() && ada.alias_candidates.is_empty());
 }
+
+#[tokio::test]
+async fn revocations_and_unlocks_get_only_names_that_the_account_has_had() {
+    let slapd = Slapd::start();
+    let mut kit = by_uid_or_mail(&slapd).await;
+    set(&slapd, BOB, "mail", &["ada", "old@example.org"]).await;
+    assert_fails(login_with(&mut kit, "bob", "wrong").await, REFUSAL);
+    let after_failure = kit.backend.user_names(&kit.storage, "bob").await.unwrap();
+    login(&mut kit, "bob").await.unwrap();
+    set(&slapd, BOB, "mail", &["new@example.org"]).await;
+    login(&mut kit, "bob").await.unwrap();
+    let after_change = kit.backend.user_names(&kit.storage, "bob").await.unwrap();
+    for names in [after_failure, after_change] {
+        let has = |name: &str| names.iter().any(|it| it == name);
+        assert!(has("old@example.org") && !has("ada"), "{names:?}");
+    }
+    assert_fails(kit.backend.user_names(&kit.storage, "deleted").await, "shows no user");
+}
