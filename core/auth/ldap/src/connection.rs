@@ -29,6 +29,7 @@ pub(crate) const ENTRIES_MAX: usize = 5000;
 
 /// Result codes of RFC 4511.
 const SUCCESS: u32 = 0;
+const SIZE_LIMIT_EXCEEDED: u32 = 4;
 const REFERRAL: u32 = 10;
 const NO_SUCH_OBJECT: u32 = 32;
 /// Result codes of a bind that say nothing about the account: protocolError,
@@ -154,6 +155,16 @@ impl Connection {
 
     /// Returns the entries that a search finds. A base that does not exist has none.
     pub(crate) async fn search(&self, search: Search<'_>) -> Result<Vec<Entry>> {
+        self.entries(search, usize::MAX).await
+    }
+
+    /// Returns the entry that a search finds, or `None` if it finds none or several.
+    pub(crate) async fn search_one(&self, search: Search<'_>) -> Result<Option<Entry>> {
+        Ok(<[Entry; 1]>::try_from(self.entries(search, 2).await?).ok().map(|[entry]| entry))
+    }
+
+    /// Runs a search. The size limit of the server is no error after `enough` entries.
+    async fn entries(&self, search: Search<'_>, enough: usize) -> Result<Vec<Entry>> {
         let Search { fields, base, scope, filter, attributes, page_size } = search;
         let mut adapters: Vec<Box<dyn Adapter<'static, String, Vec<String>>>> =
             vec![Box::new(EntriesOnly::new())];
@@ -179,6 +190,7 @@ impl Connection {
                 Err(failed(format!("a search finds over {ENTRIES_MAX} entries; check {fields}")))
             }
             SUCCESS | NO_SUCH_OBJECT => Ok(entries),
+            SIZE_LIMIT_EXCEEDED if entries.len() >= enough => Ok(entries),
             // Active Directory refers to another domain for the SID of a foreign group.
             REFERRAL if scope == Scope::Base => Ok(entries),
             code => {

@@ -311,7 +311,7 @@ impl Question {
         attributes.dedup();
         let fields = "userdn, userfilter and binddn";
         let search = Search { fields, base: &base, scope, filter, attributes, page_size: 0 };
-        Ok(<[Entry; 1]>::try_from(connection.search(search).await?).ok().map(|[entry]| entry))
+        connection.search_one(search).await
     }
 
     /// Returns the only entry that matches the name and `userfilter`, and its spelling of the name.

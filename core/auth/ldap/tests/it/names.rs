@@ -99,3 +99,14 @@ async fn revocations_and_unlocks_get_only_names_that_the_account_has_had() {
     }
     assert_fails(kit.backend.user_names(&kit.storage, "deleted").await, "shows no user");
 }
+
+#[tokio::test]
+async fn an_address_that_exceeds_the_size_limit_of_a_search_prevents_no_login() {
+    let slapd = Slapd::start();
+    let mut kit = by_uid_or_mail(&slapd).await;
+    for name in ["ada", "bob", "cy", r"o(d*d\2C\5C #x"] {
+        set(&slapd, &format!("uid={name},ou=people,dc=test"), "mail", &["none@example.org"]).await;
+    }
+    assert!(login(&mut kit, "bob").await.unwrap().alias_candidates.is_empty());
+    assert_fails(login(&mut kit, "none@example.org").await, REFUSAL);
+}
