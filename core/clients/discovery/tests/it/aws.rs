@@ -130,6 +130,18 @@ async fn faults_of_the_service_are_explained() {
 }
 
 #[tokio::test]
+async fn throttling_is_not_reported_as_a_missing_permission() {
+    let ec2 =
+        "<Response><Errors><Error><Code>RequestLimitExceeded</Code></Error></Errors></Response>";
+    let ecs = r#"{"__type": "ThrottlingException", "message": "Rate exceeded"}"#;
+    for (service, status, body) in [("ec2", "503 Busy", ec2), ("ecs", "400 Busy", ecs)] {
+        let aws = Double::start(move |_| (status, body.to_owned())).await;
+        let error = found(&aws.search(&format!("{KEYS} service={service} tag_key=a"), &[])).await;
+        assert!(error.contains("the service is busy"), "{service}: {error}");
+    }
+}
+
+#[tokio::test]
 async fn a_private_authority_must_be_named() {
     let aws = Double::start(two_pages).await;
     let text = format!("{KEYS} tag_key=a endpoint={}", aws.url);
