@@ -37,6 +37,7 @@ pub fn open() -> Arc<dyn Backend> {
 struct AwsEngine {
     connection: api::Connection,
     new_keys: rotation::NewKeys,
+    deleted_users: users::DeletedUsers,
 }
 
 /// A stored change of IAM.
@@ -91,7 +92,7 @@ impl Engine for AwsEngine {
 async fn run(engine: &AwsEngine, call: BackgroundCall<'_>, task: Task) -> Result<()> {
     let api = api::Api::of(engine, call.mount, call.view).await?;
     match task {
-        Task::CreateUser(creation) => users::create(&api, call.now, &creation).await,
+        Task::CreateUser(creation) => users::create(&api, call, &creation).await,
         Task::DeleteUser(username) => {
             users::delete_leftover(&api, call.now, &users::User::named(username)).await
         }

@@ -10,13 +10,18 @@
 //! IAM is eventually consistent, so its lists prove nothing about a recent user. A successful
 //! `DeleteUser` does, because IAM refuses that call while the user has a key.
 
-use std::time::Duration;
+use std::{
+    collections::HashMap,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
 
 use cloud::aws::Propagation;
 use jiff::Timestamp;
 use logical::PeekView;
 use sdk::{
-    Code, Collection, Context, Error, LeaseCall, LeaseTerms, Leased, Reply, Result, add_task,
+    BackgroundCall, Code, Collection, Context, Error, LeaseCall, LeaseTerms, Leased, Reply, Result,
+    add_task,
 };
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +34,8 @@ use crate::{
 };
 
 /// For each user, the time until which its creation may still run. This is local data.
+/// A finished creation removes the record with the name of its task. A user with a mark has a second
+/// record, which reserves its name.
 const RESERVED: Collection<Timestamp> = Collection::new("users/");
 /// Time after which no request waits for a creation, and its lease has ended.
 const CREATION_TIME: Duration = Duration::from_secs(120);
@@ -61,6 +68,27 @@ pub(crate) struct User {
     /// Time until which a task looks for the user, which the revocation has not found.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     search_until: Option<Timestamp>,
+}
+
+/// The task names of the recent users that this node has deleted, each with the end of its
+/// [`RECENT_TIME`]. A revocation that runs again after a conflict no longer finds its user.
+#[derive(Default)]
+pub(crate) struct DeletedUsers(Mutex<HashMap<String, Timestamp>>);
+
+impl DeletedUsers {
+    fn insert(&self, task: &str, until: Timestamp, now: Timestamp) {
+        let mut users = self.lock();
+        users.retain(|_, end| now < *end);
+        users.insert(task.to_owned(), until);
+    }
+
+    fn contains(&self, task: &str) -> bool {
+        self.lock().contains_key(task)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<String, Timestamp>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 /// The result of one attempt to delete a user.
@@ -146,15 +174,34 @@ impl Leased for User {
     async fn revoke(mut self, engine: &AwsEngine, call: LeaseCall<'_>) -> Result<()> {
         let api = Api::of(engine, call.mount, call.view).await?;
         let recent_until = Some(after(call.issued, RECENT_TIME)).filter(|end| call.now < *end);
-        let is_deleted = delete(&api, &self, recent_until.is_some()).await.map_err(|error| {
+        let (local, task) = (call.view.local(), self.task_name());
+        let waits_for_user = recent_until.is_some() && !engine.deleted_users.contains(&task);
+        let is_deleted = delete(&api, &self, waits_for_user).await.map_err(|error| {
             let text = format!("cannot delete the IAM user {:?}: {error}", self.username);
             Error::new(Code::Upstream, text)
         })?;
-        self.search_until = recent_until.filter(|_| !is_deleted);
-        let (local, task) = (call.view.local(), self.task_name());
+        if let Some(end) = recent_until.filter(|_| !engine.deleted_users.contains(&task)) {
+            if is_deleted {
+                engine.deleted_users.insert(&task, end, call.now);
+            } else if RESERVED.get(&local, &task).await?.is_some() {
+                // The creation has not finished, so the user has no key.
+                self.search_until = Some(end);
+            } else {
+                return Err(hidden_user_error(&self.username, end));
+            }
+        }
+        RESERVED.delete(&local, &task)?;
         RESERVED.delete(&local, &task_name(&self.username))?;
         add_task(&local, &task, &Task::DeleteLeasedUser(self))
     }
+}
+
+fn hidden_user_error(name: &str, end: Timestamp) -> Error {
+    let text = format!(
+        "IAM does not show the new user {name:?}, so its access key may still be valid; repeat the \
+         revocation; if the user is already deleted, the revocation succeeds after {end}"
+    );
+    Error::new(Code::Upstream, text)
 }
 
 /// Stores the lease and the task of a new user. The node calls [`create_key`] after the task.
@@ -176,6 +223,7 @@ pub(crate) async fn begin(
     check_unused(api, cx, &user.username, user.mark.is_none()).await?;
     let (local, task, deadline) = (cx.view.local(), user.task_name(), after(cx.now, CREATION_TIME));
     RESERVED.put(&local, &task_name(&user.username), &deadline)?;
+    RESERVED.put(&local, &task, &deadline)?;
     let creation = Creation { user: user.clone(), role_name, role, deadline };
     add_task(&local, &task, &Task::CreateUser(Box::new(creation)))?;
     Reply::pending().awaiting(task).with_lease(&user, lease_terms(cx.view).await?)
@@ -205,9 +253,13 @@ fn name_error(name: &str, why: &str) -> Error {
 }
 
 /// Creates a user with its permissions. Each step can be repeated.
-pub(crate) async fn create(api: &Api<'_>, now: Timestamp, creation: &Creation) -> Result<()> {
+pub(crate) async fn create(
+    api: &Api<'_>,
+    call: BackgroundCall<'_>,
+    creation: &Creation,
+) -> Result<()> {
     let Creation { user: leased, role_name, role, deadline } = creation;
-    if now > *deadline {
+    if call.now > *deadline {
         return Ok(());
     }
     let user = ("UserName", leased.username.as_str());
@@ -246,7 +298,7 @@ pub(crate) async fn create(api: &Api<'_>, now: Timestamp, creation: &Creation) -
             .await?
             .ok()?;
     }
-    Ok(())
+    RESERVED.delete(&call.view.local(), &leased.task_name())
 }
 
 /// Creates the access key of the user whose lease the request has stored.

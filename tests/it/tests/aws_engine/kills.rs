@@ -47,7 +47,9 @@ impl Scene {
     /// Checks that one lease exists, and that its revocation leaves no user.
     async fn revoke_the_only_lease(&self, action: &str) {
         assert_eq!(self.root.leases().await, 1, "{action}");
-        self.root.write("sys/leases/revoke-prefix/aws/creds", json!({})).await;
+        // After the restart, the server cannot tell a deleted user from one that IAM hides.
+        let way = if action == "DeleteUser" { "force" } else { "prefix" };
+        self.root.write(&format!("sys/leases/revoke-{way}/aws/creds"), json!({})).await;
         poll::until("the lease ends", async || self.root.leases().await == 0).await;
         self.moto.until_no_users().await;
     }

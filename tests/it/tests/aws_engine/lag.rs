@@ -18,14 +18,24 @@ async fn no_key_outlasts_its_lease_while_iam_lags_or_throttles() {
     // Only the refused deletion shows that the user exists.
     moto.control(json!({"miss": ["Get", "List"]}));
     let revocation = json!({"lease_id": user["lease_id"], "sync": true});
-    let (status, body) = root.send("POST sys/leases/revoke", revocation).await;
+    let (status, body) = root.send("POST sys/leases/revoke", revocation.clone()).await;
     assert!(status >= 400 && body.to_string().contains("DeleteConflict"), "{body}");
     assert_eq!(root.leases().await, 1);
 
-    // Nothing tells this user from one that was never created.
+    // Only the server knows that the user exists.
     moto.control(json!({"miss": ["Get", "List", "Delete"]}));
+    let (status, body) = root.send("POST sys/leases/revoke", revocation).await;
+    assert!(status >= 400 && body.to_string().contains("may still be valid"), "{body}");
+    assert!(root.leases().await == 1 && moto.accepts(&user["data"]));
+    moto.control(json!({"miss": []}));
     root.revoke(&user).await;
+    assert!(!moto.accepts(&user["data"]));
+
+    // A failed creation leaves no key, so its lease ends although IAM hides the user.
+    moto.control(json!({"miss": ["Get", "List", "Delete"], "fail": "AddUserToGroup"}));
+    root.refused("aws/creds/app", json!({}), 409, "AddUserToGroup failed").await;
     server.logged("IAM does not show the user").await;
+    assert_eq!([root.leases().await, moto.created().len()], [0, 1]);
     moto.control(json!({"miss": []}));
     moto.until_no_users().await;
 }
