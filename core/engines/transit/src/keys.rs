@@ -16,9 +16,8 @@ use crate::{
     rotation,
 };
 
-/// Parameters for managed and post-quantum keys of Vault Enterprise, and external keys of OpenBao.
-pub(crate) const ENTERPRISE: [&str; 6] = [
-    "external_key_ref",
+/// Parameters for managed and post-quantum keys of Vault Enterprise.
+pub(crate) const ENTERPRISE: [&str; 5] = [
     "managed_key_name",
     "managed_key_id",
     "parameter_set",

@@ -133,7 +133,6 @@ impl RequestHead<'_> {
         let headers = &self.parts.headers;
         let mut query = self.query()?;
         let operation = operation(self.method, &mut query)?;
-        refuse_snapshot(&query, headers)?;
         let mut path = self.path.to_owned();
         if operation.lists() && !path.is_empty() && !path.ends_with('/') {
             path.push('/');
@@ -168,20 +167,6 @@ impl RequestHead<'_> {
 pub(crate) fn namespace_name(headers: &HeaderMap) -> &str {
     let name = headers.get(&NAMESPACE).map_or("", |value| value.to_str().unwrap_or("?"));
     Some(name.trim().trim_matches('/')).filter(|&name| name != "root").unwrap_or_default()
-}
-
-/// Fails for a request to a loaded snapshot of Vault Enterprise, which must not act on live data.
-fn refuse_snapshot(query: &Query, headers: &HeaderMap) -> Result<(), Error> {
-    let is_set = |name: &str| !query.first(name).is_empty();
-    if is_set("read_snapshot_id")
-        || is_set("recover_snapshot_id")
-        || headers.contains_key("x-vault-recover-snapshot-id")
-    {
-        return Err(Error::invalid(
-            "a snapshot ID is not supported; use \"strongroom operator snapshot recover\"",
-        ));
-    }
-    Ok(())
 }
 
 fn operation(method: Method, query: &mut Query) -> Result<Operation, HttpResponse> {

@@ -210,8 +210,6 @@ fn permit(
 }
 
 async fn register(sys: &Services, cx: Context<'_>, input: Registration) -> Result<Reply> {
-    // These parameters ask for the isolation of a container.
-    sdk::refuse_parameters(&cx.request.data, &["oci_image", "runtime"])?;
     let Registration { kind: word, name, version, command, sha256, mut args, env } = input;
     let version = Program::parse_version(&version)?;
     let (programs, kind) = permit(sys, &word, &name, &version)?;

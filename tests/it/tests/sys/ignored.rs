@@ -1,4 +1,4 @@
-//! Tests that a parameter without effect gets a warning or an error, unless its value is empty.
+//! Tests that a parameter without effect gets a warning, unless its value is empty.
 
 use client::ApiRequest;
 use serde_json::json;
@@ -49,17 +49,12 @@ async fn parameters_without_effect_get_a_warning() {
 }
 
 #[tokio::test]
-async fn parameters_that_would_be_unsafe_to_ignore_are_rejected() {
+async fn parameters_of_missing_features_are_reported_as_ignored() {
     let (_server, root) = TestServer::dev().await;
     set(&root, "sys/mounts/transit", json!({"type": "transit"})).await;
-    let plugin = json!({"command": "p", "sha256": "0".repeat(64), "oci_image": "p"});
-    for request in [
-        ApiRequest::put("transit/keys/k", json!({"external_key_ref": "hsm:k"})),
-        ApiRequest::put("sys/plugins/catalog/secret/p", plugin),
-        ApiRequest::get("cubbyhole/a").query("read_snapshot_id", "1"),
-        ApiRequest::put("cubbyhole/a", json!({"a": "b"})).query("recover_snapshot_id", "1"),
-    ] {
-        let reply = root.send(&request).await.unwrap();
-        assert!(reply.status == 400 && reply.text.contains("not supported"), "{}", reply.text);
-    }
+    let reply = put(&root, "transit/keys/k", json!({"external_key_ref": "hsm:k"})).await;
+    assert_eq!(reply.ignored_parameters(), Some("external_key_ref"));
+    set(&root, "cubbyhole/a", json!({"a": "b"})).await;
+    let request = ApiRequest::get("cubbyhole/a").query("read_snapshot_id", "1");
+    assert_eq!(root.send(&request).await.unwrap().ignored_parameters(), Some("read_snapshot_id"));
 }
