@@ -6,7 +6,7 @@ use hcl::Value;
 
 use crate::{
     error::{Location, Result},
-    section::Section,
+    section::{Section, flag},
     stanza::{Keys, scalars},
 };
 
@@ -60,10 +60,17 @@ fn device(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Audit
             }
         },
     };
+    let is_raw = options.get("log_raw").is_some_and(|value| flag(value) == Ok(true));
     for name in ["filter", "exclude"] {
-        if options.get(name).is_some_and(|value| !value.is_empty()) {
-            return Err(section.error(name, "is not supported; remove it to log everything"));
+        if options.get(name).is_none_or(String::is_empty) {
+            continue;
         }
+        if is_raw {
+            let why = "is not supported, so log_raw would log all secrets; remove one of the two";
+            return Err(section.error(name, why));
+        }
+        let location = section.location();
+        warnings.push(format!("{location}: {name} has no effect; the device logs everything"));
     }
     let stanza = AuditStanza {
         kind: section.label(0),

@@ -121,8 +121,11 @@ async fn list(
 
 async fn enable(sys: &Services, cx: Context<'_>, input: Device) -> Result<Reply> {
     let Device { path, kind, description, options, local } = input;
+    let is_set = |name: &str| options.get(name).is_some_and(|value| !value.is_empty());
+    let has_filter = is_set("filter") || is_set("exclude");
     sys.audit.enable(cx.view, &path, DeviceOptions { kind, description, local, options }).await?;
-    Ok(Reply::none())
+    let notice = "The options filter and exclude have no effect. The device logs everything.";
+    Ok(if has_filter { Reply::none().with_notice(notice) } else { Reply::none() })
 }
 
 async fn disable(sys: &Services, cx: Context<'_>, input: DevicePath) -> Result<Reply> {

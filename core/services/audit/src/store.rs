@@ -67,7 +67,7 @@ impl Broker {
             ));
         }
         let record = DeviceRecord::new(crypto::random::uuid(), path, requested);
-        refuse_filters(&record)?;
+        refuse_raw_filters(&record)?;
         let name = format!("{NAMES}{}", record.path.trim_end_matches('/'));
         if record.path.len() > DEVICE_PATH_MAX || record.path == "/" {
             return Err(Error::invalid(format!(
@@ -242,13 +242,13 @@ pub(crate) fn salt_key(uuid: &str) -> String {
     format!("audit/{uuid}/salt")
 }
 
-/// Fails for options that would keep entries or fields from a new device. A stored device must still
-/// open with them.
-fn refuse_filters(record: &DeviceRecord) -> Result<()> {
-    match ["filter", "exclude"].into_iter().find(|name| !record.option(name).is_empty()) {
-        Some(name) => {
-            Err(Error::invalid(format!("{name} is not supported; remove it to log everything")))
-        }
+/// Fails if a new device would log secrets that its options exclude. A stored device must still open.
+fn refuse_raw_filters(record: &DeviceRecord) -> Result<()> {
+    let is_raw = logical::boolean(record.option("log_raw")) == Some(true);
+    match ["filter", "exclude"].into_iter().find(|name| is_raw && !record.option(name).is_empty()) {
+        Some(name) => Err(Error::invalid(format!(
+            "{name} is not supported, so log_raw would log all secrets; remove one of the two"
+        ))),
         None => Ok(()),
     }
 }

@@ -57,8 +57,8 @@ async fn enabling_checks_the_device_options() {
     check("f3", device_options("file", &prefix), "audit log prefixing is not allowed").await;
     check("f4", device_options("file", &[path, ("format", "xml")]), "unknown format type \"xml\"")
         .await;
-    let filter = "filter is not supported; remove it to log everything";
-    check("f4", device_options("file", &[path, ("filter", "a == b")]), filter).await;
+    let filter = "filter is not supported, so log_raw would log all secrets; remove one of the two";
+    check("f4", device_options("file", &[path, ("filter", "a"), ("log_raw", "1")]), filter).await;
     let mode = "strconv.ParseUint: parsing \"9z\": invalid syntax";
     check("f4", device_options("file", &[path, ("mode", "9z")]), mode).await;
     check("f6", device_options("file", &[("file_path", "discard")]), "ok").await;

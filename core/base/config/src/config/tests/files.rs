@@ -154,7 +154,11 @@ fn a_misspelled_key_is_an_error_only_if_a_protection_is_lost() {
 }
 
 #[test]
-fn an_audit_device_gets_nothing_that_its_options_exclude() {
-    let error = load("audit \"file\" \"a\" { options { exclude = \"x\" } }").unwrap_err();
+fn an_audit_filter_is_an_error_only_with_log_raw() {
+    let with = |raw: bool| {
+        load(&format!("audit \"file\" \"a\" {{ options {{ exclude = \"x\" log_raw = {raw} }} }}"))
+    };
+    assert!(with(false).unwrap().warnings.concat().contains("exclude has no effect"));
+    let error = with(true).unwrap_err();
     assert!(error.contains("exclude: is not supported"), "{error}");
 }
