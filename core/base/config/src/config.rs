@@ -233,7 +233,7 @@ impl Config {
     ) -> Result<LoadedConfig> {
         permissions::check_plugins(root, &self, env, &mut warnings)?;
         warn_of_rest(root, &mut warnings);
-        root.refuse_misspelled(&["audit", SERVER_IDENTITY])?;
+        root.refuse_misspelled(&[SERVER_IDENTITY])?;
         Ok(LoadedConfig { config: self, warnings })
     }
 }

@@ -147,11 +147,9 @@ const WITHOUT_EFFECT: &[&str] = &[
 const PROTECTIONS: &[&str] = &[
     "chroot_namespace",
     "proxy_protocol_behavior",
-    "require_request_header",
     "tls_require_and_verify_client_cert",
     "x_forwarded_for_authorized_addrs",
     "x_forwarded_for_client_cert_header",
-    "x_forwarded_for_reject_not_authorized",
     "x_forwarded_for_reject_not_present",
 ];
 
@@ -274,7 +272,7 @@ fn metrics(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Metr
         path: inner.text("metrics_path")?,
     };
     inner.warn_unknown(warnings);
-    inner.refuse_misspelled(&["metrics_only", "disallow_metrics"])?;
+    inner.refuse_misspelled(&["metrics_only"])?;
     Ok(metrics)
 }
 

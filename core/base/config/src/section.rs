@@ -95,7 +95,7 @@ impl<'a> Section<'a> {
         for entry in self.rest() {
             let Item { key, value, .. } = entry.item;
             let Some(meant) = hcl::nearest(key, self.read.iter().copied()) else { continue };
-            // A key with a whole further word, such as `audit_log`, is no typing error.
+            // A key with a whole further word is no typing error.
             let is_typo = protections.contains(&meant) && key.len().abs_diff(meant.len()) <= 2;
             let is_off = value.scalar().is_some_and(|it| it.is_empty() || flag(it) == Ok(false));
             if is_typo && !is_off && self.entries.iter().all(|it| it.item.key != meant) {

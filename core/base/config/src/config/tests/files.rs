@@ -136,7 +136,6 @@ fn a_misspelled_or_misplaced_initialize_stanza_disables_all_of_them() {
 #[test]
 fn a_misspelled_key_is_an_error_only_if_a_protection_is_lost() {
     for text in [
-        "audti \"file\" \"a\" {}",
         "disable_server_identity_in_namespace = true",
         &plain_listener("tls_require_and_verify_client_certs = true"),
         &plain_listener("x_forwarded_for_client_cert_heder = \"A\""),
@@ -145,9 +144,10 @@ fn a_misspelled_key_is_an_error_only_if_a_protection_is_lost() {
         assert!(load(text).unwrap_err().contains("without this protection"), "{text}");
     }
     for text in [
-        "audit_log = true",
+        "audti \"file\" \"a\" {}",
+        &plain_listener("require_request_headers = true"),
         &plain_listener("tls_require_and_verify_client_certs = false"),
-        &plain_listener("require_request_headers = true require_request_header = true"),
+        &plain_listener("telemetry { metric_only = true metrics_only = true }"),
     ] {
         assert_eq!(load(text).unwrap().warnings.len(), 1, "{text}");
     }
