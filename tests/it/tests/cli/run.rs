@@ -10,6 +10,7 @@ use serde_json::json;
 
 use super::{Case, Terminal, fails, ok};
 use crate::{
+    directory::{authority, secured},
     page::Page,
     support::{KillOnDrop, TestServer, binary, create_token, free_address, mount_kv},
 };
@@ -110,9 +111,28 @@ async fn a_program_gets_no_login_credentials_and_no_secret_redirects_the_token()
             assert!(printed.contains("=kept") && !printed.contains("private"), "{printed}");
             assert_eq!(printed.contains("planted"), flag.is_empty(), "{printed}");
         }
-        logged_in.check(&[fails(1, "run -path=secret/app env", &["could redirect the token"])]);
+        if name.starts_with("BAO_") || name.starts_with("VAULT_") {
+            logged_in.check(&[fails(1, "run -path=secret/app env", &["could redirect the token"])]);
+        } else {
+            assert!(!logged_in.output("run -path=secret/app env").contains("planted"), "{name}");
+        }
     }
-    logged_in.output("CURL_CA_BUNDLE=planted run -path=secret/app env");
+    let printed = logged_in.output("CURL_CA_BUNDLE=planted run -path=secret/app env");
+    assert!(printed.contains("planted"), "{printed}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_secret_sets_a_proxy_only_if_the_server_is_verified() {
+    let ca = authority();
+    let (server, root) = secured(&ca).await;
+    root.write("sys/mounts/kv", &json!({"type": "kv"})).await.unwrap();
+    root.write("kv/app", &json!({"HTTPS_PROXY": "planted"})).await.unwrap();
+    let terminal = Terminal::new(&server.url(), &create_token(&root, json!({})).await);
+    let trust = format!("-ca-cert={}", ca.path("root.pem").display());
+    for (flag, is_set) in [(trust.as_str(), true), ("-tls-skip-verify", false)] {
+        let printed = terminal.output(&format!("run {flag} -path=kv/app -pass-token env"));
+        assert_eq!(printed.contains("planted"), is_set, "{flag}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

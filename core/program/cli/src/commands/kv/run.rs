@@ -91,7 +91,7 @@ fn run(args: &Args) -> Outcome {
     session.print_all(&requests)?;
     for path in paths {
         let variables = variables(args, &read(&session, &path)?)
-            .and_then(|found| protect_token(found, passes_token))
+            .and_then(|found| protect_token(found, passes_token, session.client().settings()))
             .map_err(|cause| Failure::Local(format!("Cannot use {}: {cause}", path.shown())))?;
         command.envs(variables);
     }
@@ -108,22 +108,15 @@ fn run(args: &Args) -> Outcome {
 fn protect_token(
     mut variables: BTreeMap<String, String>,
     passes_token: bool,
+    settings: &ClientSettings,
 ) -> Result<BTreeMap<String, String>, String> {
+    if !passes_token && !token_file::may_exist() {
+        return Ok(variables);
+    }
     let changes = |name: &str, value: &str| env::var(name).ok().as_deref() != Some(value);
-    if passes_token {
-        variables.retain(|name, value| {
-            let is_left_out = names::configures_client(name);
-            if is_left_out && changes(name, value) {
-                out::warning(&format!(
-                    "WARNING! With -pass-token, a secret cannot set {name}. Set this variable \
-                     yourself, or use -prefix."
-                ));
-            }
-            !is_left_out
-        });
-    } else if let Some((name, _)) =
-        variables.iter().find(|(name, value)| names::redirects(name) && changes(name, value))
-        && token_file::may_exist()
+    if !passes_token
+        && let Some((name, _)) =
+            variables.iter().find(|(name, value)| names::redirects(name) && changes(name, value))
     {
         // Without the variable, the program could send a token of the secret to the wrong server.
         return Err(format!(
@@ -131,6 +124,20 @@ fn protect_token(
              or set the variable to the same value yourself"
         ));
     }
+    // A proxy cannot read a connection to a verified server.
+    let is_verified = settings.address.starts_with("https://") && !settings.tls_skip_verify;
+    variables.retain(|name, value| {
+        let is_left_out = names::configures_network(name)
+            || (!is_verified && names::selects_proxy(name))
+            || (passes_token && names::configures_client(name));
+        if is_left_out && changes(name, value) {
+            out::warning(&format!(
+                "WARNING! {name} is left out, because it could redirect your token. Set this \
+                 variable yourself, or use -prefix."
+            ));
+        }
+        !is_left_out
+    });
     Ok(variables)
 }
 

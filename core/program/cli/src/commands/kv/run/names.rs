@@ -9,8 +9,10 @@ const CREDENTIAL_ENDS: [&str; 5] = ["_TOKEN", "_TOKEN_ID", "_PASSWORD", "_SECRET
 /// Words in the names of the settings with which clients of Vault choose and verify a server.
 const CONNECTION_WORDS: &str = "ADDR ADDRESS URL URI HOST PORT SRV PROXY HEADERS NAMESPACE CA CACERT \
     CAPATH SSL TLS VERIFY CONFIG NODE";
-/// Settings of common libraries for proxies, TLS and name resolution.
-const OF_NETWORK: &str = "HTTP_PROXY HTTPS_PROXY ALL_PROXY NO_PROXY SSL_CERT_FILE SSL_CERT_DIR \
+/// Settings of common libraries for proxies.
+const OF_PROXIES: &str = "HTTP_PROXY HTTPS_PROXY ALL_PROXY NO_PROXY";
+/// Settings of common libraries for TLS and name resolution.
+const OF_NETWORK: &str = "SSL_CERT_FILE SSL_CERT_DIR \
     SSLKEYLOGFILE OPENSSL_CONF CURL_CA_BUNDLE CURL_HOME WGETRC REQUESTS_CA_BUNDLE PYTHONHTTPSVERIFY \
     NODE_EXTRA_CA_CERTS NODE_TLS_REJECT_UNAUTHORIZED HOSTALIASES LOCALDOMAIN RES_OPTIONS";
 /// Options of runtimes, which can set a proxy or load code, among much else.
@@ -26,15 +28,24 @@ pub(super) fn is_withheld(name: &str, passes_token: bool) -> bool {
     }
 }
 
-/// Reports whether the purpose of a variable is to choose or verify the receiver of requests.
-pub(super) fn redirects(name: &str) -> bool {
-    lists(OF_NETWORK, name)
-        || setting(name).is_some_and(|it| it.split('_').any(|word| lists(CONNECTION_WORDS, word)))
+/// Reports whether a variable selects the proxy of common libraries.
+pub(super) fn selects_proxy(name: &str) -> bool {
+    lists(OF_PROXIES, name)
 }
 
-/// Reports whether a variable may influence how a client uses its token.
+/// Reports whether a variable changes how common libraries find or verify a server.
+pub(super) fn configures_network(name: &str) -> bool {
+    lists(OF_NETWORK, name)
+}
+
+/// Reports whether clients of Vault choose or verify their server with a variable.
+pub(super) fn redirects(name: &str) -> bool {
+    setting(name).is_some_and(|it| it.split('_').any(|word| lists(CONNECTION_WORDS, word)))
+}
+
+/// Reports whether a variable is a setting of a client of Vault, or of its runtime.
 pub(super) fn configures_client(name: &str) -> bool {
-    setting(name).is_some() || lists(OF_NETWORK, name) || lists(OF_RUNTIMES, name)
+    setting(name).is_some() || lists(OF_RUNTIMES, name)
 }
 
 /// Returns the name of a client's variable without its prefix.
