@@ -80,9 +80,9 @@ impl Api<'_> {
         Ok(AccessKey { id: key.text("AccessKey/AccessKeyId")?, secret })
     }
 
-    /// Deletes an access key, if it exists.
-    pub(crate) async fn delete_key(&self, username: &str, id: &str) -> Result<()> {
+    /// Deletes an access key. Returns false if IAM does not show it.
+    pub(crate) async fn delete_key(&self, username: &str, id: &str) -> Result<bool> {
         let parameters = &[("UserName", username), ("AccessKeyId", id)];
-        self.iam_despite(&[MISSING], "DeleteAccessKey", parameters).await?.found().map(drop)
+        Ok(self.iam_despite(&[MISSING], "DeleteAccessKey", parameters).await?.found()?.is_some())
     }
 }

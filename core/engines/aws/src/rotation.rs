@@ -7,6 +7,7 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use jiff::Timestamp;
 use sdk::{Error, Result, View, add_task};
 
 use crate::{
@@ -66,7 +67,7 @@ impl NewKeys {
     /// successful attempt of the task must end with this call.
     pub(crate) fn finish(&self, view: &dyn View, task: &str, stored: Option<&str>) -> Result<()> {
         for new in self.of(task).into_iter().filter(|it| Some(it.key.id.as_str()) != stored) {
-            add_deletion(view, new.username, new.key.id)?;
+            add_deletion(view, new.username, new.key.id, None)?;
         }
         let (all, task) = (self.clone(), task.to_owned());
         view.on_commit(Box::new(move || all.lock().retain(|it| it.task != task)));
@@ -102,8 +103,13 @@ impl UserKeys<'_> {
 }
 
 /// Adds a task that deletes a key, and returns the name of the task.
-pub(crate) fn add_deletion(view: &dyn View, username: String, id: String) -> Result<String> {
+pub(crate) fn add_deletion(
+    view: &dyn View,
+    username: String,
+    id: String,
+    recent_until: Option<Timestamp>,
+) -> Result<String> {
     let task = format!("key-{}", id.replace('/', "_"));
-    add_task(view, &task, &Task::DeleteKey { username, access_key: id })?;
+    add_task(view, &task, &Task::DeleteKey { username, access_key: id, recent_until })?;
     Ok(task)
 }

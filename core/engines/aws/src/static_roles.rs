@@ -17,6 +17,7 @@ use crate::{
     config::is_in_names,
     iam::AccessKey,
     rotation::{NewKeys, UserKeys, add_deletion},
+    users::RECENT_TIME,
 };
 
 /// Warning of a revocation that cannot end the keys of static roles.
@@ -85,6 +86,11 @@ struct StaticCredentials {
 }
 
 impl StaticRole {
+    /// Returns the time of the last rotation, or `None` while the next one runs.
+    fn last_rotation(&self) -> Option<Timestamp> {
+        self.due?.checked_sub(std::time::Duration::from(self.rotation_period)).ok()
+    }
+
     pub(crate) fn validate(&self) -> Result<()> {
         let name = &self.username;
         if !(1..=USERNAME_BYTES_MAX).contains(&name.len()) || !name.chars().all(is_in_names) {
@@ -171,9 +177,7 @@ async fn write(engine: &AwsEngine, cx: Context<'_>, input: Write) -> Result<Repl
             "username cannot be changed; delete the role and create it again",
         ));
     }
-    let last = role
-        .due
-        .and_then(|due| due.checked_sub(std::time::Duration::from(role.rotation_period)).ok());
+    let last = role.last_rotation();
     role.rotation_period = input.rotation_period.unwrap_or(role.rotation_period);
     role.validate()?;
     let due =
@@ -224,10 +228,12 @@ async fn delete(_: &AwsEngine, cx: Context<'_>, input: Named) -> Result<Reply> {
     let Some(role) = role else { return Ok(Reply::none()) };
     OWNERS.delete(cx.view, &role.owner_key())?;
     role.due.map_or(Ok(()), |due| cx.view.delete(&due_key(&input.name, due)))?;
+    let created = role.last_rotation().unwrap_or(cx.now);
     let Some(key) = role.key else { return Ok(Reply::none()) };
     let text = "Only the present access key is deleted. The previous key of the user, if there is \
                 one, stays valid until you delete it in IAM.";
-    Ok(Reply::none().with_notice(text).awaiting(add_deletion(cx.view, role.username, key.id)?))
+    let task = add_deletion(cx.view, role.username, key.id, Some(after(created, RECENT_TIME)))?;
+    Ok(Reply::none().with_notice(text).awaiting(task))
 }
 
 async fn credentials(

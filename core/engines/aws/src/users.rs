@@ -40,7 +40,7 @@ const RESERVED: Collection<Timestamp> = Collection::new("users/");
 /// Time after which no request waits for a creation, and its lease has ended.
 const CREATION_TIME: Duration = Duration::from_secs(120);
 /// Age of a lease up to which IAM may miss its user.
-const RECENT_TIME: Duration = Duration::from_secs(180);
+pub(crate) const RECENT_TIME: Duration = Duration::from_secs(180);
 /// Key of the tag whose value is [`User::mark`].
 const MARK_TAG: &str = "strongroom-request";
 

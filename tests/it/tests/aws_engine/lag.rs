@@ -1,6 +1,7 @@
 //! Tests with more lag and throttling than the emulation has by default.
 
 use serde_json::json;
+use testkit::poll;
 
 use super::{Caller, Moto, no_metadata};
 use crate::support::TestServer;
@@ -38,4 +39,19 @@ async fn no_key_outlasts_its_lease_while_iam_lags_or_throttles() {
     assert_eq!([root.leases().await, moto.created().len()], [0, 1]);
     moto.control(json!({"miss": []}));
     moto.until_no_users().await;
+}
+
+#[tokio::test]
+async fn a_new_key_does_not_outlast_its_static_role() {
+    let ((_server, root), moto) = (TestServer::dev_with(no_metadata()).await, Moto::start());
+    let root = Caller(root);
+    root.mount(&moto).await;
+    root.write("aws/static-roles/a", json!({"username": "reports", "rotation_period": "1h"})).await;
+    let key = root.read("aws/static-creds/a").await;
+    moto.control(json!({"miss": ["Delete"]}));
+    let (status, body) = root.send("DELETE aws/static-roles/a", json!(null)).await;
+    assert!(status >= 400 && body.to_string().contains("may still be valid"), "{body}");
+    assert!(moto.accepts(&key["data"]));
+    moto.control(json!({"miss": []}));
+    poll::until("the key is deleted", async || !moto.accepts(&key["data"])).await;
 }
