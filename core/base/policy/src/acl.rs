@@ -50,6 +50,7 @@ struct Rules {
     /// Policy path patterns with `+` segments, sorted from the most specific to the least.
     patterns: Vec<(Pattern, Permissions)>,
     has_denials: bool,
+    limits_twins: bool,
     has_capitals: bool,
 }
 
@@ -111,6 +112,11 @@ impl Acl {
     /// Reports whether any rule has the capability `deny`.
     pub fn has_denials(&self) -> bool {
         matches!(&*self.table, Table::Rules(rules) if rules.has_denials)
+    }
+
+    /// Reports whether any rule can reject a request to a twin of its path.
+    pub fn affects_twins(&self) -> bool {
+        matches!(&*self.table, Table::Rules(rules) if rules.has_denials || rules.limits_twins)
     }
 
     /// Reports whether a rule with the capability `deny` applies to a path.
@@ -269,6 +275,7 @@ struct RulesBuilder {
     patterns: BTreeMap<String, Permissions>,
     expires: Option<Timestamp>,
     has_denials: bool,
+    limits_twins: bool,
     has_capitals: bool,
 }
 
@@ -287,6 +294,7 @@ impl RulesBuilder {
             self.expires = Some(self.expires.map_or(expiration, |first| first.min(expiration)));
         }
         self.has_denials |= rule.capabilities.denies();
+        self.limits_twins |= rule.restrictions.limits_twins();
         self.has_capitals |= case::may_have_capitals(path);
         let permissions = if pattern::has_wildcard_segment(path) {
             self.patterns.entry(path.to_string()).or_default()
@@ -309,8 +317,9 @@ impl RulesBuilder {
         let mut patterns: Vec<_> =
             self.patterns.into_iter().map(|(path, found)| (Pattern::new(&path), found)).collect();
         patterns.sort_by(|(one, _), (other, _)| other.priority().cmp(&one.priority()));
-        let Self { exact, has_denials, has_capitals, .. } = self;
-        Rules { exact, prefixes: Prefixes::new(self.prefixes), patterns, has_denials, has_capitals }
+        let Self { exact, has_denials, limits_twins, has_capitals, .. } = self;
+        let prefixes = Prefixes::new(self.prefixes);
+        Rules { exact, prefixes, patterns, has_denials, limits_twins, has_capitals }
     }
 }
 

@@ -62,6 +62,9 @@ pub struct Twin {
     /// Index of the segment that names the endpoint in the requested path. A rule that spells out this
     /// segment can make an exception from a `deny` for the twin. `None` permits no exception.
     pub explicit_segment: Option<usize>,
+    /// For a twin with the same handler, whose parameter constraints and wrapping limits hold too:
+    /// the index of the segment that a rule must spell out to make an exception from them.
+    pub exempting_segment: Option<usize>,
     /// Whether the twin counts for [`Grant::controls_twins`](crate::Grant::controls_twins).
     pub is_protecting: bool,
 }

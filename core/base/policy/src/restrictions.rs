@@ -76,6 +76,19 @@ impl Restrictions {
         if long_enough && short_enough { Ok(()) } else { Err(Refusal::Wrapping) }
     }
 
+    /// Reports whether the rule has parameter constraints or wrapping limits.
+    pub(crate) fn limits_twins(&self) -> bool {
+        self.limits_parameters() || self.check_wrapping(None).is_err()
+    }
+
+    /// Checks a request to a twin of the rule's path. The limits for lists do not apply.
+    pub(crate) fn check_twin(&self, request: &AccessRequest<'_>) -> Result<(), Refusal> {
+        if matches!(request.capability, Capability::List | Capability::Scan) {
+            return self.check_wrapping(request.wrap_ttl);
+        }
+        self.check(request).map(drop)
+    }
+
     /// Reports whether the rule has allowed, denied or required parameters.
     pub(crate) fn limits_parameters(&self) -> bool {
         !(self.required_parameters.is_empty()

@@ -128,6 +128,7 @@ impl Mount {
             twin.path.insert_str(0, self.path());
             twin.older_segments = twin.older_segments.map(|count| count + depth());
             twin.explicit_segment = twin.explicit_segment.map(|index| index + depth());
+            twin.exempting_segment = twin.exempting_segment.map(|index| index + depth());
         }
         logical::Spellings {
             twins,

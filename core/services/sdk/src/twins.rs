@@ -30,7 +30,7 @@ struct Link {
 enum Source {
     /// All paths of the endpoint.
     All,
-    /// The paths that this pattern of the endpoint serves.
+    /// The paths that this pattern of the endpoint serves. The twin has the same handler.
     Route(&'static str),
     /// The paths that match a pattern that is no route.
     Matching(&'static str),
@@ -141,12 +141,14 @@ impl<E: Engine> Endpoint<E> {
             if !own.matches(path, |name, text| values.push((name, text))) {
                 continue;
             }
+            let segment = link.endpoint_segment(own);
             let start = Twin {
                 path: String::new(),
                 older_segments: last_segment(link.to, true)
                     .or(Some(link.to.split('/').count()))
                     .filter(|_| link.closes_alone),
-                explicit_segment: link.explicit_segment(own),
+                explicit_segment: segment.filter(|_| link.strength == Strength::Yielding),
+                exempting_segment: segment.filter(|_| matches!(link.from, Source::Route(_))),
                 is_protecting: link.strength == Strength::Protecting,
             };
             self.complete(start, link.to, &values, given, &mut twins);
@@ -212,12 +214,11 @@ impl Link {
         }
     }
 
-    /// Computes [`Twin::explicit_segment`] for a request to the pattern `own`.
-    fn explicit_segment(&self, own: Pattern) -> Option<usize> {
+    /// Returns the index of the segment that an explicit rule for the pattern `own` spells out.
+    fn endpoint_segment(&self, own: Pattern) -> Option<usize> {
         // A rule for `users/ada/*` is explicit enough beside a `deny` for `users/ada`.
         let is_below = own.0.strip_prefix(self.to).is_some_and(|rest| rest.starts_with('/'));
-        let index = last_segment(if is_below { self.to } else { own.0 }, false);
-        index.filter(|_| self.strength == Strength::Yielding)
+        last_segment(if is_below { self.to } else { own.0 }, false)
     }
 }
 

@@ -1,7 +1,8 @@
 //! Judges a request in all spellings that lead to its object.
 //!
 //! The rules must allow the path as it was sent, as in Vault. They must also allow the path as the
-//! endpoint reads it: without a final slash, and in any case. No rule may deny a twin.
+//! endpoint reads it: without a final slash, and in any case. No rule may deny a twin, and the
+//! request must meet the restrictions for twins with the same handler.
 
 use std::sync::Arc;
 
@@ -60,6 +61,12 @@ impl Acl {
             Ok(())
         })?;
         let mut grant = grant.ok_or(Refusal::NoRule)?;
+        if rules.limits_twins {
+            for twin in &spellings.twins {
+                requires_wrapping |=
+                    self.check_restrictions(request, twin, spellings, &mut report)?;
+            }
+        }
         grant.requires_wrapping = requires_wrapping;
         grant.controls_twins = self.controls_twins(rules, request, &spellings.twins);
         if rules.has_denials && !spellings.twins.is_empty() {
@@ -170,6 +177,37 @@ impl Acl {
             refusing(reading);
             Err(Refusal::Denied)
         })
+    }
+
+    /// Fails if a request violates the restrictions for a twin with the same handler. Otherwise,
+    /// reports whether they require response wrapping.
+    fn check_restrictions(
+        &self,
+        request: &AccessRequest<'_>,
+        twin: &Twin,
+        spellings: &Spellings,
+        mut refusing: impl FnMut(Reading<'_>),
+    ) -> Result<bool, Refusal> {
+        let Some(segment) = twin.exempting_segment else { return Ok(false) };
+        let segment = segment + self.prefix.matches('/').count();
+        let mut requires_wrapping = false;
+        self.each_reading(&twin.path, request.capability, spellings, |reading| {
+            let rule = reading.rules.permitting(reading.path, request.capability).ok();
+            let Some(rule) = rule.filter(|it| it.restrictions.limits_twins()) else {
+                return Ok(());
+            };
+            let requested = reading.spell(&self.full(request.path));
+            let is_exempt = reading.rules.find(&requested, request.capability).is_some_and(|own| {
+                is_exception((&own.pattern, &requested), (&rule.pattern, reading.path), segment)
+            });
+            // A rule for both paths has already judged the request, or a narrower rule replaces it.
+            if is_exempt || Pattern::new(&rule.pattern).matches(requested.trim_end_matches('/')) {
+                return Ok(());
+            }
+            requires_wrapping |= rule.restrictions.check_wrapping(None).is_err();
+            rule.restrictions.check_twin(request).inspect_err(|_| refusing(reading))
+        })?;
+        Ok(requires_wrapping)
     }
 
     /// Calls `check` for each spelling of a path, until it fails. The root policy needs no check.

@@ -123,7 +123,7 @@ impl Target<'_> {
     ) -> logical::Spellings {
         // Twins need allocations, and most tokens have no rule for which they matter.
         let needs_twins =
-            self.endpoint.has_protecting_twins || (self.endpoint.has_twins && acl.has_denials());
+            self.endpoint.has_protecting_twins || (self.endpoint.has_twins && acl.affects_twins());
         self.mount.spellings(self.path, &self.endpoint, needs_twins.then_some(parameters))
     }
 
