@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::{Acl, ListFilter};
+use crate::{Acl, Capability, ListFilter};
 
 /// Proof that a request is allowed. [`decide`](crate::decide) is the only source of grants.
 ///
@@ -14,8 +14,8 @@ pub struct Grant {
     policies: Option<Arc<[String]>>,
     root: bool,
     pub(crate) controls_twins: bool,
-    /// The policies of the caller, if they deny anything and the request has twins.
-    pub(crate) denials: Option<Arc<Acl>>,
+    /// The policies of the caller, if they deny anything, and the capability of the request.
+    pub(crate) denials: Option<Arc<(Acl, Capability)>>,
     pub(crate) requires_wrapping: bool,
     page_limit: Option<u64>,
     list_filter: Option<Arc<ListFilter>>,
@@ -71,11 +71,10 @@ impl Grant {
     }
 
     /// Reports whether a rule denies the path `{folder}{name}/{rest}` by one of an object's `names`,
-    /// which only the handler knows. A rule that allows it by the name `sent` is an exception. The
-    /// result is always `false` for an endpoint without twins.
+    /// which only the handler knows. A rule that allows it by the name `sent` is an exception.
     pub fn denies_other_name(&self, folder: &str, sent: &str, names: &[&str], rest: &str) -> bool {
-        let Some(acl) = &self.denials else { return false };
-        let denies = |name: &str| acl.denies_by_name(folder, name, rest);
+        let Some((acl, capability)) = self.denials.as_deref() else { return false };
+        let denies = |name: &str| acl.denies_by_name(folder, name, rest, *capability);
         denies(sent) != Some(false)
             && names.iter().any(|it| *it != sent && denies(it) == Some(true))
     }

@@ -1,6 +1,7 @@
 //! Issuers and their keys: the certificates with which a mount signs.
 
 mod defaults;
+pub(crate) mod denials;
 mod expiry;
 mod fetch;
 mod import;

@@ -59,6 +59,10 @@ impl Engine for Pki {
         routes.internal_task(run);
     }
 
+    async fn check_other_names(call: logical::Call<'_>) -> Result<()> {
+        issuers::denials::check_path(call).await
+    }
+
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
         let peeked = logical::PeekView(call.view);
         self.expiry.set(call.mount, &*issuers::Issuers::load(&peeked).await?);

@@ -56,7 +56,7 @@ async fn export(_: &Transit, cx: Context<'_>, input: Input) -> Result<Reply<Expo
     let mut keys = BTreeMap::new();
     for number in selected(&source, version)? {
         budget::spend(VERSION_UNITS).await;
-        check_denials(&cx, &folder, version, number)?;
+        check_denials(&cx, &folder, number)?;
         let secret = &source.version(number)?.secret;
         if secret.is_empty() {
             let text = format!("version {number} has only a public key; export another version");

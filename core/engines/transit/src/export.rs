@@ -76,16 +76,16 @@ async fn export(_: &Transit, cx: Context<'_>, input: Export) -> Result<Reply<Exp
     let mut keys = BTreeMap::new();
     for number in numbers {
         budget::spend(if key.kind.pair().is_some() { PRIVATE_KEY_UNITS } else { 1 }).await;
-        check_denials(&cx, &folder, &input.version, number)?;
+        check_denials(&cx, &folder, number)?;
         keys.insert(number.to_string(), text(&key, number, part, &input.format)?);
     }
     Reply::new(&Exported { name: input.name, kind: key.kind.name(), keys })
 }
 
-/// Fails if a policy denies the path `{folder}{number}`. The request selects this version with
-/// `sent`, which can also be `latest`, `v1`, `01`, or empty for all versions.
-pub(crate) fn check_denials(cx: &Context<'_>, folder: &str, sent: &str, number: u32) -> Result<()> {
-    match cx.grant.denies_other_name(folder, sent, &[number.to_string().as_str()], "") {
+/// Fails if a policy denies the path `{folder}{number}`. A rule for another name of the version,
+/// such as `latest` or `v1`, makes no exception.
+pub(crate) fn check_denials(cx: &Context<'_>, folder: &str, number: u32) -> Result<()> {
+    match cx.grant.denies_other_name(folder, "", &[number.to_string().as_str()], "") {
         true => Err(Error::new(
             Code::PermissionDenied,
             format!("permission denied: a policy denies version {number}; export another version"),

@@ -146,6 +146,9 @@ impl<E: Engine> Backend for Mounted<E> {
         }
         let (endpoint, pattern) = self.find(call.path).ok_or_else(Error::unsupported_path)?;
         let route = endpoint.route(call.operation).ok_or_else(Error::unsupported_operation)?;
+        if call.grant.has_denials() {
+            E::check_other_names(call).await?;
+        }
         check_body(&endpoint.info, &call)?;
         let info = EndpointInfo { is_patch: call.operation == Operation::Patch, ..endpoint.info };
         let values = Values::convert(&info, &call.request.data, pattern, call.path)?;

@@ -84,6 +84,13 @@ pub trait Engine: Send + Sync + Sized + 'static {
         false
     }
 
+    /// Fails if a policy denies the object in the path under another name, which only the engine
+    /// knows. This runs before each handler, if the caller has a rule with `deny`.
+    fn check_other_names(call: Call<'_>) -> impl Future<Output = Result<()>> + Send {
+        let _ = call;
+        async { Ok(()) }
+    }
+
     /// Answers an authorized request before its endpoint is looked up, for a rule that holds for
     /// many endpoints. `None` passes the request on.
     fn intercept(call: &Call<'_>) -> Option<Result<Reply<Nothing>>> {

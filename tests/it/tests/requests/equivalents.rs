@@ -185,3 +185,30 @@ async fn a_rule_can_close_an_older_name_and_holds_for_each_other_name() {
         assert_eq!(reply.status, status, "{name} {value}");
     }
 }
+
+#[tokio::test]
+async fn a_denied_issuer_or_key_is_managed_under_none_of_its_names() {
+    let world = World::with(&["pki"]).await;
+    let body = json!({"common_name": "a", "issuer_name": "a", "key_name": "a", "key_type": "ec"});
+    let root = world.json("root", "POST pki/root/generate/internal", body).await;
+    for (method, kind, denied, end, status) in [
+        ("GET", "issuer", "a", "", 403),
+        ("GET", "issuer", "a/*", "", 200),
+        ("GET", "issuer", "a/*", "/json", 200),
+        ("DELETE", "issuer", "a", "/", 403),
+        ("POST", "issuer", "a/*", "/revoke", 403),
+        ("POST", "issuer", "a/*", "/resign-crls", 403),
+        ("POST", "issuer", "a/*", "/sign-revocation-list", 403),
+        ("POST", "issuer", "a/*", "/acme/new-eab", 403),
+        ("POST", "key", "a", "", 403),
+        ("GET", "key", "b", "", 200),
+    ] {
+        let token = world.token_except("pki/*", &format!("pki/{kind}/{denied}")).await;
+        for reference in [root["data"][format!("{kind}_id")].as_str().unwrap(), "default"] {
+            let line = format!("{method} pki/{kind}/{reference}{end}");
+            assert_eq!(world.send(&token, &line, json!({})).await.status, status, "{line}");
+        }
+    }
+    let token = world.token(&["pki/key/default read", "pki/key/a deny"]).await;
+    world.check(&token, "GET pki/key/default", 200).await;
+}

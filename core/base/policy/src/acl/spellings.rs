@@ -69,20 +69,27 @@ impl Acl {
         }
         grant.requires_wrapping = requires_wrapping;
         grant.controls_twins = self.controls_twins(rules, request, &spellings.twins);
-        if rules.has_denials && !spellings.twins.is_empty() {
-            grant.denials = Some(Arc::new(self.below("")));
+        if rules.has_denials {
+            grant.denials = Some(Arc::new((self.below(""), capability)));
         }
         Ok(grant)
     }
 
     /// Reports whether the rule for `{folder}{name}/{rest}` denies. Returns `None` if the rule has only
-    /// a wildcard for the name, or neither denies nor allows updates.
-    pub(crate) fn denies_by_name(&self, folder: &str, name: &str, rest: &str) -> Option<bool> {
+    /// a wildcard for the name, or neither denies nor has the capability.
+    pub(crate) fn denies_by_name(
+        &self,
+        folder: &str,
+        name: &str,
+        rest: &str,
+        capability: Capability,
+    ) -> Option<bool> {
         let Table::Rules(rules) = &*self.table else { return None };
         let folder = self.full(folder);
-        let rule = rules.find(&format!("{folder}{name}/{rest}"), Capability::Update)?;
+        let slash = if rest.is_empty() { "" } else { "/" };
+        let rule = rules.find(&format!("{folder}{name}{slash}{rest}"), capability)?;
         let is_named = spelled(&rule.pattern).nth(folder.matches('/').count()) != Some(0);
-        let decides = rule.set.denies() || rule.set.contains(Capability::Update);
+        let decides = rule.set.denies() || rule.set.contains(capability);
         (is_named && decides).then_some(rule.set.denies())
     }
 

@@ -6,7 +6,7 @@ use sdk::{Context, Error, Result, View};
 use x509_cert::AlgorithmIdentifier;
 
 use super::{
-    DEFAULT, Issuer, Issuers, Usage,
+    Issuer, Issuers, Usage,
     records::{PRIVATE_KEYS, ParsedKey},
 };
 use crate::x509::{Certificate, Key, Parent, Scheme, Serial, Template, Urls};
@@ -23,29 +23,6 @@ pub(crate) struct Signer {
 impl PartialEq for Signer {
     fn eq(&self, other: &Self) -> bool {
         self.issuer.certificate.der == other.issuer.certificate.der && self.urls == other.urls
-    }
-}
-
-impl Issuers {
-    /// Fails if a policy denies a signing request under another name of its issuer. Only the engine
-    /// knows that an ID, a name and `default` are the same issuer.
-    pub(crate) fn check_denials(&self, cx: &Context<'_>, reference: &str) -> Result<()> {
-        if !cx.grant.has_denials() {
-            return Ok(());
-        }
-        let record = &self.get(reference)?.record;
-        let default = if record.id == self.default_id { DEFAULT } else { "" };
-        let mut names = vec![record.id.as_str(), record.name.as_str(), default];
-        names.retain(|name| !name.is_empty());
-        let path = cx.path.trim_end_matches('/');
-        let after_issuer = path.strip_prefix("issuer/").and_then(|rest| rest.split_once('/'));
-        let rest = after_issuer.map_or(path.trim_start_matches("root/"), |(_, rest)| rest);
-        let folder = format!("{}issuer/", cx.mount.path);
-        let denies = |rest: &str| cx.grant.denies_other_name(&folder, reference, &names, rest);
-        match denies(rest) || (rest.starts_with("sign-verbatim/") && denies("sign-verbatim")) {
-            true => Err(Error::denied()),
-            false => Ok(()),
-        }
     }
 }
 

@@ -1,0 +1,52 @@
+//! Applies a `deny` to all references of an issuer or key: its ID, its name and `default`.
+
+use logical::Call;
+use sdk::{Error, Result};
+
+use super::{DEFAULT, Issuers, Records};
+
+/// Fails if a policy denies the issuer or key in the path under another reference. The handler
+/// reports an unknown reference.
+pub(crate) async fn check_path(call: Call<'_>) -> Result<()> {
+    let Some((kind, rest)) = call.path.split_once('/') else { return Ok(()) };
+    let reference = rest.split('/').next().unwrap_or_default();
+    if kind == "issuer" {
+        Issuers::load(call.view).await?.check_denials(&call, reference)?;
+    } else if kind == "key" {
+        let records = Records::load(call.view).await?;
+        let Ok(key) = records.key(reference) else { return Ok(()) };
+        let names = references(&key.id, &key.name, &records.default_key);
+        let folder = format!("{}key/", call.mount.path);
+        if call.grant.denies_other_name(&folder, reference, &names, "") {
+            return Err(Error::denied());
+        }
+    }
+    Ok(())
+}
+
+impl Issuers {
+    /// Fails if a policy denies a request under another reference of its issuer.
+    pub(crate) fn check_denials(&self, call: &Call<'_>, reference: &str) -> Result<()> {
+        if !call.grant.has_denials() {
+            return Ok(());
+        }
+        let Ok(issuer) = self.get(reference) else { return Ok(()) };
+        let names = references(&issuer.record.id, &issuer.record.name, &self.default_id);
+        let path = call.path.trim_end_matches('/');
+        let rest = match path.strip_prefix("issuer/") {
+            Some(below) => below.split_once('/').map_or("", |(_, rest)| rest),
+            None => path.trim_start_matches("root/"),
+        };
+        let folder = format!("{}issuer/", call.mount.path);
+        let denies = |rest: &str| call.grant.denies_other_name(&folder, reference, &names, rest);
+        match denies(rest) || (rest.starts_with("sign-verbatim/") && denies("sign-verbatim")) {
+            true => Err(Error::denied()),
+            false => Ok(()),
+        }
+    }
+}
+
+fn references<'a>(id: &'a str, name: &'a str, default_id: &str) -> Vec<&'a str> {
+    let default = if id == default_id { DEFAULT } else { "" };
+    [id, name, default].into_iter().filter(|it| !it.is_empty()).collect()
+}
