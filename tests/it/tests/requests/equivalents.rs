@@ -212,3 +212,27 @@ async fn a_denied_issuer_or_key_is_managed_under_none_of_its_names() {
     let token = world.token(&["pki/key/default read", "pki/key/a deny"]).await;
     world.check(&token, "GET pki/key/default", 200).await;
 }
+
+#[tokio::test]
+async fn restrictions_hold_for_each_route_with_the_same_handler() {
+    let world = World::with(&["pki"]).await;
+    let open = json!({"capabilities": ["update"]});
+    let limited =
+        json!({"capabilities": ["update"], "denied_parameters": {"ttl": [], "pem_bundle": []}});
+    let wrapped = json!({"capabilities": ["update"], "min_wrapping_ttl": "1m"});
+    let (root, twin) = ("pki/root/sign-intermediate", "pki/issuer/default/sign-intermediate");
+    for (rules, path, name, status) in [
+        (json!({"pki/*": open, root: limited}), twin, "ttl", 403),
+        (json!({"pki/*": open, twin: limited}), root, "ttl", 403),
+        (json!({"pki/*": open, root: limited}), twin, "csr", 400),
+        (json!({"pki/*": open, root: wrapped}), twin, "csr", 403),
+        (json!({twin: open, root: limited}), twin, "ttl", 400),
+        (json!({"pki/issuer/*": open, "pki/*": limited}), twin, "ttl", 400),
+        (json!({"pki/*": open, "pki/config/issuers": wrapped}), "pki/root/replace", "default", 400),
+        (json!({"pki/*": limited}), "pki/config/ca", "certificate", 403),
+    ] {
+        let token = world.token_of(rules.clone()).await;
+        let reply = world.send(&token, &format!("POST {path}"), json!({ name: "1h" })).await;
+        assert_eq!(reply.status, status, "{rules} {path} {name}");
+    }
+}

@@ -25,6 +25,7 @@ pub(super) struct Input {
     /// CA certificates as PEM, and private keys without a passphrase if the path takes keys.
     pem_bundle: Sensitive,
     /// The same as `pem_bundle`, but only for certificates.
+    #[schemars(extend("x-stands-for" = "pem_bundle"))]
     certificate: Sensitive,
 }
 
