@@ -64,7 +64,7 @@ async fn remount(sys: &Services, cx: Context<'_>, input: Move) -> Result<Reply<M
     let mounts = sys.mounts()?;
     let is_local = mounts.at(&from).is_some_and(|mount| mount.record.local);
     let warnings = mounts.at(&from).map(|mount| survivors::of_move(&mount)).unwrap_or_default();
-    mounts.remount(cx.view, &from, &to).await?;
+    mounts.remount(cx.view, &from, &to, cx.now.as_microsecond()).await?;
     mounts.check_no_namespace(cx.view, &to).await?;
     // The mount still exists afterwards, so a backend that fails need not prevent the move.
     sys.leases.revoke_prefix(cx.view, &from, RevokeMode::Queued, cx.now).await?;

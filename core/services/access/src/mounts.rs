@@ -41,6 +41,12 @@ pub trait MountLookup: Send + Sync {
         None
     }
 
+    /// Returns the time of the last move of the auth method that handles a path.
+    fn last_move(&self, path: &str) -> Option<Timestamp> {
+        let _ = path;
+        None
+    }
+
     /// Returns the enabled auth method with an accessor.
     fn auth_method(&self, accessor: &str) -> Option<AuthMount> {
         let _ = accessor;

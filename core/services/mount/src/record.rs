@@ -40,6 +40,10 @@ pub struct MountRecord {
     /// finished may remain there.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former_paths: Vec<String>,
+    /// Time of the last move of an auth method, in microseconds since 1970. Older batch tokens are
+    /// invalid, even if the auth method has returned to their path.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moved_micros: Option<i64>,
     /// Whether an external plugin serves the mount. A built-in type of the same name could not read
     /// its data.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -69,6 +73,7 @@ impl MountRecord {
             seal_wrap: false,
             external_entropy_access: false,
             former_paths: Vec::new(),
+            moved_micros: None,
             is_external: false,
             plugin_uuid: String::new(),
             is_held: false,

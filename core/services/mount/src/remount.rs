@@ -18,7 +18,13 @@ impl MountTable {
     /// data, its accessor and its open backend.
     ///
     /// The caller revokes the leases and tokens below `from` in the same transaction.
-    pub async fn remount(&self, view: &dyn View, from: &str, to: &str) -> Result<()> {
+    pub async fn remount(
+        &self,
+        view: &dyn View,
+        from: &str,
+        to: &str,
+        now_micros: i64,
+    ) -> Result<()> {
         self.check_undamaged()?;
         let (catalog, routes) = (self.catalog()?, self.begin(view).await?);
         let is_protected = |path: &str| match path.strip_prefix(MountClass::Auth.prefix()) {
@@ -47,6 +53,7 @@ impl MountTable {
         record.former_paths.retain(|former| former != from && former != to);
         record.former_paths.insert(0, from.to_owned());
         record.former_paths.truncate(FORMER_PATHS_MAX);
+        record.moved_micros = (mount.class == MountClass::Auth).then_some(now_micros);
         let kind = catalog.of(mount.class, &record);
         let moved: Arc<Mount> = Arc::new(mount.with_record(record, kind, self.system));
         put_record(view, moved.class, &moved.record)?;

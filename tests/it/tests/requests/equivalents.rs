@@ -236,3 +236,21 @@ async fn restrictions_hold_for_each_route_with_the_same_handler() {
         assert_eq!(reply.status, status, "{rules} {path} {name}");
     }
 }
+
+#[tokio::test]
+async fn a_batch_token_stays_invalid_when_its_auth_method_moves_back() {
+    let world = World::with(&["auth/approle"]).await;
+    let role = json!({"token_type": "batch", "bind_secret_id": false, "role_id": "a",
+        "token_bound_cidrs": "127.0.0.0/8"});
+    world.put("auth/approle/role/a", role).await;
+    for _ in 0..2 {
+        let login = world.json("root", "POST auth/approle/login", json!({"role_id": "a"})).await;
+        let token = login["auth"]["client_token"].as_str().unwrap();
+        let line = "GET auth/token/lookup-self";
+        assert_eq!(world.json(token, line, json!({})).await["data"]["type"], "batch");
+        for (from, to) in [("auth/approle", "auth/other"), ("auth/other", "auth/approle")] {
+            world.put("sys/remount", json!({"from": from, "to": to})).await;
+            assert_eq!(world.send(token, line, json!({})).await.status, 403, "{to}");
+        }
+    }
+}

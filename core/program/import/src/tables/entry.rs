@@ -103,6 +103,7 @@ impl TableEntry {
             seal_wrap: rest.take("seal_wrap")?,
             external_entropy_access: rest.take("external_entropy_access")?,
             former_paths: Vec::new(),
+            moved_micros: None,
             is_external,
             is_held: false,
             plugin_uuid: rest.take("backend_aware_uuid")?,

@@ -38,6 +38,11 @@ impl MountLookup for NodeMounts {
         self.find(path).map(|(mount, _)| mount.info.accessor.clone())
     }
 
+    fn last_move(&self, path: &str) -> Option<Timestamp> {
+        let (mount, _) = self.find(path)?;
+        Timestamp::from_microsecond(mount.record.moved_micros?).ok()
+    }
+
     fn auth_method(&self, accessor: &str) -> Option<AuthMount> {
         let mount = self.mounts.upgrade()?.by_accessor(accessor)?;
         let (path, kind) = (mount.path().to_owned(), mount.record.kind.clone());

@@ -44,7 +44,8 @@ impl Tokens {
             Some(_) => self.mounts.accessor(&entry.path) == entry.mount_accessor,
             None => self.mounts.limits(&entry.path).is_some(),
         };
-        if !entry.is_live(now) || !has_mount {
+        let has_moved = self.mounts.last_move(&entry.path).is_some_and(|it| entry.created < it);
+        if !entry.is_live(now) || !has_mount || has_moved {
             return Ok(None);
         }
         if entry.parent.is_empty() {

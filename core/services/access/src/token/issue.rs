@@ -145,6 +145,10 @@ impl Tokens {
         entry.renewable = false;
         entry.created = whole_seconds(entry.created);
         entry.set_ttl(entry.ttl);
+        // Neither the rounding nor a slow clock may date a new token before the last move.
+        if let Some(moved) = self.mounts.last_move(&entry.path) {
+            entry.created = entry.created.max(moved);
+        }
         let token = self.seal_batch(&entry)?;
         // Requests with a longer token would be refused.
         if token.expose().len() > TOKEN_BYTES_MAX {
