@@ -38,6 +38,7 @@ impl Engine for AppRole {
     const HELP: &'static str = "Logs programs in with a role ID and a secret ID. Create a role at \
                                 role/<name>, read role/<name>/role-id, and write to \
                                 role/<name>/secret-id. Programs send both IDs to login.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     const HAS_LOGIN_ROLES: bool = true;
 

@@ -43,6 +43,7 @@ struct Aws {
 impl Engine for Aws {
     const HELP: &'static str = "Logs IAM users and roles in with a signed request. Bind them at \
                                 role/<name>. The settings at config/ are optional.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_LOGIN_ROLES: bool = true;
 
     fn routes(routes: &mut Routes<Self>) {

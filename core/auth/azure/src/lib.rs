@@ -33,6 +33,7 @@ impl Engine for Azure {
     const HELP: &'static str = "Logs managed identities and service principals of Azure in with an \
                                 access token. Name the tenant at config, and bind identities at \
                                 role/<name>.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_LOGIN_ROLES: bool = true;
 
     fn routes(routes: &mut Routes<Self>) {

@@ -33,6 +33,7 @@ impl Engine for CertMethod {
     const HELP: &'static str = "Logs clients in with their TLS certificates. A role at \
                                 certs/<name> trusts an authority or one certificate. The lists at \
                                 crls/<name> revoke certificates.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_LOGIN_ROLES: bool = true;
 
     fn routes(routes: &mut Routes<Self>) {

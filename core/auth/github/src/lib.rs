@@ -24,6 +24,7 @@ impl Engine for GitHub {
     const HELP: &'static str = "Logs the members of a GitHub organization in with a personal access \
                                 token. Name the organization at config, and give policies to its \
                                 teams at map/teams/<team>.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     fn routes(routes: &mut Routes<Self>) {
         routes.at("login", "Logs a user in.").login(login::login);

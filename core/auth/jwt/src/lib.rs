@@ -29,6 +29,7 @@ impl Engine for JwtAuth {
     const HELP: &'static str = "Logs programs in with a JSON web token, and people with a browser \
                                 and an OpenID provider. Name the keys or the provider at config, \
                                 and create roles at role/<name>.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_LOGIN_ROLES: bool = true;
 
     fn routes(routes: &mut Routes<Self>) {

@@ -24,6 +24,7 @@ struct Kubernetes;
 impl Engine for Kubernetes {
     const HELP: &'static str = "Logs pods in with the token of their service account. Name the \
                                 cluster at config, and bind service accounts at role/<name>.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_LOGIN_ROLES: bool = true;
 
     fn routes(routes: &mut Routes<Self>) {

@@ -31,6 +31,7 @@ impl Engine for LdapMethod {
     const HELP: &'static str = "Logs users in with their password in an LDAP directory. Describe \
                                 the directory at config, and give policies to its groups at \
                                 groups/<name>. Users log in at login/<name>.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     fn routes(routes: &mut Routes<Self>) {
         routes.at("login/:username*", "Logs a user in.").ignoring_case().login(login::login);

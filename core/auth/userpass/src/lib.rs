@@ -21,6 +21,7 @@ struct Userpass;
 impl Engine for Userpass {
     const HELP: &'static str = "Logs users in with a name and a password. Create users at \
                                 users/<name>. They log in at login/<name>.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     fn routes(routes: &mut Routes<Self>) {
         routes.at("login/:username", "Logs a user in.").ignoring_case().login(login::login);

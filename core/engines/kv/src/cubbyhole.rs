@@ -26,6 +26,7 @@ struct Cubbyhole;
 impl Engine for Cubbyhole {
     const HELP: &'static str = "Gives each token a private storage. No other token can read it, \
         not even a root token. The data is deleted when the token expires or is revoked.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_FOLDERS: bool = true;
 
     fn routes(routes: &mut Routes<Self>) {

@@ -41,6 +41,7 @@ impl Engine for Ssh {
                                 create a key at config/ca and a role at roles/<role>, and send \
                                 public keys to sign/<role>. Passwords come from creds/<role>, and \
                                 hosts check them at verify.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     fn routes(routes: &mut Routes<Self>) {
         issuers::routes(routes);

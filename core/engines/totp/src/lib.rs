@@ -30,6 +30,7 @@ impl Engine for Totp {
     const HELP: &'static str = "Generates and verifies time-based one-time codes. Create or import \
                                 a key at keys/<name>. Read code/<name> to get a code, and write to \
                                 it to verify a code.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     fn routes(routes: &mut Routes<Self>) {
         keys::routes(routes);

@@ -41,6 +41,7 @@ pub(crate) struct Transit {
 impl Engine for Transit {
     const HELP: &'static str = "Encrypts, decrypts, signs and verifies data with named keys. The \
                                 engine stores the keys, but not the data.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const SEGMENT_DEFAULTS: &'static [(&'static str, &'static str)] = &[("version", "latest")];
 
     fn routes(routes: &mut Routes<Self>) {

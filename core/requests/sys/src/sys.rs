@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use logical::{Backend, BackgroundCall, Call, Error, Operation, Result};
-use sdk::{Engine, Flag, Reply, Routes};
+use sdk::{Engine, Reply, Routes};
 
 use crate::{
     Services, audit_devices, autopilot, capabilities, connectivity, explain, host_info, in_flight,
@@ -34,7 +34,6 @@ const NO_TRAILING_SLASH: &[&str] = &["audit/", "auth/", "mounts/"];
 impl Engine for Services {
     const HELP: &'static str = "The system backend administers the server: mounts, policies, \
         leases, audit devices, response wrapping, keys, seals and the cluster.";
-    const FLAGS: &'static [Flag] = &[];
 
     fn routes(routes: &mut Routes<Self>) {
         mounts::routes(routes);

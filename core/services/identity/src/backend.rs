@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use logical::{BackgroundCall, Result, View};
-use sdk::{Context, Engine, Flag, Routes};
+use sdk::{Context, Engine, Routes};
 
 use crate::{Identities, Profile, chores, endpoints, mfa, oidc};
 
@@ -35,11 +35,10 @@ impl IdentityBackend {
     }
 }
 
+// Standbys serve few endpoints below `oidc/`, whose default issuer is the active node's address.
 impl Engine for IdentityBackend {
     const HELP: &'static str = "Manages entities, their aliases and groups, and issues identity \
                                 tokens. An entity is a person or an application that logs in.";
-    // Most endpoints below `oidc/` use the address of the active node as the default issuer.
-    const FLAGS: &'static [Flag] = &[];
 
     fn routes(routes: &mut Routes<Self>) {
         endpoints::routes(routes);

@@ -13,9 +13,9 @@ pub trait Engine: Send + Sync + Sized + 'static {
     /// What the engine does, in a few sentences for `path-help`.
     const HELP: &'static str;
 
-    /// The flags that all endpoints have. An engine whose answers depend on the node sets none here,
-    /// and names [`Flag::OnStandbys`] at each endpoint that a standby may serve.
-    const FLAGS: &'static [Flag] = &[Flag::OnStandbys];
+    /// The flags that all endpoints have. An engine whose answers never depend on the node names
+    /// [`Flag::OnStandbys`] here.
+    const FLAGS: &'static [Flag] = &[];
 
     /// Whether logins use roles, which [`login_role`](Self::login_role) finds.
     const HAS_LOGIN_ROLES: bool = false;

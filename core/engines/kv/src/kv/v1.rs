@@ -31,6 +31,7 @@ struct Kv1;
 impl Engine for Kv1 {
     const HELP: &'static str = "Stores secrets as JSON objects, without versions. A field ttl in a \
         secret tells clients how often to read it again; the secret does not expire.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_FOLDERS: bool = true;
 
     fn routes(routes: &mut Routes<Self>) {

@@ -42,6 +42,7 @@ impl Engine for Kv2 {
     const HELP: &'static str = "Stores secrets as JSON objects, and keeps their earlier versions. \
         A deleted version can be restored until it is destroyed. With check-and-set, a write \
         succeeds only if nobody has changed the secret in the meantime.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_FOLDERS: bool = true;
 
     fn routes(routes: &mut Routes<Self>) {

@@ -28,6 +28,7 @@ pub(crate) fn kind(class: MountClass) -> BackendType {
 
 impl Engine for Open {
     const HELP: &'static str = "Accepts every login.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     fn routes(routes: &mut Routes<Self>) {
         routes.at("login", "Logs in.").login(log_in);

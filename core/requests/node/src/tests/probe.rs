@@ -13,6 +13,7 @@ struct Probe;
 
 impl Engine for Probe {
     const HELP: &'static str = "Returns what it gets.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     fn routes(routes: &mut Routes<Self>) {
         routes.at("open", "Echoes.").auth(PathAuth::None).body("application/x-a", 8).write(echo);

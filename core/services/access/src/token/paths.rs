@@ -118,6 +118,7 @@ struct TargetToken {
 
 impl Engine for TokenBackend {
     const HELP: &'static str = "Creates, looks up, renews and revokes tokens.";
+    const FLAGS: &'static [Flag] = &[Flag::OnStandbys];
 
     fn routes(routes: &mut Routes<Self>) {
         creations(routes);

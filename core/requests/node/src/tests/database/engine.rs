@@ -176,6 +176,7 @@ struct Session(String);
 
 impl Engine for DatabaseEngine {
     const HELP: &'static str = "Creates users of a simulated database.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     fn routes(routes: &mut Routes<Self>) {
         routes.at("creds/app", "Creates a user.").read(Self::create_user).writes(Writes::Local);

@@ -36,6 +36,7 @@ pub(crate) fn kind() -> BackendType {
 
 impl Engine for Directory {
     const HELP: &'static str = "Accepts every user.";
+    const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     fn routes(routes: &mut Routes<Self>) {
         routes.resource("users/:name", "Manages a user.", Resource::new(USERS));
