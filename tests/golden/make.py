@@ -558,6 +558,38 @@ def recovery() -> None:
     Path("out/facts.json").write_text(json.dumps(server.facts, indent=1))
 
 
+def revocation() -> None:
+    """Saves tokens of an auth method that has moved and returned, a compressed secret and a wrapped raw response."""
+    server = Server('storage "file" { path = "out/data" }')
+    tokens, user = server.facts["tokens"], {"password": "secret", "token_ttl": "800000h", "token_policies": "parent"}
+    server.write("sys/policies/acl/parent", {"policy": 'path "auth/token/create" { capabilities = ["update"] }'})
+    server.write("sys/auth/staff", {"type": "userpass"})
+
+    def log_in(name: str, kind: str) -> None:
+        server.write(f"auth/staff/users/{name}", {**user, "token_type": kind})
+        tokens[name] = server.write(f"auth/staff/login/{name}", {"password": "secret"})["auth"]["client_token"]
+
+    def move(source: str, target: str) -> None:
+        server.write("sys/remount", {"from": source, "to": target})
+        wait(lambda: server.send("GET", f"{target}/users/before")[0] == 200)
+
+    log_in("before", "batch")
+    move("auth/staff", "auth/other"), move("auth/other", "auth/staff")
+    log_in("after", "batch"), log_in("ada", "service")
+    server.facts["login_time"] = server.write("auth/token/lookup-self", method="GET", token="ada")["data"]["creation_time"]
+    wait(lambda: time.time() > server.facts["login_time"] + 2)
+    server.create_token("child", token="ada", policies=["default"])
+    server.write("auth/token/renew-self", {"increment": "700000h"}, token="child")
+    tokens["wrapped"] = server.write("sys/in-flight-req", method="GET", **{"X-Vault-Wrap-TTL": "700000h"})["wrap_info"]["token"]
+    # The second version fits into an entry of 1 MiB, but not together with the metadata.
+    server.write("sys/mounts/kv", {"type": "kv-v2"})
+    server.write("kv/data/large", {"data": {"k": "first"}})
+    server.write("kv/metadata/large", {"custom_metadata": {str(n): "m" * 500 for n in range(20)}})
+    server.write("kv/data/large", {"data": {"k": "v" * 1_040_000}})
+    server.stop()
+    Path("out/facts.json").write_text(json.dumps(server.facts, indent=1))
+
+
 def imported() -> None:
     """Saves the result of importing a snapshot of the program `vault`. Vault has issued all its tokens."""
     os.mkdir("raft")
@@ -590,7 +622,8 @@ def vault():
 PROGRAM, FOLDER = (Path(argument).resolve() for argument in sys.argv[1:3])
 FOLDER.mkdir(exist_ok=True)
 STORES = {make.__name__: make for make in [file, static, seals, raft, etcd, postgresql, mysql, dynamodb, logins, secondaries,
-                                           moved, engines, plugins, programs, providers, mfa, rollback, recovery, imported, vault]}
+                                           moved, engines, plugins, programs, providers, mfa, rollback, recovery, revocation,
+                                           imported, vault]}
 for store in sys.argv[3:]:
     with tempfile.TemporaryDirectory() as work, contextlib.chdir(work), contextlib.ExitStack() as CLEANUP:
         os.mkdir("out")

@@ -13,6 +13,7 @@ mod newer;
 mod plugins;
 mod providers;
 mod releases;
+mod revocation;
 mod seal_status;
 mod secondaries;
 mod upgrade;

@@ -139,3 +139,20 @@ fn check_size(parameter: &str, size: usize, max: usize, unit: &str) -> Result<()
 fn after(time: Timestamp, duration: Duration) -> Timestamp {
     time.checked_add(duration).unwrap_or(Timestamp::MAX)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::Task;
+
+    #[test]
+    fn stored_deletions_keep_their_format() {
+        for stored in [
+            r#"{"delete_user":"a"}"#,
+            r#"{"delete_leased_user":{"username":"a","mark":"m"}}"#,
+            r#"{"delete_leased_user":{"username":"a","search_until":"2026-12-30T18:00:00Z"}}"#,
+        ] {
+            let task: Task = serde_json::from_str(stored).unwrap();
+            assert_eq!(serde_json::to_string(&task).unwrap(), stored);
+        }
+    }
+}

@@ -1,6 +1,6 @@
 //! Accounts that have several names.
 
-use sdk::{Lockout, testing::Kit};
+use sdk::{Lockout, View, testing::Kit};
 use serde_json::json;
 use testkit::slapd::Slapd;
 
@@ -109,4 +109,21 @@ async fn an_address_that_exceeds_the_size_limit_of_a_search_prevents_no_login() 
     }
     assert!(login(&mut kit, "bob").await.unwrap().alias_candidates.is_empty());
     assert_fails(login(&mut kit, "none@example.org").await, REFUSAL);
+}
+
+#[tokio::test]
+async fn stored_names_open() {
+    let slapd = Slapd::start();
+    let kit = by_uid_or_mail(&slapd).await;
+    // Only a confirmed record replaces the lookup in the directory, which has neither stored name.
+    for (record, is_used) in [
+        (r#"{"names":["ada","second"],"is_unconfirmed":false,"former":["earlier"]}"#, true),
+        (r#"{"names":["ada","second"],"is_unconfirmed":true}"#, false),
+        ("{}", false),
+    ] {
+        kit.storage.local().put("known/ada", record.into()).unwrap();
+        let names = kit.backend.user_names(&kit.storage, "ada").await.unwrap();
+        let found = ["second", "earlier", MAIL].map(|name| names.iter().any(|it| it == name));
+        assert_eq!(found, [is_used, is_used, !is_used], "{record}");
+    }
 }

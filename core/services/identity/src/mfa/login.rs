@@ -451,3 +451,19 @@ fn verify(
     memo.insert(Passed, ());
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::PendingLogin;
+
+    #[test]
+    fn a_stored_login_with_several_names_opens() {
+        let stored = r#"{"login":{"alias_candidates":[{"name":"ada"}],"path":"login/ada"},
+            "path":"auth/ldap/login/ada","accessor":"auth_ldap_1","kind":"ldap",
+            "enforcements":["all"],"new_keys":{},"alias":null,"other_entities":["second"]}"#;
+        let pending: PendingLogin = serde_json::from_str(stored).unwrap();
+        assert_eq!(pending.other_entities, ["second"]);
+        assert_eq!(pending.login.alias_candidates[0].name, "ada");
+        assert_eq!(pending.login.path.as_deref(), Some("login/ada"));
+    }
+}
