@@ -250,6 +250,23 @@ fn check_control(cx: &Context<'_>) -> Result<()> {
         .ok_or_else(|| Error::new(sdk::Code::PermissionDenied, text))
 }
 
+/// Fails if a policy denies the issuer in the path under another reference: its ID, its name or
+/// `default`. The handler reports an unknown reference.
+pub(crate) async fn check_denials(call: logical::Call<'_>) -> Result<()> {
+    let path = call.path.trim_end_matches('/');
+    let Some(reference) = path.strip_prefix("issuer/") else { return Ok(()) };
+    let issuers = Issuers::load(call.view).await?;
+    let Some(issuer) = issuers.find(reference) else { return Ok(()) };
+    let default = if issuers.default.as_ref() == Some(&issuer.issuer_id) { DEFAULT } else { "" };
+    let mut names = vec![issuer.issuer_id.as_str(), issuer.issuer_name.as_str(), default];
+    names.retain(|name| !name.is_empty());
+    let folder = format!("{}issuer/", call.mount.path);
+    match call.grant.denies_other_name(&folder, reference, &names, "") {
+        true => Err(Error::denied()),
+        false => Ok(()),
+    }
+}
+
 /// Adds a warning if roles refer to an issuer that does not exist.
 async fn warn_about_roles<T>(
     cx: Context<'_>,

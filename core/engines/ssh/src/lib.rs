@@ -50,4 +50,8 @@ impl Engine for Ssh {
         otp::routes(routes);
         addresses::routes(routes);
     }
+
+    async fn check_other_names(call: logical::Call<'_>) -> sdk::Result<()> {
+        issuers::check_denials(call).await
+    }
 }

@@ -254,3 +254,37 @@ async fn a_batch_token_stays_invalid_when_its_auth_method_moves_back() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_denied_key_signs_no_new_root_or_csr() {
+    let world = World::with(&["pki"]).await;
+    let body = json!({"common_name": "a", "key_name": "a", "key_type": "ec"});
+    let root = world.json("root", "POST pki/root/generate/internal", body).await;
+    for (denied, status) in [("pki/key/a", 403), ("pki/key/b", 200), ("pki/key/*", 200)] {
+        let token = world.token_except("pki/*", denied).await;
+        for reference in [root["data"]["key_id"].as_str().unwrap(), "a", "default"] {
+            for kind in ["root", "intermediate"] {
+                let line = format!("POST pki/{kind}/generate/existing");
+                let body = json!({"common_name": "b", "key_ref": reference});
+                let reply = world.send(&token, &line, body).await;
+                assert_eq!(reply.status, status, "{denied} {kind} {reference}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_denied_ssh_issuer_is_managed_under_none_of_its_names() {
+    let world = World::with(&["ssh"]).await;
+    let body = json!({"key_type": "ed25519", "set_default": true});
+    let issuer = world.json("root", "POST ssh/issuers/import/a", body).await;
+    for (method, denied, status) in
+        [("GET", "a", 403), ("POST", "a", 403), ("DELETE", "a", 403), ("GET", "b", 200)]
+    {
+        let token = world.token_except("ssh/*", &format!("ssh/issuer/{denied}")).await;
+        for reference in [issuer["data"]["issuer_id"].as_str().unwrap(), "default", "default/"] {
+            let line = format!("{method} ssh/issuer/{reference}");
+            assert_eq!(world.send(&token, &line, json!({})).await.status, status, "{line}");
+        }
+    }
+}

@@ -13,15 +13,22 @@ pub(crate) async fn check_path(call: Call<'_>) -> Result<()> {
     if kind == "issuer" {
         Issuers::load(call.view).await?.check_denials(&call, reference)?;
     } else if kind == "key" {
-        let records = Records::load(call.view).await?;
-        let Ok(key) = records.key(reference) else { return Ok(()) };
-        let names = references(&key.id, &key.name, &records.default_key);
-        let folder = format!("{}key/", call.mount.path);
-        if call.grant.denies_other_name(&folder, reference, &names, "") {
-            return Err(Error::denied());
-        }
+        Records::load(call.view).await?.check_key_denials(&call, reference)?;
     }
     Ok(())
+}
+
+impl Records {
+    /// Fails if a policy denies the path of a key under any of its references.
+    pub(super) fn check_key_denials(&self, call: &Call<'_>, reference: &str) -> Result<()> {
+        let Ok(key) = self.key(reference) else { return Ok(()) };
+        let names = references(&key.id, &key.name, &self.default_key);
+        let folder = format!("{}key/", call.mount.path);
+        // No rule has judged the reference itself yet, if it comes from a parameter.
+        let is_denied = call.grant.denies_other_name(&folder, "", &[reference], "")
+            || call.grant.denies_other_name(&folder, reference, &names, "");
+        if is_denied { Err(Error::denied()) } else { Ok(()) }
+    }
 }
 
 impl Issuers {

@@ -322,7 +322,9 @@ impl KeySource {
                 Err(Error::invalid("an existing key has its type; leave out key_type and key_bits"))
             }
             "existing" => {
-                let record = records.key(self.key_ref.as_deref().unwrap_or(DEFAULT))?.clone();
+                let reference = self.key_ref.as_deref().unwrap_or(DEFAULT);
+                records.check_key_denials(cx, reference)?;
+                let record = records.key(reference)?.clone();
                 let key = private_key(cx.view, &record.id).await?;
                 Ok((record, key))
             }
