@@ -138,11 +138,10 @@ async fn check_rows(world: &World, is_chosen: impl Fn(&str) -> bool) {
 async fn tokens_logins_and_identity_tokens() {
     let world = World::start(false).await;
     let mut batch = Credential::issue(&world, "login-batch").await;
-    let said = Way::Move.revoke(&mut batch).await;
+    Way::Move.revoke(&mut batch).await;
     batch.admin.write("sys/remount", json!({"from": batch.mount, "to": "auth/own"})).await;
-    let is_told = !batch.works().await || said.contains("become valid again");
+    assert!(!batch.works().await);
     check_rows(&world, |kind| !SEPARATE.iter().any(|start| kind.starts_with(start))).await;
-    assert!(is_told, "{said}");
 }
 
 #[tokio::test]

@@ -21,9 +21,6 @@ pub(crate) const OF_NODE: &str =
 const OF_LOGINS: &str = "Logins that wait for MFA and batch tokens have no lease, and stay valid \
     until they expire. To block them, disable their entity.";
 
-const OF_MOVED_LOGINS: &str = "If the auth method returns to its old path, its unexpired batch \
-    tokens become valid again.";
-
 const OF_FORCE: &str = "A forced revocation deletes a lease even if its secrets engine fails. Such \
     secrets stay valid, so check the server's log and the other system.";
 
@@ -69,7 +66,5 @@ pub(crate) async fn below(
 
 /// Returns the warnings for the move of a mount, which revokes its leases.
 pub(crate) fn of_move(mount: &Mount) -> Vec<&'static str> {
-    let mut warnings = mount.backend.survivors_below("");
-    warnings.extend((mount.class == MountClass::Auth).then_some(OF_MOVED_LOGINS));
-    warnings
+    mount.backend.survivors_below("")
 }

@@ -114,7 +114,6 @@ impl Way {
             credential.mount = body["to"].as_str().map(str::to_owned);
         } else if self == Self::Unmount {
             assert!(reply.status.is_success(), "{}", reply.text);
-            assert!(reply.status.is_success(), "{}", reply.text);
             // A new mount at the same path must not bring the credential back.
             let path = mount_endpoint(credential.mount.as_ref().unwrap());
             sender.write(&path, json!({"type": credential.mount_type})).await;
