@@ -13,7 +13,7 @@ use crate::{
 
 #[tokio::test]
 async fn token_times_a_compressed_secret_and_a_raw_response_open() {
-    let fixture = Fixture::new("XXXXXXXX/revocation.tar.gz");
+    let fixture = Fixture::new("f2be8d6d/revocation.tar.gz");
     let reserve_bytes = || fs::metadata(fixture.path("data/_/reserve")).unwrap().len();
     assert_eq!(reserve_bytes(), 1 << 20);
     let server = TestServer::with_config(&format!("{SETTINGS}{}", fixture.file_stanza())).await;
