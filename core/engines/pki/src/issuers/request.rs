@@ -222,6 +222,10 @@ impl CaFields {
         let path_length = match self.max_path_length {
             None => path_length_max,
             Some(-1) => None,
+            Some(..=-2) => {
+                warnings.push("max_path_length is below -1, so this CA has no limit".to_owned());
+                None
+            }
             Some(length) => Some(u8::try_from(length).map_err(|_| {
                 Error::invalid("max_path_length must be from 0 to 255, or -1 for no limit")
             })?),

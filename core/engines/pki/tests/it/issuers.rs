@@ -83,6 +83,16 @@ async fn the_mount_limits_the_ttl_of_a_root() {
 }
 
 #[tokio::test]
+async fn a_path_length_below_minus_one_gets_a_warning() {
+    let mut kit = mount();
+    for (length, warns) in [(-1, false), (-2, true)] {
+        let given = json!({"common_name": "Root", "key_type": "ec", "max_path_length": length});
+        let reply = kit.send(Operation::Update, "root/generate/internal", given).await.unwrap();
+        assert_eq!(reply.warnings.concat().contains("has no limit"), warns);
+    }
+}
+
+#[tokio::test]
 async fn bad_parameters_of_a_root_are_refused() {
     let (mut kit, _) = with_root().await;
     for (parameters, part) in [
@@ -105,7 +115,6 @@ async fn bad_parameters_of_a_root_are_refused() {
         (json!({"permitted_dns_domains": "*.example.com"}), "not a domain"),
         (json!({"ext_key_usage": "Server"}), "unknown"),
         (json!({"max_path_length": 256}), "max_path_length"),
-        (json!({"max_path_length": -2}), "max_path_length"),
         (json!({"managed_key_name": "hsm"}), "not supported"),
     ] {
         let parameters = merged(json!({"key_type": "ec"}), parameters);
