@@ -263,10 +263,15 @@ async fn a_wrapped_login_needs_its_code() {
 #[tokio::test]
 async fn a_write_does_not_restore_a_deleted_method_with_its_keys() {
     let (_server, root) = dev().await;
-    let path = format!("{TOTP}/{}", method(&root, json!({})).await);
+    let id = "11111111-2222-3333-4444-555555555555";
+    let path = format!("{TOTP}/{id}");
+    let user = User::create(&root).await;
+    let created = root.call(&format!("POST {path}"), json!({"issuer": "a"})).await;
+    assert!(created.notice().unwrap().contains("one was created"));
+    key(&root, id, &user.entity).await;
     root.ok(&format!("DELETE {path}"), Value::Null).await;
     let reply = root.call(&format!("POST {path}"), json!({"issuer": "a"})).await;
-    refused(&reply, 400, "no MFA method has this method_id");
+    refused(&reply, 400, "belongs to a deleted method");
 }
 
 #[tokio::test]

@@ -94,6 +94,16 @@ impl Keys {
     }
 }
 
+/// Reports whether any entity of the namespace has a key for a method. Reads the keys of all entities.
+pub(super) async fn exist_for(view: &dyn View, method: &str) -> Result<bool> {
+    let ids = store::list(view, KEYS).await?;
+    let owners = store::read_each(ids, |id| async move {
+        let record = store::get::<Record>(&PeekView(view), KEYS, &id).await?;
+        Ok(record.is_some_and(|it| it.contains_key(method)).then_some(()))
+    });
+    Ok(!owners.await?.is_empty())
+}
+
 fn replace(view: &dyn View, id: &str, record: &Record) -> Result<()> {
     if record.is_empty() {
         store::delete(view, KEYS, id)

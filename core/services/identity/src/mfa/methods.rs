@@ -3,7 +3,10 @@
 use sdk::{Changes, Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
 
-use super::rules::{KEY_BYTES_MIN, Method, Rules, Settings};
+use super::{
+    keys,
+    rules::{KEY_BYTES_MIN, Method, Rules, Settings},
+};
 use crate::{
     IdentityBackend,
     endpoints::{Listed, listed},
@@ -129,10 +132,11 @@ async fn write(_: &IdentityBackend, cx: Context<'_>, input: Write) -> Result<Rep
         None => crypto::random::uuid(),
     };
     let before = rules.methods.get(&id);
-    // Entities keep their keys for a deleted method, so its ID must never come back.
-    if before.is_none() && !given.is_empty() {
+    let is_new_id = before.is_none() && !given.is_empty();
+    if is_new_id && keys::exist_for(cx.view, &id).await? {
         return Err(Error::invalid(
-            "no MFA method has this method_id; leave it out to create a method",
+            "this method_id belongs to a deleted method, whose keys would become valid again; \
+             leave it out to create a method",
         ));
     }
     let name = Some(name).filter(|it| !it.is_empty()).or_else(|| Some(before?.name.clone()));
@@ -148,6 +152,12 @@ async fn write(_: &IdentityBackend, cx: Context<'_>, input: Write) -> Result<Rep
     }
     rules.set_method(id.clone(), name.unwrap_or_default(), settings)?;
     rules.store(cx.view)?;
+    if is_new_id {
+        return Ok(Reply::none().with_notice(
+            "No MFA method had this ID, so one was created. If a deleted method had the ID, its \
+             keys in child namespaces are valid again.",
+        ));
+    }
     Reply::found(given.is_empty().then_some(Created { method_id: id }))
 }
 
@@ -179,7 +189,9 @@ impl Rules {
     ) -> Result<()> {
         settings.validate()?;
         if !store::is_id(&id) || id.len() < 36 {
-            return Err(Error::invalid("method_id must be a UUID"));
+            return Err(Error::invalid(
+                "method_id must be a UUID; leave it out to create a method",
+            ));
         }
         if name.len() > NAME_BYTES_MAX || name.contains(char::is_control) {
             let text = format!(
