@@ -112,7 +112,7 @@ pub(crate) async fn write(_: &Kubernetes, cx: Context<'_>, input: Write) -> Resu
     };
     // As in Vault, an update does not keep the selector.
     let before = Settings { bound_service_account_namespace_selector: String::new(), ..before };
-    let settings = input.changes.apply(Some(&before))?;
+    let settings = input.changes.ignoring_empty(&["alias_name_source"]).apply(Some(&before))?;
     settings.validate()?;
     old.update(&settings.token, &cx.request.data);
     let reply = match settings.audience.is_empty() {

@@ -225,6 +225,7 @@ pub(crate) async fn write(
 ) -> Result<Reply> {
     let mut reply = sdk::refuse_automation(&cx.request.data)?;
     let before = CONFIG.get(cx.view).await?;
+    let changes = changes.ignoring_empty(&["tls_min_version", "tls_max_version"]);
     let mut config = changes.apply(before.as_ref())?;
     config.normalize();
     config.check_lengths()?;

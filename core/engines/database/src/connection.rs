@@ -67,6 +67,7 @@ pub(crate) struct Details {
     pub(crate) password: Sensitive,
     /// Template for the names of dynamic users.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) username_template: Option<String>,
     /// Maximum number of open connections. 0 means 4.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -82,21 +83,27 @@ pub(crate) struct Details {
     pub(crate) disable_escaping: Option<bool>,
     /// With "scram-sha-256", PostgreSQL gets the hashes of new passwords. The default is "password".
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) password_authentication: Option<String>,
     /// Authorities that the certificate of the database is verified with, in PEM.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) tls_ca: Option<String>,
     /// Client certificate, in PEM.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) tls_certificate: Option<String>,
     /// Private key of tls_certificate, in PEM.
     #[serde(skip_serializing_if = "is_unset")]
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) private_key: Sensitive,
     /// Client certificate and its private key in one text, in PEM.
     #[serde(skip_serializing_if = "is_unset")]
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) tls_certificate_key: Sensitive,
     /// Name that the certificate of a MySQL server must have, instead of the host.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) tls_server_name: Option<String>,
     /// Whether any certificate of a MySQL server is accepted.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -25,8 +25,10 @@ const CLUSTER: Item<Cluster> = Item::new("config/cluster");
 pub(crate) struct Cluster {
     /// URL of this mount on this cluster, such as `https://secrets.example.com/v1/pki`. ACME and
     /// the template `{{cluster_path}}` use it.
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) path: String,
     /// URL for the template `{{cluster_aia_path}}`, usually with plain HTTP.
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) aia_path: String,
 }
 

@@ -24,7 +24,7 @@ pub use self::{
 /// `#[serde(default)]`. `null` is the empty value of the type. It counts as missing in a patch, and
 /// for durations, enums and required fields other than lists. With `"x-null-resets" = true`, an enum
 /// gets its default. With `"x-keeps-null" = true`, an `Option` gets `None`. A [`Change`] tells `null`
-/// from a missing parameter.
+/// from a missing parameter. With `"x-ignores-null" = true`, `null` always counts as missing.
 ///
 /// A text that the handler splits needs `#[schemars(extend("format" = "comma-separated"))]`, so that
 /// policies judge its items.

@@ -222,6 +222,7 @@ async fn with_annotations(cluster: &Cluster) {
     cluster.allow_reading("serviceaccounts");
     cluster.configure(json!({"use_annotations_as_alias_metadata": true})).await;
     cluster.role("named", json!({"alias_name_source": "serviceaccount_name"})).await;
+    cluster.role("named", json!({"alias_name_source": ""})).await;
     annotate("tier");
     let auth = cluster.login("named", &cluster.file("token")).await.auth();
     let alias = cluster.mount.alias(&auth).await;

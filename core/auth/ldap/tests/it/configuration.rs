@@ -52,6 +52,16 @@ async fn wrong_configurations_are_not_stored() {
 }
 
 #[tokio::test]
+async fn an_empty_value_does_not_lower_the_tls_version() {
+    let mut kit = mount(json!({"url": "ldap://127.0.0.1:1"}), json!({"userdn": "o=a"})).await;
+    for version in [json!("tls13"), json!(""), Value::Null] {
+        let given = json!({"tls_min_version": version, "tls_max_version": version});
+        kit.send(Operation::Update, "config", given).await.unwrap();
+        assert_eq!(kit.read("config").await.unwrap()["tls_min_version"], "tls13");
+    }
+}
+
+#[tokio::test]
 async fn incomplete_and_ineffective_settings_get_a_warning() {
     let by_name = "(sAMAccountName={{.Username}})";
     for (given, text) in [

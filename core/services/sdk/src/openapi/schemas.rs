@@ -62,7 +62,8 @@ pub(crate) fn input<'a>(schema: &Value, without: impl Iterator<Item = &'a str>) 
 
 /// Removes the keywords of the SDK from the schema of a parameter, and returns its older names.
 fn parameter(schema: &mut Data) -> Vec<String> {
-    for keyword in ["x-keeps-null", "x-null-resets", "x-stands-for", "x-members"] {
+    for keyword in ["x-ignores-null", "x-keeps-null", "x-null-resets", "x-stands-for", "x-members"]
+    {
         schema.remove(keyword);
     }
     // An enum with documented variants has its type only in these variants.

@@ -45,6 +45,16 @@ impl<T: Serialize + DeserializeOwned> Changes<T> {
         self.given.insert(name.to_owned(), value.into());
     }
 
+    /// Treats an empty text as missing for these fields. Use this for a choice of words, where an
+    /// unset variable in a script must not undo the stored choice.
+    #[must_use]
+    pub fn ignoring_empty(mut self, names: &[&str]) -> Self {
+        self.given.retain(|name, value| {
+            !names.contains(&name.as_str()) || value.as_str().is_none_or(|it| !it.trim().is_empty())
+        });
+        self
+    }
+
     /// Reports whether the request gives a field.
     pub fn has(&self, name: &str) -> bool {
         self.given.contains_key(name)

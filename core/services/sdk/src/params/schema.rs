@@ -14,6 +14,8 @@ const MEMBERS: &str = "x-members";
 pub(super) const KEEPS_NULL: &str = "x-keeps-null";
 /// Keyword of a schema that marks a parameter to which `null` gives its default.
 pub(super) const NULL_RESETS: &str = "x-null-resets";
+/// Keyword of a schema that marks a parameter for which `null` counts as missing.
+const IGNORES_NULL: &str = "x-ignores-null";
 /// Keyword of a schema that marks a value that responses leave out.
 const SENSITIVE: &str = "writeOnly";
 
@@ -80,6 +82,8 @@ fn null_meaning(input: &Value, name: &str, property: &Value) -> NullMeaning {
         input["required"].as_array().is_some_and(|all| all.iter().any(|it| it == name));
     if property[KEEPS_NULL] == true {
         if property[NULL_RESETS] == true { NullMeaning::Reset } else { NullMeaning::Kept }
+    } else if property[IGNORES_NULL] == true {
+        NullMeaning::Missing
     } else if (is_required && property["type"] != "array") || !has_empty_value(property) {
         let word = property["default"].as_str().filter(|_| property[NULL_RESETS] == true);
         word.map_or(NullMeaning::Missing, |word| NullMeaning::Word(word.to_owned().leak()))
