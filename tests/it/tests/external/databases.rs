@@ -215,6 +215,9 @@ async fn a_user_that_comes_after_the_timeout_is_dropped_although_the_first_attem
     let statements = json!({"creation_statements": "wait", "revocation_statements": "refuse"});
     role(&root, "slow", statements).await;
     assert_error(&get(&root, "db/creds/slow").await, 409, "has not answered within 3s");
+    // A full quota rejects the lease of the user, so the retries stay in memory.
+    root.write("sys/quotas/lease-count/all", &json!({"max_leases": 1})).await.unwrap();
+    root.write("auth/token/create", &json!({"policies": ["default"], "ttl": "1h"})).await.unwrap();
     fs::write(files.path().join("go"), "").unwrap();
     server.logged("cannot revoke the secret of a failed request").await;
     assert_eq!(files.counts(), (1, 1));

@@ -75,6 +75,23 @@ async fn a_secret_that_comes_after_the_timeout_or_with_an_error_is_revoked() {
 }
 
 #[tokio::test]
+async fn the_revocation_of_an_undelivered_secret_continues_after_a_seal() {
+    let (server, root, keys) = TestServer::unsealed(&format!("{INMEM}{}", probes(""))).await;
+    super::mount(&root, "probe").await;
+    root.write("probe/keys/irrevocable", &json!({"value": "1"})).await.unwrap();
+    let order = ApiRequest::get("probe/creds").query("value", "error");
+    assert_error(&root.send(&order).await.unwrap(), 400, "failed");
+    let leases = ApiRequest::list("sys/leases/lookup/probe/creds");
+    until("a lease is stored", async || root.send(&leases).await.unwrap().status == 200).await;
+    server.logged("the revocation is refused").await;
+    root.delete("probe/keys/irrevocable").await.unwrap();
+    root.write("sys/seal", &json!({})).await.unwrap();
+    server.unseal(&keys).await;
+    until("the lease has ended", async || root.send(&leases).await.unwrap().status == 404).await;
+    assert_eq!(data(&root, "probe/keys/revoked/1").await["value"], "user1");
+}
+
+#[tokio::test]
 async fn a_secret_whose_client_has_left_is_revoked() {
     let (config, limit) = (format!("{INMEM}{}", probes("")), "max_request_duration = \"3s\"\n");
     let (_server, root, _) = TestServer::unsealed_with_listener(&config, limit).await;

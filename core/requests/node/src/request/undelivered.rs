@@ -1,7 +1,8 @@
-//! Revokes the secrets of detached calls that get no lease. The plugin has answered too late, the
-//! client has left, or the commit has failed.
+//! Revokes the secrets of detached calls that reach no client. The plugin has answered too late,
+//! the client has left, or the commit has failed.
 //!
-//! The storage or a quota may have refused the lease, so the retries are kept in memory.
+//! Such a secret gets a revoked lease, whose retries survive a restart. While the storage or a quota
+//! refuses that lease, the retries are kept in memory.
 
 use std::{
     future::ready,
@@ -20,7 +21,7 @@ use crate::{
     request::stages::Authorized,
 };
 
-/// Number of retries of a revocation. Their pauses add up to about a quarter of an hour.
+/// Number of retries in memory. Their pauses add up to about a quarter of an hour.
 const RETRIES_MAX: u32 = 20;
 const PAUSES: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 
@@ -80,16 +81,39 @@ impl Origin {
     ) -> Result<()> {
         let Some(internal) = secret.await? else { return Ok(()) };
         for failures in 0..RETRIES_MAX {
+            let Err(refusal) = self.store_lease(active, namespace, &internal).await else {
+                return Ok(());
+            };
             let Err(error) = self.revoke(active, namespace, &internal).await else { return Ok(()) };
             tracing::warn!(
                 mount = self.mount.path(),
                 request = self.request_id,
                 error = error.with_cause(),
-                "cannot revoke the secret of a failed request; retrying"
+                lease_error = refusal.with_cause(),
+                "cannot revoke the secret of a failed request or store its lease; retrying"
             );
             tokio::time::sleep(PAUSES.after(failures)).await;
         }
         self.revoke(active, namespace, &internal).await
+    }
+
+    async fn store_lease(
+        &self,
+        active: &Active,
+        namespace: &NamespaceState,
+        internal: &Data,
+    ) -> Result<()> {
+        let transaction = active.begin();
+        let (view, prefix) = (namespace.view(&transaction), self.mount.data_prefix());
+        let (leases, path) =
+            (&namespace.access.leases, [self.mount.path(), self.path.as_str()].concat());
+        if let Err(error) = leases.register_revoked(&view, &path, prefix, internal, self.issued) {
+            active.count_leases_for(&error).await?;
+            return Err(error);
+        }
+        // The deletion of a namespace may have finished with its leases already.
+        namespace.admit(&transaction, true).await?;
+        active.commit(transaction).await
     }
 
     async fn revoke(

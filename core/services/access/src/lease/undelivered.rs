@@ -1,4 +1,4 @@
-//! Leases of secrets that the client gets only after a task of the request has succeeded.
+//! Leases of secrets that the client gets never, or only after a task of the request has succeeded.
 //!
 //! If the task fails, nobody knows the secret, and its lease must end. A node that has crashed
 //! cannot revoke it. So the request commits the lease with a short lifetime, and the commit of the
@@ -6,10 +6,15 @@
 
 use std::time::Duration;
 
+use crypto::random;
 use jiff::Timestamp;
-use logical::{Result, View};
+use logical::{Data, Result, View};
 
-use crate::{Lease, LeaseId, Leases, RevokeMode, time::after};
+use crate::{
+    Lease, LeaseId, Leases, RevokeMode,
+    lease::{LeaseState, LeaseSubject},
+    time::after,
+};
 
 /// A lease whose secret the client has not received yet.
 #[derive(Debug)]
@@ -31,6 +36,36 @@ impl UndeliveredLease {
 }
 
 impl Leases {
+    /// Stores a revoked lease for a secret that no client gets, so that the background worker
+    /// revokes the secret. `path` is the path of the request, and `mount` the mount's data prefix.
+    pub fn register_revoked(
+        &self,
+        view: &dyn View,
+        path: &str,
+        mount: &str,
+        internal: &Data,
+        issued: Timestamp,
+    ) -> Result<()> {
+        let path = path.trim_matches('/');
+        let lease = Lease {
+            path: path.to_owned(),
+            mount: mount.to_owned(),
+            owner: String::new(),
+            login_role: String::new(),
+            subject: LeaseSubject::Secret(internal.clone()),
+            issued,
+            expires: issued,
+            renewed: None,
+            ttl: Duration::ZERO,
+            max_ttl: Duration::ZERO,
+            ends_by: None,
+            renewable: false,
+            state: LeaseState::Live,
+            revoked: true,
+        };
+        self.records.insert(view, &format!("{path}/{}", random::base62(24)), &lease)
+    }
+
     /// Limits a new lease to `time` until [`deliver`](Self::deliver) is called. Returns `None`
     /// unless the lease is for a secret of the mount with the data prefix `mount`.
     pub async fn hold(

@@ -153,6 +153,9 @@ func (p *probe) revoke(ctx context.Context, r *logical.Request, _ *framework.Fie
 	if folder, ok := r.Secret.InternalData["folder"].(string); ok {
 		return nil, os.RemoveAll(folder)
 	}
+	if has(ctx, r, "irrevocable") {
+		return nil, errors.New("the revocation is refused")
+	}
 	return nil, put(ctx, r, fmt.Sprint("revoked/", r.Secret.InternalData["number"]), r.Data["user"])
 }
 
