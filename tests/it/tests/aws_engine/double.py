@@ -136,7 +136,9 @@ def answer(request: Request) -> Response:
     STATE["calls"].append(call)
     if call["Action"] == STATE["fail"]:
         return Response(status=500)
-    if not STATE["is_ideal"] and (disturbed := disturbance(request, call)):
+    # Tests check a credential with curl. A throttled check would look like a revocation.
+    is_spared = STATE["is_ideal"] or request.user_agent.string.startswith("curl/")
+    if not is_spared and (disturbed := disturbance(request, call)):
         return disturbed
     if call["Action"] == STATE["hold"] and STATE["is_early"]:
         pause()

@@ -52,8 +52,7 @@ impl World {
             cells: Cell::new(0),
             clock_offset: Cell::new(0),
             database: LazyCell::new(|| postgresql::Server::start().unwrap()),
-            // With lag, concurrent cells exceed the time for retries. `aws_engine::lag` tests lag.
-            moto: LazyCell::new(Moto::ideal),
+            moto: LazyCell::new(Moto::start),
         }
     }
 
