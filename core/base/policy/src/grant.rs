@@ -1,8 +1,10 @@
 //! Proof of authorization, without which no engine can be called.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
-use crate::{Acl, Capability, ListFilter};
+use serde_json::{Map, Value};
+
+use crate::{AccessRequest, Acl, Capability, ListFilter, ParameterConverter, PathAuth};
 
 /// Proof that a request is allowed. [`decide`](crate::decide) is the only source of grants.
 ///
@@ -14,8 +16,9 @@ pub struct Grant {
     policies: Option<Arc<[String]>>,
     root: bool,
     pub(crate) controls_twins: bool,
-    /// The policies of the caller, if they deny anything, and the capability of the request.
-    pub(crate) denials: Option<Arc<(Acl, Capability)>>,
+    /// The policies of the caller, if they deny or restrict anything, the capability of the request,
+    /// and the patterns that [`with_restrictions`](Self::with_restrictions) has found.
+    pub(crate) denials: Option<Arc<(Acl, Capability, Vec<String>)>>,
     pub(crate) requires_wrapping: bool,
     page_limit: Option<u64>,
     list_filter: Option<Arc<ListFilter>>,
@@ -73,10 +76,52 @@ impl Grant {
     /// Reports whether a rule denies the path `{folder}{name}/{rest}` by one of an object's `names`,
     /// which only the handler knows. A rule that allows it by the name `sent` is an exception.
     pub fn denies_other_name(&self, folder: &str, sent: &str, names: &[&str], rest: &str) -> bool {
-        let Some((acl, capability)) = self.denials.as_deref() else { return false };
-        let denies = |name: &str| acl.denies_by_name(folder, name, rest, *capability);
+        let Some((acl, capability, violated)) = self.denials.as_deref() else { return false };
+        let denies =
+            |name: &str| acl.denies_by_name([folder, name, rest], *capability, violated, false);
         denies(sent) != Some(false)
             && names.iter().any(|it| *it != sent && denies(it) == Some(true))
+    }
+
+    /// Reports whether a rule denies the path `{folder}{name}` in any case of the name. Returns `None`
+    /// if no rule for this name decides.
+    pub fn denies_in_any_case(&self, folder: &str, name: &str) -> Option<bool> {
+        let (acl, capability, violated) = self.denials.as_deref()?;
+        acl.denies_by_name([folder, name, ""], *capability, violated, true)
+    }
+
+    /// Returns each `rest` for which a rule denies `{folder}{name}/{rest}` by one of an object's
+    /// `names`. A result may be empty or have wildcards.
+    pub fn denied_below(&self, folder: &str, names: &[&str]) -> Vec<String> {
+        let Some((acl, capability, _)) = self.denials.as_deref() else { return Vec::new() };
+        let mut ends = acl.denied_ends(folder);
+        // A pattern such as `{folder}na*` has no end, but denies all of them.
+        ends.push("*".to_owned());
+        ends.retain(|rest| {
+            names.iter().any(|&name| {
+                acl.denies_by_name([folder, name, rest.as_str()], *capability, &[], false)
+                    == Some(true)
+            })
+        });
+        ends
+    }
+
+    /// Returns a grant for which a rule also denies another name of the object if the request violates
+    /// its parameter constraints or wrapping limits.
+    #[must_use]
+    pub fn with_restrictions(
+        &self,
+        parameters: &Map<String, Value>,
+        endpoint: &dyn ParameterConverter,
+        wrap_ttl: Option<Duration>,
+    ) -> Self {
+        let denials = self.denials.as_deref().map(|(acl, capability, _)| {
+            let (capability, auth) = (*capability, PathAuth::Token);
+            let request =
+                AccessRequest { path: "", capability, auth, parameters, endpoint, wrap_ttl };
+            Arc::new((acl.below(""), capability, acl.violated_by(&request)))
+        });
+        Self { denials, ..self.clone() }
     }
 
     /// Returns the names of the policies that allowed the request.

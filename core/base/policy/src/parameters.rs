@@ -134,6 +134,13 @@ impl Parameters {
             })
     }
 
+    /// Returns the entries that name a parameter. Those without values need `with_empty`.
+    pub(crate) fn named(&self, with_empty: bool) -> Self {
+        let mut named = self.clone();
+        named.0.retain(|name, values| name != OTHERS && (with_empty || !values.is_empty()));
+        named
+    }
+
     /// Reports whether these `allowed_parameters` of a rule match all parameters of a request.
     pub(crate) fn allow_all_of(
         &self,
@@ -146,7 +153,7 @@ impl Parameters {
     /// Checks request parameters and their fields against a rule's allowed parameters. `others`
     /// allows parameters that are not listed. The fields of a listed parameter are allowed unless
     /// they are listed with other values.
-    fn allow(
+    pub(crate) fn allow(
         &self,
         all: &[RequestParameter<'_>],
         endpoint: &dyn ParameterConverter,

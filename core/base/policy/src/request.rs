@@ -65,6 +65,8 @@ pub struct Twin {
     /// For a twin with the same handler, whose parameter constraints and wrapping limits hold too:
     /// the index of the segment that a rule must spell out to make an exception from them.
     pub exempting_segment: Option<usize>,
+    /// The named segments of the requested path that the twin takes as parameters.
+    pub parameters: Vec<(&'static str, String)>,
     /// Whether the twin counts for [`Grant::controls_twins`](crate::Grant::controls_twins).
     pub is_protecting: bool,
 }

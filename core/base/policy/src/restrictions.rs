@@ -89,6 +89,29 @@ impl Restrictions {
         self.check(request).map(drop)
     }
 
+    /// Checks the segments of a request's path that `twin` takes as parameters. A rule that
+    /// `covers_path` only limits their values, because it may deny a parameter in favor of the path.
+    pub(crate) fn check_segments(
+        &self,
+        request: &AccessRequest<'_>,
+        twin: &crate::Twin,
+        covers_path: bool,
+    ) -> Result<(), Refusal> {
+        let endpoint = request.endpoint;
+        for (name, text) in &twin.parameters {
+            let name = (*name).to_owned();
+            let given = serde_json::Map::from_iter([(name.clone(), Value::from(text.as_str()))]);
+            let given = RequestParameter::all(&given, endpoint, |_| false);
+            if self.denied_parameters.named(!covers_path).deny_any_of(&given, endpoint) {
+                return Err(Refusal::DeniedParameter(name));
+            }
+            if !self.allowed_parameters.allow(&given, endpoint, true) {
+                return Err(Refusal::UnlistedParameter(name));
+            }
+        }
+        Ok(())
+    }
+
     /// Reports whether the rule has allowed, denied or required parameters.
     pub(crate) fn limits_parameters(&self) -> bool {
         !(self.required_parameters.is_empty()

@@ -146,6 +146,12 @@ impl<E: Engine> Backend for Mounted<E> {
         }
         let (endpoint, pattern) = self.find(call.path).ok_or_else(Error::unsupported_path)?;
         let route = endpoint.route(call.operation).ok_or_else(Error::unsupported_operation)?;
+        let grant = (call.grant.has_denials() && E::has_other_names(call.path)).then(|| {
+            let info = Backend::endpoint(self, call.path, call.operation);
+            let wrap_ttl = call.request.wrap.as_ref().map(|wrap| wrap.ttl);
+            call.grant.with_restrictions(&call.request.data, &info, wrap_ttl)
+        });
+        let call = Call { grant: grant.as_ref().unwrap_or(call.grant), ..call };
         if call.grant.has_denials() {
             E::check_other_names(call).await?;
         }

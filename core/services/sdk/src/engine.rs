@@ -91,6 +91,12 @@ pub trait Engine: Send + Sync + Sized + 'static {
         async { Ok(()) }
     }
 
+    /// Reports whether a path acts on one object that has several names. The checks of these names then
+    /// also apply the parameter constraints and wrapping limits of their rules.
+    fn has_other_names(_path: &str) -> bool {
+        false
+    }
+
     /// Answers an authorized request before its endpoint is looked up, for a rule that holds for
     /// many endpoints. `None` passes the request on.
     fn intercept(call: &Call<'_>) -> Option<Result<Reply<Nothing>>> {

@@ -142,8 +142,14 @@ impl<E: Engine> Endpoint<E> {
                 continue;
             }
             let segment = link.endpoint_segment(own);
+            let parameters = values.iter().filter(|(name, text)| {
+                let is_default =
+                    E::SEGMENT_DEFAULTS.iter().any(|it| it.0 == *name && it.1 == *text);
+                !is_default && Pattern(link.to).names().all(|it| it != *name)
+            });
             let start = Twin {
                 path: String::new(),
+                parameters: parameters.map(|&(name, text)| as_parameter(name, text)).collect(),
                 older_segments: last_segment(link.to, true)
                     .or(Some(link.to.split('/').count()))
                     .filter(|_| link.closes_alone),
@@ -254,6 +260,12 @@ pub(crate) fn derive<E: Engine>(endpoints: &mut [Endpoint<E>]) {
 fn last_segment(pattern: &str, is_named: bool) -> Option<usize> {
     let segments = pattern.split('/').enumerate();
     segments.filter(|(_, it)| it.starts_with(':') == is_named).map(|(index, _)| index).max()
+}
+
+/// Returns the parameter for a named segment. `random/:urlbytes` takes either a number or a source.
+fn as_parameter(name: &'static str, text: &str) -> (&'static str, String) {
+    let is_source = name == "urlbytes" && text.starts_with(char::is_alphabetic);
+    (if is_source { "source" } else { name }, text.to_owned())
 }
 
 fn append(twin: &mut Twin, segment: &str) {

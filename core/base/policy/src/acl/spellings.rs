@@ -69,28 +69,68 @@ impl Acl {
         }
         grant.requires_wrapping = requires_wrapping;
         grant.controls_twins = self.controls_twins(rules, request, &spellings.twins);
-        if rules.has_denials {
-            grant.denials = Some(Arc::new((self.below(""), capability)));
+        if rules.has_denials || rules.limits_twins {
+            grant.denials = Some(Arc::new((self.below(""), capability, Vec::new())));
         }
         Ok(grant)
     }
 
-    /// Reports whether the rule for `{folder}{name}/{rest}` denies. Returns `None` if the rule has only
-    /// a wildcard for the name, or neither denies nor has the capability.
+    /// Reports whether the rule for `{folder}{name}/{rest}` denies, or is one of the `violated` ones.
+    /// Returns `None` if it has only a wildcard for the name, or neither denies nor has the capability.
     pub(crate) fn denies_by_name(
         &self,
-        folder: &str,
-        name: &str,
-        rest: &str,
+        [folder, name, rest]: [&str; 3],
         capability: Capability,
+        violated: &[String],
+        ignores_case: bool,
     ) -> Option<bool> {
-        let Table::Rules(rules) = &*self.table else { return None };
-        let folder = self.full(folder);
+        let index = self.full(folder).matches('/').count();
         let slash = if rest.is_empty() { "" } else { "/" };
-        let rule = rules.find(&format!("{folder}{name}{slash}{rest}"), capability)?;
-        let is_named = spelled(&rule.pattern).nth(folder.matches('/').count()) != Some(0);
-        let decides = rule.set.denies() || rule.set.contains(capability);
-        (is_named && decides).then_some(rule.set.denies())
+        let path = format!("{folder}{name}{slash}{rest}");
+        let ignores_case_after = ignores_case.then(|| folder.matches('/').count());
+        let spellings =
+            Spellings { ignores_case_after, keeps_final_slash: true, twins: Vec::new() };
+        let mut is_allowed = false;
+        let result = self.each_reading(&path, capability, &spellings, |reading| {
+            let rule = reading.rules.find(reading.path, capability);
+            let Some(rule) = rule.filter(|it| spelled(&it.pattern).nth(index) != Some(0)) else {
+                return Ok(());
+            };
+            let pattern: &str = &rule.pattern;
+            if rule.set.denies() || violated.iter().any(|it| reading.spell(it) == pattern) {
+                return Err(Refusal::Denied);
+            }
+            is_allowed |= rule.set.contains(capability);
+            Ok(())
+        });
+        if result.is_err() { Some(true) } else { is_allowed.then_some(false) }
+    }
+
+    /// Returns the patterns of the rules whose restrictions a request violates, whatever its path is.
+    pub(crate) fn violated_by(&self, request: &AccessRequest<'_>) -> Vec<String> {
+        self.patterns_where(|it| {
+            it.set.contains(request.capability) && it.restrictions.check_twin(request).is_err()
+        })
+    }
+
+    /// Returns what follows the segment after `folder` in the patterns of all rules that deny.
+    pub(crate) fn denied_ends(&self, folder: &str) -> Vec<String> {
+        let skipped = self.full(folder).matches('/').count() + 1;
+        let patterns = self.patterns_where(|it| it.set.denies());
+        patterns
+            .iter()
+            .map(|it| it.split_inclusive('/').skip(skipped).collect::<String>())
+            .collect()
+    }
+
+    fn patterns_where(&self, selects: impl Fn(&super::Permissions) -> bool) -> Vec<String> {
+        let Table::Rules(rules) = &*self.table else { return Vec::new() };
+        let all = rules
+            .exact
+            .values()
+            .chain(rules.prefixes.iter().map(|(_, found)| found))
+            .chain(rules.patterns.iter().map(|(_, found)| found));
+        all.filter(|&it| selects(it)).map(|it| String::from(&*it.pattern)).collect()
     }
 
     /// Computes [`Grant::controls_twins`].
@@ -199,12 +239,16 @@ impl Acl {
         let segment = segment + self.prefix.matches('/').count();
         let mut requires_wrapping = false;
         self.each_reading(&twin.path, request.capability, spellings, |reading| {
+            let requested = reading.spell(&self.full(request.path));
+            let own = reading.rules.find(&requested, request.capability);
+            if let Some(own) = own.filter(|it| it.pattern.contains(['*', '+'])) {
+                own.restrictions.check_segments(request, twin, true)?;
+            }
             let rule = reading.rules.permitting(reading.path, request.capability).ok();
             let Some(rule) = rule.filter(|it| it.restrictions.limits_twins()) else {
                 return Ok(());
             };
-            let requested = reading.spell(&self.full(request.path));
-            let is_exempt = reading.rules.find(&requested, request.capability).is_some_and(|own| {
+            let is_exempt = own.is_some_and(|own| {
                 is_exception((&own.pattern, &requested), (&rule.pattern, reading.path), segment)
             });
             // A rule for both paths has already judged the request, or a narrower rule replaces it.
@@ -212,7 +256,10 @@ impl Acl {
                 return Ok(());
             }
             requires_wrapping |= rule.restrictions.check_wrapping(None).is_err();
-            rule.restrictions.check_twin(request).inspect_err(|_| refusing(reading))
+            rule.restrictions
+                .check_twin(request)
+                .and_then(|()| rule.restrictions.check_segments(request, twin, false))
+                .inspect_err(|_| refusing(reading))
         })?;
         Ok(requires_wrapping)
     }
