@@ -181,8 +181,9 @@ impl Order {
                 ));
             }
         }
-        // The author of a role may choose an issuer that the caller may not choose.
-        if is_in_path || self.role.is_empty() {
+        // The author of a role may choose an issuer that the caller may not choose. But no role limits
+        // what `sign-verbatim` signs.
+        if is_in_path || cx.path.starts_with("sign-verbatim") {
             issuers.check_denials(cx, reference)?;
         }
         Signer::load(cx.view, &issuers, reference, Usage::IssuingCertificates).await

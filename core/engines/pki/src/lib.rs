@@ -60,6 +60,12 @@ impl Engine for Pki {
         routes.internal_task(run);
     }
 
+    fn has_other_names(path: &str) -> bool {
+        ["issuer/", "key/", "root/sign-", "sign-verbatim"]
+            .into_iter()
+            .any(|it| path.starts_with(it))
+    }
+
     async fn check_other_names(call: logical::Call<'_>) -> Result<()> {
         issuers::denials::check_path(call).await
     }

@@ -74,6 +74,13 @@ async fn patch(_: &Pki, cx: Context<'_>, mut input: Write) -> Result<Reply<Role>
 
 async fn save(cx: Context<'_>, name: &str, mut role: Role) -> Result<Reply<Role>> {
     let mut warnings = role.validate()?;
+    if cx.grant.has_denials() && role.issuer_ref != "default" {
+        let before = ROLES.get(cx.view, name).await?;
+        if before.is_none_or(|it| it.issuer_ref != role.issuer_ref) {
+            let records = crate::issuers::Records::load(cx.view).await?;
+            records.check_choice(&cx, &role.issuer_ref, Some(name))?;
+        }
+    }
     if Issuers::load(cx.view).await?.find(&role.issuer_ref).is_none() {
         warnings.push(format!(
             "There is no issuer \"{}\" yet. The role issues no certificates until there is one.",

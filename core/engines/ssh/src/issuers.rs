@@ -138,6 +138,9 @@ async fn write_ca(ssh: &Ssh, cx: Context<'_>, key: NewKey) -> Result<Reply<Issue
 
 async fn delete_all(_: &Ssh, cx: Context<'_>, _: Nothing) -> Result<Reply> {
     let mut issuers = Issuers::load(cx.view).await?;
+    for issuer in &issuers.all {
+        check_issuer(&cx, &issuers, &issuer.issuer_id)?;
+    }
     for issuer in issuers.all.clone() {
         issuers.remove(cx.view, &issuer.issuer_id)?;
     }
@@ -167,6 +170,7 @@ async fn set_default(
 ) -> Result<Reply<DefaultIssuer>> {
     check_control(&cx)?;
     let mut issuers = Issuers::load(cx.view).await?;
+    check_issuer(&cx, &issuers, &input.default)?;
     let default = issuers.get(&input.default)?.issuer_id.clone();
     issuers.default = Some(default.clone());
     issuers.store(cx.view)?;
@@ -256,12 +260,24 @@ pub(crate) async fn check_denials(call: logical::Call<'_>) -> Result<()> {
     let path = call.path.trim_end_matches('/');
     let Some(reference) = path.strip_prefix("issuer/") else { return Ok(()) };
     let issuers = Issuers::load(call.view).await?;
+    check_issuer(&call, &issuers, reference)
+}
+
+/// Fails if a policy denies the path of an issuer under any of its references.
+pub(crate) fn check_issuer(
+    call: &logical::Call<'_>,
+    issuers: &Issuers,
+    reference: &str,
+) -> Result<()> {
     let Some(issuer) = issuers.find(reference) else { return Ok(()) };
     let default = if issuers.default.as_ref() == Some(&issuer.issuer_id) { DEFAULT } else { "" };
     let mut names = vec![issuer.issuer_id.as_str(), issuer.issuer_name.as_str(), default];
     names.retain(|name| !name.is_empty());
     let folder = format!("{}issuer/", call.mount.path);
-    match call.grant.denies_other_name(&folder, reference, &names, "") {
+    // No rule has judged the reference itself yet, unless it comes from the path.
+    let is_denied = call.grant.denies_other_name(&folder, "", &[reference], "")
+        || call.grant.denies_other_name(&folder, reference, &names, "");
+    match is_denied {
         true => Err(Error::denied()),
         false => Ok(()),
     }

@@ -51,6 +51,10 @@ impl Engine for Ssh {
         addresses::routes(routes);
     }
 
+    fn has_other_names(path: &str) -> bool {
+        path.starts_with("issuer/")
+    }
+
     async fn check_other_names(call: logical::Call<'_>) -> sdk::Result<()> {
         issuers::check_denials(call).await
     }

@@ -112,6 +112,14 @@ async fn write(_: &Ssh, cx: Context<'_>, mut input: Write) -> Result<Reply> {
     // hvac sends the default port with each role.
     let has_default_port = input.fields.otp.port == 22;
     input.fields.validate()?;
+    let reference = input.fields.ca.issuer_ref.as_str();
+    if cx.grant.has_denials() && input.fields.is_ca() && reference != crate::issuer::DEFAULT {
+        let before = ROLES.get(cx.view, &input.role).await?;
+        if !before.is_some_and(|it| it.is_ca() && it.ca.issuer_ref == reference) {
+            let issuers = crate::issuer::Issuers::load(cx.view).await?;
+            crate::issuers::check_issuer(&cx, &issuers, reference)?;
+        }
+    }
     ROLES.put(cx.view, &input.role, &input.fields)?;
     let (other_fields, why) = match input.fields.is_ca() {
         true if has_default_port => return Ok(Reply::none()),

@@ -47,6 +47,9 @@ pub(super) async fn write_issuer(
     let mut records = Records::load(cx.view).await?;
     let issuer = records.issuer(explicit("issuer", &input.default.unwrap_or_default())?)?;
     let has_key = !issuer.key_id.is_empty();
+    if issuer.id != records.default_issuer {
+        records.check_choice(&cx, &issuer.id, None)?;
+    }
     records.default_issuer = issuer.id.clone();
     if let Some(follows) = input.default_follows_latest_issuer {
         records.default_follows_latest_issuer = follows;
@@ -75,6 +78,7 @@ pub(super) async fn write_key(
     input: KeyChoice,
 ) -> Result<Reply<KeyChoice>> {
     let mut records = Records::load(cx.view).await?;
+    records.check_key_denials(&cx, &input.default)?;
     records.default_key = records.key(explicit("key", &input.default)?)?.id.clone();
     records.publish(engine, &cx)?;
     Reply::new(&KeyChoice { default: records.default_key })

@@ -19,6 +19,42 @@ pub(crate) async fn check_path(call: Call<'_>) -> Result<()> {
 }
 
 impl Records {
+    /// Fails if a policy denies an issuer by a reference, at a path whose end `counts` selects. The end
+    /// is empty for the path of the issuer itself.
+    pub(super) fn check_issuer_denials(
+        &self,
+        call: &Call<'_>,
+        reference: &str,
+        counts: impl Fn(&str) -> bool,
+    ) -> Result<()> {
+        let names = self.issuer(reference).map_or_else(
+            |_| vec![reference],
+            |it| references(&it.id, &it.name, &self.default_issuer),
+        );
+        let ends = call.grant.denied_below(&format!("{}issuer/", call.mount.path), &names);
+        if ends.iter().any(|it| counts(it.as_str())) { Err(Error::denied()) } else { Ok(()) }
+    }
+
+    /// Fails if the caller may not choose an issuer for a role, or for all roles as the default. The
+    /// users of a role sign with its issuer, even if their policies deny that issuer.
+    pub(crate) fn check_choice(
+        &self,
+        call: &Call<'_>,
+        reference: &str,
+        role: Option<&str>,
+    ) -> Result<()> {
+        let matches = |pattern: &str, word: &str| {
+            pattern == "+"
+                || pattern == word
+                || pattern.strip_suffix('*').is_some_and(|start| word.starts_with(start))
+        };
+        self.check_issuer_denials(call, reference, |end| {
+            let (operation, name) = end.split_once('/').unwrap_or((end, "*"));
+            let signs = ["issue", "sign"].into_iter().any(|it| matches(operation, it));
+            role.map_or(signs || end.is_empty(), |role| signs && matches(name, role))
+        })
+    }
+
     /// Fails if a policy denies the path of a key under any of its references.
     pub(super) fn check_key_denials(&self, call: &Call<'_>, reference: &str) -> Result<()> {
         let Ok(key) = self.key(reference) else { return Ok(()) };

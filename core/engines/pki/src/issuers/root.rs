@@ -102,6 +102,12 @@ pub(super) async fn rotate(engine: &Pki, cx: Context<'_>, mut input: Input) -> R
 
 pub(super) async fn delete(engine: &Pki, cx: Context<'_>, _: Nothing) -> Result<Reply> {
     let mut records = Records::load(cx.view).await?;
+    for issuer in &records.issuers {
+        records.check_issuer_denials(&cx, &issuer.id, str::is_empty)?;
+    }
+    for key in &records.keys {
+        records.check_key_denials(&cx, &key.id)?;
+    }
     delete_keys(cx.view, records.keys.drain(..).map(|it| it.id).collect())?;
     records.issuers.clear();
     records.default_issuer.clear();
