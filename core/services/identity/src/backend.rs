@@ -47,6 +47,12 @@ impl Engine for IdentityBackend {
         routes.internal_task(chores::run);
     }
 
+    fn has_other_names(path: &str) -> bool {
+        let mut segments = path.split('/');
+        matches!(segments.next(), Some("entity" | "group"))
+            && matches!(segments.next(), None | Some("" | "id" | "name"))
+    }
+
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
         // No commit has both shared and local data.
         if call.is_primary && (oidc::rotate_due(call).await? || mfa::keys::tidy(call).await?) {

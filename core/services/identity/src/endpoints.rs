@@ -9,6 +9,7 @@ use crate::IdentityBackend;
 
 mod aliases;
 mod checks;
+mod denials;
 mod entities;
 mod group_aliases;
 mod groups;
@@ -55,8 +56,17 @@ pub(crate) fn routes(routes: &mut Routes<IdentityBackend>) {
 
 /// Creates the reply to a list by ID. Without entries, the client gets "not found".
 pub(crate) fn listed<T: Serialize>(entries: Vec<(String, T)>) -> Result<Reply<Listed<T>>> {
-    let key_info = BTreeMap::from_iter(entries);
+    listed_with(entries, |_, _| true)
+}
+
+/// Works like [`listed`], but has details only for the entries that `shows` selects.
+fn listed_with<T: Serialize>(
+    entries: Vec<(String, T)>,
+    shows: impl Fn(&str, &T) -> bool,
+) -> Result<Reply<Listed<T>>> {
+    let mut key_info = BTreeMap::from_iter(entries);
     let keys: Vec<String> = key_info.keys().cloned().collect();
+    key_info.retain(|id, details| shows(id.as_str(), &*details));
     Reply::found((!keys.is_empty()).then_some(Listed { keys, key_info }))
 }
 

@@ -93,6 +93,7 @@ async fn create(
         }
         None => Entity::new(cx.now),
     };
+    super::denials::entity(cx, &entity)?;
     if entity.alias(&alias.mount_accessor).is_some() {
         return Err(Error::invalid("alias already exists for requested entity and mount accessor"));
     }
@@ -113,6 +114,7 @@ async fn update(
     old: EntityAlias,
     input: AliasInput,
 ) -> Result<Reply<WrittenAlias>> {
+    super::denials::entity(cx, &entity)?;
     let moves_to = given(&input.canonical_id).filter(|id| *id != entity.id);
     let mut alias = old.clone();
     given(&input.name).unwrap_or(&old.name).clone_into(&mut alias.name);
@@ -135,6 +137,7 @@ async fn update(
         identities.update_entity(cx.view, &mut entity, cx.now)?;
         let unknown = || Error::invalid("given 'canonical_id' is not associated with an entity");
         entity = Entity::by_id(cx.view, id).await?.ok_or_else(unknown)?;
+        super::denials::entity(cx, &entity)?;
     }
     if entity.alias(&alias.mount_accessor).is_some_and(|other| other.id != alias.id) {
         return Err(Error::invalid(
@@ -174,6 +177,7 @@ async fn read(
 
 async fn delete(backend: &IdentityBackend, cx: Context<'_>, input: ById) -> Result<Reply> {
     if let Some((mut entity, alias)) = Entity::by_alias_id(cx.view, &input.id).await? {
+        super::denials::entity(cx, &entity)?;
         entity.aliases.retain(|known| known.id != alias.id);
         backend.identities.update_entity(cx.view, &mut entity, cx.now)?;
         Chore::schedule(cx.view, alias.chores().collect())?;

@@ -5,7 +5,7 @@ use sdk::{Context, Error, Flag, JsonSchema, Keys, Paging, PolicyNames, Reply, Re
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ById, ByName, Listed, checks, given, listed, page,
+    ById, ByName, Listed, checks, denials, given, listed_with, page,
     shown::{self, ListedAlias, ShownAlias, ShownEntity},
 };
 use crate::{
@@ -109,6 +109,9 @@ async fn write(
 ) -> Result<Reply<Created>> {
     checks::name(&input.name)?;
     let found = find(cx, &input).await?;
+    if let Some(entity) = &found {
+        denials::entity(cx, entity)?;
+    }
     let is_new = found.is_none();
     let mut entity = found.unwrap_or_else(|| Entity::new(cx.now));
     if let Some(metadata) = input.metadata {
@@ -168,9 +171,10 @@ async fn read_by_name(
 }
 
 async fn delete_by_id(backend: &IdentityBackend, cx: Context<'_>, input: ById) -> Result<Reply> {
-    if Entity::by_id(cx.view, &input.id).await?.is_none() {
+    let Some(entity) = Entity::by_id(cx.view, &input.id).await? else {
         return Ok(Reply::unmatched("entity"));
-    }
+    };
+    denials::entity(cx, &entity)?;
     backend.identities.delete_entities(cx.view, &[input.id]).await?;
     Ok(Reply::none().with_notice(SURVIVORS))
 }
@@ -195,6 +199,7 @@ async fn batch_delete(
     if ids.is_empty() {
         return Err(Error::invalid("missing entity ids to delete"));
     }
+    denials::entities(cx, &ids).await?;
     let reply = Reply::none().with_notice(SURVIVORS);
     if ids.len() <= deletions_max(cx.view) {
         backend.identities.delete_entities(cx.view, &ids).await?;
@@ -215,6 +220,8 @@ async fn merge(backend: &IdentityBackend, cx: Context<'_>, mut input: Merge) -> 
     if input.from_entity_ids.contains(&input.to_entity_id) {
         return Err(Error::invalid("to_entity_id should not be present in from_entity_ids"));
     }
+    denials::entities(cx, &input.from_entity_ids).await?;
+    denials::entities(cx, std::slice::from_ref(&input.to_entity_id)).await?;
     if input.from_entity_ids.len() <= merges_max(cx.view) {
         backend.identities.merge(cx.view, &input, cx.now).await?;
         return Ok(Reply::none());
@@ -241,7 +248,9 @@ async fn list_ids(
         let summary = Summary { name: entity.name, aliases: aliases.collect() };
         Ok(Some((id, summary)))
     });
-    listed(summaries.await?)
+    listed_with(summaries.await?, |id, it: &Summary| {
+        denials::check(cx, "entity", id, &it.name).is_ok()
+    })
 }
 
 async fn list_names(_: &IdentityBackend, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys>> {

@@ -61,6 +61,7 @@ async fn write(
         (None, None) => Group::new(GroupType::External, cx.now),
         (owner, Some(id)) => {
             if let Some(mut owner) = owner {
+                super::denials::group(cx, &owner)?;
                 owner.set_alias(cx.view, None)?;
                 identities.put_group(cx.view, &mut owner, cx.now).await?;
             }
@@ -68,6 +69,7 @@ async fn write(
             Group::by_id(cx.view, id).await?.ok_or_else(unknown)?
         }
     };
+    super::denials::group(cx, &group)?;
     if group.kind != GroupType::External {
         return Err(Error::invalid("alias can't be set on an internal group"));
     }
@@ -111,6 +113,7 @@ async fn read(
 
 async fn delete(backend: &IdentityBackend, cx: Context<'_>, input: ById) -> Result<Reply> {
     if let Some(mut group) = Group::by_alias_id(cx.view, &input.id).await? {
+        super::denials::group(cx, &group)?;
         group.set_alias(cx.view, None)?;
         backend.identities.put_group(cx.view, &mut group, cx.now).await?;
     }

@@ -9,7 +9,7 @@ use sdk::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ById, ByName, Listed, checks, given, listed, page,
+    ById, ByName, Listed, checks, denials, given, listed_with, page,
     shown::{self, ListedAlias, ShownAlias, ShownGroup},
 };
 use crate::{
@@ -118,6 +118,9 @@ async fn write(
         }
     };
     let found = find(cx, &input).await?;
+    if let Some(group) = &found {
+        denials::group(cx, group)?;
+    }
     let is_new = found.is_none();
     let mut group = found.unwrap_or_else(|| Group::new(kind.unwrap_or_default(), cx.now));
     if kind.is_some_and(|kind| kind != group.kind) {
@@ -235,6 +238,7 @@ async fn read_by_name(
 
 async fn delete_by_id(backend: &IdentityBackend, cx: Context<'_>, input: ById) -> Result<Reply> {
     if let Some(group) = Group::by_id(cx.view, &input.id).await? {
+        denials::group(cx, &group)?;
         backend.identities.delete_group(cx.view, group).await?;
     }
     Ok(Reply::none())
@@ -246,6 +250,7 @@ async fn delete_by_name(
     input: ByName,
 ) -> Result<Reply> {
     if let Some(group) = Group::by_name(cx.view, &input.name).await? {
+        denials::group(cx, &group)?;
         backend.identities.delete_group(cx.view, group).await?;
     }
     Ok(Reply::none())
@@ -269,7 +274,9 @@ async fn list_ids(
         let alias = group.alias.map(|it| ShownAlias::of_group(&backend.identities, &id, it).into());
         Ok(Some((id, Summary { name: group.name, num_member_entities, num_parent_groups, alias })))
     });
-    listed(summaries.await?)
+    listed_with(summaries.await?, |id, it: &Summary| {
+        denials::check(cx, "group", id, &it.name).is_ok()
+    })
 }
 
 async fn list_names(_: &IdentityBackend, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys>> {

@@ -144,6 +144,7 @@ pub(super) async fn entity(
     entity: Option<Entity>,
 ) -> Result<Reply<ShownEntity>> {
     let Some(entity) = entity else { return Ok(Reply::none()) };
+    super::denials::entity(cx, &entity)?;
     let (view, graph) = (PeekView(cx.view), Graph::default());
     let loaded = Profile::load(&view, &graph, &*identities.mounts, entity, Stamp::default());
     let Profile { entity, groups, direct, .. } = loaded.await?;
@@ -174,6 +175,7 @@ pub(super) async fn group(
     group: Option<Group>,
 ) -> Result<Reply<ShownGroup>> {
     let Some(group) = group else { return Ok(Reply::none()) };
+    super::denials::group(cx, &group)?;
     let view: &dyn View = &PeekView(cx.view);
     let members = Members::present(view, &group).await?;
     let parents = Graph::default().parents(view, &group.id).await?;

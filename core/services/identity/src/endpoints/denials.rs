@@ -1,0 +1,46 @@
+//! Applies a `deny` for the name of an entity or group to its ID, and the reverse.
+
+use logical::PeekView;
+use sdk::{Context, Error, Result};
+
+use crate::{Entity, Group, store};
+
+/// Fails if a policy denies an entity by its ID or name.
+pub(super) fn entity(cx: Context<'_>, entity: &Entity) -> Result<()> {
+    check(cx, "entity", &entity.id, &entity.name)
+}
+
+/// Fails if a policy denies a group by its ID or name.
+pub(super) fn group(cx: Context<'_>, group: &Group) -> Result<()> {
+    check(cx, "group", &group.id, &group.name)
+}
+
+/// Fails if a policy denies one of the entities with these IDs.
+pub(super) async fn entities(cx: Context<'_>, ids: &[String]) -> Result<()> {
+    if cx.grant.has_denials() {
+        let checks = store::read_each(ids.to_vec(), |id| async move {
+            let found = Entity::by_id(&PeekView(cx.view), &id).await?;
+            found.map(|it| entity(cx, &it)).transpose()
+        });
+        checks.await?;
+    }
+    Ok(())
+}
+
+/// Fails if a policy denies an ID or name. A rule that names the object in the requested path makes
+/// an exception.
+pub(super) fn check(cx: Context<'_>, kind: &str, id: &str, name: &str) -> Result<()> {
+    if !cx.grant.has_denials() {
+        return Ok(());
+    }
+    let mut is_denied = false;
+    for (form, reference) in [("id", id), ("name", name)] {
+        let folder = format!("{kind}/{form}/");
+        let denies = cx.grant.denies_in_any_case(&format!("{}{folder}", cx.mount.path), reference);
+        if denies == Some(false) && cx.path.starts_with(&folder) {
+            return Ok(());
+        }
+        is_denied |= denies == Some(true);
+    }
+    if is_denied { Err(Error::denied()) } else { Ok(()) }
+}
