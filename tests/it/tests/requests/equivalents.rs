@@ -256,6 +256,98 @@ async fn a_batch_token_stays_invalid_when_its_auth_method_moves_back() {
 }
 
 #[tokio::test]
+async fn a_denied_issuer_is_not_chosen_renamed_or_deleted_with_all_others() {
+    let world = World::with(&["pki", "ssh"]).await;
+    for name in ["first", "a"] {
+        let body =
+            json!({"common_name": name, "issuer_name": name, "key_name": name, "key_type": "ec"});
+        world.put("pki/root/generate/internal", body).await;
+        world.put(&format!("ssh/issuers/import/{name}"), json!({"key_type": "ed25519"})).await;
+    }
+    let ssh_role = json!({"key_type": "ca", "allow_user_certificates": true, "issuer_ref": "a"});
+    let other = world.token(&["* create update delete sudo", "+/issuer/z* deny"]).await;
+    let token = world.token_except("*", "pki/key/a").await;
+    assert_eq!(world.send(&token, "DELETE pki/root", json!({})).await.status, 403);
+    for (denied, line, body) in [
+        ("pki/issuer/a/*", "POST pki/roles/web", json!({"issuer_ref": "a"})),
+        ("pki/issuer/a/issue/web", "POST pki/config/issuers", json!({"default": "a"})),
+        ("pki/key/a", "POST pki/config/keys", json!({"default": "a"})),
+        ("pki/issuer/a/*", "POST pki/issuer/a", json!({"issuer_name": "c"})),
+        ("pki/issuer/c", "DELETE pki/root", json!({})),
+        ("ssh/issuer/a", "POST ssh/roles/web", ssh_role),
+        ("ssh/issuer/a", "POST ssh/config/issuers", json!({"default": "a"})),
+        ("ssh/issuer/a", "DELETE ssh/config/ca", json!({})),
+    ] {
+        let token = world.token_except("*", denied).await;
+        assert_eq!(world.send(&token, line, body.clone()).await.status, 403, "{line}");
+        assert!(world.send(&other, line, body).await.status < 300, "{line}");
+    }
+}
+
+#[tokio::test]
+async fn constraints_hold_for_path_segments_and_other_references() {
+    let world = World::with(&["pki", "transit"]).await;
+    let body = json!({"common_name": "a", "issuer_name": "a", "key_type": "ec"});
+    world.put("pki/root/generate/internal", body).await;
+    let open = json!({"capabilities": ["update"]});
+    let limited = json!({"capabilities": ["update"], "denied_parameters": {"ttl": []},
+        "allowed_parameters": {"algorithm": ["sha2-512"], "*": []}});
+    for (pattern, path, name, status) in [
+        ("transit/hash", "transit/hash/sha2-224", "input", 403),
+        ("transit/*", "transit/hash/sha2-224", "input", 403),
+        ("transit/hash", "transit/hash/sha2-512", "input", 200),
+        ("pki/issuer/a/*", "pki/issuer/default/sign-intermediate", "ttl", 403),
+        ("pki/issuer/a/*", "pki/issuer/default/sign-intermediate", "csr", 400),
+    ] {
+        let token = world.token_of(json!({"*": open, pattern: limited})).await;
+        let reply = world.send(&token, &format!("POST {path}"), json!({ name: "3600" })).await;
+        assert_eq!(reply.status, status, "{pattern} {path} {name}");
+    }
+}
+
+#[tokio::test]
+async fn an_entity_or_group_is_denied_by_its_name_and_its_id() {
+    let world = World::with(&["auth/userpass"]).await;
+    let methods = world.json("root", "GET sys/auth", json!({})).await;
+    let accessor = methods["data"]["userpass/"]["accessor"].as_str().unwrap();
+    for kind in ["entity", "group"] {
+        let at = format!("identity/{kind}");
+        let created = world.json("root", &format!("POST {at}"), json!({"name": "Ada"})).await;
+        let id = created["data"]["id"].as_str().unwrap();
+        let (by_id, by_name) = (format!("{at}/id/{id}"), format!("{at}/name/aDa"));
+        for (denied, other, body) in
+            [(&by_name, &by_id, json!({"id": id})), (&by_id, &by_name, json!({"name": "ada"}))]
+        {
+            let token = world.token_except("*", denied).await;
+            for line in [
+                format!("GET {other}"),
+                format!("POST {other}"),
+                format!("DELETE {other}"),
+                format!("POST {at}"),
+                format!("POST identity/lookup/{kind}"),
+            ] {
+                assert_eq!(world.send(&token, &line, body.clone()).await.status, 403, "{line}");
+            }
+            let list = world.json(&token, &format!("LIST {at}/id"), json!({})).await;
+            assert!(list["data"]["keys"][0] == id && list["data"]["key_info"][id].is_null());
+            let alias = json!({"name": "a", "canonical_id": id, "mount_accessor": accessor});
+            assert_eq!(world.send(&token, &format!("POST {at}-alias"), alias).await.status, 403);
+            if kind == "entity" {
+                let body = json!({"entity_ids": id, "from_entity_ids": id, "to_entity_id": "b"});
+                for line in ["POST identity/entity/batch-delete", "POST identity/entity/merge"] {
+                    assert_eq!(world.send(&token, line, body.clone()).await.status, 403, "{line}");
+                }
+            }
+            world
+                .check(&world.token_except(other, denied).await, &format!("GET {other}"), 200)
+                .await;
+        }
+        let token = world.token_except("*", &format!("{at}/name/*")).await;
+        world.check(&token, &format!("GET {by_id}"), 200).await;
+    }
+}
+
+#[tokio::test]
 async fn a_denied_key_signs_no_new_root_or_csr() {
     let world = World::with(&["pki"]).await;
     let body = json!({"common_name": "a", "key_name": "a", "key_type": "ec"});

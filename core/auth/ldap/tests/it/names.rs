@@ -112,6 +112,21 @@ async fn an_address_that_exceeds_the_size_limit_of_a_search_prevents_no_login() 
 }
 
 #[tokio::test]
+async fn an_address_is_no_name_if_the_bind_chooses_the_account() {
+    let slapd = Slapd::start();
+    for discoverdn in [true, false] {
+        let config = json!({
+            "binddn": "", "bindpass": "", "upndomain": "corp.test", "discoverdn": discoverdn,
+            "userfilter": "(|(mail={{.Username}})(userPrincipalName={{.Username}}))",
+        });
+        let kit = mount(slapd.config(), config).await;
+        set(&slapd, "uid=ada,ou=people,dc=test", "mail", &["former@corp.test"]).await;
+        let names = kit.backend.user_names(&kit.storage, "ada").await.unwrap();
+        assert_eq!(names.iter().any(|it| it == "former"), discoverdn, "{names:?}");
+    }
+}
+
+#[tokio::test]
 async fn stored_names_open() {
     let slapd = Slapd::start();
     let kit = by_uid_or_mail(&slapd).await;
