@@ -1,5 +1,6 @@
 //! Tests of the whole crate on a store in memory, including recorded OpenBao sessions.
 
+mod callers;
 mod leases;
 mod policies;
 mod races;

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use logical::{Clock, Data, LeaseTerms, Result};
+use logical::{Clock, Data, LeaseTerms, Result, View};
 use serde_json::json;
 
 use crate::{
-    LeaseState, Registration, RevokeMode,
+    LeaseState, RegisteredLease, Registration, RevokeMode,
     tests::{
         recorded::lines,
         server::{HOUR, LIMITS, TestServer, commit},
@@ -330,5 +330,81 @@ async fn secrets_without_revocation_data_get_no_lease() -> Result<()> {
         assert_eq!(registered.terms.ttl, want);
     }
     assert_eq!(view.commit(), Ok(0));
+    Ok(())
+}
+
+/// Registers a secret of the mount `db` with a TTL of 9 hours, a maximum of 1 hour and `bytes` of data.
+async fn register_capped(server: &TestServer, bytes: usize) -> Result<RegisteredLease> {
+    let view = server.store.begin();
+    let identity = server.identity(&view, &server.root).await?;
+    let mut terms =
+        LeaseTerms { ttl: 9 * HOUR, max_ttl: HOUR, renewable: true, ..LeaseTerms::default() };
+    terms.internal = Some(super::object(json!({"a": "x".repeat(bytes)})));
+    let (identity, limits, now) = (&*identity, LIMITS, server.now());
+    let registration = Registration { identity, path: "db/a", mount: "db", limits, terms, now };
+    let registered = server.access.leases.register(&view, registration).await?;
+    commit(view).map(|()| registered)
+}
+
+#[tokio::test]
+async fn a_lease_ends_at_the_maximum_of_its_backend() -> Result<()> {
+    let server = TestServer::new().await?;
+    let (lease, view) = (register_capped(&server, 0).await?, server.store.begin());
+    assert_eq!(lease.terms.ttl, HOUR);
+    server.access.leases.renew(&view, &lease.lease_id, 9 * HOUR, server.now()).await?;
+    commit(view)?;
+    server.clock.advance(HOUR);
+    server.work().await?;
+    assert_eq!(revoked_count(&server), 1);
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_undelivered_secret_is_revoked_early() -> Result<()> {
+    for is_delivered in [false, true] {
+        let server = TestServer::new().await?;
+        let (lease, view) = (register_capped(&server, 0).await?, server.store.begin());
+        let held = server.access.leases.hold(&view, &lease.lease_id, "db", HOUR / 2).await?;
+        if is_delivered {
+            server.access.leases.deliver(&view, &held.unwrap()).await?;
+        }
+        commit(view)?;
+        server.clock.advance(HOUR / 2);
+        server.work().await?;
+        assert_eq!(revoked_count(&server), usize::from(!is_delivered));
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn large_leases_are_revoked_in_transactions_that_fit() -> Result<()> {
+    let server = TestServer::new().await?;
+    let view = server.store.begin();
+    for _ in 0..2 {
+        register_capped(&server, view.value_room() / 2).await?;
+    }
+    server.access.leases.revoke_prefix(&view, "db", RevokeMode::Queued, server.now()).await?;
+    assert!(view.value_room() > 0);
+    commit(view)?;
+    server.work().await?;
+    server.work().await?;
+    assert_eq!(revoked_count(&server), 2);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_new_revocation_retries_an_irrevocable_lease_at_once() -> Result<()> {
+    let server = TestServer::new().await?;
+    let id = register(&server, &server.root, "db/creds/a", HOUR).await?;
+    *server.mounts.refuses.lock() = true;
+    for _ in 0..8 {
+        server.clock.advance(HOUR);
+        server.work().await?;
+    }
+    *server.mounts.refuses.lock() = false;
+    revoke_prefix(&server, &id, RevokeMode::Queued).await?;
+    assert!(server.access.leases.irrevocable(&server.store.begin()).await?.is_empty());
+    server.work().await?;
+    assert_eq!(revoked_count(&server), 1);
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use logical::{Data, Login, Operation, Result};
+use logical::{Data, Login, Operation, Result, View};
 use serde_json::json;
 
 use crate::{
@@ -303,5 +303,32 @@ async fn leases_of_a_used_up_token_are_not_renewed() -> Result<()> {
         let view = server.store.begin();
         assert!(server.access.leases.renew(&view, id, HOUR, server.now()).await.is_err());
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn cached_children_end_at_once_and_lose_their_cubbyholes_in_steps() -> Result<()> {
+    let server = TestServer::new().await?;
+    let (head, _) = server.create(&server.root, json!({"ttl": "1h"})).await?;
+    let (max, mut child) = (server.store.begin().writes_max(), String::new());
+    for _ in 0..max / 6 {
+        child = server.create(&head, json!({"ttl": "1h"})).await?.0;
+    }
+    let view = server.store.begin();
+    let cubbyhole = server.identity(&view, &child).await?.entry.cubbyhole_id.clone();
+    for number in 0..2 * max {
+        view.put(&format!("logical/cubby/{cubbyhole}/{number}"), "secret".into())?;
+    }
+    commit(view)?;
+    server.write(&server.root, "auth/token/revoke", json!({"token": head})).await?;
+    assert!(!server.is_live(&child).await?);
+    while let Some(key) = server.store.keys("sys/revoke/").pop() {
+        let view = server.store.begin();
+        server.access.leases.resume(&view, &key, server.now()).await?;
+        // The budget does not include intents and markers.
+        let writes = view.commit().unwrap();
+        assert!(writes <= max + 3, "{writes} writes in one transaction");
+    }
+    assert!(server.store.keys("logical/cubby/").is_empty());
     Ok(())
 }

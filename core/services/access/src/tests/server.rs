@@ -58,6 +58,10 @@ impl MountLookup for TestMounts {
         self.accessor.lock().clone()
     }
 
+    fn identity_prefix(&self) -> Option<String> {
+        Some("logical/identity/".to_owned())
+    }
+
     fn cubbyhole(&self) -> String {
         "logical/cubby/".to_owned()
     }

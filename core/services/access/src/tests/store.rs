@@ -10,6 +10,9 @@ use bytes::Bytes;
 use logical::{Page, PrefixView, Result, View};
 use parking_lot::Mutex;
 
+/// Size of all values that a transaction reports to have room for, in bytes.
+const ROOM_BYTES: usize = 64 << 10;
+
 /// An in-memory test store. Each value has the number of the commit that has written it.
 #[derive(Clone, Default)]
 pub(crate) struct Store {
@@ -217,6 +220,10 @@ impl View for Transaction {
 
     fn in_namespace(&self, storage_prefix: &str) -> Result<Box<dyn View + '_>> {
         Ok(Box::new(NamespaceView(self, PrefixView::new(self, storage_prefix.to_owned()))))
+    }
+
+    fn value_room(&self) -> usize {
+        ROOM_BYTES.saturating_sub(self.state.lock().writes.values().flatten().map(Bytes::len).sum())
     }
 
     fn on_commit(&self, effect: Box<dyn FnOnce() + Send>) {

@@ -11,7 +11,7 @@ impl ParameterConverter for Endpoint {
         let converted: Value = match (name, value.as_str()) {
             ("list", Some(text)) => text.split_terminator(';').collect(),
             ("map", Some(text)) => text.split(';').filter_map(|it| it.split_once('=')).collect(),
-            ("time", Some("1m")) => 60.into(),
+            ("time" | "new", Some("1m")) => 60.into(),
             _ => value.clone(),
         };
         Parameter {
@@ -77,6 +77,7 @@ fn a_denied_older_name_spares_only_an_explicitly_permitted_successor() {
 #[test]
 fn a_parameter_inherits_only_the_restrictions_of_the_one_that_it_stands_for() {
     check("denied_parameters = { new = [] }", json!([{"url": ""}]), json!([{"url": 1}]));
+    check("denied_parameters = { new = [60] }", json!([{"url": 61}]), json!([{"url": "1m"}]));
     check(
         r#"allowed_parameters = { new = [1] "*" = [] }"#,
         json!([{"url": 1}]),
@@ -127,6 +128,9 @@ fn each_part_of_a_value_must_be_allowed() {
     );
     allows(r#"time = ["*m"]"#, json!([{"time": "1m"}]), json!([{"time": "1h"}]));
     allows(r#"a = ["*", 1]"#, json!([{"a": 1.0}]), json!([{"a": "x"}, {"a": 1.5}]));
+    // These two integers are the same floating-point number.
+    let large = 1_i64 << 53;
+    allows(&format!("a = [{large}]"), json!([{"a": large}]), json!([{"a": large + 1}]));
     allows(
         "a = [1]",
         json!([{"data": {"a": 1}}]),

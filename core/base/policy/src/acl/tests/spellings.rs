@@ -227,3 +227,14 @@ fn a_rule_can_close_an_endpoint_for_any_token() {
     }
     assert!(crate::decide(None, &request).granted().is_none());
 }
+
+#[test]
+fn a_grant_requires_wrapping_if_any_spelling_does() {
+    let acl = acl(&[r#"path "m/*" { policy = "read" }
+        path "m/a" { policy = "read" min_wrapping_ttl = "1m" }
+        path "m/b/*" { policy = "read" min_wrapping_ttl = "1m" }"#]);
+    for (path, want) in [("m/a", true), ("m/a/", true), ("m/b/", true), ("m/c/", false)] {
+        let grant = decide(&acl, "read", path, json!({}), Some(60)).granted().unwrap();
+        assert_eq!(grant.requires_wrapping(), want, "{path}");
+    }
+}

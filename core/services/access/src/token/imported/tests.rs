@@ -114,3 +114,16 @@ async fn a_store_without_the_mark_accepts_neither_format() {
     assert!(!server.is_live(&signed(KEY, &[])).await.unwrap());
     assert!(!server.is_live(&text(&batch(&server, |_| {}))).await.unwrap());
 }
+
+#[tokio::test]
+async fn a_batch_token_keeps_its_type_entity_and_networks() {
+    let server = imported().await;
+    let token = text(&batch(&server, |it| {
+        it.entity_id = "alice".to_owned();
+        it.bound_cidrs = vec!["10.0.0.0/8".to_owned()];
+    }));
+    let identity = server.identity(&server.store.begin(), &token).await.unwrap();
+    assert_eq!(identity.caller.token_type, TokenType::Batch);
+    assert!(identity.has_entity("alice"));
+    assert!(identity.allows([10, 0, 0, 1].into()) && !identity.allows([11, 0, 0, 1].into()));
+}
