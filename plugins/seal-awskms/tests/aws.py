@@ -1,15 +1,17 @@
 """Runs moto's emulation of AWS on a free port, and stops when standard input is closed.
 
 Prints the port. One KMS key has a fixed ID and fixed key material, so that the tests can decrypt
-blobs of earlier releases and of Vault.
+blobs of earlier releases and of Vault. The argument --ideal turns throttling off.
 """
 
-import logging
 import sys
+from pathlib import Path
 
 from moto.core import DEFAULT_ACCOUNT_ID
 from moto.kms.models import kms_backends
-from moto.server import ThreadedMotoServer
+
+sys.path.append(str(Path(__file__).resolve().parents[3] / "tests/testkit"))
+from throttled_moto import serve
 
 GOLDEN_KEY = "0f1e2d3c-4b5a-4968-8776-655443322110"
 
@@ -24,10 +26,6 @@ def add_golden_key():
     backend.keys[key.id] = key
 
 
-# By default, the server logs each request.
-logging.getLogger("werkzeug").setLevel(logging.ERROR)
 add_golden_key()
-server = ThreadedMotoServer("127.0.0.1", 0, verbose=False)
-server.start()
-print(server.get_host_and_port()[1], flush=True)
+print(serve("--ideal" in sys.argv), flush=True)
 sys.stdin.read()

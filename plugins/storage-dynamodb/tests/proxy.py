@@ -9,6 +9,7 @@ The proxy follows AWS's documentation:
   transactions and writes are refused while they share an item with it.
 - A repeated transaction with the same token is confirmed, but not applied again.
 - A new table is not ready at once, and a read that is not consistent is refused.
+- The first request of each action and access key is throttled. The faults and the counts below leave it out.
 
 Tests send these requests, which need no signature:
 
@@ -71,6 +72,7 @@ LOCKED_ITEMS: set[str] = set()
 # The request of each running or applied transaction, and whether it is complete.
 TOKENS: dict[str, tuple[int, bool]] = {}
 NEW_TABLES: set[str] = set()
+THROTTLED: set[tuple[str, str]] = set()
 FAULTS: list[Json] = []
 COUNTS: Counter[str] = Counter()
 HELD: list[threading.Event] = []
@@ -238,6 +240,9 @@ def take_fault(action: str) -> Json:
 
 
 def call_signed(action: str, body: Json, text: bytes, access_key: str) -> Reply:
+    if (action, access_key) not in THROTTLED:
+        THROTTLED.add((action, access_key))
+        raise Refusal("ThrottlingException", "Rate of requests exceeds the allowed throughput")
     COUNTS[action] += 1
     for needed in [PERMISSIONS[kind] for kind, _ in actions(body)] or [action]:
         if (policy := POLICIES[access_key]) is not None and needed not in policy:

@@ -22,9 +22,9 @@ pub(crate) const KEY: [(&str, &str); 2] =
 pub(crate) const GOLDEN_KEY: &str =
     "arn:aws:kms:us-east-1:123456789012:key/0f1e2d3c-4b5a-4968-8776-655443322110";
 
-/// The AWS emulation that the tests share.
+/// The AWS emulation that the tests share. It does not throttle, because the server does the retries.
 pub(crate) static AWS: LazyLock<Aws> =
-    LazyLock::new(|| Aws(Emulation::start("plugins/seal-awskms/tests/aws.py", &[])));
+    LazyLock::new(|| Aws(Emulation::start("plugins/seal-awskms/tests/aws.py", &["--ideal"])));
 
 /// An emulation of AWS.
 pub(crate) struct Aws(Emulation);

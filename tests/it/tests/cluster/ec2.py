@@ -3,21 +3,20 @@
 Prints the port. A running instance and a stopped one have the tag "cluster", with different values.
 """
 
-import logging
 import os
 import sys
+from pathlib import Path
 
 # Loading the catalog of images takes several seconds.
 os.environ["MOTO_EC2_LOAD_DEFAULT_AMIS"] = "false"
 
 import boto3
 from botocore.config import Config
-from moto.server import ThreadedMotoServer
 
-logging.getLogger("werkzeug").setLevel(logging.ERROR)
-server = ThreadedMotoServer("127.0.0.1", 0, verbose=False)
-server.start()
-port = server.get_host_and_port()[1]
+sys.path.append(str(Path(__file__).resolve().parents[4] / "tests/testkit"))
+from throttled_moto import serve
+
+port = serve()
 ec2 = boto3.client(
     "ec2",
     endpoint_url=f"http://127.0.0.1:{port}",

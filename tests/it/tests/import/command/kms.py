@@ -3,17 +3,16 @@
 Prints the port. The key has the alias "unseal".
 """
 
-import logging
 import sys
+from pathlib import Path
 
 import boto3
 from botocore.config import Config
-from moto.server import ThreadedMotoServer
 
-logging.getLogger("werkzeug").setLevel(logging.ERROR)
-server = ThreadedMotoServer("127.0.0.1", 0, verbose=False)
-server.start()
-port = server.get_host_and_port()[1]
+sys.path.append(str(Path(__file__).resolve().parents[5] / "tests/testkit"))
+from throttled_moto import serve
+
+port = serve()
 kms = boto3.client(
     "kms",
     endpoint_url=f"http://127.0.0.1:{port}",
