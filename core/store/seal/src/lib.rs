@@ -39,7 +39,7 @@ pub use crate::{
     error::{Error, Purpose, Result, SplitError},
     health::RESCUE,
     init::{InitParams, InitialKeys},
-    monitor::HealthChecks,
+    monitor::{HealthChecks, retry::with_retries},
     name::SealName,
     protection::{KeyChange, MaintenanceOutcome, NextStep, Protection, SealFailure, SealInfo},
     quorum::{Quorum, QuorumProgress, ShareOutcome},

@@ -21,7 +21,7 @@ use tokio::{
 use self::retry::{is_connection_failure, with_retries};
 use crate::health::Health;
 
-mod retry;
+pub(crate) mod retry;
 #[cfg(test)]
 mod tests;
 

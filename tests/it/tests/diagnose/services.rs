@@ -96,3 +96,12 @@ async fn a_key_must_wrap_and_unwrap() {
     azure.link.black_hole();
     check(&["-timeout=1s"]).expect(CHECK, "fail", "can be reached");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_throttled_call_does_not_fail_the_check_of_a_seal() {
+    let (aws, folder) = (Kms::aws().await, TempDir::new().unwrap());
+    let config = write(folder.path(), &format!("{INMEM}{}", aws.stanza("")));
+    let variables = [aws.variables.clone(), crate::aws_engine::no_metadata()].concat();
+    let report = diagnose(&config, &[], &variables);
+    report.expect("Check Autounseal Encryption", "ok|warn", "wraps and unwraps");
+}

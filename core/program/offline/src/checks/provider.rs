@@ -193,9 +193,9 @@ pub(super) fn seal(catalog: &Catalog, stanza: &Stanza, time: Duration) -> Outcom
     limit::run(&subject.clone(), time, move |op| async move {
         let opened = catalog.seal(&stanza.label, Settings::new(stanza.flat())).await;
         let (seal, key) = (opened.map_err(not_opened)?, crypto::random::secret(32));
-        let blob = seal.wrap(op, &key, &[]).await;
+        let blob = seal::with_retries(op, || seal.wrap(op, &key, &[])).await;
         let blob = blob.map_err(|error| call_failed(&format!("{subject} cannot wrap"), &error))?;
-        match seal.unwrap(op, &blob, &[]).await {
+        match seal::with_retries(op, || seal.unwrap(op, &blob, &[])).await {
             Ok(unwrapped) if unwrapped == key => {
                 Ok(Outcome::ok(format!("{subject} wraps and unwraps a key")))
             }

@@ -17,7 +17,7 @@ const ERROR_PAUSE: Duration = Duration::from_millis(200);
 const CONNECTION_PAUSE: Duration = Duration::from_millis(15);
 
 /// Runs a call, and repeats it after retryable errors while its deadline leaves enough time.
-pub(super) async fn with_retries<T, F>(op: Op, call: impl Fn() -> F) -> Result<T>
+pub async fn with_retries<T, F>(op: Op, call: impl Fn() -> F) -> Result<T>
 where
     F: Future<Output = Result<T>>,
 {
