@@ -107,6 +107,10 @@ async fn a_denied_issuer_signs_under_none_of_its_names() {
     let token = world.token_except("pki/*", "pki/issuer/main/*").await;
     for (reference, status) in [("main", 403), (id, 403), ("default", 403), ("team", 200)] {
         let body = json!({"csr": csr, "common_name": "new", "ttl": "1h", "issuer_ref": reference});
+        world.put("pki/roles/web", json!({"issuer_ref": reference, "key_type": "any"})).await;
+        let order = json!({"csr": csr, "ttl": "1h"});
+        let reply = world.send(&token, "POST pki/sign-verbatim/web", order).await;
+        assert_eq!(reply.status, status, "role with {reference}: {reply:?}");
         for line in [
             "POST pki/root/sign-intermediate".to_owned(),
             format!("POST pki/issuer/{reference}/sign-intermediate"),

@@ -81,7 +81,12 @@ impl Issuers {
             None => path.trim_start_matches("root/"),
         };
         let folder = format!("{}issuer/", call.mount.path);
-        let denies = |rest: &str| call.grant.denies_other_name(&folder, reference, &names, rest);
+        // No rule has judged the reference itself yet, if it comes from a role.
+        let is_from_role = path.starts_with("sign-verbatim") && reference != DEFAULT;
+        let denies = |rest: &str| {
+            (is_from_role && call.grant.denies_other_name(&folder, "", &[reference], rest))
+                || call.grant.denies_other_name(&folder, reference, &names, rest)
+        };
         match denies(rest) || (rest.starts_with("sign-verbatim/") && denies("sign-verbatim")) {
             true => Err(Error::denied()),
             false => Ok(()),
