@@ -107,19 +107,22 @@ impl Grant {
     }
 
     /// Returns a grant for which a rule also denies another name of the object if the request violates
-    /// its parameter constraints or wrapping limits.
+    /// its parameter constraints or wrapping limits. Rules need not list the `selectors`, which are the
+    /// parameters that name the object.
     #[must_use]
     pub fn with_restrictions(
         &self,
+        mount: &str,
         parameters: &Map<String, Value>,
+        selectors: &[&str],
         endpoint: &dyn ParameterConverter,
         wrap_ttl: Option<Duration>,
     ) -> Self {
         let denials = self.denials.as_deref().map(|(acl, capability, _)| {
             let (capability, auth) = (*capability, PathAuth::Token);
             let request =
-                AccessRequest { path: "", capability, auth, parameters, endpoint, wrap_ttl };
-            Arc::new((acl.below(""), capability, acl.violated_by(&request)))
+                AccessRequest { path: mount, capability, auth, parameters, endpoint, wrap_ttl };
+            Arc::new((acl.below(""), capability, acl.violated_by(&request, selectors)))
         });
         Self { denials, ..self.clone() }
     }

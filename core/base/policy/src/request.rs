@@ -67,6 +67,8 @@ pub struct Twin {
     pub exempting_segment: Option<usize>,
     /// The named segments of the requested path that the twin takes as parameters.
     pub parameters: Vec<(&'static str, String)>,
+    /// The named segments of the twin that the requested path takes as parameters.
+    pub selectors: Vec<&'static str>,
     /// Whether the twin counts for [`Grant::controls_twins`](crate::Grant::controls_twins).
     pub is_protecting: bool,
 }

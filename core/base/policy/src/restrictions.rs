@@ -55,7 +55,7 @@ impl Restrictions {
         self.check_wrapping(request.wrap_ttl)?;
         match request.capability {
             Capability::Create | Capability::Read | Capability::Update | Capability::Patch => {
-                self.check_parameters(request)?;
+                self.check_parameters(request, &[])?;
                 Ok(None)
             }
             Capability::List | Capability::Scan => self.page_limit(request.parameters.get(LIMIT)),
@@ -81,12 +81,21 @@ impl Restrictions {
         self.limits_parameters() || self.check_wrapping(None).is_err()
     }
 
-    /// Checks a request to a twin of the rule's path. The limits for lists do not apply.
-    pub(crate) fn check_twin(&self, request: &AccessRequest<'_>) -> Result<(), Refusal> {
-        if matches!(request.capability, Capability::List | Capability::Scan) {
-            return self.check_wrapping(request.wrap_ttl);
+    /// Checks a request to a twin of the rule's path. The limits for lists do not apply. `selectors`
+    /// are the parameters that replace segments of the rule's path, so the rule only limits their values.
+    pub(crate) fn check_twin(
+        &self,
+        request: &AccessRequest<'_>,
+        selectors: &[&str],
+    ) -> Result<(), Refusal> {
+        self.check_wrapping(request.wrap_ttl)?;
+        if matches!(
+            request.capability,
+            Capability::Create | Capability::Read | Capability::Update | Capability::Patch
+        ) {
+            self.check_parameters(request, selectors)?;
         }
-        self.check(request).map(drop)
+        Ok(())
     }
 
     /// Checks the segments of a request's path that `twin` takes as parameters. A rule that
@@ -119,7 +128,11 @@ impl Restrictions {
             && self.allowed_parameters.0.is_empty())
     }
 
-    fn check_parameters(&self, request: &AccessRequest<'_>) -> Result<(), Refusal> {
+    fn check_parameters(
+        &self,
+        request: &AccessRequest<'_>,
+        selectors: &[&str],
+    ) -> Result<(), Refusal> {
         let Self { required_parameters: required, denied_parameters: denied, .. } = self;
         let allowed = &self.allowed_parameters;
         if !self.limits_parameters() {
@@ -135,6 +148,12 @@ impl Restrictions {
         }
         for parameter in &parameters {
             let one = std::slice::from_ref(parameter);
+            if selectors.contains(&parameter.name.as_str())
+                && !denied.named(false).deny_any_of(one, endpoint)
+                && allowed.allow(one, endpoint, true)
+            {
+                continue;
+            }
             if denied.deny_any_of(one, endpoint) {
                 return Err(Refusal::DeniedParameter(parameter.name.clone()));
             }

@@ -66,6 +66,10 @@ impl Engine for Pki {
             .any(|it| path.starts_with(it))
     }
 
+    fn selectors(_path: &str, _data: &logical::Data) -> &'static [&'static str] {
+        &["issuer_ref"]
+    }
+
     async fn check_other_names(call: logical::Call<'_>) -> Result<()> {
         issuers::denials::check_path(call).await
     }

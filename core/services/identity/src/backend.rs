@@ -53,6 +53,13 @@ impl Engine for IdentityBackend {
             && matches!(segments.next(), None | Some("" | "id" | "name"))
     }
 
+    fn selectors(path: &str, data: &logical::Data) -> &'static [&'static str] {
+        // Beside an ID, `name` renames the object.
+        let has_id = path.contains("/id/")
+            || data.get("id").is_some_and(|id| !id.is_null() && id.as_str() != Some(""));
+        if has_id { &["id"] } else { &["id", "name"] }
+    }
+
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
         // No commit has both shared and local data.
         if call.is_primary && (oidc::rotate_due(call).await? || mfa::keys::tidy(call).await?) {

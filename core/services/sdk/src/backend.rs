@@ -149,7 +149,9 @@ impl<E: Engine> Backend for Mounted<E> {
         let grant = (call.grant.has_denials() && E::has_other_names(call.path)).then(|| {
             let info = Backend::endpoint(self, call.path, call.operation);
             let wrap_ttl = call.request.wrap.as_ref().map(|wrap| wrap.ttl);
-            call.grant.with_restrictions(&call.request.data, &info, wrap_ttl)
+            let data = &call.request.data;
+            let selectors = E::selectors(call.path, data);
+            call.grant.with_restrictions(&call.mount.path, data, selectors, &info, wrap_ttl)
         });
         let call = Call { grant: grant.as_ref().unwrap_or(call.grant), ..call };
         if call.grant.has_denials() {

@@ -97,6 +97,12 @@ pub trait Engine: Send + Sync + Sized + 'static {
         false
     }
 
+    /// Returns the parameters of a request that only name its object. The rules for the
+    /// [other names](Self::has_other_names) of the object need not list them.
+    fn selectors(_path: &str, _data: &logical::Data) -> &'static [&'static str] {
+        &[]
+    }
+
     /// Answers an authorized request before its endpoint is looked up, for a rule that holds for
     /// many endpoints. `None` passes the request on.
     fn intercept(call: &Call<'_>) -> Option<Result<Reply<Nothing>>> {

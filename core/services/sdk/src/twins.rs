@@ -150,6 +150,7 @@ impl<E: Engine> Endpoint<E> {
             let start = Twin {
                 path: String::new(),
                 parameters: parameters.map(|&(name, text)| as_parameter(name, text)).collect(),
+                selectors: Vec::new(),
                 older_segments: last_segment(link.to, true)
                     .or(Some(link.to.split('/').count()))
                     .filter(|_| link.closes_alone),
@@ -186,6 +187,7 @@ impl<E: Engine> Endpoint<E> {
                 append(&mut twin, text);
                 continue;
             }
+            twin.selectors.push(name);
             let default = E::SEGMENT_DEFAULTS.iter().find(|it| it.0 == name).map(|it| it.1);
             let fields = self.info.fields;
             for field in fields.iter().filter(|it| is_same_setting(fields, it, name)) {

@@ -302,8 +302,9 @@ async fn constraints_hold_for_path_segments_and_other_references() {
         ("transit/hash", "transit/hash/sha2-512", "input", 200),
         ("pki/issuer/a/*", "pki/issuer/default/sign-intermediate", "ttl", 403),
         ("pki/issuer/a/*", "pki/issuer/default/sign-intermediate", "csr", 400),
+        ("+/issuer/a/*", "pki/issuer/default/sign-intermediate", "ttl", 403),
     ] {
-        let token = world.token_of(json!({"*": open, pattern: limited})).await;
+        let token = world.token_of(json!({"+/*": open, pattern: limited})).await;
         let reply = world.send(&token, &format!("POST {path}"), json!({ name: "3600" })).await;
         assert_eq!(reply.status, status, "{pattern} {path} {name}");
     }
@@ -348,6 +349,62 @@ async fn an_entity_or_group_is_denied_by_its_name_and_its_id() {
         }
         let token = world.token_except("*", &format!("{at}/name/*")).await;
         world.check(&token, &format!("GET {by_id}"), 200).await;
+    }
+}
+
+#[tokio::test]
+async fn a_rule_need_not_list_the_parameter_that_names_its_object() {
+    let world = World::with(&[]).await;
+    let open = json!({"capabilities": ["update"]});
+    let limited = json!({"capabilities": ["update"], "allowed_parameters": {"policies": ["a"]}});
+    for path in ["identity/entity", "identity/group"] {
+        let line = format!("POST {path}");
+        let created = world.json("root", &line, json!({"name": "ada"})).await;
+        let id = created["data"]["id"].as_str().unwrap();
+        for pattern in [format!("{path}/name/ada"), format!("{path}/id/{id}")] {
+            let token = world.token_of(json!({"*": open, pattern.as_str(): limited})).await;
+            for (body, is_allowed) in [
+                (json!({"name": "ada", "policies": "a"}), true),
+                (json!({"id": id, "policies": "a"}), true),
+                (json!({"name": "ada", "policies": "b"}), false),
+                (json!({"id": id, "policies": "b"}), false),
+                (json!({"id": id, "name": "eve"}), false),
+            ] {
+                let status = world.send(&token, &line, body.clone()).await.status;
+                assert_eq!(
+                    (status < 300, status != 403),
+                    (is_allowed, is_allowed),
+                    "{pattern} {body}"
+                );
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn restrictions_for_an_issuer_hold_under_each_reference() {
+    let world = World::with(&["pki"]).await;
+    let body = json!({"common_name": "a", "issuer_name": "a", "key_type": "ec"});
+    let root = world.json("root", "POST pki/root/generate/internal", body).await;
+    let by_id = format!("issuer/{}", root["data"]["issuer_id"].as_str().unwrap());
+    let body = json!({"common_name": "b", "key_type": "ec"});
+    let new = world.json("root", "POST pki/intermediate/generate/internal", body).await;
+    let body = json!({"csr": new["data"]["csr"], "common_name": "b", "ttl": "1h"});
+    let open = json!({"capabilities": ["update"]});
+    for pattern in ["pki/issuer/a/sign-intermediate", "pki/issuer/default/sign-intermediate"] {
+        for (key, value, status) in [
+            ("required_parameters", json!(["ttl"]), 200),
+            ("required_parameters", json!(["permitted_dns_domains"]), 403),
+            ("min_wrapping_ttl", json!("1m"), 403),
+        ] {
+            let rule = json!({"capabilities": ["update"], key: value});
+            let token = world.token_of(json!({"*": open, pattern: rule})).await;
+            for start in ["root", "issuer/default", "issuer/a", by_id.as_str()] {
+                let line = format!("POST pki/{start}/sign-intermediate");
+                let reply = world.send(&token, &line, body.clone()).await;
+                assert_eq!(reply.status, status, "{pattern} {rule} {line}");
+            }
+        }
     }
 }
 

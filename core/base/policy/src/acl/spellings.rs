@@ -106,10 +106,19 @@ impl Acl {
         if result.is_err() { Some(true) } else { is_allowed.then_some(false) }
     }
 
-    /// Returns the patterns of the rules whose restrictions a request violates, whatever its path is.
-    pub(crate) fn violated_by(&self, request: &AccessRequest<'_>) -> Vec<String> {
+    /// Returns the patterns of the rules whose restrictions a request violates. Only rules that may
+    /// match below the path of the request count, because each check converts all parameters.
+    pub(crate) fn violated_by(
+        &self,
+        request: &AccessRequest<'_>,
+        selectors: &[&str],
+    ) -> Vec<String> {
+        let folder = self.full(request.path);
         self.patterns_where(|it| {
-            it.set.contains(request.capability) && it.restrictions.check_twin(request).is_err()
+            let start = it.pattern.bytes().take_while(|byte| !matches!(byte, b'*' | b'+'));
+            it.set.contains(request.capability)
+                && start.zip(folder.bytes()).all(|(one, other)| one == other)
+                && it.restrictions.check_twin(request, selectors).is_err()
         })
     }
 
@@ -257,7 +266,7 @@ impl Acl {
             }
             requires_wrapping |= rule.restrictions.check_wrapping(None).is_err();
             rule.restrictions
-                .check_twin(request)
+                .check_twin(request, &twin.selectors)
                 .and_then(|()| rule.restrictions.check_segments(request, twin, false))
                 .inspect_err(|_| refusing(reading))
         })?;
