@@ -32,6 +32,8 @@ async fn check(storage: &str, options: &str, free_bytes: u64) {
         put("v2/destroy/a", json!({"versions": [1]})),
         ApiRequest::delete("v2/data/b"),
         ApiRequest::delete("sys/mounts/old"),
+        put("identity/entity/name/a", json!({"disabled": "true", "policies": []})),
+        put("sys/namespaces/api-lock/lock/team", json!({})),
     ] {
         let is_full = async |_: &Client| {
             disk.leave_bytes(free_bytes);
@@ -53,6 +55,7 @@ async fn check(storage: &str, options: &str, free_bytes: u64) {
     for path in ["sys/policies/acl/old", "v2/data/a", "v2/data/b", "old/a"] {
         assert_eq!(read(&root, path).await.0, 404, "{path}");
     }
+    assert_eq!(read(&root, "identity/entity/name/a").await.1["disabled"], true);
     assert_eq!(root.list("pki/certs/revoked").await.unwrap().len(), 1);
 }
 
@@ -61,6 +64,8 @@ async fn populate(server: &TestServer, root: &Client) -> Value {
     for (path, body) in [
         ("sys/policies/acl/old", json!({"policy": "path \"a\" {}"})),
         ("sys/mounts/old", json!({"type": "kv"})),
+        ("identity/entity/name/a", json!({})),
+        ("sys/namespaces/team", json!({})),
         ("old/a", json!({"n": "1"})),
         ("sys/mounts/v2", json!({"type": "kv", "options": {"version": "2"}})),
         ("v2/data/a", json!({"data": {"n": "1"}})),

@@ -10,7 +10,10 @@ use plugin_api::ErrorKind;
 use crate::{
     active::{Active, intent_queue::written_intents, namespaces::NamespaceState},
     background::intents,
-    request::stages::Decided,
+    request::{
+        placement::parameter,
+        stages::{Authorized, Decided},
+    },
 };
 
 /// The key in a request's memo which says that a full storage has refused its commit.
@@ -26,7 +29,8 @@ pub(super) fn commit(
     awaited: Option<String>,
     memo: &Memo,
 ) -> impl Future<Output = Result<()>> {
-    if matches!(decided, Decided::Allowed(it) if it.target.endpoint.is_removal) {
+    if matches!(decided, Decided::Allowed(it) if it.target.endpoint.is_removal || blocks_access(it))
+    {
         transaction.allow_reserve();
     }
     let namespace = decided.identified().namespace();
@@ -34,6 +38,29 @@ pub(super) fn commit(
     match may_revoke && !written_intents(&transaction, &[REVOKE_INTENTS]).is_empty() {
         true => Either::Left(Box::pin(commit_revocation(active, namespace, transaction, memo))),
         false => Either::Right(intents::commit(active, namespace, transaction, awaited)),
+    }
+}
+
+/// Reports whether a write takes access away, although it is no revocation or deletion.
+fn blocks_access(request: &Authorized<'_>) -> bool {
+    let (target, data) = (&request.target, &request.identified.routed.request.data);
+    let takes_away = |name: &String| {
+        parameter(request, name).is_some_and(|value| match name.as_str() {
+            "disabled" => value.as_bool() == Some(true),
+            _ => value.as_array().is_some_and(Vec::is_empty),
+        })
+    };
+    match target.mount.path() {
+        "sys/" => target.path.starts_with("namespaces/api-lock/lock"),
+        "identity/" => match target.path.split('/').collect::<Vec<_>>().as_slice() {
+            ["oidc", "key", _, "rotate"] => true,
+            ["entity" | "group", ..] => {
+                data.keys().any(takes_away)
+                    && data.keys().all(|it| it == "id" || it == "name" || takes_away(it))
+            }
+            _ => false,
+        },
+        _ => false,
     }
 }
 
