@@ -64,5 +64,8 @@ async fn restore(sys: &Services, cx: Context<'_>, mode: Mode) -> Result<Reply> {
     let snapshots = sys.control.snapshots();
     snapshots.check(Arc::clone(&archive), mode != Mode::Own).await?;
     let archive = snapshots.prepare(archive, mode == Mode::TestCopy).await?;
-    Ok(Reply::none().edit(|response| response.then = Some(NodeAction::Restore(archive))))
+    // The original of a test copy still has the later leases.
+    let warning = (mode != Mode::TestCopy).then_some(crate::survivors::OF_RESTORE);
+    let reply: Reply = crate::survivors::warn(Reply::none(), warning);
+    Ok(reply.edit(|response| response.then = Some(NodeAction::Restore(archive))))
 }

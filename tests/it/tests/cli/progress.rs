@@ -36,12 +36,18 @@ async fn long_commands_show_progress_only_on_a_terminal() {
         let piped = terminal.run(line, "");
         // The log of a CI shows with these lines which case takes long.
         let lines = if line.starts_with("plugin test") { "S01 reading a missing key" } else { "" };
+        let lines = if line.contains("restore") { "WARNING! A restore undoes" } else { lines };
         let printed = String::from_utf8_lossy(&piped.stderr);
         assert!(printed.starts_with(lines) && printed.is_empty() == lines.is_empty(), "{piped:?}");
         assert!(piped.status.success() && !printed.contains('\x1b'), "{line}: {piped:?}");
         server.active().await;
         let shown = shown(&terminal, line);
         assert!(shown.contains(text), "{line}: {shown:?}");
-        assert!(shown.ends_with("\x1b[2K") && !shown.contains("\x1b[35m"), "{line}: {shown:?}");
+        let (_, last) = shown.rsplit_once("\x1b[2K").unwrap();
+        assert!(
+            (last.is_empty() || last.contains("WARNING! A restore undoes"))
+                && !shown.contains("\x1b[35m"),
+            "{line}: {shown:?}"
+        );
     }
 }

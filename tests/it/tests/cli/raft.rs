@@ -28,7 +28,7 @@ const COMMANDS: &[Case] = &[
     ok("operator raft snapshot save {home}/a.snap", &[]),
     ok("operator raft snapshot inspect {home}/a.snap", &["Index ", "Term ", "Entries ", "Size "]),
     ok("write kv/a n=later", &["Success!"]),
-    ok("operator raft snapshot restore {home}/a.snap", &[]),
+    ok("operator raft snapshot restore {home}/a.snap", &[]).err(&["undoes the revocations"]),
     ok("read -field=n kv/a", &["saved"]),
     fails(2, "operator raft snapshot restore {home}/none.snap", &["Error opening snapshot file"]),
     fails(1, "operator raft snapshot save {home}", &["Cannot write", "directory"]),
