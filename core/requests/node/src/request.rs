@@ -9,6 +9,7 @@
 //! `space` handles commits that are too large, or that a full storage refuses.
 //! `external` calls plugins, and `undelivered` revokes their secrets that get no lease.
 //! `revocation` waits for the leases below a revoked prefix.
+//! `notices` warns of other clusters and of deletions that find nothing.
 //! `wrapping` wraps responses.
 //! `headers` applies the header settings of a mount, and `help` answers requests for help.
 //! On a performance secondary, `placement` finds shared writes, and `forward` sends them to `remote`.
@@ -23,6 +24,7 @@ mod help;
 mod identity_change;
 mod listing;
 pub(crate) mod locate;
+mod notices;
 pub(crate) mod pipeline;
 mod placement;
 pub(crate) mod remote;

@@ -305,6 +305,18 @@ impl Transaction {
         changes.into_iter().filter_map(|(key, is_put)| is_put.then_some(key)).collect()
     }
 
+    /// Reports whether the buffered writes only delete keys that do not exist. An unreadable key
+    /// counts as existing. The commit does not check these reads.
+    pub async fn changes_no_value(&self) -> bool {
+        let changes = listing::changes(&self.state.lock().writes, "");
+        for (key, is_put) in changes {
+            if is_put || !matches!(self.barrier.load_encrypted(&key).await, Ok(None)) {
+                return false;
+            }
+        }
+        true
+    }
+
     /// Reports whether the commit would write anything.
     pub fn has_writes(&self) -> bool {
         self.state.lock().has_writes()

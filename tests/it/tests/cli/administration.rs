@@ -35,7 +35,7 @@ const POLICIES_AND_TOKENS: &[Case] = &[
     fails(2, "token lookup nosuch", &["Error looking up token", "* bad token"]),
     ok("token capabilities secret/data/x", &["root\n"]),
     ok("token revoke -accessor nosuch", &["Success! Revoked token (if it existed)\n"])
-        .err(&["No token found"]),
+        .err(&["Check the namespace", "No token found"]),
     fails(1, "token revoke", &["Not enough arguments (expected 1 or -self, got 0)\n"]),
     fails(2, "lease lookup nosuch", &["* invalid lease"]),
     fails(2, "lease renew nosuch", &["* lease not found"]),

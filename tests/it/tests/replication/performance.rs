@@ -58,12 +58,25 @@ async fn standbys_and_secondaries_say_that_a_revocation_has_found_nothing() {
             ("PUT /v1/sys/leases/revoke-prefix/a", "{}"),
             ("PUT /v1/sys/leases/revoke-force/a", "{}"),
             ("DELETE /v1/sys/auth/a", ""),
+            ("DELETE /v1/sys/policies/acl/missing", ""),
         ] {
             let head = format!("{line} HTTP/1.1\r\nX-Vault-Token: {}", site.token);
             let reply = raw(&site[number].server, &head, body).await;
             let warns = reply.text.contains("x-strongroom-warning: No ");
             assert!(reply.status == 204 && warns, "{} {number} {line}: {reply:?}", site.name);
+            let names_others = reply.text.contains("repeat this revocation on each cluster");
+            assert_eq!(names_others, line.contains("/revoke"), "{line}: {reply:?}");
         }
+    }
+    for (site, path, text, count) in [
+        (&south, "auth/approle/role/a", "nothing was deleted", 0),
+        (&south, "auth/approle/role/a", "nothing was deleted", 1),
+        (&south, "sys/auth/approle", "leases of any secondary", 1),
+        (&west, "sys/mounts/kv", "leases of any secondary", 1),
+    ] {
+        let head = format!("DELETE /v1/{path} HTTP/1.1\r\nX-Vault-Token: {}", site.token);
+        let reply = raw(&site[0].server, &head, "").await;
+        assert_eq!((reply.status, reply.text.matches(text).count()), (204, count), "{reply:?}");
     }
 }
 

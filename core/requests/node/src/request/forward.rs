@@ -18,6 +18,7 @@ use crate::{
     request::{
         execute::deliver,
         identity_change::commit_requested,
+        notices,
         pipeline::RequestAudit,
         placement::{self, Placement},
         role,
@@ -97,6 +98,11 @@ pub(super) async fn complete(
         && is_pending(memo)
     {
         (result, *committed) = (run(active, request, memo).await, true);
+    }
+    if let Some(RequestAudit { decided: Decided::Allowed(request), .. }) = audited
+        && let Ok(response) = &mut result
+    {
+        notices::warn_of_other_clusters(request, response);
     }
     if let (Ok(response), true) = (&mut result, *committed) {
         index::add(active, response).await;

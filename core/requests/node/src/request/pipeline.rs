@@ -23,6 +23,7 @@ use crate::{
         external, headers, help,
         identity_change::commit_requested,
         locate::locate,
+        notices,
         remote::Remote,
         replica::Replica,
         revocation, space,
@@ -160,10 +161,11 @@ async fn attempt<'r>(
     let RequestAudit { decided, memo, .. } = write_request_entry(active, audited, decided).await?;
     let mut result = match decided {
         Decided::Allowed(allowed) if allowed.target.endpoint.is_external => Ok(Response::pending()),
-        Decided::Allowed(allowed) if allowed.operation == Operation::Help => {
-            Box::pin(help::answer(&allowed.target)).await
-        }
-        Decided::Allowed(authorized) => execute(active, authorized, &view, memo).await,
+        Decided::Allowed(it) => match it.operation {
+            Operation::Help => Box::pin(help::answer(&it.target)).await,
+            Operation::Delete => Box::pin(notices::delete(active, it, &transaction, memo)).await,
+            _ => execute(active, it, &view, memo).await,
+        },
         Decided::Refused(refused) => Err(client_error(&refused.error)),
     };
     mark.map_or(Ok(()), |mark| active.performance.check(mark))?;

@@ -62,7 +62,8 @@ pub(super) fn named_namespace(request: &Authorized<'_>) -> Option<String> {
     (!path.is_empty()).then(|| format!("{path}/"))
 }
 
-fn system_path<'r>(request: &Authorized<'r>) -> Option<&'r str> {
+/// Returns the path of a request below `sys/`.
+pub(super) fn system_path<'r>(request: &Authorized<'r>) -> Option<&'r str> {
     (request.target.mount.path() == "sys/").then_some(request.target.path)
 }
 

@@ -38,6 +38,10 @@ pub(super) async fn finish(
         () = active.ended() => {}
         () = sleep(time) => {}
     }
+    let abandoned = namespace.access.leases.abandoned(&awaited);
+    if !abandoned.is_empty() {
+        response.add_notice(&describe_abandoned(&abandoned));
+    }
     let state = match &left {
         Some(UnfinishedLeases { pending: 0, failed: 0, .. }) => return Ok(()),
         Some(UnfinishedLeases { pending: 0, .. }) => "has failed, and the server will retry it",
@@ -80,6 +84,18 @@ async fn watch(
         // On a slow storage, the reads must leave time for the revocations.
         sleep(backoff.next_pause().max(start.elapsed())).await;
     }
+}
+
+/// Returns the warning about leases that were deleted by force after their revocation had failed.
+fn describe_abandoned(ids: &[String]) -> String {
+    const NAMED_MAX: usize = 5;
+    let named: Vec<&str> = ids.iter().take(NAMED_MAX).map(String::as_str).collect();
+    let more = if ids.len() > NAMED_MAX { " and others" } else { "" };
+    format!(
+        "The revocation has failed for these deleted leases, so remove their secrets in the other \
+         system: {}{more}.",
+        named.join(", ")
+    )
 }
 
 /// Returns a sentence that counts and names the remaining leases.

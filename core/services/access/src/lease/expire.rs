@@ -117,7 +117,10 @@ impl Leases {
             return Ok(());
         }
         let tries = match &lease.state {
-            LeaseState::Forced => return self.records.remove(view, id, &lease),
+            LeaseState::Forced => {
+                self.note_abandoned(id);
+                return self.records.remove(view, id, &lease);
+            }
             LeaseState::Live => 1,
             LeaseState::Failing { tries, .. } => tries + 1,
             LeaseState::Irrevocable { .. } => TRIES_MAX,

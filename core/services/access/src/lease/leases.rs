@@ -1,10 +1,15 @@
 //! Creation, lookup, renewal and revocation of leases.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    collections::VecDeque,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use crypto::random;
 use jiff::Timestamp;
 use logical::{LeaseTerms, PeekView, Result, TokenType, View, Walk, budget};
+use parking_lot::Mutex;
 
 use crate::{
     Error, Identity, MountLookup, Tokens, TtlLimits,
@@ -33,6 +38,8 @@ pub struct Leases {
     pub(super) tokens: Arc<Tokens>,
     pub(super) mounts: Arc<dyn MountLookup>,
     pub(super) records: LeaseRecords,
+    /// Times and IDs of the latest forced revocations that have failed.
+    pub(super) abandoned: Mutex<VecDeque<(Instant, String)>>,
 }
 
 /// Input of [`Leases::register`]: the lease terms of a secret, and the request that has read it.
@@ -94,7 +101,7 @@ impl Leases {
     /// Creates the lease service on top of the token store.
     pub fn new(tokens: Arc<Tokens>, mounts: Arc<dyn MountLookup>) -> Self {
         let records = tokens.leases().clone();
-        Self { tokens, mounts, records }
+        Self { tokens, mounts, records, abandoned: Mutex::default() }
     }
 
     /// Lists the IDs of all leases, while the node already serves requests.

@@ -12,15 +12,20 @@ use crate::{
 
 /// Warning of a request that has revoked tokens which may have leases.
 pub const LEASES_FOLLOW: &str = "Revoked tokens are invalid at once. If they have leases, the server \
-    revokes these secrets in the background. To wait for that, use \"strongroom lease revoke -sync\". \
-    Their orphan tokens, wrapping tokens, STS credentials, and secrets without a lease such as most \
-    certificates, stay valid.";
+    revokes these secrets in the background. To wait for that, run \
+    \"strongroom lease revoke -sync -prefix\" with the path of the secrets engine, which also \
+    revokes its other leases. \
+    The tokens' orphan tokens, wrapping tokens, STS credentials, and secrets without a lease \
+    such as most certificates, stay valid.";
 
 /// Number of pending leases after which the remaining ones are counted without being read.
 const PENDING_READS_MAX: usize = 100;
 
 /// Maximum number of failed leases that a report names, and likewise of pending leases.
 const NAMED_MAX: usize = 10;
+
+/// Number of failed forced revocations that a namespace keeps in memory.
+const ABANDONED_MAX: usize = 256;
 
 /// The revocation of a prefix for which a response waits. The handler stores it in the memo.
 #[derive(Clone, Debug)]
@@ -68,6 +73,23 @@ impl UnfinishedLeases {
 }
 
 impl Leases {
+    /// Notes that a forced revocation has failed. This precedes the commit, so that a request which
+    /// sees the deletion of the lease also finds the note.
+    pub(super) fn note_abandoned(&self, id: &str) {
+        let mut recent = self.abandoned.lock();
+        recent.retain(|(_, known)| known != id);
+        recent.push_front((Instant::now(), id.to_owned()));
+        recent.truncate(ABANDONED_MAX);
+    }
+
+    /// Returns the IDs of the latest leases that a revocation has deleted without ending their secrets.
+    pub fn abandoned(&self, awaited: &AwaitedRevocation) -> Vec<String> {
+        let folder = format!("{}/", awaited.prefix);
+        let recent = self.abandoned.lock();
+        let ids = recent.iter().filter(|(time, _)| *time >= awaited.started).map(|(_, id)| id);
+        ids.filter(|id| **id == awaited.prefix || id.starts_with(&folder)).cloned().collect()
+    }
+
     /// Reports whether a lease with this ID is stored.
     pub async fn exists(&self, view: &dyn View, id: &str) -> Result<bool> {
         Ok(self.peek(view, id).await?.is_some())

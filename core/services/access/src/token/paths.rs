@@ -313,7 +313,10 @@ impl TokenBackend {
         let target = named(input.target())?;
         let Some(found) = self.find(&cx, target).await? else {
             return Ok(match target {
-                Target::Accessor(_) => Reply::warning("No token found with this accessor"),
+                // Clients know the text in the body, so the remedy is in the header.
+                Target::Accessor(_) => {
+                    Reply::unmatched("accessor").with_warning("No token found with this accessor")
+                }
                 Target::Own | Target::Token(_) => Reply::unmatched("valid token"),
             });
         };

@@ -107,9 +107,21 @@ pub(super) fn revoke(args: &Args) -> Outcome {
         }
         (Some(_), other) => return Err(Failure::Local(format!("Invalid mode: {other}"))),
     };
-    Session::open(args)?.change("Error revoking token", &request)?;
+    Session::open(args)?.change("Error revoking token", &request).map_err(with_remedy)?;
     out::line("Success! Revoked token (if it existed)");
     Ok(())
+}
+
+/// Adds the remedy to the error for a batch token. The API keeps the text that clients know.
+fn with_remedy(failure: Failure) -> Failure {
+    match failure {
+        Failure::Remote(text) if text.contains("batch tokens cannot be revoked") => {
+            let remedy = "The token stays valid until it expires. To block it, revoke its parent \
+                          token or disable its entity.";
+            Failure::Remote(format!("{}\n\n{remedy}", text.trim_end()))
+        }
+        other => other,
+    }
 }
 
 pub(super) fn capabilities(args: &Args) -> Outcome {

@@ -59,6 +59,8 @@ async fn a_failure_of_the_first_lease_does_not_spare_the_others() {
     // The operator needs the mount to repair its connection, so it cannot be disabled.
     let error = send(Operation::Delete, "sys/mounts/all/a").await.unwrap_err();
     assert!(error.code == Code::Upstream && error.public.contains(&id), "{error}");
+    let forced = send(Operation::Update, "sys/leases/revoke-force/all").await.unwrap();
+    assert!(forced.notice().unwrap().contains(&id), "{forced:?}");
 }
 
 #[tokio::test]
