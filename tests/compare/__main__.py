@@ -69,7 +69,9 @@ def main() -> int:
     untested = run.untested() if is_long else []
     for _, endpoint in untested:
         print(f"{endpoint} has never succeeded; give it valid values in hints.toml, or a reason under [failing]")
-    return 1 if run.groups or untested else 0
+    for name in run.incomplete:
+        print(f"{name} was never complete: a named step fails on both servers, or a listed difference ends it early")
+    return 1 if run.groups or untested or run.incomplete else 0
 
 
 if __name__ == "__main__":

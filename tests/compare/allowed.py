@@ -1,12 +1,11 @@
 """The list of allowed differences, which is a table in the manual."""
 
-import json
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from . import hints
+from . import hints, history
 from .calls import Call
 from .catalog import Endpoint
 from .connection import SetupError
@@ -30,18 +29,12 @@ class Line:
             return False
         if not self.conditions:
             return True
-        traits = finding.traits()
-        for call in earlier:
-            details = ["", *call.body, *(f"{name}={json.dumps(it)}" for name, it in call.body.items())]
-            traits += [f"after {call.endpoint} {it}".strip() for it in details]
-        writes = (it for it in earlier if it.endpoint.has_body and it is not finding.call)
-        name = finding.call.path.rpartition("/")[2]
-        traits += ["written before"] if any(name in it.path.split("/") for it in writes) else []
-        return any(holds(it, traits) for it in self.conditions)
+        traits = finding.traits() + history.traits(finding.call, earlier)
+        return any(all(holds(part, traits) for part in it.split(" & ")) for it in self.conditions)
 
 
 def holds(condition: str, traits: list[str]) -> bool:
-    return all(any(hints.matches(part, it) for it in traits) for part in condition.split(" & "))
+    return condition.startswith("not ") != any(hints.matches(condition.removeprefix("not "), it) for it in traits)
 
 
 class Allowed:

@@ -8,6 +8,7 @@ import json
 import re
 from dataclasses import dataclass, field, replace
 
+from . import hints
 from .catalog import Endpoint
 from .connection import Json
 
@@ -53,6 +54,16 @@ class Call:
             return self.path, self.body
         members = (self.spelling.sent if it[0] == self.spelling.field else it for it in self.body.items())
         return self.spelling.path or self.path, dict(members)
+
+    def target(self) -> tuple[str, str]:
+        """Returns the template and the path below which a read shows the effect of the call."""
+        template, path = self.endpoint.path, self.path
+        if self.spelling and self.spelling.name == "other case":
+            path = self.spelling.path
+        for segment in hints.entries("shown_by", str(self.endpoint)):
+            written = f"/{template.split('/')[1]}/"
+            template, path = (it.replace(written, f"/{segment}/", 1) for it in (template, path))
+        return template, path
 
     def traits(self) -> list[str]:
         traits = [f"{name}={json.dumps(value)}" for name, value in self.spelled()[1].items()]

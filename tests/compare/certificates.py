@@ -1,4 +1,4 @@
-"""Reads what a certificate of X.509 or SSH, or a JWT, grants. Many fields of a request show their effect only there."""
+"""Reads certificates of X.509 and SSH, CRLs and JWTs. Many fields of a request show their effect only there."""
 
 import base64
 import io
@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from .connection import Json
 
 CONSTRUCTED = 0x20
-OCTET_STRING, IDENTIFIER = 4, 6
+INTEGER, OCTET_STRING, IDENTIFIER, SEQUENCE = 2, 4, 6, 0x30
 # By their encoded identifiers. Other extensions, such as those with key IDs, are random.
 EXTENSIONS = {
     "551d0f": "key_usage",
@@ -45,6 +45,10 @@ def leaves(der: bytes) -> list[str]:
 
 def of_x509(der: bytes) -> dict[str, Json]:
     signed = next(elements(next(elements(der))[1]))[1]
+    if signed[0] == INTEGER:
+        # Only a CRL has no tag around its version. Its entries follow the algorithm and the issuer.
+        lists = [content for tag, content in elements(signed) if tag == SEQUENCE][2:]
+        return {"revoked": sum(1 for it in lists for _ in elements(it))}
     _, _, algorithm, issuer, validity, subject, key, extensions = (content for _, content in elements(signed))
     facts: dict[str, Json] = {"algorithm": leaves(algorithm), "issuer": leaves(issuer), "subject": leaves(subject)}
     facts["key_type"] = leaves(next(elements(key))[1])
@@ -76,8 +80,10 @@ def of_ssh(encoded: bytes) -> dict[str, Json]:
 
 def read(text: str) -> dict[str, Json] | None:
     """Returns the content of a certificate without its random parts, or None for another text."""
-    if text.startswith("-----BEGIN CERTIFICATE-----"):
-        return of_x509(base64.b64decode(text.split("-----")[2]))
+    if text.startswith(("-----BEGIN CERTIFICATE-----", "-----BEGIN X509 CRL-----")):
+        return of_x509(base64.b64decode(text.split("-----")[2])) | {"format": "pem"}
+    if text.startswith("MI"):
+        return of_x509(base64.b64decode(text)) | {"format": "der"}
     if "-cert-v01@openssh.com " in text:
         return of_ssh(base64.b64decode(text.split()[1]))
     if text.startswith("eyJ"):

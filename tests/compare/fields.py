@@ -2,7 +2,6 @@
 
 import json
 import re
-from collections import Counter
 from collections.abc import Iterator
 from datetime import datetime
 
@@ -17,7 +16,7 @@ SERVER_ADDRESS = re.compile(r"^http://127\.0\.0\.1:8[23]\d0")
 # Generated durations differ by much more, so a slow machine changes no result.
 TOLERANCE_SECONDS = 200
 COUNTDOWNS = ("ttl", "lease_duration")
-CERTIFICATES = ("data.certificate", "data.signed_key", "data.token", "id_token")
+CERTIFICATES = ("data.certificate", "data.crl", "data.signed_key", "data.token", "id_token")
 UNIX_TIME_MIN = 10**9
 
 Difference = tuple[Kind, str, str]
@@ -48,9 +47,7 @@ class Comparison:
         elif isinstance(theirs, list) and isinstance(ours, list) and len(theirs) == len(ours):
             yield from self.of_lists(theirs, ours, name)
         elif name == "keys" and len(theirs or []) > len(ours or []):
-            # The IDs in a JSON Web Key Set are random, so a key is named by its algorithm.
-            expected, own = (Counter(key["alg"] for key in it or []) for it in (theirs, ours))
-            yield from ((Kind.MISSING, name, it) for it in expected - own)
+            yield from self.of_key_sets(theirs, ours or [])
         elif isinstance(theirs, str) and isinstance(ours, str) and theirs.lower() == ours.lower():
             yield Kind.CASE, name, ""
         elif name in CERTIFICATES and theirs and ours and (facts := certificates.read(theirs)):
@@ -93,6 +90,14 @@ class Comparison:
             best = min(results, key=len)
             del rest[results.index(best)]
             yield from best
+
+    def of_key_sets(self, theirs: list[Json], ours: list[Json]) -> Iterator[Difference]:
+        """Compares JSON Web Key Sets of different sizes. The IDs are random, so keys are paired by their algorithm."""
+        for algorithm in sorted({key["alg"] for key in theirs + ours}):
+            expected, own = ([key for key in it if key["alg"] == algorithm] for it in (theirs, ours))
+            if len(expected) > len(own):
+                yield Kind.MISSING, "keys", f"{len(expected) - len(own)} {algorithm}"
+            yield from self.differences(expected[: len(own)], own, "keys")
 
     def corresponds(self, theirs: Json, ours: Json, name: str) -> bool:
         """Reports whether two unequal values differ only by chance, by the clock or by the address of the server."""

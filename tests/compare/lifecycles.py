@@ -4,11 +4,11 @@ Random calls almost never complete such a chain. A step states no expected resul
 """
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from random import Random
 
 from .connection import Json
-from .pair import USER
+from .pair import ADMIN, USER
 
 TOKEN, ACCESSOR, ENTITY = (f"<login.auth.{it}>" for it in ("client_token", "accessor", "entity_id"))
 CLIENT_ID, CLIENT_SECRET = "<client.data.client_id>", "<client.data.client_secret>"
@@ -25,6 +25,7 @@ class Step:
     # Fields beside the usual ones of the endpoint, and `:segments` of its path. None omits a usual field.
     values: dict[str, Json] = field(default_factory=dict)
     # Later steps refer to the response as `<name.data.id>`. They are left out if it lacks the field.
+    # A lifecycle is complete only if each named step succeeds at least once.
     name: str = ""
     token: str | None = None
     header: str = ""
@@ -33,11 +34,23 @@ class Step:
 Steps = Iterator[Step]
 
 
+class Choices(Random):
+    """The random source of a sequence. Consecutive turns try each way to end the access."""
+
+    turn = 0
+    # The number of turns that try all options so far.
+    turns = 1
+
+    def in_turn(self, options: list[Step]) -> Step:
+        self.turns = max(self.turns, len(options))
+        return options[self.turn % len(options)]
+
+
 def use(token: str) -> Step:
-    return Step("GET auth/token/lookup-self", token=token)
+    return Step("GET auth/token/lookup-self", name="used", token=token)
 
 
-def token_life(random: Random, mount: str, *endings: Step) -> Steps:
+def token_life(random: Choices, mount: str, *endings: Step) -> Steps:
     """Continues after the step `login`. The endings are further ways to take the access away."""
     by_token, by_accessor = {"token": TOKEN}, {"accessor": ACCESSOR}
     renewals = [
@@ -60,11 +73,11 @@ def token_life(random: Random, mount: str, *endings: Step) -> Steps:
     yield use(TOKEN)
     yield Step("POST auth/token/create", {"policies": [USER], "ttl": "30m"}, "child", TOKEN)
     yield from random.sample(renewals, 2)
-    yield random.choice([*revocations, *endings])
+    yield random.in_turn([*revocations, *endings])
     yield from (use(TOKEN), use("<child.auth.client_token>"), random.choice(renewals))
 
 
-def token(random: Random) -> Steps:
+def token(random: Choices) -> Steps:
     creations = [f"POST auth/token/{it}" for it in ("create", "create-orphan", "create/:role_name")]
     lists = ["allowed_policies", "allowed_policies_glob", "disallowed_policies"]
     limit = random.choice(lists)
@@ -72,6 +85,9 @@ def token(random: Random) -> Steps:
     yield Step(random.choice(creations), {"policies": [USER], "ttl": "1h"}, "login")
     # A token without `sudo` asks for more than it has.
     yield from (Step(it, {"policies": ["root"]}, token=TOKEN) for it in creations)
+    # With `sudo`, a token may give all policies except `root`.
+    yield Step(creations[0], {"policies": [ADMIN]}, "admin")
+    yield from (Step(it, {"policies": ["root"]}, token="<admin.auth.client_token>") for it in creations)
     demands: list[dict[str, Json]] = [{"policies": [it]} for it in ("dev", "ops", "ROOT", " root", "response-wrapping")]
     demands += [{"no_parent": True}, {"period": "1h"}, {"id": "chosen"}, {"entity_alias": "dev"}]
     for demand in random.sample(demands, 3):
@@ -84,20 +100,20 @@ def user() -> Steps:
     yield Step(LOGIN, name="login", token="")
 
 
-def userpass(random: Random) -> Steps:
+def userpass(random: Choices) -> Steps:
     yield from user()
     yield from token_life(
         random,
         "userpass",
         Step("DELETE auth/userpass/users/:username"),
-        Step("POST auth/userpass/users/:username/policies", {"token_policies": ["dev"]}),
+        Step("POST auth/userpass/users/:username", {"token_policies": ["dev"]}),
     )
     # Five wrong passwords lock the user out.
     yield from [Step(LOGIN, {"password": "ops"}, token="")] * random.choice([1, 1, 5])
     yield Step(LOGIN, token="")
 
 
-def approle(random: Random) -> Steps:
+def approle(random: Choices) -> Steps:
     role = "auth/approle/role/:role_name"
     secret, accessor = ({it: f"<secret.data.{it}>"} for it in ("secret_id", "secret_id_accessor"))
     yield Step(f"POST {role}", LIMITS | {"role_id": "dev", "secret_id_num_uses": random.choice([0, 1, 2])})
@@ -105,12 +121,16 @@ def approle(random: Random) -> Steps:
     yield Step("POST auth/approle/login", secret, "login", "")
     yield from token_life(random, "approle", Step(f"DELETE {role}"))
     yield Step("POST auth/approle/login", secret, token="")
-    path, body = random.choice([("secret-id", secret), ("secret-id-accessor", accessor)])
-    yield Step(f"{random.choice(['POST', 'DELETE'])} {role}/{path}/destroy", body)
+    # The first secret ID may be used up, which would hide that it is not destroyed.
+    yield Step(f"POST {role}/secret-id", name="secret")
+    ways = [("secret-id", secret), ("secret-id-accessor", accessor)]
+    yield random.in_turn(
+        [Step(f"{it} {role}/{path}/destroy", body) for path, body in ways for it in ("POST", "DELETE")]
+    )
     yield Step("POST auth/approle/login", secret, token="")
 
 
-def jwt(random: Random) -> Steps:
+def jwt(random: Choices) -> Steps:
     yield Step("POST auth/jwt/config")
     yield Step("POST auth/jwt/role/:name", LIMITS)
     yield Step("POST auth/jwt/login", name="login", token="")
@@ -124,7 +144,7 @@ def jwt(random: Random) -> Steps:
     yield Step("POST auth/jwt/login", token="")
 
 
-def mfa(random: Random) -> Steps:
+def mfa(random: Choices) -> Steps:
     method, code = "<method.data.method_id>", "<key.data.url.code>"
     owner = {"method_id": method, "entity_id": ENTITY}
 
@@ -140,7 +160,7 @@ def mfa(random: Random) -> Steps:
             yield Step("POST sys/mfa/validate", body, "login", "")
 
     yield from user()
-    yield Step("POST identity/mfa/method/totp", {"period": 3600, "qr_size": 0}, "method")
+    yield Step("POST identity/mfa/method/totp", {"period": 3600, "skew": 1, "qr_size": 0}, "method")
     own_key = Step("POST identity/mfa/method/totp/generate", {"method_id": method}, "key", TOKEN)
     yield random.choice([own_key, Step("POST identity/mfa/method/totp/admin-generate", owner, "key")])
     targets = [{"auth_method_types": ["userpass"]}, {"identity_entity_ids": [ENTITY]}]
@@ -149,15 +169,15 @@ def mfa(random: Random) -> Steps:
     # The second login repeats a used code.
     yield from login(code, is_single_step=False)
     yield from login(code, random.random() < 0.5)
-    if random.random() < 0.5:
+    if random.turn % 2:
         yield Step("POST identity/mfa/method/totp/admin-destroy", owner)
     yield from login("<key.data.url.next_code>", random.random() < 0.7)
     yield from token_life(random, "userpass")
 
 
-def identity_token(random: Random) -> Steps:
+def identity_token(random: Choices) -> Steps:
     issue = Step("GET identity/oidc/token/:name", name="signed", token=TOKEN)
-    check = Step("POST identity/oidc/introspect", {"token": "<signed.data.token>"})
+    check = Step("POST identity/oidc/introspect", {"token": "<signed.data.token>"}, "used")
     endings = [
         Step("POST identity/entity/id/:id", {":id": ENTITY, "disabled": True}),
         Step("DELETE identity/entity/id/:id", {":id": ENTITY}),
@@ -166,7 +186,7 @@ def identity_token(random: Random) -> Steps:
     ]
     yield from user()
     yield from (Step("POST identity/oidc/key/:name"), Step("POST identity/oidc/role/:name"), issue, check)
-    yield from (Step("POST identity/oidc/key/:name/rotate"), check, random.choice(endings), check, issue)
+    yield from (Step("POST identity/oidc/key/:name/rotate"), check, random.in_turn(endings), check, issue)
     yield from (Step("DELETE identity/oidc/role/:name"), Step("DELETE identity/oidc/key/:name"), check)
 
 
@@ -181,12 +201,12 @@ def provider(client_type: str) -> Steps:
     yield Step(f"POST {PROVIDER}", {"allowed_client_ids": [CLIENT_ID], "scopes_supported": ["$name"]})
 
 
-def authorize(random: Random, values: dict[str, str]) -> Step:
+def authorize(random: Choices, values: dict[str, str]) -> Step:
     usual = {"client_id": CLIENT_ID, "redirect_uri": REDIRECT, "response_type": "code", "scope": "openid $name"}
     return Step(f"{random.choice(['GET', 'POST'])} {PROVIDER}/authorize", usual | values, "grant", TOKEN)
 
 
-def oidc_provider(random: Random) -> Steps:
+def oidc_provider(random: Choices) -> Steps:
     is_public = random.random() < 0.5
     challenge = {"code_challenge": CHALLENGE, "code_challenge_method": "S256"} if is_public else {}
     request = {"state": "dev", "nonce": "ops"} | challenge
@@ -199,7 +219,7 @@ def oidc_provider(random: Random) -> Steps:
     body |= {"code_verifier": VERIFIER} if is_public else {"client_secret": CLIENT_SECRET}
     grant, exchange = authorize(random, request), Step(f"POST {PROVIDER}/token", body, "tokens", "")
     bearer = "Authorization: Bearer <tokens.access_token>"
-    reads = [Step(f"{it} {PROVIDER}/userinfo", token="", header=bearer) for it in ("GET", "POST")]
+    reads = [Step(f"{it} {PROVIDER}/userinfo", name="used", token="", header=bearer) for it in ("GET", "POST")]
     endings = [
         Step("POST identity/entity/id/:id", {":id": ENTITY, "disabled": True}),
         Step("DELETE identity/entity/id/:id", {":id": ENTITY}),
@@ -211,11 +231,11 @@ def oidc_provider(random: Random) -> Steps:
     yield from provider("public" if is_public else "confidential")
     yield from (grant, exchange, *reads, exchange, grant)
     yield Step(exchange.request, body | {random.choice(list(body)): random.choice(["", "other"])}, token="")
-    yield authorize(random, request | {random.choice(list(grant.values)): random.choice(["", "other"])})
-    yield from (grant, random.choice(endings), random.choice(reads), exchange, grant)
+    yield replace(grant, values=grant.values | {random.choice(list(grant.values)): random.choice(["", "other"])})
+    yield from (grant, random.in_turn(endings), random.choice(reads), exchange, grant)
 
 
-def oidc_login(random: Random) -> Steps:
+def oidc_login(random: Choices) -> Steps:
     """Logs in as a browser does. Each server is its own identity provider."""
     config: dict[str, Json] = {
         "oidc_client_id": CLIENT_ID,
@@ -234,7 +254,7 @@ def oidc_login(random: Random) -> Steps:
     yield from token_life(random, "oidc", Step("DELETE auth/oidc/role/:name"))
 
 
-def wrapping(random: Random) -> Steps:
+def wrapping(random: Choices) -> Steps:
     old, new = ({"token": f"<{it}.wrap_info.token>"} for it in ("old", "new"))
     endings = [
         Step("POST sys/wrapping/unwrap", new),
@@ -243,10 +263,10 @@ def wrapping(random: Random) -> Steps:
     ]
     yield from (Step("POST sys/wrapping/wrap", name="old"), Step("POST sys/wrapping/lookup", old))
     yield from (Step("POST sys/wrapping/rewrap", old, "new"), Step("POST sys/wrapping/unwrap", old))
-    yield from (random.choice(endings), Step("POST sys/wrapping/lookup", new), Step("POST sys/wrapping/unwrap", new))
+    yield from (random.in_turn(endings), Step("POST sys/wrapping/lookup", new), Step("POST sys/wrapping/unwrap", new))
 
 
-def certificate(random: Random) -> Steps:
+def certificate(random: Choices) -> Steps:
     role: dict[str, Json] = {"allow_any_name": False, "allowed_domains": ["example.test"], "allow_subdomains": True}
     options = ["allow_bare_domains", "allow_localhost", "allow_ip_sans", "allow_wildcard_certificates"]
     role |= {it: random.random() < 0.5 for it in options}
@@ -268,28 +288,33 @@ def certificate(random: Random) -> Steps:
     yield Step("POST pki/issue/:role", {"common_name": "other.test"})
     yield Step("POST pki/sign/:role", inside | {"csr": "<other_csr>"})
     yield from (Step("POST pki/issue/:role", inside | it) for it in random.sample(demands, 6))
-    yield from (random.choice(revocations), status, Step("LIST pki/certs/revoked"))
+    yield from (
+        random.in_turn(revocations),
+        status,
+        Step("LIST pki/certs/revoked"),
+        Step("GET pki/cert/crl", name="crl"),
+    )
 
 
-def ssh_certificate(random: Random) -> Steps:
+def ssh_certificate(random: Choices) -> Steps:
     role = {"allowed_users": "dev,qa", "allowed_domains": "example.test", "allow_subdomains": True, "max_ttl": 3600}
     role |= {"allowed_extensions": "permit-pty", "allowed_critical_options": "force-command"}
     demands: list[dict[str, Json]] = [{"valid_principals": it} for it in ("dev,qa", "dev,root", "DEV", "*", "", ",")]
     hosts = ("dev.example.test", "example.test", "badexample.test", "")
     demands += [{"cert_type": "host", "valid_principals": it} for it in hosts]
     demands += [{"ttl": 7200}, {"key_id": "dev"}, {"extensions": {"dev": ""}}, {"critical_options": {"dev": ""}}]
-    sign = Step("POST ssh/sign/:role", {"valid_principals": "dev"})
+    sign = Step("POST ssh/sign/:role", {"valid_principals": "dev"}, "signed")
     yield Step("POST ssh/config/ca")
     yield from (Step("POST ssh/roles/:role", role | {"allow_host_certificates": random.random() < 0.7}), sign)
     yield from (
         Step(sign.request, sign.values | it) for it in [{"valid_principals": "root"}, *random.sample(demands, 5)]
     )
-    yield from (Step(random.choice(["DELETE ssh/roles/:role", "DELETE ssh/config/ca"])), sign)
+    yield from (random.in_turn([Step("DELETE ssh/roles/:role"), Step("DELETE ssh/config/ca")]), sign)
 
 
-def ssh_password(random: Random) -> Steps:
+def ssh_password(random: Choices) -> Steps:
     lease, in_path = ({it: "<otp.lease_id>"} for it in ("lease_id", ":url_lease_id"))
-    verify = Step("POST ssh/verify", {"otp": "<otp.data.key>"}, token="")
+    verify = Step("POST ssh/verify", {"otp": "<otp.data.key>"}, "used", "")
     revocations = [
         Step("POST sys/leases/revoke/:url_lease_id", in_path),
         Step("POST sys/revoke/:url_lease_id", in_path),
@@ -301,16 +326,16 @@ def ssh_password(random: Random) -> Steps:
     yield from (Step("POST ssh/creds/:role", name="otp"), Step("POST sys/leases/lookup", lease))
     yield Step("LIST sys/leases/lookup/:prefix", {":prefix": "ssh/creds"})
     yield Step("POST sys/leases/renew/:url_lease_id", in_path)
-    yield from (random.choice(revocations), verify, Step("POST sys/leases/lookup", lease))
+    yield from (random.in_turn(revocations), verify, Step("POST sys/leases/lookup", lease))
 
 
-def totp(_: Random) -> Steps:
-    check = Step("POST totp/code/:name", {"code": "<key.data.url.code>"})
-    yield Step("POST totp/keys/:name", {"generate": True, "key": None, "period": 3600}, "key")
+def totp(_: Choices) -> Steps:
+    check = Step("POST totp/code/:name", {"code": "<key.data.url.code>"}, "used")
+    yield Step("POST totp/keys/:name", {"generate": True, "key": None, "period": 3600, "skew": 1}, "key")
     yield from (check, check, Step("DELETE totp/keys/:name"), Step(check.request, {"code": "<key.data.url.next_code>"}))
 
 
-def transit(_: Random) -> Steps:
+def transit(random: Choices) -> Steps:
     key = "transit/keys/:name"
     old, new = (Step("POST transit/decrypt/:name", {"ciphertext": f"<{it}.data.ciphertext>"}) for it in ("old", "new"))
     yield Step(f"POST {key}", {"exportable": True, "allow_plaintext_backup": True})
@@ -321,10 +346,19 @@ def transit(_: Random) -> Steps:
     )
     yield from (old, new, Step(f"POST {key}/trim", {"min_available_version": 2}))
     yield from (Step("GET transit/backup/:name", name="saved"), Step(f"DELETE {key}"), new)
-    yield from (Step("POST transit/restore", {"backup": "<saved.data.backup>"}), old, new)
+    restores = [Step(f"POST transit/restore{it}", {"backup": "<saved.data.backup>"}, "key") for it in ("", "/:name")]
+    yield from (random.in_turn(restores), old, new)
 
 
-Lifecycle = Callable[[Random], Steps]
+Lifecycle = Callable[[Choices], Steps]
+
+
+def turns(lifecycle: Lifecycle) -> int:
+    """Returns the number of sequences that try each ending of a lifecycle."""
+    choices = Choices(0)
+    list(lifecycle(choices))
+    return choices.turns
+
 
 # The areas in which each lifecycle stores objects. Random calls between its steps come from them.
 LIFECYCLES: dict[Lifecycle, list[str]] = {

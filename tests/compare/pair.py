@@ -15,6 +15,8 @@ from .servers import Server
 CALLER = "caller"
 # The policy of the tokens in lifecycles. It gives no `sudo`.
 USER = "user"
+# The same policy with `sudo`.
+ADMIN = "admin"
 USER_PATHS = ("auth/token/create*", "identity/oidc/token/*", "identity/mfa/method/totp/generate")
 ACCESSORS = "auth/token/accessors"
 
@@ -38,8 +40,9 @@ class Side:
         alias = {"name": CALLER, "canonical_id": entity_id, "mount_accessor": self.values["token_accessor"]}
         server.require("POST", "identity/entity-alias", alias)
         server.require("POST", f"auth/token/roles/{CALLER}", {"allowed_entity_aliases": CALLER})
-        rules = {path: {"capabilities": ["read", "update"]} for path in USER_PATHS}
-        server.require("PUT", f"sys/policies/acl/{USER}", {"policy": json.dumps({"path": rules})})
+        for name, capabilities in ((USER, ["read", "update"]), (ADMIN, ["read", "update", "sudo"])):
+            rules = {path: {"capabilities": capabilities} for path in USER_PATHS}
+            server.require("PUT", f"sys/policies/acl/{name}", {"policy": json.dumps({"path": rules})})
         self.set_policy({"unused": {"capabilities": ["deny"]}})
         self.initial[ACCESSORS] = self.names("LIST", ACCESSORS)
         self.replace_tokens()
@@ -107,6 +110,8 @@ class Side:
 
     def leave(self, area: Area) -> None:
         """Removes all that a sequence has stored."""
+        if area.name in ("auth/userpass", "auth/approle"):
+            self.unlock_users()
         if area.mount:
             self.server.require("DELETE", mount_endpoint(area.name))
         else:
@@ -116,6 +121,13 @@ class Side:
             self.reset(area)
         if area.name.startswith("auth/"):
             self.delete("identity/entity/id", self.names("LIST", "identity/entity/id") - self.entities)
+
+    def unlock_users(self) -> None:
+        """Ends all lockouts, because Vault would keep listing them after their auth method is disabled."""
+        for namespace in self.server.require("GET", "sys/locked-users").data["by_namespace"]:
+            for mount in namespace["mount_accessors"] or []:
+                for name in mount["alias_identifiers"]:
+                    self.server.request("POST", f"sys/locked-users/{mount['mount_accessor']}/unlock/{quote(name)}")
 
     def reset(self, area: Area) -> None:
         for method, path, body in hints.HINTS["resets"].get(area.name, []):

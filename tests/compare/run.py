@@ -5,7 +5,6 @@ import time
 from collections import Counter
 from collections.abc import Iterable
 from itertools import count, islice
-from random import Random
 
 from . import hints
 from .allowed import Allowed
@@ -13,7 +12,7 @@ from .calls import Call
 from .catalog import Area, Endpoint
 from .connection import SetupError
 from .findings import Finding, Kind
-from .lifecycles import LIFECYCLES
+from .lifecycles import LIFECYCLES, Choices, turns
 from .pair import Pair
 from .sequences import Generator
 from .servers import Server
@@ -24,8 +23,8 @@ SEQUENCE_CALLS_MAX = 60
 # A write costs much more on the cluster, and each area gets at least one sequence there.
 CLUSTER_CALLS_MAX = 20
 LIFECYCLE_WEIGHT = 6
-# How much the sequences of a lifecycle deviate from its steps, by their seed. Seed 1 does not deviate.
-NOISE = (0.4, 0, 0.2)
+# How much the sequences of a lifecycle deviate from its steps.
+NOISE = (0.1, 0.2, 0.4)
 PROBES_MAX = 40
 
 
@@ -53,16 +52,27 @@ class Run:
         self.succeeded: Counter[Endpoint] = Counter()
         self.groups: Counter[tuple[str, str]] = Counter()
         self.sequences = 0
+        # The lifecycles of which no sequence without noise was complete.
+        self.incomplete: list[str] = []
 
     def generate(self, pair: Pair, seed: int, requests: float) -> None:
         """Gives each area its share of the requests. The sequences of an area have consecutive seeds."""
         goal, total = float(self.sent.total()), sum(map(weight_of, self.areas))
         for area in self.areas if requests else []:
             goal += requests * weight_of(area) / total
+            if area.parts and not pair.has_standby:
+                self.try_endings(pair, area, seed)
             for own_seed in count(seed):
                 self.sequence(pair, area, own_seed)
                 if self.sent.total() >= goal:
                     break
+
+    def try_endings(self, pair: Pair, area: Area, seed: int) -> None:
+        """Runs a lifecycle without noise, once for each of its endings."""
+        seeds = range(seed, seed + turns(self.lifecycles[area.name]))
+        sessions = [self.sequence(pair, area, it, is_exact=True) for it in seeds]
+        if not any(it.is_complete for it in sessions):
+            self.incomplete.append(area.name)
 
     def untested(self) -> list[tuple[Area, Endpoint]]:
         """Returns the operations that have never succeeded on both servers, and for which the hints give no reason."""
@@ -75,19 +85,23 @@ class Run:
             for area, endpoint in self.untested():
                 self.sequence(pair, area, own_seed, endpoint)
 
-    def calls(self, session: Session, seed: int, probed: Endpoint | None) -> Iterable[Call]:
+    def calls(self, session: Session, seed: int, probed: Endpoint | None, is_exact: bool) -> Iterable[Call]:
         area, has_standby = session.area, session.pair.has_standby
-        random = Random(f"{area.name} {seed} {has_standby}")
+        random = Choices(f"{area.name} {seed} {has_standby}")
+        random.turn = seed
         generator = Generator(random, area, session)
         if probed:
             return generator.probe(probed)
         if area.parts:
-            return generator.lifecycle(self.lifecycles[area.name](random), self.endpoints, NOISE[seed % len(NOISE)])
+            noise = 0 if is_exact else random.choice(NOISE)
+            return generator.lifecycle(self.lifecycles[area.name](random), self.endpoints, noise)
         return islice(generator.calls(), CLUSTER_CALLS_MAX if has_standby else SEQUENCE_CALLS_MAX)
 
-    def sequence(self, pair: Pair, area: Area, seed: int, probed: Endpoint | None = None) -> None:
+    def sequence(
+        self, pair: Pair, area: Area, seed: int, probed: Endpoint | None = None, is_exact: bool = False
+    ) -> Session:
         with Session(pair, area) as session:
-            found = self.unlisted(session, self.calls(session, seed, probed))
+            found = self.unlisted(session, self.calls(session, seed, probed, is_exact))
             self.sent.update(it.endpoint for it in session.calls)
             self.succeeded.update(it.endpoint for it in session.succeeded)
             found += self.unlisted(session, session.final_reads())
@@ -98,6 +112,7 @@ class Run:
             self.groups[group] += 1
             if self.groups[group] == 1:
                 self.report(pair, area, f"probe of {probed}" if probed else flags, finding, session.calls[:length])
+        return session
 
     def unlisted(self, session: Session, calls: Iterable[Call]) -> list[tuple[Finding, int]]:
         """Runs calls while the servers have the same data. Returns each finding with the number of calls up to it."""

@@ -45,6 +45,9 @@ class Generator:
     def lifecycle(self, steps: Iterable[Step], endpoints: dict[str, Endpoint], noise: float) -> Iterator[Call]:
         """Yields the steps. With the probability `noise`, each gets a random field, or follows random calls."""
         numbers: dict[str, int] = {}
+        # Whether each named step has succeeded at least once.
+        results: dict[tuple[str, str], bool] = {}
+        has_skipped = False
         for step in steps:
             if self.chance(noise / 2):
                 yield from self.random_calls()
@@ -55,10 +58,15 @@ class Generator:
             body = {name: it for name, it in body.items() if it is not None and not name.startswith(":")}
             path = self.path(endpoint, is_usual=True, given=values)
             call = self.numbered(Call(0, endpoint, path, body, token=token, header=header))
-            if self.session.can_run(call):
-                yield call
+            if not self.session.can_run(call):
+                has_skipped = True
+                continue
+            yield call
+            if step.name:
+                results.setdefault((step.name, step.request), False)
                 if call in self.session.succeeded[-1:]:
-                    numbers[step.name] = call.number
+                    numbers[step.name], results[step.name, step.request] = call.number, True
+        self.session.is_complete = all(results.values()) and not has_skipped
 
     def opening(self) -> Iterator[Call]:
         for path, *bodies in self.random.choice(hints.HINTS["openings"].get(self.area.name, [[]])):

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import replace
+from itertools import combinations
 from typing import Self
 
 from . import hints
@@ -25,6 +26,13 @@ def content(response: Response) -> dict[str, Json]:
     if not any(body.get(it) for it in ("data", "auth", "wrap_info")):
         return {}
     return {name: it for name, it in body.items() if name == "data" or name not in (*response.data, *UNCOMPARED)}
+
+
+def for_vault(call: Call) -> Call:
+    """Returns the call with a list where Vault would take a text with commas for one item."""
+    if call.spelling and call.spelling.name.startswith("comma text") and hints.is_in("unsplit", str(call.endpoint)):
+        return call.plain()
+    return call
 
 
 def acceptance(call: Call, theirs: Response, ours: Response) -> Finding:
@@ -55,6 +63,8 @@ class Session:
         self.reads: dict[str, tuple[Call, set[str]]] = {}
         # Whether the servers may have different data. Further calls would only repeat that.
         self.has_diverged = False
+        # Whether all steps of a lifecycle have run, and each named one has succeeded on both servers.
+        self.is_complete = False
 
     def __enter__(self) -> Self:
         for side in self.pair:
@@ -72,11 +82,11 @@ class Session:
         return all(name in self.pair.vault.values for name in PLACEHOLDER.findall(str(call)))
 
     def run(self, call: Call) -> list[Finding]:
-        theirs, ours = (side.send(call) for side in self.pair)
+        theirs, ours = self.pair.vault.send(for_vault(call)), self.pair.ours.send(call)
         self.calls.append(call)
         findings: list[Finding] = []
         if ours.ok and not theirs.ok:
-            theirs, findings = self.retry_simpler(call, theirs)
+            theirs, findings = self.retry_simpler(for_vault(call), theirs)
         findings += self.judge(call, theirs, ours)
         if theirs.ok and ours.ok:
             self.succeeded.append(call)
@@ -87,6 +97,9 @@ class Session:
                 self.has_diverged |= any(it.kind == Kind.VALUE and it.subject.startswith("auth.") for it in findings)
                 self.written += [call] if call.body else []
                 findings += self.check_state(call, self.remember(call, theirs, ours))
+                if call.endpoint.method == "DELETE" and call.target() != call.plain().target():
+                    # A read in the other case also fails on a server that has deleted nothing.
+                    findings += [replace(it, call=call) for it in self.check_state(call.plain(), [])]
             else:
                 self.remember(call, theirs, ours)
         elif call.endpoint.writes and theirs.ok != ours.ok:
@@ -98,24 +111,31 @@ class Session:
     def retry_simpler(self, call: Call, theirs: Response) -> tuple[Response, list[Finding]]:
         """Sends Vault simpler forms of a call that only we serve. Our result must equal the returned response."""
         kind = Kind.ALLOWED if theirs.status == 403 else Kind.ACCEPTED
-        if call.spelling and (theirs := self.pair.vault.send(call.plain())).ok:
-            return theirs, [Finding(kind, "like the plain spelling", "", call)]
-        body = {name: it for name, it in call.body.items() if it not in (None, "")}
-        if body != call.body and theirs.status != 403:
-            response = self.pair.vault.send(replace(call.plain(), body=body))
-            if response.ok:
-                return response, [Finding(Kind.ACCEPTED, "like an omitted parameter", "", call)]
+        empty = [name for name, it in call.body.items() if it in (None, "")]
+        # Vault may accept some of the empty values, so as few as possible are omitted.
+        omissions = [it for size in range(len(empty)) for it in combinations(empty, size + 1)]
+        # The plain spelling comes last, because it may name another object.
+        for form in [call, call.plain()] if call.spelling else [call]:
+            if form is not call and (theirs := self.pair.vault.send(form)).ok:
+                return theirs, [Finding(kind, "like the plain spelling", "", call)]
+            for omitted in omissions if theirs.status != 403 else []:
+                body = {name: it for name, it in call.body.items() if name not in omitted}
+                response = self.pair.vault.send(replace(form, body=body))
+                if response.ok:
+                    return response, [Finding(Kind.ACCEPTED, "like an omitted parameter", "", call)]
         return theirs, []
 
     def judge(self, call: Call, theirs: Response, ours: Response) -> Iterator[Finding]:
         if theirs.ok and ours.ok:
             expected = content(theirs)
             if theirs.status != ours.status:
-                warns = not expected and (theirs.body.get("warnings") or ours.body.get("warnings"))
+                warns = not (expected or content(ours)) and (theirs.body.get("warnings") or ours.body.get("warnings"))
                 yield Finding(
                     Kind.STATUS, f"{theirs.status} → {ours.status}" + (" by a warning" * bool(warns)), "", call
                 )
                 return
+            if theirs.body.get("warnings") and not expected and content(ours):
+                yield Finding(Kind.STATUS, "with a result where Vault only warns", "", call)
             for kind, name, values in self.comparison.differences(expected, ours.body):
                 yield Finding(kind, name.removeprefix("data."), values, call)
         elif theirs.ok and ours.status == 403 and call.policy:
@@ -147,14 +167,9 @@ class Session:
         token, new_id = f"{call.number}.auth.client_token", f"{call.number}.data.id"
         if token in results:
             return Call(0, TOKEN_LOOKUP, TOKEN_LOOKUP.path, {"token": f"<{token}>"})
-        template, path = call.endpoint.path, call.path
-        if call.spelling and call.spelling.name == "other case":
-            path = call.spelling.path
+        template, path = call.target()
         if new_id in results and f"GET {template}/id/:id" in self.area.endpoints:
             template, path = f"{template}/id/:id", f"{path}/id/<{new_id}>"
-        for segment in hints.entries("shown_by", str(call.endpoint)):
-            written = f"/{template.split('/')[1]}/"
-            template, path = (it.replace(written, f"/{segment}/", 1) for it in (template, path))
         read = None
         while template and (read is None or ":" in template):
             if endpoint := self.area.endpoints.get(f"GET {template}"):

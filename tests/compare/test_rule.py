@@ -1,11 +1,11 @@
 """Tests that the comparison overlooks no difference. A run without findings cannot show that."""
 
+import base64
 import unittest
 from dataclasses import replace
-from random import Random
 from unittest.mock import Mock
 
-from . import lifecycles
+from . import history, lifecycles
 from .allowed import HEADING, PAGE, Allowed
 from .calls import Call, Spelling
 from .catalog import Area, Endpoint
@@ -14,6 +14,7 @@ from .fields import Comparison
 from .findings import Finding, Kind
 from .pair import Pair
 from .run import Run
+from .sequences import Generator
 from .session import Session
 from .shrink import shrink
 
@@ -37,11 +38,15 @@ def unlisted(call: Call, ours: Json, *theirs: Response) -> list[str]:
     return [str(it) for it in Session(pair, Area("any", None)).run(call) if not allowed.covers(it)]
 
 
+def request(text: str, **body: Json) -> Call:
+    method, path = text.split()
+    return Call(1, Endpoint(method, path), path, body)
+
+
 def generated(lifecycle: lifecycles.Lifecycle, values: Json) -> Call:
     """Returns the call for the step with these values, which the lifecycle must have."""
-    step = next(it for it in lifecycle(Random(1)) if it.values == values)
-    method, path = step.request.split()
-    return Call(1, Endpoint(method, path), path, values, token=step.token)
+    step = next(it for it in lifecycle(lifecycles.Choices(1)) if it.values == values)
+    return replace(request(step.request, **values), token=step.token)
 
 
 class AcceptanceTest(unittest.TestCase):
@@ -75,6 +80,60 @@ class AcceptanceTest(unittest.TestCase):
             self.assertEqual(unlisted(call, {"data": {"uses": 1}}, *theirs), [])
             self.assertEqual(unlisted(call, {"data": {"uses": 0}}, *theirs), ["value uses: 1 → 0"])
 
+    def test_a_token_where_vault_only_warns_is_noticed(self) -> None:
+        warning = Response(200, {"request_id": A, "warnings": ["no"]})
+        found = unlisted(Call(1, ROLE, "a"), {"request_id": B, "auth": {"policies": []}}, warning)
+        self.assertEqual(found, ["status with a result where Vault only warns"])
+
+    def test_the_list_hides_no_lost_restriction(self) -> None:
+        commas = Spelling("comma text", field="policies", sent=("policies", "dev,ops"))
+        cases: list[tuple[Call, Json, Json]] = [
+            (
+                request("POST database/config/:name", tls_ca=None),
+                {"connection_details": {"tls_ca": "a"}},
+                {"connection_details": {"tls_ca": ""}},
+            ),
+            (
+                request("POST auth/ldap/config", tls_min_version=""),
+                {"tls_min_version": "tls13"},
+                {"tls_min_version": "tls12"},
+            ),
+            (
+                request("PATCH pki/roles/:name", allow_any_name=None),
+                {"allow_any_name": False},
+                {"allow_any_name": True},
+            ),
+            (
+                replace(request("POST auth/token/create", policies=["dev", "ops"]), spelling=commas),
+                {"policies": ["dev", "ops"]},
+                {"policies": ["root"]},
+            ),
+        ]
+        for call, theirs, ours in cases:
+            self.assertEqual(len(unlisted(call, {"data": ours}, Response(200, {"data": theirs}))), 1, call)
+
+    def test_a_name_outside_the_constraints_is_noticed(self) -> None:
+        error = rejection("x509: issuer has name constraints but leaf doesn't have a SAN extension", 500)
+        self.assertFalse(unlisted(request("POST pki/issue/:role", common_name="example.test"), {}, error))
+        self.assertTrue(unlisted(request("POST pki/issue/:role", common_name="other.test"), {}, error))
+
+    def test_only_the_default_key_may_be_missing_in_a_key_set(self) -> None:
+        call, key = request("GET identity/oidc/.well-known/keys"), {"alg": "RS256", "use": "sig"}
+        theirs = Response(200, {"keys": [key] * 3})
+        self.assertEqual(unlisted(call, {"keys": [key]}, theirs), [])
+        self.assertEqual(unlisted(call, {"keys": []}, theirs), ["missing keys: 3 RS256"])
+        self.assertEqual(unlisted(call, {"keys": [{"alg": "RS256"}]}, theirs), ['missing keys.use: "sig"'])
+
+    def test_a_lifecycle_whose_login_fails_on_both_servers_is_incomplete(self) -> None:
+        for response in (Response(204, {}), rejection("wrong password")):
+            side = Mock(send=Mock(return_value=response), values={})
+            session = Session(Pair(side, side), Area("any", None))
+            generator = Generator(lifecycles.Choices(1), session.area, session)
+            endpoints = {it.request: request(it.request).endpoint for it in lifecycles.user()}
+            for call in generator.lifecycle(lifecycles.user(), endpoints, noise=0):
+                self.assertEqual(session.run(call), [])
+            self.assertEqual(session.is_complete, response.ok)
+
     def test_an_operation_needs_a_success_or_a_reason(self) -> None:
         area = Area("pki", None, {str(it): it for it in (ROLE, Endpoint("POST", "pki/keys/generate/kms"))})
         run = Run([area], "*", Allowed(""), shrinks=False)
@@ -98,6 +157,22 @@ class RuleTest(unittest.TestCase):
         self.assertEqual(kinds({"id": A, "members": [A]}, {"id": B, "members": [B]}), [])
         self.assertEqual(kinds({"id": A, "members": [A]}, {"id": B, "members": [C]}), [Kind.VALUE])
         self.assertEqual(kinds({"id": A, "parent": A}, {"id": B, "parent": C}), [Kind.VALUE])
+
+    def test_an_empty_crl_is_a_difference(self) -> None:
+        def crl(entries: str) -> Json:
+            der = bytes.fromhex(f"020101 3000 3000 1700 1700 {entries} a000")
+            for _ in range(2):
+                der = bytes([0x30, len(der)]) + der
+            return {"crl": f"-----BEGIN X509 CRL-----\n{base64.b64encode(der).decode()}\n-----END X509 CRL-----"}
+
+        self.assertEqual(kinds(crl("3005 3003 020101"), crl("3005 3003 020102")), [])
+        self.assertEqual(kinds(crl("3005 3003 020101"), crl("")), [Kind.VALUE])
+
+    def test_only_the_same_existing_object_was_written_before(self) -> None:
+        call, write = request("POST a/:name", same=1, other=1), request("POST a/:name/part", same=1, other=2)
+        self.assertEqual(history.traits(call, [write])[-2:], ["new other", "written before"])
+        for earlier in ([call], [request("POST b/:name")], [write, request("DELETE a/:name")]):
+            self.assertNotIn("written before", history.traits(call, earlier))
 
     def test_only_times_have_a_tolerance(self) -> None:
         self.assertEqual(kinds({"ttl": 3599}, {"ttl": 3600}), [])
