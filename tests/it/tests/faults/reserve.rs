@@ -34,6 +34,7 @@ async fn check(storage: &str, options: &str, free_bytes: u64) {
         ApiRequest::delete("sys/mounts/old"),
         put("identity/entity/name/a", json!({"disabled": "true", "policies": []})),
         put("sys/namespaces/api-lock/lock/team", json!({})),
+        put("sys/namespaces/api-lock/unlock/team", json!({})),
     ] {
         let is_full = async |_: &Client| {
             disk.leave_bytes(free_bytes);

@@ -51,7 +51,8 @@ fn blocks_access(request: &Authorized<'_>) -> bool {
         })
     };
     match target.mount.path() {
-        "sys/" => target.path.starts_with("namespaces/api-lock/lock"),
+        // Unlocking counts too, or a lock would last until the storage has space again.
+        "sys/" => target.path.starts_with("namespaces/api-lock/"),
         "identity/" => match target.path.split('/').collect::<Vec<_>>().as_slice() {
             ["oidc", "key", _, "rotate"] => true,
             ["entity" | "group", ..] => {
