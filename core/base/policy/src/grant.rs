@@ -106,6 +106,13 @@ impl Grant {
         ends
     }
 
+    /// Reports whether a rule denies or restricts a path below `{folder}{name}` by this name, so that
+    /// another name would end the rule.
+    pub fn depends_on_name(&self, folder: &str, name: &str) -> bool {
+        self.denials.as_deref().is_some_and(|(acl, ..)| acl.restricts_below(folder, name))
+            || !self.denied_below(folder, &[name]).is_empty()
+    }
+
     /// Returns a grant for which a rule also denies another name of the object if the request violates
     /// its parameter constraints or wrapping limits. Rules need not list the `selectors`, which are the
     /// parameters that name the object.

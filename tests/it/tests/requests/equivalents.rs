@@ -406,6 +406,12 @@ async fn restrictions_for_an_issuer_hold_under_each_reference() {
             }
         }
     }
+    let rule = json!({"capabilities": ["update"], "required_parameters": ["ttl"]});
+    for (pattern, status) in [("pki/issuer/a/sign/*", 403), ("pki/issuer/+/sign/*", 200)] {
+        let token = world.token_of(json!({"*": open, pattern: rule})).await;
+        let renamed = world.send(&token, "POST pki/issuer/a", json!({"issuer_name": "b"})).await;
+        assert_eq!(renamed.status, status, "{pattern}");
+    }
 }
 
 #[tokio::test]
@@ -437,6 +443,8 @@ async fn a_denied_ssh_issuer_is_managed_under_none_of_its_names() {
         let token = world.token_except("ssh/*", &format!("ssh/issuer/{denied}")).await;
         for reference in [issuer["data"]["issuer_id"].as_str().unwrap(), "default", "default/"] {
             let line = format!("{method} ssh/issuer/{reference}");
+            // No write may end with a slash.
+            let status = if line == "POST ssh/issuer/default/" { 400 } else { status };
             assert_eq!(world.send(&token, &line, json!({})).await.status, status, "{line}");
         }
     }

@@ -132,6 +132,18 @@ impl Acl {
             .collect()
     }
 
+    /// Reports whether a rule with parameter constraints or wrapping limits applies below
+    /// `{folder}{name}/`, and has more than a wildcard for the name.
+    pub(crate) fn restricts_below(&self, folder: &str, name: &str) -> bool {
+        let skipped = self.full(folder).matches('/').count() + 1;
+        let patterns = self.patterns_where(|it| it.restrictions.limits_twins());
+        patterns.iter().any(|pattern| {
+            let rest = pattern.splitn(skipped + 1, '/').nth(skipped).unwrap_or("*");
+            self.denies_by_name([folder, name, rest], Capability::Update, &patterns, false)
+                == Some(true)
+        })
+    }
+
     fn patterns_where(&self, selects: impl Fn(&super::Permissions) -> bool) -> Vec<String> {
         let Table::Rules(rules) = &*self.table else { return Vec::new() };
         let all = rules

@@ -256,11 +256,8 @@ async fn update(
         false => input.changes.apply(None)?,
     };
     let after = settings.apply(&before, &records)?;
-    // A new name would end each `deny` for the old one.
     let folder = format!("{}issuer/", cx.mount.path);
-    if after.name != before.name
-        && !cx.grant.denied_below(&folder, &[before.name.as_str()]).is_empty()
-    {
+    if after.name != before.name && cx.grant.depends_on_name(&folder, &before.name) {
         return Err(Error::denied());
     }
     for issuer in records.issuers.iter_mut().filter(|it| it.id == before.id) {
