@@ -3,7 +3,9 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"os"
 	"slices"
 
@@ -29,6 +31,10 @@ func (e envelope) Encrypt(ctx context.Context, plaintext []byte, options ...wrap
 }
 
 func (e envelope) Decrypt(ctx context.Context, in *wrapping.BlobInfo, options ...wrapping.Option) ([]byte, error) {
+	// Unlike the KMS of a cloud, Vault accepts one changed ciphertext: it decrypts version 0 like version 1.
+	if bytes.HasPrefix(in.KeyInfo.WrappedKey, []byte("vault:v0:")) {
+		return nil, errors.New("the key has no version 0")
+	}
 	key, err := e.Wrapper.Decrypt(ctx, &wrapping.BlobInfo{Ciphertext: in.KeyInfo.WrappedKey})
 	if err != nil {
 		return nil, err
