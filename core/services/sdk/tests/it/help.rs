@@ -105,7 +105,10 @@ fn paths_show_their_authorization_and_body() {
     );
     assert_eq!(paths["/a/keys/{name}"]["x-vault-sudo"], true);
     assert_eq!(paths["/a/keys/{name}/"]["get"]["parameters"][1]["name"], "scan");
-    assert_eq!(names(&paths["/a/ocsp"]), ["description", "post", "x-vault-unauthenticated"]);
+    assert_eq!(
+        names(&paths["/a/ocsp"]),
+        ["description", "post", "x-twins", "x-vault-unauthenticated"]
+    );
     assert_eq!(names(&paths["/a/ocsp"]["post"]["requestBody"]["content"]), ["application/x-a"]);
 }
 
