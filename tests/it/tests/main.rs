@@ -49,6 +49,8 @@ mod formats;
 #[cfg(test)]
 mod github;
 #[cfg(test)]
+mod guards;
+#[cfg(test)]
 mod import;
 #[cfg(test)]
 mod jwt;

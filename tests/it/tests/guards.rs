@@ -1,0 +1,9 @@
+//! Guards against actions that lose data or grant access by surprise.
+
+mod engines;
+mod init;
+mod logins;
+mod paths;
+mod people;
+mod replicas;
+mod restore;
