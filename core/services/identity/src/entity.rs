@@ -30,6 +30,10 @@ pub(crate) const ALIAS_NAMES: &str = "alias/name/";
 /// Maximum number of entities that can be merged into one.
 pub(crate) const MERGED_MAX: usize = 512;
 
+/// Warning of a request that takes a login name away from a disabled entity.
+pub(crate) const ALIAS_RELEASED: &str = "A disabled entity has lost an alias, and no longer blocks \
+    the logins of that user. To block them, remove the user from the auth method.";
+
 /// A person or an application, which may log in with several auth methods.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 #[serde(default)]

@@ -1,5 +1,7 @@
 //! The merge of entities. The remaining entity gets the aliases, groups and tokens of the others,
-//! but not their policies and metadata.
+//! but not their policies and metadata. It is disabled if any of them was.
+
+use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use logical::{Error, Result, View};
@@ -9,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Entity, EntityAlias, Identities,
     chores::Chore,
-    entity::{MERGED, MERGED_MAX},
+    entity::{ALIAS_RELEASED, MERGED, MERGED_MAX},
     store,
 };
 
@@ -34,6 +36,36 @@ pub(crate) struct Merged {
     dropped: Vec<EntityAlias>,
 }
 
+impl Merged {
+    /// Describes how the merge changes the access of users. The caller of a merge may have no right
+    /// to read entities, so policies are only counted unless `names_policies` is set.
+    pub(crate) fn warnings(&self, names_policies: bool) -> Vec<String> {
+        let command = format!("strongroom write identity/entity/id/{}", self.to.id);
+        let mut warnings = Vec::new();
+        if self.to.disabled {
+            warnings.push(format!(
+                "One of the entities was disabled, so the remaining entity is disabled. To allow \
+                 the tokens and logins of all of them, run \"{command} disabled=false\"."
+            ));
+            warnings.extend((!self.dropped.is_empty()).then(|| ALIAS_RELEASED.to_owned()));
+        }
+        let kept = BTreeSet::from_iter(self.to.policies.iter().map(|it| it.to_lowercase()));
+        let all = self.from.iter().flat_map(|it| &it.policies).map(|it| it.to_lowercase());
+        let lost = BTreeSet::from_iter(all.filter(|it| !kept.contains(it)));
+        if !lost.is_empty() {
+            let lost = match names_policies {
+                true => Vec::from_iter(lost).join(", "),
+                false => lost.len().to_string(),
+            };
+            warnings.push(format!(
+                "The merge has dropped policies of the merged entities ({lost}), including any \
+                 deny rules. Set the complete list with \"{command} policies=...\"."
+            ));
+        }
+        warnings
+    }
+}
+
 impl Merge {
     /// Reads the entities, and merges the first `count` ones in memory.
     pub(crate) async fn plan(&self, view: &dyn View, count: usize) -> Result<Merged> {
@@ -53,6 +85,8 @@ impl Merge {
                      the aliases of further entities instead"
                 )));
             }
+            // Otherwise the tokens and logins of a disabled entity would work again.
+            merged.to.disabled |= from.disabled;
             merged.from.push(from);
         }
         Ok(merged)

@@ -1,1 +1,85 @@
-//! Guards.
+//! Guards of entities, MFA, OIDC issuers and the settings of auth methods.
+
+use serde_json::{Value, json};
+
+use crate::{
+    import::harness::Api,
+    mfa::{LOGIN, dev, password, staff, text},
+};
+
+/// Sends a request that must get status 204, and returns its warnings.
+async fn notice(api: &Api, line: &str, body: Value) -> String {
+    let reply = api.call(line, body).await;
+    assert_eq!(reply.status, 204, "{line}: {}", reply.text);
+    reply.headers.get("x-strongroom-warning").map_or("", |it| it.to_str().unwrap()).to_owned()
+}
+
+#[track_caller]
+fn has(text: &str, fragment: &str) {
+    assert!(text.contains(fragment), "{fragment:?} is not in {text:?}");
+}
+
+async fn entity(root: &Api, body: Value) -> String {
+    text(&root.write("identity/entity", body).await["id"])
+}
+
+/// Defines the policy of the user `ada`, and logs her in.
+async fn administrator(root: &Api) -> Api {
+    let policy = r#"path "identity/*" { capabilities = ["create", "update"] }"#;
+    root.write("sys/policy/own", json!({"policy": policy})).await;
+    root.with_token(&root.token("auth/staff/login/ada", password()).await)
+}
+
+#[tokio::test]
+async fn a_merge_keeps_a_user_disabled_and_reports_dropped_policies() {
+    const MERGE: &str = "POST identity/entity/merge";
+    let (_server, root) = dev().await;
+    let (mut id, _) = staff(&root).await;
+    let ada = administrator(&root).await;
+    let to = entity(&root, json!({"policies": "kept"})).await;
+    let merge = |from: String| json!({"from_entity_ids": from, "to_entity_id": to});
+    let from = entity(&root, json!({"policies": "Kept"})).await;
+    assert_eq!(notice(&root, MERGE, merge(from)).await, "");
+    let from = entity(&root, json!({"policies": "kept,hidden"})).await;
+    has(&notice(&ada, MERGE, merge(from)).await, "entities (1)");
+
+    // The second merge takes several commits.
+    for others in [0, 40] {
+        root.write("identity/entity", json!({"id": id, "disabled": true, "policies": "no-hr"}))
+            .await;
+        let mut from = vec![id];
+        for _ in 0..others {
+            from.push(entity(&root, json!({})).await);
+        }
+        id = entity(&root, json!({})).await;
+        let said = notice(&root, MERGE, json!({"from_entity_ids": from, "to_entity_id": id})).await;
+        assert_eq!(ada.status("GET auth/token/lookup-self", Value::Null).await, 403);
+        assert_eq!(root.status(LOGIN, password()).await, 403);
+        has(&said, &format!("{id} disabled=false"));
+        has(&said, "(no-hr)");
+    }
+}
+
+#[tokio::test]
+async fn a_disabled_entity_loses_an_alias_only_with_a_warning() {
+    let (_server, root) = dev().await;
+    let (_, accessor) = staff(&root).await;
+    for disabled in [false, true] {
+        let id = entity(&root, json!({"disabled": disabled})).await;
+        let alias = json!({"name": id, "canonical_id": id, "mount_accessor": accessor});
+        let alias = text(&root.write("identity/entity-alias", alias).await["id"]);
+        let path = format!("identity/entity-alias/id/{alias}");
+        for (change, warns) in [
+            (json!({"name": alias}), disabled),
+            (json!({"canonical_id": entity(&root, json!({})).await}), disabled),
+            (json!({"canonical_id": id}), false),
+        ] {
+            let reply = root.ok(&format!("POST {path}"), change).await;
+            assert_eq!(reply["warnings"].to_string().contains("lost an alias"), warns, "{reply}");
+        }
+        let said = notice(&root, &format!("DELETE {path}"), Value::Null).await;
+        assert_eq!(said.contains("lost an alias"), disabled, "{said}");
+        let line = format!("DELETE identity/entity/id/{id}");
+        has(&notice(&root, &line, Value::Null).await, "is not disabled");
+    }
+}

@@ -11,7 +11,7 @@ use super::{
 use crate::{
     Entity, EntityAlias, Identities, IdentityBackend,
     chores::Chore,
-    entity::{ALIAS_IDS, ALIAS_NAMES},
+    entity::{ALIAS_IDS, ALIAS_NAMES, ALIAS_RELEASED},
     store::{self, Metadata},
 };
 
@@ -129,7 +129,8 @@ async fn update(
         let why = "only logins set it; use custom_metadata";
         return Ok(super::updated(cx).ignoring(&cx.request.data, &["metadata"], why));
     }
-    if alias.key() != old.key() {
+    let (was_disabled, is_renamed) = (entity.disabled, alias.key() != old.key());
+    if is_renamed {
         rename(cx, &old, &mut alias).await?;
     }
     if let Some(id) = moves_to {
@@ -148,7 +149,9 @@ async fn update(
     alias.index(cx.view, &entity)?;
     entity.set_alias(alias);
     identities.update_entity(cx.view, &mut entity, cx.now)?;
-    Reply::new(&WrittenAlias { id: old.id, canonical_id: entity.id })
+    let is_released = was_disabled && (is_renamed || !entity.disabled);
+    let reply = Reply::new(&WrittenAlias { id: old.id, canonical_id: entity.id })?;
+    Ok(if is_released { reply.with_warning(ALIAS_RELEASED) } else { reply })
 }
 
 /// Frees the old name of an alias. The alias stands for another user now, so it loses what the
@@ -181,6 +184,9 @@ async fn delete(backend: &IdentityBackend, cx: Context<'_>, input: ById) -> Resu
         entity.aliases.retain(|known| known.id != alias.id);
         backend.identities.update_entity(cx.view, &mut entity, cx.now)?;
         Chore::schedule(cx.view, alias.chores().collect())?;
+        if entity.disabled {
+            return Ok(Reply::none().with_notice(ALIAS_RELEASED));
+        }
     }
     Ok(Reply::none())
 }

@@ -19,7 +19,12 @@ use crate::{
 /// Warning of a request that disables or deletes an entity.
 const SURVIVORS: &str = "The tokens of a disabled or deleted entity are denied, but not revoked. \
     The secrets, certificates, ID tokens and orphan tokens that they have obtained stay valid. \
-    Revoke the tokens to end their leases. After a deletion, the next login creates a new entity.";
+    Revoke the tokens to end their leases. After a deletion, the next login creates a new entity. \
+    That entity is not disabled, so also remove the user from the auth method.";
+
+/// Key in the memo of the warnings of a merge that takes several commits.
+#[derive(PartialEq)]
+struct MergeWarnings;
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -222,16 +227,20 @@ async fn merge(backend: &IdentityBackend, cx: Context<'_>, mut input: Merge) -> 
     }
     denials::entities(cx, &input.from_entity_ids).await?;
     denials::entities(cx, std::slice::from_ref(&input.to_entity_id)).await?;
-    if input.from_entity_ids.len() <= merges_max(cx.view) {
-        backend.identities.merge(cx.view, &input, cx.now).await?;
-        return Ok(Reply::none());
-    }
+    let reply = |warnings: Vec<String>| -> Reply {
+        warnings.iter().fold(Reply::none(), |reply, text| reply.with_notice(text))
+    };
     let change = Change(Work::Merge(input.clone()));
     if change.is_confirmed(cx.memo) {
-        return Ok(Reply::none());
+        return Ok(reply(cx.memo.get(&MergeWarnings).unwrap_or_default()));
     }
     // The whole merge is checked before its first commit.
-    input.plan(&PeekView(cx.view), usize::MAX).await?;
+    let warnings = input.plan(&PeekView(cx.view), usize::MAX).await?.warnings(cx.grant.is_root());
+    if input.from_entity_ids.len() <= merges_max(cx.view) {
+        backend.identities.merge(cx.view, &input, cx.now).await?;
+        return Ok(reply(warnings));
+    }
+    cx.memo.insert(MergeWarnings, warnings);
     Err(change.request(cx.memo))
 }
 
