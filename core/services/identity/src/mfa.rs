@@ -9,6 +9,7 @@
 //! Keys are shared data, so all clusters together accept a code once. A login cannot write shared
 //! data, so it has each code checked in a [`Change`](crate::Change).
 
+mod coverage;
 mod enforcements;
 mod enrolment;
 pub mod import;

@@ -83,3 +83,43 @@ async fn a_disabled_entity_loses_an_alias_only_with_a_warning() {
         has(&notice(&root, &line, Value::Null).await, "is not disabled");
     }
 }
+
+#[tokio::test]
+async fn an_enforcement_counts_the_users_that_it_locks_out() {
+    const TOTP: &str = "identity/mfa/method/totp";
+    let (_server, root) = dev().await;
+    let (id, accessor) = staff(&root).await;
+    let ada = administrator(&root).await;
+    entity(&root, json!({"name": "not-covered"})).await;
+    let group = root.write("identity/group", json!({"member_entity_ids": id})).await;
+    let method = text(&root.write(TOTP, json!({"issuer": "a"})).await["method_id"]);
+    let enforce = async |api: &Api, field: &str, value: &str| {
+        let line = format!("POST identity/mfa/login-enforcement/{field}");
+        notice(api, &line, json!({"mfa_method_ids": method, field: value})).await
+    };
+    has(&enforce(&root, "auth_method_types", "ldap").await, "covers no entity");
+    let targets = [
+        ("auth_method_types", "userpass"),
+        ("auth_method_accessors", accessor.as_str()),
+        ("identity_entity_ids", id.as_str()),
+        ("identity_group_ids", group["id"].as_str().unwrap()),
+    ];
+    for (field, value) in targets {
+        has(&enforce(&root, field, value).await, "MFA key: 1. Run");
+        has(&enforce(&ada, field, value).await, &format!("your own entity {id}"));
+    }
+
+    let line = format!("POST {TOTP}/{method}");
+    assert_eq!(
+        notice(&root, &line, json!({"issuer": "a", "enable_self_enrollment": true})).await,
+        ""
+    );
+    assert_eq!(enforce(&ada, "auth_method_types", "userpass").await, "");
+    has(&notice(&root, &line, json!({"issuer": "a"})).await, "MFA key: 1.");
+
+    root.write(&format!("{TOTP}/admin-generate"), json!({"method_id": method, "entity_id": id}))
+        .await;
+    for (field, value) in targets {
+        assert_eq!(enforce(&ada, field, value).await, "");
+    }
+}

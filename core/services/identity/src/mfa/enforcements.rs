@@ -5,6 +5,7 @@ use sdk::{Changes, Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Rou
 use serde::{Deserialize, Serialize};
 
 use super::{
+    coverage,
     methods::Owner,
     rules::{Enforcement, Rules, Targets},
 };
@@ -96,13 +97,16 @@ async fn write(backend: &IdentityBackend, cx: Context<'_>, input: Write) -> Resu
     }
     check_new_targets(backend, cx, &targets, &before).await?;
     let mounts = &backend.identities.mounts;
-    let reply = match targets.auth_method_types.iter().find(|it| !mounts.has_auth_type(it)) {
+    let mut reply = match targets.auth_method_types.iter().find(|it| !mounts.has_auth_type(it)) {
         Some(kind) => Reply::none().with_notice(&format!(
             "No auth method of the type {kind} was found in this namespace. The enforcement also \
              applies to later ones, in child namespaces and on secondaries."
         )),
         None => Reply::none(),
     };
+    if let Some(text) = coverage::warning(backend, cx, &lineage, vec![&targets]).await {
+        reply = reply.with_notice(&text);
+    }
     rules.enforcements.insert(input.name, Enforcement { id, targets });
     rules.store(cx.view).map(|()| reply)
 }

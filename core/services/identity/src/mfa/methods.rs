@@ -4,7 +4,7 @@ use sdk::{Changes, Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Rou
 use serde::{Deserialize, Serialize};
 
 use super::{
-    keys,
+    coverage, keys,
     rules::{KEY_BYTES_MIN, Method, Rules, Settings},
 };
 use crate::{
@@ -123,7 +123,7 @@ async fn read(_: &IdentityBackend, cx: Context<'_>, input: ById) -> Result<Reply
     Reply::found(found.map(|(id, method)| shown(cx, id, method)))
 }
 
-async fn write(_: &IdentityBackend, cx: Context<'_>, input: Write) -> Result<Reply<Created>> {
+async fn write(backend: &IdentityBackend, cx: Context<'_>, input: Write) -> Result<Reply<Created>> {
     let Write { method_id: given, method_name: name, changes } = input;
     let mut rules = Rules::read(cx.view).await?;
     let id = match rules.id_of(&name) {
@@ -150,6 +150,8 @@ async fn write(_: &IdentityBackend, cx: Context<'_>, input: Write) -> Result<Rep
              guess; leave it out to get the default"
         )));
     }
+    let ends_enrolment = !settings.enable_self_enrollment
+        && before.is_some_and(|it| it.settings.enable_self_enrollment);
     rules.set_method(id.clone(), name.unwrap_or_default(), settings)?;
     rules.store(cx.view)?;
     if is_new_id {
@@ -158,7 +160,23 @@ async fn write(_: &IdentityBackend, cx: Context<'_>, input: Write) -> Result<Rep
              keys in child namespaces are valid again.",
         ));
     }
-    Reply::found(given.is_empty().then_some(Created { method_id: id }))
+    let warning = if ends_enrolment { lockout(backend, cx, rules, &id).await } else { None };
+    let reply = Reply::found(given.is_empty().then_some(Created { method_id: id }))?;
+    Ok(warning.iter().fold(reply, |reply, text| reply.with_notice(text)))
+}
+
+/// Returns a warning if the enforcements of a method lock users out under the new `rules`.
+async fn lockout(
+    backend: &IdentityBackend,
+    cx: Context<'_>,
+    rules: Rules,
+    id: &str,
+) -> Option<String> {
+    let mut lineage = backend.identities.lineage(cx.view).await.ok()?;
+    *lineage.0.first_mut()? = rules;
+    let mut using = Vec::from_iter(lineage.0.first()?.enforcements.values().map(|it| &it.targets));
+    using.retain(|it| it.mfa_method_ids.iter().any(|method| method == id));
+    coverage::warning(backend, cx, &lineage, using).await
 }
 
 async fn delete(_: &IdentityBackend, cx: Context<'_>, input: ById) -> Result<Reply> {
