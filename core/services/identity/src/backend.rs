@@ -12,12 +12,27 @@ pub struct IdentityBackend {
     pub(crate) identities: Arc<Identities>,
     /// The `api_addr` of this node, which is the default issuer of identity tokens.
     pub(crate) api_address: String,
+    /// Returns the `api_addr` of each node of the cluster.
+    node_addresses: Box<dyn Fn() -> Vec<String> + Send + Sync>,
 }
 
 impl IdentityBackend {
     /// Creates the engine for the identity store of a namespace.
     pub fn new(identities: Arc<Identities>, api_address: &str) -> Self {
-        Self { identities, api_address: api_address.to_owned() }
+        Self { identities, api_address: api_address.to_owned(), node_addresses: Box::new(Vec::new) }
+    }
+
+    /// Sets the function that returns the `api_addr` of each node of the cluster.
+    pub fn with_node_addresses(
+        self,
+        read: impl Fn() -> Vec<String> + Send + Sync + 'static,
+    ) -> Self {
+        Self { node_addresses: Box::new(read), ..self }
+    }
+
+    /// Reports whether a failover would change the default issuer.
+    pub(crate) fn has_unstable_issuer(&self) -> bool {
+        (self.node_addresses)().iter().any(|it| !it.is_empty() && *it != self.api_address)
     }
 
     /// Works like [`Identities::profile`] with the view of a handler.

@@ -1,8 +1,11 @@
 //! Guards of entities, MFA, OIDC issuers and the settings of auth methods.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 
 use crate::{
+    cluster::nodes::Cluster,
     import::harness::Api,
     mfa::{LOGIN, dev, password, staff, text},
 };
@@ -121,5 +124,29 @@ async fn an_enforcement_counts_the_users_that_it_locks_out() {
         .await;
     for (field, value) in targets {
         assert_eq!(enforce(&ada, field, value).await, "");
+    }
+}
+
+#[tokio::test]
+async fn an_issuer_that_a_failover_would_change_causes_a_warning() {
+    let ((_server, single), cluster) = tokio::join!(dev(), Cluster::start_steady_raft(3));
+    let root = Api::of(cluster.nodes()[cluster.active().await].root.clone());
+    let has_standby = async {
+        while root.read("sys/ha-status").await["nodes"][1].is_null() {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), has_standby).await.unwrap();
+    for api in [&single, &root] {
+        api.write("identity/oidc/key/k", json!({"algorithm": "ES256"})).await;
+    }
+    for (object, setting) in [("role/a", "config"), ("client/a", "provider/default")] {
+        let (line, setting) =
+            (format!("POST identity/oidc/{object}"), format!("identity/oidc/{setting}"));
+        assert_eq!(notice(&single, &line, json!({"key": "k"})).await, "");
+        has(&notice(&root, &line, json!({"key": "k"})).await, &format!("{setting} issuer="));
+        root.write(&setting, json!({"issuer": "https://cluster.invalid"})).await;
+        assert_eq!(notice(&root, &line, json!({"key": "k"})).await, "");
+        has(&notice(&root, &format!("POST {setting}"), json!({"issuer": ""})).await, "failover");
     }
 }

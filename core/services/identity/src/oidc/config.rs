@@ -1,6 +1,7 @@
 //! The issuer of identity tokens, and its discovery document.
 
 use jose::Algorithm;
+use logical::PeekView;
 use sdk::{Context, Error, Item, JsonSchema, Nothing, Reply, Result};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -32,6 +33,28 @@ pub(super) async fn issuer(backend: &IdentityBackend, cx: Context<'_>) -> Result
     Ok(format!("{}/v1/{}identity/oidc", base.trim_end_matches('/'), cx.request.namespace.path))
 }
 
+/// Adds a warning for an object without `issuer` if a failover would change the default. `path` is
+/// the path of the object below `oidc/`.
+pub(super) fn warn_of_default(backend: &IdentityBackend, reply: Reply, path: &str) -> Reply {
+    if !backend.has_unstable_issuer() {
+        return reply;
+    }
+    reply.with_notice(&format!(
+        "The issuer is the api_addr of the active node, so applications will reject new tokens \
+         after a failover. Run \"strongroom write identity/oidc/{path} issuer=https://HOST:PORT\" \
+         with the address of the cluster."
+    ))
+}
+
+/// Returns the reply to the write of a role, which warns of the default issuer.
+pub(super) async fn reply_for_role(backend: &IdentityBackend, cx: Context<'_>) -> Reply {
+    let config = CONFIG.get(&PeekView(cx.view)).await;
+    match config.is_ok_and(|it| it.unwrap_or_default().issuer.is_empty()) {
+        true => warn_of_default(backend, Reply::none(), "config"),
+        false => Reply::none(),
+    }
+}
+
 pub(super) async fn read(
     _: &IdentityBackend,
     cx: Context<'_>,
@@ -40,11 +63,15 @@ pub(super) async fn read(
     Reply::new(&CONFIG.get(cx.view).await?.unwrap_or_default())
 }
 
-pub(super) async fn write(_: &IdentityBackend, cx: Context<'_>, input: Write) -> Result<Reply> {
+pub(super) async fn write(
+    backend: &IdentityBackend,
+    cx: Context<'_>,
+    input: Write,
+) -> Result<Reply> {
     let Some(issuer) = input.issuer else { return Ok(Reply::none()) };
     if issuer.is_empty() {
         CONFIG.delete(cx.view)?;
-        return Ok(Reply::none());
+        return Ok(warn_of_default(backend, Reply::none(), "config"));
     }
     check_issuer(&issuer)?;
     CONFIG.put(cx.view, &Config { issuer })?;

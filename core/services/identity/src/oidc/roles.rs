@@ -9,6 +9,7 @@ use sdk::{
 use serde::{Deserialize, Serialize};
 
 use super::{
+    config,
     key_ring::{DAY, KEYS},
     keys, template,
 };
@@ -55,7 +56,11 @@ pub(super) struct Write {
     changes: Changes<Role>,
 }
 
-pub(super) async fn write(_: &IdentityBackend, cx: Context<'_>, input: Write) -> Result<Reply> {
+pub(super) async fn write(
+    backend: &IdentityBackend,
+    cx: Context<'_>,
+    input: Write,
+) -> Result<Reply> {
     let name = input.name;
     sdk::check_name("a role name", &name)?;
     let before = ROLES.get(cx.view, &name).await?;
@@ -79,7 +84,7 @@ pub(super) async fn write(_: &IdentityBackend, cx: Context<'_>, input: Write) ->
     }
     KEYS.put(cx.view, &role.key, &ring)?;
     ROLES.put(cx.view, &name, &role)?;
-    Ok(Reply::none())
+    Ok(config::reply_for_role(backend, cx).await)
 }
 
 /// Checks a role, decodes its template, and gives it a client ID.

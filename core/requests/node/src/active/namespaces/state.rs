@@ -101,7 +101,10 @@ impl NamespaceState {
         };
         access.leases.observe(Arc::new(quotas.clone()));
         let sys = sys::backend(services.with_quotas(&shared.quotas), shared.settings.sys);
-        let identity = sdk::backend(access.identity_backend(&shared.settings.identity.api_addr));
+        let control = Arc::clone(&shared.control);
+        let addresses = move || control.nodes().into_iter().map(|it| it.api_address).collect();
+        let identity = access.identity_backend(&shared.settings.identity.api_addr);
+        let identity = sdk::backend(identity.with_node_addresses(addresses));
         let mut others = (shared.settings.backend_types)();
         let external = plugin_host::backend_types(&namespace, shared, is_denied, &mut others);
         mounts.load(view, catalog(sys, access.token_backend(), identity, others, external)).await?;

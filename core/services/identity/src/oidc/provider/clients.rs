@@ -10,7 +10,7 @@ use sdk::{
 use serde::{Deserialize, Serialize};
 use url::{Host, Url};
 
-use super::{Named, assignments, normalize};
+use super::{Named, assignments, normalize, providers};
 use crate::{
     IdentityBackend,
     endpoints::{Listed, listed},
@@ -193,7 +193,7 @@ async fn read(_: &IdentityBackend, cx: Context<'_>, input: Named) -> Result<Repl
 }
 
 async fn write(
-    _: &IdentityBackend,
+    backend: &IdentityBackend,
     cx: Context<'_>,
     Write { name, changes }: Write,
 ) -> Result<Reply> {
@@ -214,7 +214,8 @@ async fn write(
         }
     };
     let ring = keys::load(cx, &client.settings.key).await?;
-    store(cx.view, &name, client, ring).await.map(|()| Reply::none())
+    let reply = providers::reply_for_client(backend, cx, &client.id).await;
+    store(cx.view, &name, client, ring).await.map(|()| reply)
 }
 
 /// Stores a client of another server with its ID and secret. `settings` are the parameters of its

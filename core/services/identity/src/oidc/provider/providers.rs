@@ -135,7 +135,7 @@ async fn read(
 }
 
 async fn write(
-    _: &IdentityBackend,
+    backend: &IdentityBackend,
     cx: Context<'_>,
     Write { name, changes }: Write,
 ) -> Result<Reply> {
@@ -157,12 +157,35 @@ async fn write(
         SCOPES.get(&PeekView(cx.view), scope).await?.ok_or_else(missing)?;
     }
     super::put(cx.view, PROVIDERS, &name, &provider).await?;
-    Ok(match scopes::claims(cx.view, &provider.scopes_supported, None, cx.now).await? {
+    let reply = match scopes::claims(cx.view, &provider.scopes_supported, None, cx.now).await? {
         Ok(_) => Reply::none(),
         Err(claim) => Reply::warning(format!(
             "Several scopes set the claim {claim:?}. A client that asks for them together gets an error."
         )),
+    };
+    Ok(match provider.issuer.is_empty() && !provider.allowed_client_ids.is_empty() {
+        true => config::warn_of_default(backend, reply, &format!("provider/{name}")),
+        false => reply,
     })
+}
+
+/// Returns the reply to the write of a client, which warns if all its providers have the default issuer.
+pub(super) async fn reply_for_client(
+    backend: &IdentityBackend,
+    cx: Context<'_>,
+    id: &str,
+) -> Reply {
+    if !backend.has_unstable_issuer() {
+        return Reply::none();
+    }
+    let mut usable = all(&PeekView(cx.view)).await.unwrap_or_default();
+    usable.retain(|(_, provider)| admits(&provider.allowed_client_ids, id));
+    match usable.first() {
+        Some((name, _)) if usable.iter().all(|(_, provider)| provider.issuer.is_empty()) => {
+            config::warn_of_default(backend, Reply::none(), &format!("provider/{name}"))
+        }
+        _ => Reply::none(),
+    }
 }
 
 async fn delete(_: &IdentityBackend, cx: Context<'_>, Named { name }: Named) -> Result<Reply> {
