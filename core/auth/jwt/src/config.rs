@@ -179,8 +179,9 @@ pub(crate) async fn read(_: &JwtAuth, cx: Context<'_>, _: Nothing) -> Result<Rep
 
 /// Replaces the configuration. As in Vault, only `namespace_in_state` keeps its value.
 pub(crate) async fn write(_: &JwtAuth, cx: Context<'_>, mut config: Config) -> Result<Reply> {
-    let kept = CONFIG.get(cx.view).await?.and_then(|before| before.namespace_in_state);
-    config.namespace_in_state = config.namespace_in_state.or(kept).or(Some(true));
+    let before = CONFIG.get(cx.view).await?.unwrap_or_default();
+    config.namespace_in_state =
+        config.namespace_in_state.or(before.namespace_in_state).or(Some(true));
     let prepared = Prepared::checked(config)?;
     cx.once(prepared.config.clone(), prepared.keys.check()).await?;
     let mut reply = Reply::none();
@@ -191,6 +192,30 @@ pub(crate) async fn write(_: &JwtAuth, cx: Context<'_>, mut config: Config) -> R
     if let Some(field) = prepared.unused_field() {
         reply = reply.with_warning(format!("{field} has no effect in this configuration"));
     }
+    if let Some(text) = lifted_restrictions(&before, &prepared.config, &cx.request.data) {
+        reply = reply.with_notice(&text);
+    }
     CONFIG.put(cx.view, &prepared.config)?;
     Ok(reply)
+}
+
+/// Returns a warning with the restrictions that a write has reset by omitting them.
+fn lifted_restrictions(old: &Config, new: &Config, given: &Data) -> Option<String> {
+    let has_discovery = !new.oidc_discovery_url.is_empty();
+    let set = [
+        ("bound_issuer", !old.bound_issuer.is_empty()),
+        ("jwt_supported_algs", !old.jwt_supported_algs.is_empty()),
+        ("jwks_ca_pem", !old.jwks_ca_pem.is_empty() && !new.jwks_url.is_empty()),
+        ("oidc_discovery_ca_pem", !old.oidc_discovery_ca_pem.is_empty() && has_discovery),
+    ];
+    let is_omitted = |name: &str| given.get(name).is_none_or(serde_json::Value::is_null);
+    let lifted =
+        Vec::from_iter(set.into_iter().filter(|it| it.1 && is_omitted(it.0)).map(|it| it.0));
+    (!lifted.is_empty()).then(|| {
+        format!(
+            "A write replaces all fields, so these omitted restrictions were reset: {}. To keep \
+             them, repeat the write with their values.",
+            lifted.join(", ")
+        )
+    })
 }

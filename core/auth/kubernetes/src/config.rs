@@ -8,7 +8,9 @@ use std::sync::{
 use http::Uri;
 use jose::PublicKey;
 use parking_lot::Mutex;
-use sdk::{Context, Error, Item, JsonSchema, MountInfo, Nothing, Reply, Result, Sensitive, View};
+use sdk::{
+    Context, Data, Error, Item, JsonSchema, MountInfo, Nothing, Reply, Result, Sensitive, View,
+};
 use serde::{Deserialize, Serialize};
 use watched::{Files, Watched};
 
@@ -164,10 +166,36 @@ pub(crate) async fn write(_: &Kubernetes, cx: Context<'_>, config: Config) -> Re
     let cluster = Cluster::checked(config)?;
     // This checks the certificates, and asks no other system.
     cluster.api(cx.mount).await?;
+    // A write must be able to replace a damaged record.
+    let before = CONFIG.get(cx.view).await.ok().flatten();
+    let lifted = before.and_then(|old| lifted_restrictions(&old, &cx.request.data));
     CONFIG.put(cx.view, &cluster.config)?;
     let Config { issuer, disable_iss_validation, .. } = &cluster.config;
-    Ok(match *disable_iss_validation && !issuer.is_empty() {
+    let reply: Reply = match *disable_iss_validation && !issuer.is_empty() {
         true => Reply::warning("issuer has no effect until disable_iss_validation is false"),
         false => Reply::none(),
+    };
+    Ok(lifted.iter().fold(reply, |reply, text| reply.with_notice(text)))
+}
+
+/// Returns a warning with the restrictions that a write has reset by omitting them.
+fn lifted_restrictions(old: &Config, given: &Data) -> Option<String> {
+    let checks_issuer = !old.disable_iss_validation && !old.issuer.is_empty();
+    let set = [
+        ("pem_keys", !old.pem_keys.is_empty()),
+        ("issuer", checks_issuer),
+        ("disable_iss_validation", checks_issuer),
+        ("kubernetes_ca_cert", !old.kubernetes_ca_cert.is_empty()),
+        ("disable_local_ca_jwt", old.disable_local_ca_jwt),
+    ];
+    let is_omitted = |name: &str| given.get(name).is_none_or(serde_json::Value::is_null);
+    let lifted =
+        Vec::from_iter(set.into_iter().filter(|it| it.1 && is_omitted(it.0)).map(|it| it.0));
+    (!lifted.is_empty()).then(|| {
+        format!(
+            "A write replaces all fields, so these omitted restrictions were reset: {}. To keep \
+             them, repeat the write with their values.",
+            lifted.join(", ")
+        )
     })
 }

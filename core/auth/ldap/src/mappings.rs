@@ -177,8 +177,20 @@ pub(crate) async fn write_user(_: &LdapMethod, cx: Context<'_>, input: WriteUser
     check_length("policies", &policies.0)?;
     let groups = groups.iter().map(|name| folded(&config, name.trim())).filter(|it| !it.is_empty());
     let groups = groups.collect::<BTreeSet<_>>().into_iter().collect();
-    USERS.put(cx.view, &input.name.key(cx.view).await?, &User { groups, policies })?;
-    Ok(Reply::none())
+    let key = input.name.key(cx.view).await?;
+    // A write must be able to replace a damaged record.
+    let old = USERS.get(cx.view, &key).await.ok().flatten().unwrap_or_default();
+    USERS.put(cx.view, &key, &User { groups, policies })?;
+    let mut reply = Reply::none();
+    for (field, items) in [("groups", old.groups), ("policies", old.policies.0)] {
+        if !items.is_empty() && !cx.request.data.contains_key(field) {
+            reply = reply.with_notice(&format!(
+                "The write omits {field}, so the user has lost them, including any deny rules. To \
+                 keep them, repeat the write with both groups and policies."
+            ));
+        }
+    }
+    Ok(reply)
 }
 
 pub(crate) async fn delete_user(_: &LdapMethod, cx: Context<'_>, at: Named) -> Result<Reply> {

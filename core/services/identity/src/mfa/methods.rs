@@ -152,6 +152,7 @@ async fn write(backend: &IdentityBackend, cx: Context<'_>, input: Write) -> Resu
     }
     let ends_enrolment = !settings.enable_self_enrollment
         && before.is_some_and(|it| it.settings.enable_self_enrollment);
+    let lifted = before.and_then(|it| it.settings.lifted_restrictions(&cx.request.data));
     rules.set_method(id.clone(), name.unwrap_or_default(), settings)?;
     rules.store(cx.view)?;
     if is_new_id {
@@ -162,7 +163,7 @@ async fn write(backend: &IdentityBackend, cx: Context<'_>, input: Write) -> Resu
     }
     let warning = if ends_enrolment { lockout(backend, cx, rules, &id).await } else { None };
     let reply = Reply::found(given.is_empty().then_some(Created { method_id: id }))?;
-    Ok(warning.iter().fold(reply, |reply, text| reply.with_notice(text)))
+    Ok(warning.iter().chain(&lifted).fold(reply, |reply, text| reply.with_notice(text)))
 }
 
 /// Returns a warning if the enforcements of a method lock users out under the new `rules`.

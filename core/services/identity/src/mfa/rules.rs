@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use futures_util::future::BoxFuture;
 use logical::PeekView;
 use otp::{Key, QR_SIZE_MAX, SECRET_BYTES_MAX};
-use sdk::{Error, Item, JsonSchema, Result, Seconds, View};
+use sdk::{Data, Error, Item, JsonSchema, Result, Seconds, View};
 use serde::{Deserialize, Serialize};
 
 use crate::{Identities, Profile};
@@ -148,6 +148,29 @@ impl Settings {
             _ if self.issuer.is_empty() => "issuer must be set".to_owned(),
             _ => return Ok(()),
         }))
+    }
+
+    /// Returns a warning with the settings that are stricter than their defaults, and that a write omits.
+    pub(super) fn lifted_restrictions(&self, given: &Data) -> Option<String> {
+        let default = Self::default();
+        let set = [
+            ("max_validation_attempts", self.max_validation_attempts < GUESSES.0),
+            ("skew", self.skew < default.skew),
+            ("period", self.period < default.period),
+            ("digits", self.digits > default.digits),
+            ("key_size", self.key_size > default.key_size),
+            ("algorithm", self.algorithm != default.algorithm),
+        ];
+        let is_omitted = |name: &str| given.get(name).is_none_or(serde_json::Value::is_null);
+        let lifted =
+            Vec::from_iter(set.into_iter().filter(|it| it.1 && is_omitted(it.0)).map(|it| it.0));
+        (!lifted.is_empty()).then(|| {
+        format!(
+            "A write replaces all fields, so these omitted restrictions were reset: {}. To keep \
+                 them, repeat the write with their values.",
+            lifted.join(", ")
+        )
+    })
     }
 
     /// Returns a new key for an entity. The key is long enough even if an imported method asks for less.
