@@ -2,7 +2,7 @@
 
 use terminal::{
     command::{Command, Group},
-    flags::FlagType,
+    flags::{FlagType, FlagValues},
     out,
 };
 
@@ -92,12 +92,30 @@ fn report_unknown(group: &str, words: &[String]) {
     }
 }
 
+/// Warns of each flag that would restrict the result, but is empty. Vault accepts these flags.
+fn warn_of_empty_limits(command: &Command, flags: &FlagValues) {
+    for flag in command.all_flags().flatten() {
+        let name = flag.name();
+        let is_limit = flag.kind == FlagType::Ttl
+            || matches!((command.name, name), ("token create", "use-limit" | "role"));
+        if is_limit && flags.text(name) == Some("") {
+            let effect = if name == "wrap-ttl" { "requests no wrapping" } else { "sets no limit" };
+            out::warning(&format!(
+                "WARNING! -{name} is empty, so it {effect}. Check for an unset shell variable."
+            ));
+        }
+    }
+}
+
 fn execute(command: &Command, words: &[String]) -> u8 {
     let outcome = match command.parse(words) {
         Err(failure) if command.name == diagnose::COMMAND.name => {
             Err(diagnose::wrong_usage(failure))
         }
-        parsed => parsed.and_then(|args| (command.run)(&args)),
+        parsed => parsed.and_then(|args| {
+            warn_of_empty_limits(command, &args.flags);
+            (command.run)(&args)
+        }),
     };
     match outcome {
         Ok(()) => 0,

@@ -56,7 +56,11 @@ const SPACES: &[Case] = &[
 
 const FORMS: &[Case] = &[
     ok("kv get -address= -agent-address= -ca-cert= -format= -version= secret/db", &["plain"]),
-    ok("token create -ttl= -use-limit=0x10 -wrap-ttl= -format=pretty", &["token_accessor"]),
+    ok("token create -ttl= -use-limit=0x10 -wrap-ttl= -format=pretty", &["token_accessor"])
+        .err(&["-ttl is empty", "-wrap-ttl is empty, so it requests no wrapping"]),
+    ok("token create -role= -use-limit=", &["token_accessor"])
+        .err(&["-role is empty", "-use-limit is empty"]),
+    ok("token create -ttl= -ttl=1h -use-limit=0", &["token_accessor"]),
     fails(1, "operator rekey -init -pgp-keys=", &["-pgp-keys is empty"]),
     ok("login -method= -token-only root", &["root"]),
     ok("secrets enable -plugin-name=totp -default-lease-ttl=system plugin", &["at: totp/"]),
