@@ -74,6 +74,19 @@ async fn patch(_: &Pki, cx: Context<'_>, mut input: Write) -> Result<Reply<Role>
 
 async fn save(cx: Context<'_>, name: &str, mut role: Role) -> Result<Reply<Role>> {
     let mut warnings = role.validate()?;
+    let is_unbounded =
+        role.not_after.is_empty() && matches!(role.end_bound()?, NotAfterBound::Permit);
+    if is_unbounded
+        && role.max_ttl.0 > 0
+        && is_given(&cx, "max_ttl")
+        && !is_given(&cx, "not_after_bound")
+    {
+        warnings.push(format!(
+            "max_ttl does not limit a request with not_after. To limit it, run \"strongroom patch \
+             {}roles/{name} not_after_bound=ttl-limited\".",
+            cx.mount.path
+        ));
+    }
     if cx.grant.has_denials() && role.issuer_ref != "default" {
         let before = ROLES.get(cx.view, name).await?;
         if before.is_none_or(|it| it.issuer_ref != role.issuer_ref) {
@@ -89,4 +102,8 @@ async fn save(cx: Context<'_>, name: &str, mut role: Role) -> Result<Reply<Role>
     }
     ROLES.put(cx.view, name, &role)?;
     Ok(warnings.into_iter().fold(Reply::new(&role)?, Reply::with_warning))
+}
+
+fn is_given(cx: &Context<'_>, parameter: &str) -> bool {
+    cx.request.data.get(parameter).is_some_and(|value| !value.is_null())
 }

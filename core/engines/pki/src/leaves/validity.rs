@@ -62,6 +62,14 @@ impl Validity {
             _ if !role.not_after.is_empty() => Ok(Self { not_before, not_after }),
             NotAfterBound::Forbid => Err(Error::invalid("the role forbids not_after; use ttl")),
             NotAfterBound::TtlLimited if not_after > end_of_ttl => Err(too_late(end_of_ttl)),
+            NotAfterBound::Permit if not_after > now.saturating_add(seconds(max_ttl)) => {
+                warnings.push(format!(
+                    "not_after exceeds the maximum TTL of {}, which limits only ttl. A role with \
+                     not_after_bound=ttl-limited rejects such requests.",
+                    duration::text(max_ttl)
+                ));
+                Ok(Self { not_before, not_after })
+            }
             _ => Ok(Self { not_before, not_after }),
         }
     }
