@@ -15,7 +15,8 @@ pub(crate) const TEXT_BYTES_MAX: usize = 1024;
 /// Maximum size of all critical options, and of all extensions.
 const OPTIONS_BYTES_MAX: usize = 16 * 1024;
 
-/// Returns the critical options of a certificate. Requested options replace all defaults.
+/// Returns the critical options of a certificate. Requested options replace all defaults, unless
+/// the role enforces them.
 pub(crate) fn critical_options(role: &CaSettings, requested: &Options) -> Result<Options> {
     if requested.is_empty() {
         return Ok(role.default_critical_options.clone());
@@ -25,8 +26,22 @@ pub(crate) fn critical_options(role: &CaSettings, requested: &Options) -> Result
         Some(names) if !role.allowed_critical_options.is_empty() => {
             Err(Error::invalid(format!("critical options not on allowed list: [{names}]")))
         }
+        _ if role.enforce_default_critical_options => with_defaults(role, requested.clone()),
         _ => Ok(requested.clone()),
     }
+}
+
+/// Adds the default critical options. Fails if `options` has another value for one of them.
+fn with_defaults(role: &CaSettings, mut options: Options) -> Result<Options> {
+    for (name, value) in &role.default_critical_options {
+        if options.insert(name.clone(), value.clone()).is_some_and(|it| it != *value) {
+            return Err(Error::invalid(format!(
+                "the role enforces the critical option {name}; remove it from critical_options"
+            )));
+        }
+    }
+    check_options("critical_options", &options)?;
+    Ok(options)
 }
 
 /// Returns the extensions of a certificate. Requested extensions replace all defaults. A default

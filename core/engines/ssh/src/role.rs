@@ -78,6 +78,10 @@ pub(crate) struct CaSettings {
     pub(crate) allowed_critical_options: String,
     /// Critical options for requests that set none.
     pub(crate) default_critical_options: Options,
+    /// Whether every certificate has default_critical_options. A request can then only add others.
+    // Vault lacks this field, and clients compare the whole response.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) enforce_default_critical_options: bool,
     /// Extensions that a request may set, separated by commas, or "*" for all.
     #[schemars(extend("format" = "comma-separated"))]
     pub(crate) allowed_extensions: String,

@@ -122,12 +122,29 @@ async fn write(_: &Ssh, cx: Context<'_>, mut input: Write) -> Result<Reply> {
     }
     ROLES.put(cx.view, &input.role, &input.fields)?;
     let (other_fields, why) = match input.fields.is_ca() {
-        true if has_default_port => return Ok(Reply::none()),
+        true if has_default_port => (json!({}), ""),
         true => (json!({ "port": 0 }), "the role issues certificates"),
-        false => (json!(CaSettings::default()), "the role issues one-time passwords"),
+        false => {
+            let all =
+                CaSettings { enforce_default_critical_options: true, ..CaSettings::default() };
+            (json!(all), "the role issues one-time passwords")
+        }
     };
     let names = other_fields.as_object().into_iter().flatten().map(|(name, _)| name.as_str());
-    Ok(Reply::none().ignoring(&cx.request.data, &names.collect::<Vec<_>>(), why))
+    let mut reply = Reply::none().ignoring(&cx.request.data, &names.collect::<Vec<_>>(), why);
+    if !input.fields.ca.default_critical_options.is_empty()
+        && is_omitted(&cx, "enforce_default_critical_options")
+    {
+        reply = reply.with_notice(
+            "A client can remove default_critical_options by sending its own critical_options. To \
+             prevent that, write the role again with enforce_default_critical_options=true.",
+        );
+    }
+    Ok(reply)
+}
+
+fn is_omitted(cx: &Context<'_>, parameter: &str) -> bool {
+    cx.request.data.get(parameter).is_none_or(serde_json::Value::is_null)
 }
 
 async fn delete(_: &Ssh, cx: Context<'_>, input: Named) -> Result<Reply> {

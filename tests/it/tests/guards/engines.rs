@@ -1,5 +1,6 @@
 //! Guards of the PKI and SSH secrets engines.
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use client::{ApiRequest, Client};
 use serde_json::{Value, json};
 
@@ -40,4 +41,29 @@ async fn not_after_beyond_the_maximum_ttl_gets_a_warning() {
     let remedy = ApiRequest::patch("pki/roles/a", json!({"not_after_bound": "ttl-limited"}));
     assert_eq!(warnings(&root, remedy, 200).await, "");
     warnings(&root, ApiRequest::put("pki/issue/a", order), 400).await;
+}
+
+#[tokio::test]
+async fn an_ssh_role_can_enforce_its_critical_options() {
+    let (_server, root) = start().await;
+    let order = |options: Value| {
+        ApiRequest::put("ssh/issue/a", json!({"key_type": "ed25519", "critical_options": options}))
+    };
+    for enforces in [None, Some(false), Some(true)] {
+        let role = json!({
+            "key_type": "ca", "allow_user_certificates": true, "allow_empty_principals": true,
+            "default_critical_options": {"force-command": "uptime"},
+            "enforce_default_critical_options": enforces,
+        });
+        let said = warnings(&root, ApiRequest::put("ssh/roles/a", role), 204).await;
+        assert_eq!(said.contains("A client can remove"), enforces.is_none(), "{said}");
+        let issued = root.send(&order(json!({"source-address": "10.0.0.0/8"}))).await.unwrap();
+        let line = issued.data().unwrap()["signed_key"].as_str().unwrap();
+        let bytes = STANDARD.decode(line.split_whitespace().nth(1).unwrap()).unwrap();
+        let certificate = String::from_utf8_lossy(&bytes);
+        assert!(certificate.contains("10.0.0.0/8"));
+        assert_eq!(certificate.contains("uptime"), enforces == Some(true));
+    }
+    warnings(&root, order(json!({"force-command": "sh"})), 400).await;
+    assert_eq!(warnings(&root, order(json!({"force-command": "uptime"})), 200).await, "");
 }
