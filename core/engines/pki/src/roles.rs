@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use sdk::{Changes, Collection, Context, Error, JsonSchema, Reply, Resource, Result, Routes, View};
 use serde::Deserialize;
+use serde_json::{Value, json};
 
 pub(crate) use self::{
     names::{NameRules, Requester, is_host_name, to_ascii},
@@ -20,6 +21,26 @@ use crate::{Pki, issuers::Issuers};
 pub(crate) const ROLES: Collection<Role> = Collection::new("role/");
 /// The roles, as clients name them.
 const RESOURCE: Resource<Role> = Resource::new(ROLES);
+/// The fields whose default can allow more than another value.
+const RESTRICTIONS: &[&str] = &[
+    "issuer_ref",
+    "ttl",
+    "max_ttl",
+    "not_after",
+    "not_after_bound",
+    "allow_localhost",
+    "allow_wildcard_certificates",
+    "allow_ip_sans",
+    "allowed_ip_sans_cidr",
+    "serial_number_source",
+    "cn_validations",
+    "key_type",
+    "key_bits",
+    "key_usage",
+    "server_flag",
+    "client_flag",
+    "generate_lease",
+];
 
 /// A role in the cache of parsed values.
 struct Cached(Arc<Role>);
@@ -62,18 +83,27 @@ pub(crate) async fn get(view: &dyn View, name: &str) -> Result<Arc<Role>> {
 async fn write(_: &Pki, cx: Context<'_>, mut input: Write) -> Result<Reply<Role>> {
     sdk::check_name("a role name", &input.name)?;
     validation::read_policy_list(&cx.request.data, &mut input.changes)?;
-    save(cx, &input.name, input.changes.apply(None)?).await
+    // A write must be able to replace a corrupt role.
+    let before = ROLES.get(&logical::PeekView(cx.view), &input.name).await.ok().flatten();
+    save(cx, &input.name, input.changes.apply(None)?, before.map(|it| json!(it))).await
 }
 
 async fn patch(_: &Pki, cx: Context<'_>, mut input: Write) -> Result<Reply<Role>> {
     let before = ROLES.get(cx.view, &input.name).await?;
     let before = before.ok_or_else(|| Error::invalid("Unable to fetch role entry to patch"))?;
     validation::read_policy_list(&cx.request.data, &mut input.changes)?;
-    save(cx, &input.name, input.changes.patch(&before, &cx.request.data)?).await
+    save(cx, &input.name, input.changes.patch(&before, &cx.request.data)?, None).await
 }
 
-async fn save(cx: Context<'_>, name: &str, mut role: Role) -> Result<Reply<Role>> {
+/// Checks and stores a role. `replaced` has the fields of the role that a write replaces.
+async fn save(
+    cx: Context<'_>,
+    name: &str,
+    mut role: Role,
+    replaced: Option<Value>,
+) -> Result<Reply<Role>> {
     let mut warnings = role.validate()?;
+    warnings.extend(replaced.and_then(|before| reset_warning(&cx, &before, &json!(role))));
     let is_unbounded =
         role.not_after.is_empty() && matches!(role.end_bound()?, NotAfterBound::Permit);
     if is_unbounded
@@ -102,6 +132,25 @@ async fn save(cx: Context<'_>, name: &str, mut role: Role) -> Result<Reply<Role>
     }
     ROLES.put(cx.view, name, &role)?;
     Ok(warnings.into_iter().fold(Reply::new(&role)?, Reply::with_warning))
+}
+
+/// Names the restrictions that a write has reset. The caller may not be allowed to read their values.
+fn reset_warning(cx: &Context<'_>, before: &Value, after: &Value) -> Option<String> {
+    let is_reset = |name: &&str| match *name {
+        // The default size follows the type.
+        "key_bits" if before.get("key_type") != after.get("key_type") => false,
+        name => !is_given(cx, name) && before.get(name) != after.get(name),
+    };
+    let names: Vec<&str> = RESTRICTIONS.iter().copied().filter(is_reset).collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            "This write has reset the restrictions that it left out: {}. Set them again with \
+             \"strongroom patch {}{}\", which keeps all other fields.",
+            names.join(", "),
+            cx.mount.path,
+            cx.path
+        )
+    })
 }
 
 fn is_given(cx: &Context<'_>, parameter: &str) -> bool {

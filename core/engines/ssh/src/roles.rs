@@ -12,6 +12,18 @@ use crate::{
     role::{CaSettings, OtpSettings, ROLES, Role},
 };
 
+/// The fields whose default can allow more than another value.
+const RESTRICTIONS: &[&str] = &[
+    "issuer_ref",
+    "ttl",
+    "max_ttl",
+    "exclude_cidr_list",
+    "allowed_critical_options",
+    "default_critical_options",
+    "enforce_default_critical_options",
+    "allowed_user_key_lengths",
+];
+
 #[derive(Deserialize, JsonSchema)]
 struct Named {
     /// Name of the role.
@@ -120,6 +132,8 @@ async fn write(_: &Ssh, cx: Context<'_>, mut input: Write) -> Result<Reply> {
             crate::issuers::check_issuer(&cx, &issuers, reference)?;
         }
     }
+    // A write must be able to replace a corrupt role.
+    let before = ROLES.get(&PeekView(cx.view), &input.role).await.ok().flatten();
     ROLES.put(cx.view, &input.role, &input.fields)?;
     let (other_fields, why) = match input.fields.is_ca() {
         true if has_default_port => (json!({}), ""),
@@ -140,7 +154,25 @@ async fn write(_: &Ssh, cx: Context<'_>, mut input: Write) -> Result<Reply> {
              prevent that, write the role again with enforce_default_critical_options=true.",
         );
     }
+    if let Some(text) = before.and_then(|before| reset_warning(&cx, &before, &input.fields)) {
+        reply = reply.with_notice(&text);
+    }
     Ok(reply)
+}
+
+/// Names the restrictions that a write has reset. The caller may not be allowed to read their values.
+fn reset_warning(cx: &Context<'_>, before: &Role, after: &Role) -> Option<String> {
+    let (old, new) = (json!(before), json!(after));
+    let names = RESTRICTIONS.iter().copied();
+    let names: Vec<&str> =
+        names.filter(|name| is_omitted(cx, name) && old.get(*name) != new.get(*name)).collect();
+    (before.key_type == after.key_type && !names.is_empty()).then(|| {
+        format!(
+            "This write has reset the restrictions that it left out: {}. To keep them, write the \
+             role again with all of its fields.",
+            names.join(", ")
+        )
+    })
 }
 
 fn is_omitted(cx: &Context<'_>, parameter: &str) -> bool {

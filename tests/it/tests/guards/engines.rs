@@ -67,3 +67,27 @@ async fn an_ssh_role_can_enforce_its_critical_options() {
     warnings(&root, order(json!({"force-command": "sh"})), 400).await;
     assert_eq!(warnings(&root, order(json!({"force-command": "uptime"})), 200).await, "");
 }
+
+#[tokio::test]
+async fn a_partial_write_names_the_restrictions_that_it_resets() {
+    let (_server, root) = start().await;
+    let ca = json!({"key_type": "ca", "allow_user_certificates": true});
+    let otp = json!({"key_type": "otp", "default_user": "a"});
+    for (path, status, partial, field, strict, lax) in [
+        ("pki/roles/a", 200, json!({}), "allow_ip_sans", "false", "true"),
+        ("pki/roles/b", 200, json!({"not_after_bound": "forbid"}), "max_ttl", "1h", "0"),
+        ("pki/issuer/default", 200, json!({}), "usage", "read-only", "issuing-certificates"),
+        ("ssh/roles/a", 204, ca, "max_ttl", "1h", "0"),
+        ("ssh/roles/b", 204, otp, "exclude_cidr_list", "10.0.0.0/8", ""),
+    ] {
+        let write = async |body: Value| warnings(&root, ApiRequest::put(path, body), status).await;
+        for value in [strict, lax, strict] {
+            let mut body = partial.clone();
+            body[field] = json!(value);
+            assert_eq!(write(body).await, "", "{path}");
+        }
+        let said = write(partial.clone()).await;
+        assert!(said.contains("left out") && said.contains(field), "{path}: {said}");
+        assert_eq!(write(partial).await, "", "{path}");
+    }
+}

@@ -251,6 +251,7 @@ async fn update(
 ) -> Result<Reply<Details>> {
     let mut records = Records::load(cx.view).await?;
     let before = records.issuer(&input.target.issuer_ref)?.clone();
+    let resets_usage = !is_patch && !input.changes.has("usage");
     let settings = match is_patch {
         true => input.changes.patch(&Settings::of(&before), &cx.request.data)?,
         false => input.changes.apply(None)?,
@@ -267,6 +268,13 @@ async fn update(
     let mut reply = Reply::new(&Details::of(Issuers::try_from(records)?.get(&before.id)?))?;
     if after.name != before.name {
         reply = warn_of_roles(&cx, &[&before.name], reply).await?;
+    }
+    if resets_usage && after.usage.iter().any(|it| !before.usage.contains(it)) {
+        reply = reply.with_warning(format!(
+            "This write left out usage, so the issuer has all usages again. Restrict it with \
+             \"strongroom patch {folder}{} usage=...\", which keeps all other settings.",
+            before.id
+        ));
     }
     after.urls.warn(cx.view, reply).await
 }
