@@ -237,7 +237,9 @@ async fn rename(_: &Ssh, cx: Context<'_>, input: Rename) -> Result<Reply<Issuer>
 async fn delete(_: &Ssh, cx: Context<'_>, input: Reference) -> Result<Reply> {
     check_control(&cx)?;
     let mut issuers = Issuers::load(cx.view).await?;
-    let Some(issuer) = issuers.find(&input.issuer_ref).cloned() else { return Ok(Reply::none()) };
+    let Some(issuer) = issuers.find(&input.issuer_ref).cloned() else {
+        return Ok(Reply::unmatched("issuer"));
+    };
     issuers.remove(cx.view, &issuer.issuer_id)?;
     issuers.store(cx.view)?;
     warn_about_roles(cx, &issuers, Reply::none()).await

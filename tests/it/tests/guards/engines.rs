@@ -91,3 +91,14 @@ async fn a_partial_write_names_the_restrictions_that_it_resets() {
         assert_eq!(write(partial).await, "", "{path}");
     }
 }
+
+#[tokio::test]
+async fn the_deletion_of_an_unknown_issuer_or_key_says_that_nothing_matched() {
+    let (_server, root) = start().await;
+    for (folder, status) in [("pki/issuer", 200), ("pki/key", 204), ("ssh/issuer", 204)] {
+        let said = warnings(&root, ApiRequest::delete(format!("{folder}/DEFAULT")), status).await;
+        assert!(said.contains("matched, so nothing was"), "{folder}: {said}");
+        let reply = root.send(&ApiRequest::delete(format!("{folder}/default"))).await.unwrap();
+        assert!(!format!("{:?}", reply.check().unwrap()).contains("matched"), "{folder}");
+    }
+}

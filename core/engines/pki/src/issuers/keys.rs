@@ -189,7 +189,7 @@ pub(super) async fn rename(engine: &Pki, cx: Context<'_>, input: Rename) -> Resu
 pub(super) async fn delete(engine: &Pki, cx: Context<'_>, input: KeyRef) -> Result<Reply> {
     let mut records = Records::load(cx.view).await?;
     let Ok(id) = records.key(&input.key_ref).map(|it| it.id.clone()) else {
-        return Ok(Reply::none());
+        return Ok(Reply::unmatched("key"));
     };
     if let Some(issuer) = records.issuers.iter().find(|it| it.key_id == id) {
         return Err(Error::invalid(format!(

@@ -283,7 +283,11 @@ pub(super) async fn delete(engine: &Pki, cx: Context<'_>, input: IssuerRef) -> R
     let mut records = Records::load(cx.view).await?;
     // Vault answers with status 200, also for an unknown issuer.
     let mut reply = Reply::none().edit(|response| response.data = Some(sdk::Data::new()));
-    let Ok(issuer) = records.issuer(&input.issuer_ref).cloned() else { return Ok(reply) };
+    let Ok(issuer) = records.issuer(&input.issuer_ref).cloned() else {
+        return Ok(reply.with_warning(
+            "No issuer matched, so nothing was deleted. Check the namespace and the spelling.",
+        ));
+    };
     if records.remove_issuer(&issuer.id) {
         reply = reply.with_warning(format!(
             "the deleted issuer {} was the default; select another one in config/issuers",
