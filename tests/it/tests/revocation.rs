@@ -170,7 +170,9 @@ async fn aws_credentials() {
     world.advance_clock().await;
     previous.wait_for_rotation().await;
     let said = Way::Role.revoke(&mut previous).await;
-    assert!(!previous.works().await || said.contains("previous key"), "{said}");
+    assert!(said.contains("is being deleted"), "{said}");
+    let key = &previous.response["data"];
+    testkit::poll::until("the previous key is deleted", async || !world.moto.accepts(key)).await;
 }
 
 #[tokio::test]

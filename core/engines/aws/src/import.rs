@@ -46,6 +46,7 @@ pub async fn store_static_role(view: &dyn View, name: &str, account: StaticAccou
         user_id,
         rotation_period,
         key,
+        previous_key: None,
         foreign_key: None,
         old_keys: None,
         due: None,

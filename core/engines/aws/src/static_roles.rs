@@ -43,6 +43,9 @@ pub(crate) struct StaticRole {
     pub(crate) rotation_period: Seconds,
     /// The key that clients get; `None` until the first rotation has succeeded.
     pub(crate) key: Option<AccessKey>,
+    /// ID of the key that clients got before the last rotation. Older releases do not record it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) previous_key: Option<String>,
     /// ID of the newest key that the user had before the role. The first rotation keeps it.
     pub(crate) foreign_key: Option<String>,
     /// IDs of the keys that a rotation may delete: the previous key, or at first those that the user
@@ -196,6 +199,7 @@ async fn new_role(engine: &AwsEngine, cx: Context<'_>, input: &Write) -> Result<
             .rotation_period
             .ok_or_else(|| Error::invalid("missing rotation_period"))?,
         key: None,
+        previous_key: None,
         foreign_key: None,
         old_keys: None,
         due: None,
@@ -230,10 +234,21 @@ async fn delete(_: &AwsEngine, cx: Context<'_>, input: Named) -> Result<Reply> {
     role.due.map_or(Ok(()), |due| cx.view.delete(&due_key(&input.name, due)))?;
     let created = role.last_rotation().unwrap_or(cx.now);
     let Some(key) = role.key else { return Ok(Reply::none()) };
-    let text = "Only the present access key is deleted. The previous key of the user, if there is \
-                one, stays valid until you delete it in IAM.";
+    let reply = match (role.previous_key, role.old_keys) {
+        (Some(id), _) => {
+            let text = format!("The previous key {id} is being deleted in the background.");
+            add_deletion(cx.view, role.username.clone(), id, None)?;
+            Reply::none().with_notice(&text)
+        }
+        (None, Some(ids)) if ids.is_empty() => Reply::none(),
+        (None, ids) => Reply::none().with_notice(&format!(
+            "The previous key of the user ({}) stays valid, because the role may not have created \
+             it. Delete it with \"aws iam delete-access-key\".",
+            ids.map_or_else(|| "if there is one".to_owned(), |ids| ids.join(" or "))
+        )),
+    };
     let task = add_deletion(cx.view, role.username, key.id, Some(after(created, RECENT_TIME)))?;
-    Ok(Reply::none().with_notice(text).awaiting(task))
+    Ok(reply.awaiting(task))
 }
 
 async fn credentials(
@@ -320,7 +335,8 @@ pub(crate) async fn rotate(
         role.foreign_key = account.keys.last().cloned();
         role.old_keys = Some(account.keys.clone());
     }
-    let kept = role.key.take().map(|key| key.id).or(role.foreign_key.take());
+    role.previous_key = role.key.take().map(|key| key.id);
+    let kept = role.previous_key.clone().or(role.foreign_key.take());
     // Without a record, the previous key is the one that is older than the role's key.
     let old = role.old_keys.take().unwrap_or_else(|| {
         let older = account.keys.iter().position(|id| Some(id) == kept.as_ref());

@@ -54,4 +54,19 @@ async fn a_new_key_does_not_outlast_its_static_role() {
     assert!(moto.accepts(&key["data"]));
     moto.control(json!({"miss": []}));
     poll::until("the key is deleted", async || !moto.accepts(&key["data"])).await;
+
+    // A key from before the role stays, and only then does the deletion warn.
+    moto.control(json!({"is_ideal": true}));
+    for has_key in [false, true] {
+        if has_key {
+            moto.control(json!({"add_key": "reports"}));
+        }
+        let before = moto.keys("reports");
+        let role = json!({"username": "reports", "rotation_period": "1h"});
+        root.write("aws/static-roles/b", role).await;
+        let reply = root.0.send(&client::ApiRequest::delete("aws/static-roles/b")).await.unwrap();
+        assert_eq!(reply.notice().is_some(), has_key, "{reply:?}");
+        assert!(before.iter().all(|(id, _)| reply.notice().unwrap().contains(id.as_str())));
+        assert_eq!(moto.keys("reports"), before);
+    }
 }

@@ -45,11 +45,14 @@ async fn a_static_role_rotates_by_time_and_keeps_the_previous_key() {
     let valid = || keys.iter().map(|key| moto.accepts(key)).collect::<Vec<_>>();
     assert_eq!(valid(), [false, true, true]);
     assert_eq!(root.send(&format!("DELETE {path}"), Value::Null).await.0, 204);
-    assert_eq!(valid(), [false, true, false]);
+    assert!(!moto.accepts(&keys[2]));
+    poll::until("the previous key is deleted", async || !moto.accepts(&keys[1])).await;
     root.write("aws/static-roles/again", role("billing", 3600)).await;
     // As after a restore, the user has two keys that the role does not know.
     for (id, _) in moto.keys("billing") {
         moto.control(json!({ "remove_key": id }));
+    }
+    for _ in 0..2 {
         moto.control(json!({"add_key": "billing"}));
     }
     jump(&server, folder.path(), 4000).await;
