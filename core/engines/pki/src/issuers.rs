@@ -18,6 +18,7 @@ mod signer;
 use sdk::{JsonSchema, PathAuth, Routes, Writes};
 use serde::Deserialize;
 
+pub use self::expiry::expiring_issuers;
 pub(crate) use self::{
     expiry::ExpiryGauges,
     keys::delete_keys,

@@ -17,7 +17,7 @@ mod x509;
 use sdk::{BackgroundCall, Engine, Result, Routes};
 use serde::{Deserialize, Serialize};
 
-pub use crate::acme::AddressRules;
+pub use crate::{acme::AddressRules, issuers::expiring_issuers};
 
 /// The engine of one mount.
 #[derive(Default)]

@@ -56,6 +56,13 @@ pub fn backend_types() -> Vec<BackendType> {
             BackendType { open_with_plugins: Some(engine_database::open_with_plugins), ..kind }
         }),
     );
+    #[cfg(feature = "engine-pki")]
+    let plain = plain.map(|mut kind| {
+        if kind.name == "pki" {
+            kind.expiry_check = Some(|call| Box::pin(engine_pki::expiring_issuers(call)));
+        }
+        kind
+    });
     plain.collect()
 }
 

@@ -5,6 +5,7 @@
 //! `successor` reacts to an outage of the audit log. `seals` and `rollback` check the stored data.
 
 pub(crate) mod active;
+pub(crate) mod issuers;
 pub(crate) mod observed;
 pub(crate) mod plugins;
 pub(crate) mod rollback;

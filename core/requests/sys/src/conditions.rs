@@ -125,6 +125,7 @@ faults! {
     DISK_SPACE = Warning "disk-space";
     CERTIFICATE_EXPIRY = Warning "certificate-expiry";
     CERTIFICATE_MISMATCH = Warning "certificate-mismatch";
+    ISSUER_EXPIRY = Warning "issuer-expiry";
     RENEWAL_LATE = Warning "renewal-late";
     RELOAD = Warning "reload";
     PLUGIN = Warning "plugin";

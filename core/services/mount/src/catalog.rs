@@ -1,8 +1,8 @@
 //! The catalog of all types of backends that can be mounted. The node creates it.
 
-use std::sync::Arc;
+use std::{pin::Pin, sync::Arc};
 
-use logical::{Backend, DatabasePlugins, Error, Result};
+use logical::{Backend, BackgroundCall, DatabasePlugins, Error, Result};
 
 use crate::{MountClass, MountRecord, Scope};
 
@@ -14,6 +14,10 @@ pub type OpenBackend = Box<dyn Fn(&MountRecord) -> Result<Arc<dyn Backend>> + Se
 
 /// Function that opens a backend which can use external database plugins.
 pub type OpenWithPlugins = fn(Arc<dyn DatabasePlugins>) -> Arc<dyn Backend>;
+
+/// Function that returns a message for each issuer of a mount that expires soon. It only reads.
+pub type ExpiryCheck =
+    fn(BackgroundCall<'_>) -> Pin<Box<dyn Future<Output = Result<Vec<String>>> + Send + '_>>;
 
 /// A type of secrets engine or auth method, such as `kv`.
 pub struct BackendType {
@@ -33,6 +37,8 @@ pub struct BackendType {
     pub open: OpenBackend,
     /// Function that replaces `open` on a node that runs external plugins.
     pub open_with_plugins: Option<OpenWithPlugins>,
+    /// Health check of a backend that has issuers.
+    pub expiry_check: Option<ExpiryCheck>,
 }
 
 impl BackendType {
@@ -53,6 +59,7 @@ impl BackendType {
             running_version: version.into(),
             open,
             open_with_plugins: None,
+            expiry_check: None,
         }
     }
 

@@ -25,6 +25,8 @@ pub struct Mount {
     pub running_version: Arc<str>,
     /// The open backend that handles the mount's requests.
     pub backend: Arc<dyn Backend>,
+    /// Health check of a backend that has issuers.
+    pub expiry_check: Option<crate::catalog::ExpiryCheck>,
     closer: Arc<Closer>,
     lockout_defaults: Arc<LockoutDefaults>,
     prefix: String,
@@ -98,6 +100,7 @@ impl Mount {
                 None => record.config.plugin_version.as_str().into(),
             },
             backend: Arc::clone(closer.backend()),
+            expiry_check: kind.filter(|_| !record.is_external).and_then(|kind| kind.expiry_check),
             closer,
             lockout_defaults: Arc::default(),
             record,

@@ -102,3 +102,28 @@ async fn the_deletion_of_an_unknown_issuer_or_key_says_that_nothing_matched() {
         assert!(!format!("{:?}", reply.check().unwrap()).contains("matched"), "{folder}");
     }
 }
+
+#[tokio::test]
+async fn an_issuer_that_expires_soon_is_a_health_condition() {
+    let (server, root, keys) = TestServer::unsealed(crate::support::INMEM).await;
+    root.write("sys/mounts/pki", &json!({"type": "pki"})).await.unwrap();
+    for (name, age) in [("fresh", "30s"), ("ending", "2400h"), ("retired", "2400h")] {
+        let ca = json!({
+            "common_name": name, "issuer_name": name, "key_type": "ec", "ttl": "24h",
+            "not_before_duration": age,
+        });
+        root.write("pki/root/generate/internal", &ca).await.unwrap();
+    }
+    let usage = json!({"usage": "crl-signing,ocsp-signing"});
+    warnings(&root, ApiRequest::patch("pki/issuer/retired", usage), 200).await;
+    // A node checks at once when it becomes active.
+    root.write("sys/seal", &json!({})).await.unwrap();
+    server.unseal(&keys).await;
+    let report =
+        async || root.send(&ApiRequest::get("sys/ha-status/connectivity")).await.unwrap().text;
+    server
+        .until("report the issuer", async |_| report().await.contains("issuer ending expires"))
+        .await;
+    let text = report().await;
+    assert!(!text.contains("issuer fresh") && !text.contains("issuer retired"), "{text}");
+}

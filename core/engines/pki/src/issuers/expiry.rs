@@ -1,11 +1,43 @@
-//! The metric with the expiry of each issuer.
+//! The metric and the health check for the expiry of issuers.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
 use logical::MountInfo;
 use metrics::{Gauge, gauge};
+use sdk::{BackgroundCall, Result};
 
-use super::Issuers;
+use super::{Issuers, Usage};
+use crate::x509::format_time;
+
+/// Time before its expiry from which an issuer is reported.
+const NOTICE_SECONDS: i64 = 30 * 86_400;
+/// An issuer with a short life is reported when it has only this part of it left.
+const LAST_PART: i64 = 5;
+
+/// Returns a message for each issuer that may issue certificates, and expires soon or has expired.
+pub async fn expiring_issuers(call: BackgroundCall<'_>) -> Result<Vec<String>> {
+    let issuers = Issuers::load(call.view).await?;
+    let mut messages = Vec::new();
+    for issuer in &issuers.all {
+        let (record, end) = (&issuer.record, issuer.certificate.not_after);
+        let (left, life) = (end - call.now.as_second(), end - issuer.certificate.not_before);
+        let issues =
+            !record.key_id.is_empty() && record.usage.contains(&Usage::IssuingCertificates);
+        // Mounts keep the issuers of earlier rotations for years.
+        let is_replaced = left < -NOTICE_SECONDS && record.id != issuers.default_id;
+        if issues && !is_replaced && left < NOTICE_SECONDS.min(life / LAST_PART) {
+            let name = if record.name.is_empty() { &record.id } else { &record.name };
+            messages.push(format!(
+                "the issuer {name} {} at {}; move its roles to a new issuer, then run \"strongroom \
+                 patch {}issuer/{name} usage=crl-signing,ocsp-signing\"",
+                if left > 0 { "expires" } else { "expired" },
+                format_time(end),
+                call.mount.path
+            ));
+        }
+    }
+    Ok(messages)
+}
 
 /// The gauges that a mount has set, so that it can withdraw them.
 #[derive(Clone, Default)]

@@ -34,6 +34,8 @@ pub(crate) struct ActiveHealth {
     pub(crate) cannot_relay: AtomicBool,
     /// Why a shared storage has refused the last heartbeat.
     pub(crate) write_failure: Mutex<Option<String>>,
+    /// Result of the last check for expiring issuers.
+    pub(super) issuers: Mutex<Vec<Condition>>,
 }
 
 /// Returns the reasons why an activation refuses nearly all clients. Load balancers ask often, so
@@ -70,6 +72,7 @@ pub(super) fn conditions(active: &Active) -> Vec<Condition> {
     all.extend(active.hold_reasons().iter().map(|sentence| Fault::HOLD.because(sentence)));
     all.extend(super::plugins::conditions(active));
     all.extend(irrevocable_leases(active));
+    all.extend_from_slice(&active.health.issuers.lock());
     all.extend(active.replication_metrics.conditions());
     all
 }

@@ -114,6 +114,7 @@ impl Node {
                 start(active, "loading namespaces", namespaces::load_all),
                 start(active, "unfinished background work", intents::carry_out),
                 start(active, "periodic maintenance of mounts", periodic::run),
+                start(active, "checking the expiry of issuers", health::issuers::run),
             ]);
         }
         workers.extend([

@@ -1,0 +1,45 @@
+//! The worker that finds the issuers of all mounts that expire soon.
+
+use std::{sync::Arc, time::Duration};
+
+use logical::{BackgroundCall, PeekView, Result, budget};
+use sys::{Condition, Fault};
+use tokio::time::sleep;
+
+use crate::{active::Active, background::workers::StepResult};
+
+const PERIOD: Duration = Duration::from_secs(60);
+/// Maximum number of issuers that the conditions name.
+const CONDITIONS_MAX: usize = 16;
+
+/// Checks the issuers at once, and then after each period.
+pub(crate) async fn run(active: Arc<Active>) -> Result<StepResult> {
+    loop {
+        let found = find(&active).await;
+        *active.health.issuers.lock() = found;
+        sleep(PERIOD).await;
+    }
+}
+
+async fn find(active: &Active) -> Vec<Condition> {
+    let mut found = Vec::new();
+    for owner in active.namespaces.loaded() {
+        let mounts = owner.mounts.routes().all().to_vec();
+        for mount in mounts {
+            budget::spend(1).await;
+            let Some(check) = mount.expiry_check else { continue };
+            let transaction = active.begin();
+            let namespace_view = owner.view(&transaction);
+            let mount_view = mount.view(&namespace_view);
+            let (view, now) = (PeekView(&mount_view), active.clock.now());
+            let call = BackgroundCall { mount: &mount.info, view: &view, now, is_primary: false };
+            // The periodic maintenance reads the same entry, and logs a failure.
+            for message in check(call).await.unwrap_or_default() {
+                let subject = format!("Mount {}{}", owner.namespace.path, mount.path());
+                found.push(Fault::ISSUER_EXPIRY.about(subject, message));
+            }
+            found.truncate(CONDITIONS_MAX);
+        }
+    }
+    found
+}
