@@ -1,1 +1,79 @@
-//! Guards.
+//! Guards for clusters that join a primary, or leave one that still runs.
+
+use std::time::Instant;
+
+use serde_json::json;
+use tempfile::TempDir;
+
+use crate::replication::{
+    link::DR,
+    shell::Shell,
+    site::{Site, Storage},
+};
+
+const REVOKE: &str = "strongroom lease revoke -sync -prefix ssh/";
+
+/// Creates two leases below `ssh/`. `namespace` is empty, or ends with a slash.
+async fn create_leases(site: &Site, namespace: &str) {
+    site.write(&format!("{namespace}sys/mounts/ssh"), json!({"type": "ssh"})).await;
+    let role = json!({"key_type": "otp", "default_user": "app", "cidr_list": "127.0.0.0/8"});
+    site.write(&format!("{namespace}ssh/roles/app"), role).await;
+    for _ in 0..2 {
+        site.write(&format!("{namespace}ssh/creds/app"), json!({"ip": "127.0.0.1"})).await;
+    }
+}
+
+async fn until_held(site: &Site, is_held: bool) {
+    let start = Instant::now();
+    loop {
+        let reply = site.client().await.read("sys/hold").await.unwrap().unwrap();
+        let reasons = reply.data().unwrap()["reasons"].to_string();
+        if reasons.contains("west is still a primary") == is_held {
+            return;
+        }
+        site.pause(start, &reasons).await;
+    }
+}
+
+/// Returns a primary with leases, and its DR secondary.
+async fn pair() -> (Site, Site) {
+    let (west, mut east) =
+        tokio::join!(Site::start("west", Storage::File), Site::start("east", Storage::File));
+    create_leases(&west, "").await;
+    east.join(DR, &west).await;
+    (west, east)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_promoted_secondary_holds_its_work_until_its_primary_is_demoted() {
+    let ((west, mut east), folder) = (pair().await, TempDir::new().unwrap());
+    let (shell, login) =
+        (Shell::new(&east, folder.path()), format!("STRONGROOM_TOKEN={}", east.token));
+    shell.check("replication disable", 1, &["rotate the same passwords"]);
+    shell.check("replication promote", 1, &["holds its rotations"]);
+    east.promote(DR).await;
+    until_held(&east, true).await;
+    east.kill_all();
+    east.restart_all().await;
+    until_held(&east, true).await;
+    east.write("kv/data/a", json!({"data": {"n": 1}})).await;
+    east.write("sys/leases/revoke-prefix/ssh", json!({"sync": false})).await;
+    let list = format!("{login} strongroom list sys/leases/lookup/ssh/creds");
+    shell.check(&list, 0, &["app/"]);
+
+    west.write("sys/replication/dr/primary/demote", json!({})).await;
+    until_held(&east, false).await;
+    shell.check(&format!("{login} {REVOKE}"), 0, &[]);
+    shell.check(&list, 2, &["No value found"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_promotion_after_the_loss_of_the_primary_holds_nothing() {
+    let (mut west, east) = pair().await;
+    west.kill_all();
+    east.promote(DR).await;
+    let hold = east.client().await.read("sys/hold").await.unwrap().unwrap();
+    assert_eq!(hold.data().unwrap()["reasons"], json!([]));
+    let reply = east.write("sys/leases/revoke-prefix/ssh", json!({"sync": true})).await;
+    assert!(!reply.notice().is_some_and(|text| text.contains("hold")), "{reply:?}");
+}

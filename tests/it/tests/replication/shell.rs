@@ -14,7 +14,7 @@ use crate::support::binary;
 
 /// A shell in which `strongroom` talks to the last node of a site. At first, the operator is logged
 /// in with the root token.
-pub(super) struct Shell {
+pub(crate) struct Shell {
     home: TempDir,
     /// The working folder, through which the operators of all sites exchange files.
     folder: PathBuf,
@@ -23,14 +23,14 @@ pub(super) struct Shell {
 
 /// The result of a command.
 #[derive(Debug)]
-pub(super) struct Ended {
+pub(crate) struct Ended {
     pub(super) code: Option<i32>,
     pub(super) out: String,
-    pub(super) err: String,
+    pub(crate) err: String,
 }
 
 impl Shell {
-    pub(super) fn new(site: &Site, folder: &Path) -> Self {
+    pub(crate) fn new(site: &Site, folder: &Path) -> Self {
         let home = TempDir::new().unwrap();
         fs::write(home.path().join(".vault-token"), &site.keys.root_token).unwrap();
         std::os::unix::fs::symlink(binary(), home.path().join("strongroom")).unwrap();
@@ -58,7 +58,7 @@ impl Shell {
     /// Runs a command line, and checks its exit code and that it prints these texts. `replication`
     /// at its start stands for `strongroom operator replication`.
     #[track_caller]
-    pub(super) fn check(&self, line: &str, code: i32, texts: &[&str]) -> Ended {
+    pub(crate) fn check(&self, line: &str, code: i32, texts: &[&str]) -> Ended {
         let prefix = if line.starts_with("replication ") { "strongroom operator " } else { "" };
         let ended = self.run(&format!("{prefix}{line}"));
         assert_eq!(ended.code, Some(code), "{line}\n{ended:#?}");

@@ -19,13 +19,17 @@ pub(crate) enum Restored {
     TestCopy,
 }
 
-/// What a primary knows about a promotion of its DR secondaries.
+/// What a primary knows about other primaries among its DR secondaries.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Succession {
+    /// This cluster was just promoted, and briefly waits for the answer of its former primary.
+    JustPromoted,
     /// Not all of them have answered yet.
     Unknown,
     /// The secondary with this ID is a primary now.
     Promoted(String),
+    /// The former primary with this ID still answers as a primary.
+    NotDemoted(String),
 }
 
 /// The reasons for a hold.
@@ -51,6 +55,11 @@ impl Reasons {
         self.holds_requests() || self.succession.is_some()
     }
 
+    /// Reports whether the work may be held for longer than a request should wait for it.
+    pub(crate) fn holds_work_for_long(&self) -> bool {
+        self.holds_requests() || !matches!(self.succession, None | Some(Succession::JustPromoted))
+    }
+
     /// Returns a sentence for each reason, with the remedy.
     pub(crate) fn sentences(&self) -> Vec<String> {
         let restored = self.restored.map(|restored| match restored {
@@ -68,14 +77,22 @@ impl Reasons {
                 "the server was started with -hold, so it changes no other systems; run {RELEASE}"
             )
         });
-        let succession = self.succession.as_ref().map(|succession| match succession {
-            Succession::Unknown => "background work on other systems waits until the DR \
-                                    secondaries have said whether they were promoted"
-                .to_owned(),
-            Succession::Promoted(id) => format!(
+        let succession = self.succession.as_ref().and_then(|succession| {
+            match succession {
+            Succession::JustPromoted => None,
+            Succession::Unknown => Some(
+                "background work on other systems waits until the DR secondaries have said whether \
+                 they were promoted".to_owned()),
+            Succession::NotDemoted(id) => Some(format!(
+                "the former primary {id} is still a primary, so this cluster holds its rotations, \
+                 lease revocations and automatic snapshots; unless this is a drill, demote or stop \
+                 {id}, or run {RELEASE}"
+            )),
+            Succession::Promoted(id) => Some(format!(
                 "the DR secondary {id} was promoted, so this cluster holds its background work on \
                  other systems; demote one of them, or run {RELEASE} if this is a drill"
-            ),
+            )),
+        }
         });
         [restored, flag, succession].into_iter().flatten().collect()
     }

@@ -1,7 +1,7 @@
 //! Begin and end of the hold, which keeps a copy of a cluster from acting as the original.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Weak},
     time::Duration,
 };
@@ -31,9 +31,13 @@ use crate::{
 const RELEASED: &str = "core/hold-released";
 /// Time for which a primary waits for silent DR secondaries. Unit tests use a shorter time.
 pub(crate) const ASKING_MAX: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 15 });
+/// Time for which a cluster that was just promoted repeats its question to a silent former primary.
+const PROMOTION_ASKING_MAX: Duration = Duration::from_secs(1);
+/// Silence after which a former primary that has answered counts as stopped. A failover is shorter.
+const SILENCE_MAX: Duration = ASKING_MAX.saturating_mul(4);
 /// Pause between two questions to the DR secondaries.
 const ASKING_PAUSE: Duration = Duration::from_millis(250);
-/// Pause between two questions after the first has shown a promotion.
+/// Pause between two questions after the first has shown another primary.
 const WATCHING_PAUSE: Duration = Duration::from_secs(2);
 
 /// The flag `-hold` of this process.
@@ -77,8 +81,9 @@ impl Node {
         }
         // A cluster that is promoted at this moment has the latest epoch.
         let is_new = Role::read(&active.begin(), Kind::Dr).await?.unfinished.is_some();
-        if active.roles.is_primary(Kind::Dr) && !is_new && restored.is_none() {
-            reasons.succession = Some(Succession::Unknown);
+        if active.roles.is_primary(Kind::Dr) && restored.is_none() {
+            reasons.succession =
+                Some(if is_new { Succession::JustPromoted } else { Succession::Unknown });
         }
         active.hold().0.send_replace(reasons);
         Ok(())
@@ -150,17 +155,27 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
 }
 
 /// Returns when each DR secondary follows, or has been silent for [`ASKING_MAX`]. One that was seen
-/// as a primary must answer.
+/// as promoted must answer. A former primary that was seen must answer, or stop for [`SILENCE_MAX`].
 async fn ask_secondaries(active: &Active, links: &Links) -> Result<()> {
     let (began, mut promoted) = (Instant::now(), BTreeSet::new());
-    let mut open = links.secondary_ids(Kind::Dr).await?;
+    let mut not_demoted = BTreeMap::<String, Instant>::new();
+    let is_new = active.hold().0.borrow().succession == Some(Succession::JustPromoted);
+    let (mut open, patience) = match is_new {
+        true => (Vec::from_iter(links.former_primary().await?), PROMOTION_ASKING_MAX),
+        false => (links.secondary_ids(Kind::Dr).await?, ASKING_MAX),
+    };
     loop {
         let questions: Vec<_> = open.iter().map(|id| links.ask_secondary(id)).collect();
         let answers = try_join_all(questions).await?;
         for (id, answer) in std::mem::take(&mut open).into_iter().zip(answers) {
+            let deadline = not_demoted.get(&id).map_or(began + patience, |at| *at + SILENCE_MAX);
+            let is_given_up = !promoted.contains(&id) && Instant::now() > deadline;
             match answer {
                 Answer::Follows => drop(promoted.remove(&id)),
-                Answer::Silent if !promoted.contains(&id) && began.elapsed() > ASKING_MAX => {
+                Answer::Silent if is_given_up && (is_new || not_demoted.contains_key(&id)) => {
+                    tracing::info!(id, "the former primary is silent, so no work waits for it");
+                }
+                Answer::Silent if is_given_up => {
                     tracing::warn!(
                         id,
                         "a DR secondary has not said within {ASKING_MAX:?} whether it was promoted, \
@@ -168,6 +183,10 @@ async fn ask_secondaries(active: &Active, links: &Links) -> Result<()> {
                     );
                 }
                 Answer::Silent => open.push(id),
+                Answer::NotDemoted => {
+                    not_demoted.insert(id.clone(), Instant::now());
+                    open.push(id);
+                }
                 Answer::Promoted => {
                     promoted.insert(id.clone());
                     open.push(id);
@@ -177,8 +196,14 @@ async fn ask_secondaries(active: &Active, links: &Links) -> Result<()> {
         if open.is_empty() {
             return Ok(());
         }
-        show(active, promoted.first().cloned().map_or(Succession::Unknown, Succession::Promoted));
-        sleep(if promoted.is_empty() { ASKING_PAUSE } else { WATCHING_PAUSE }).await;
+        let former = open.iter().find(|id| not_demoted.contains_key(*id)).cloned();
+        let rival = promoted.first().cloned().map(Succession::Promoted);
+        let rival = rival.or(former.map(Succession::NotDemoted));
+        let pause = if rival.is_some() { WATCHING_PAUSE } else { ASKING_PAUSE };
+        if rival.is_some() || !is_new {
+            show(active, rival.unwrap_or(Succession::Unknown));
+        }
+        sleep(pause).await;
     }
 }
 

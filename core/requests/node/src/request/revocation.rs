@@ -30,7 +30,7 @@ pub(super) async fn finish(
     let limit = if awaited.must_finish { ERROR_AFTER } else { WARNING_AFTER };
     // After a slow first commit, there must still be time to find the remaining leases.
     let time = limit.saturating_sub(awaited.started.elapsed()).max(limit / 5);
-    let is_held = active.hold().0.borrow().holds_work();
+    let is_held = active.hold().0.borrow().holds_work_for_long();
     let (prefix, mut left) = (awaited.prefix.as_str(), None);
     tokio::select! {
         biased;

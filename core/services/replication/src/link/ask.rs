@@ -1,4 +1,4 @@
-//! The question of a primary to its DR secondaries: whether one of them was promoted.
+//! The question of a primary to its DR secondaries: whether one of them is a primary too.
 
 use std::time::Duration;
 
@@ -19,15 +19,22 @@ const REPLY_MAX: Duration = Duration::from_secs(3);
 /// What a DR secondary says about its role.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Answer {
-    /// It is no primary of a later epoch.
+    /// It is no primary of another epoch.
     Follows,
     /// It is the primary of a later epoch.
     Promoted,
+    /// It is still the primary of an earlier epoch.
+    NotDemoted,
     /// No active node of it has answered.
     Silent,
 }
 
 impl Links {
+    /// Returns the ID of the DR primary that this cluster followed before its promotion.
+    pub async fn former_primary(&self) -> Result<Option<String>> {
+        Ok(self.read(Kind::Dr).await?.map(|it| it.own.primary_id).filter(|id| !id.is_empty()))
+    }
+
     /// Asks the nodes of the DR secondary `id` once. A removed secondary counts as following.
     pub async fn ask_secondary(&self, id: &str) -> Result<Answer> {
         let Some(records) = self.read(Kind::Dr).await? else { return Ok(Answer::Follows) };
@@ -60,6 +67,9 @@ async fn ask_node(address: &str, own: &Own, greeting: &[u8]) -> Answer {
     match messages::decode(&reply) {
         Some(Reply::Welcome(primary)) if !primary.is_demoted && primary.epoch > own.epoch => {
             Answer::Promoted
+        }
+        Some(Reply::Welcome(primary)) if !primary.is_demoted && primary.epoch < own.epoch => {
+            Answer::NotDemoted
         }
         Some(Reply::Welcome(_) | Reply::Secondary(_)) => Answer::Follows,
         _ => Answer::Silent,

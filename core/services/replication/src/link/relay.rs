@@ -83,7 +83,7 @@ impl Links {
         let (own, member) = found.ok_or("was removed")?;
         match self.ask_nodes(own, member).await {
             Answer::Follows => Ok(()),
-            Answer::Promoted | Answer::Silent => Err(format!(
+            Answer::Promoted | Answer::NotDemoted | Answer::Silent => Err(format!(
                 "does not answer this cluster at {}, so no request could be relayed; check its \
                  cluster_addr, and open its cluster port in the firewall",
                 member.addresses.join(", ")

@@ -15,6 +15,8 @@ use super::{Cluster, DR_TOKEN, KIND, YES, confirm, print_result, report, state::
 const SPLIT: &str = "This cluster has moved. Its clients would write to this copy, and both clusters \
                      would revoke leases and rotate passwords. To end a move, stop these nodes, and \
                      run the command on the new cluster.";
+const SHARED_SYSTEMS: &str = "Its primary still runs, and both clusters would rotate the same \
+                              passwords. To prevent that, first restart these nodes with -hold.";
 
 pub(super) const COMMAND: Command = Command {
     name: "operator replication disable",
@@ -48,6 +50,8 @@ fn disable(args: &Args) -> Outcome {
     lines.extend(state.secondaries.iter().filter_map(report::relay_warning));
     if state.relays {
         lines.push(SPLIT.to_owned());
+    } else if mode == Mode::Secondary && state.is_connected() {
+        lines.push(SHARED_SYSTEMS.to_owned());
     }
     confirm(args, &format!("{}\nA new link needs a full copy.", lines.join("\n")))?;
     let path = format!("{}/disable", mode.name());

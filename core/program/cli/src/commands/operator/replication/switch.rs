@@ -82,7 +82,7 @@ pub(super) const DEMOTE: Command = Command {
 fn promote(args: &Args) -> Outcome {
     let cluster = Cluster::open(args)?;
     let kind = cluster.kind_with_role(args, Mode::Secondary)?;
-    confirm(args, &risk_of_promotion(cluster.address(), cluster.before.of(kind)))?;
+    confirm(args, &risk_of_promotion(cluster.address(), kind, cluster.before.of(kind)))?;
     let body = json!({
         "primary_cluster_addr": args.flags.text("primary-cluster-addr"),
         "force": args.flags.is("force"),
@@ -105,13 +105,19 @@ fn promote(args: &Args) -> Outcome {
     Ok(())
 }
 
-fn risk_of_promotion(address: &str, state: &State) -> String {
+fn risk_of_promotion(address: &str, kind: Kind, state: &State) -> String {
     let risk = if state.demoted {
         "Make sure that no secondary was promoted since its demotion.".to_owned()
     } else if state.is_connected() {
-        "Its primary still runs. Unless that is demoted, both accept writes, which are never merged.\n\
-         For a planned switch, run \"strongroom operator replication demote -to=ID\" on the primary."
-            .to_owned()
+        let work = match kind {
+            Kind::Dr => "Until then, this cluster holds its rotations and lease revocations.",
+            Kind::Performance => "Both also rotate the passwords of the same static roles.",
+        };
+        format!(
+            "Its primary still runs. Unless that is demoted, both accept writes, which are never \
+             merged.\n{work}\n\
+             For a planned switch, run \"strongroom operator replication demote -to=ID\" on the primary."
+        )
     } else {
         format!(
             "It lacks all commits after number {}, including revocations. Last contact: {}.\n\
