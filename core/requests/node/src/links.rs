@@ -222,11 +222,16 @@ impl Host for ActiveHost {
         let node = self.node.upgrade()?;
         let failure = readiness::check(&node, &self.active, is_thorough).await.err();
         failure.map(|error| error.with_cause()).or_else(|| {
-            // The progress of a copy has its own place in the status.
-            let outage =
-                node.outages().into_iter().find(|it| *it != sys::Fault::SECONDARY_INCOMPLETE);
+            // The progress of a copy has its own place in the status. An outage of the primary is no
+            // reason against replacing it.
+            let ignored = [sys::Fault::SECONDARY_INCOMPLETE, sys::Fault::NEW_CLUSTER];
+            let outage = node.outages().into_iter().find(|it| !ignored.contains(it));
             outage.map(|fault| fault.public.to_owned())
         })
+    }
+
+    fn outage(&self) -> Option<&'static str> {
+        self.node.upgrade()?.outages().first().map(|fault| fault.code)
     }
 
     async fn has_filter(&self, id: &str) -> Option<bool> {

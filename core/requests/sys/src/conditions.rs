@@ -104,6 +104,8 @@ faults! {
     RELAY = Outage "relay"
         "this cluster has moved, and cannot reach its new nodes; send the requests to them, or run \
          \"strongroom operator replication status\" here";
+    NEW_CLUSTER = Outage "new-cluster"
+        "this cluster has moved, and its new nodes refuse requests; run \"strongroom status\" on them";
     STORAGE = Problem "storage";
     SPLIT_BRAIN = Problem "split-brain";
     STORAGE_ROLLBACK = Problem "storage-rollback"

@@ -175,6 +175,11 @@ pub trait Host: Send + Sync {
         None
     }
 
+    /// Returns the code of a condition for which this cluster refuses nearly all clients.
+    fn outage(&self) -> Option<&'static str> {
+        None
+    }
+
     /// Reports whether this primary has a path filter for a performance secondary, if it can tell.
     async fn has_filter(&self, _id: &str) -> Option<bool> {
         None

@@ -32,6 +32,8 @@ pub(crate) struct ActiveHealth {
     is_applying: AtomicBool,
     /// Whether this cluster has moved, and has not reached its primary for a while.
     pub(crate) cannot_relay: AtomicBool,
+    /// Whether this cluster has moved, and the last reply of its primary has named an outage.
+    pub(crate) primary_has_outage: AtomicBool,
     /// Why a shared storage has refused the last heartbeat.
     pub(crate) write_failure: Mutex<Option<String>>,
     /// Result of the last check for expiring issuers.
@@ -49,6 +51,7 @@ pub(super) fn outages(active: &Active) -> Vec<Fault> {
         (Fault::DAMAGED_RATE_LIMIT, quotas.check_undamaged(Kind::RateLimit).is_err()),
         (Fault::SECONDARY_INCOMPLETE, is_incomplete),
         (Fault::RELAY, health.cannot_relay.load(Relaxed)),
+        (Fault::NEW_CLUSTER, health.primary_has_outage.load(Relaxed)),
     ];
     all.into_iter().filter_map(|(fault, applies)| applies.then_some(fault)).collect()
 }

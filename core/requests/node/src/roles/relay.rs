@@ -52,7 +52,10 @@ impl Node {
             tokio::select! {
                 biased;
                 () = active.ended() => Ok(None),
-                connected = links.connect_relay() => connected.map(Some),
+                connected = links.connect_relay() => connected.map(|(stream, outage)| {
+                    note_outage(active, outage.as_deref());
+                    Some(stream)
+                }),
             }
         })
     }
@@ -61,6 +64,15 @@ impl Node {
     /// again.
     pub fn accepts_relayed(&self, permit: &RelayPermit) -> bool {
         self.state.load().active().is_some_and(|active| permit.is_valid_for(&active.links))
+    }
+}
+
+/// Records what the primary has said about its health, and logs a change.
+fn note_outage(active: &Active, outage: Option<&str>) {
+    match (active.health.primary_has_outage.swap(outage.is_some(), Relaxed), outage) {
+        (false, Some(outage)) => tracing::warn!(outage, "{}", sys::Fault::NEW_CLUSTER.public),
+        (true, None) => tracing::info!("the new cluster serves the relayed requests again"),
+        _ => {}
     }
 }
 

@@ -235,6 +235,7 @@ impl Links {
             duties: self.host.duties().cleaned(),
             proofs_asked: secondary.proofs_asked.load(Ordering::SeqCst),
             may_relay: records.members.get(id).is_some_and(|member| member.relays),
+            outage: self.host.outage().map(str::to_owned),
             id: own.id.clone(),
             set_id: own.set_id.clone(),
             epoch: own.epoch,

@@ -94,6 +94,9 @@ pub(super) struct Primary {
     /// Whether the client may relay the requests of its clients.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) may_relay: bool,
+    /// Code of the condition for which the primary refuses nearly all clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) outage: Option<String>,
 }
 
 /// What a secondary says about itself.
@@ -131,6 +134,7 @@ impl Primary {
             addresses: usable(&self.addresses),
             api_address: printable(&self.api_address),
             duties: self.duties.cleaned(),
+            outage: self.outage.as_deref().map(printable),
             ..self
         }
     }

@@ -49,15 +49,16 @@ impl Links {
         Some((RelayPermit { state, connection }, welcomed.stream))
     }
 
-    /// Connects to the active node of the DR primary. The error is a sentence with the remedy.
-    pub async fn connect_relay(&self) -> Result<Stream, String> {
+    /// Connects to the active node of the DR primary. Also returns the code of its outage, if it has
+    /// one. The error is a sentence with the remedy.
+    pub async fn connect_relay(&self) -> Result<(Stream, Option<String>), String> {
         let records = self.read(Kind::Dr).await.map_err(|error| error.to_string())?;
         let records = records.ok_or("this cluster has no link to a primary")?;
         let mut search = Search::for_primary(self.host.identity(), &records, true);
         let began = Instant::now();
         loop {
             match search.next().await {
-                Ok(found) => return Ok(*found.stream),
+                Ok(found) => return Ok((*found.stream, found.primary.outage)),
                 Err(miss) if began.elapsed() > SEARCH_TIME => return Err(miss.problem),
                 Err(_) => {}
             }

@@ -4,8 +4,10 @@ use std::{
     fs,
     io::{Read, Write},
     net::TcpStream,
+    time::Instant,
 };
 
+use client::ApiRequest;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -64,6 +66,39 @@ async fn a_relayed_request_is_audited_and_counted_with_its_client() {
     assert_eq!(ports, [port, port]);
     assert!(read_config(&old, "https://other.example.com").1.contains("origin not allowed"));
     assert!(read_config(&new, ORIGIN).1.starts_with("http/1.1 429"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_relay_reports_an_outage_of_the_new_cluster() {
+    let folder = TempDir::new().unwrap();
+    let logs = folder.path().join("logs");
+    fs::create_dir(&logs).unwrap();
+    let file = logs.join("audit.log");
+    let stanzas = format!("audit \"file\" \"main\" {{ options {{ file_path = {file:?} }} }}\n");
+    let settings = SiteSettings { stanzas, ..SiteSettings::new("new", Storage::File) };
+    let (old, mut new) = tokio::join!(Site::start("old", Storage::File), start_empty(settings));
+    complete_move(&old, &mut new);
+    let client = old[0].root.without_retries();
+    let has_outage = async || {
+        let health = client.send(&ApiRequest::get("sys/health")).await.unwrap();
+        let is_named = health.member("problems") == Some(&json!(["new-cluster"]));
+        assert_eq!(health.status.as_u16(), if is_named { 503 } else { 200 }, "{health:?}");
+        is_named
+    };
+    assert!(!has_outage().await);
+
+    fs::remove_dir_all(&logs).unwrap();
+    fs::write(&logs, "").unwrap();
+    let start = Instant::now();
+    while !has_outage().await {
+        read_config(&old, ORIGIN);
+        old.pause(start, "the old cluster reports no outage").await;
+    }
+    fs::remove_file(&logs).unwrap();
+    fs::create_dir(&logs).unwrap();
+    while has_outage().await {
+        old.pause(start, "the outage does not end").await;
+    }
 }
 
 /// Reads `kv/config` as a web page. Returns the port of the client, and the response in lower case.
