@@ -77,3 +77,21 @@ async fn a_promotion_after_the_loss_of_the_primary_holds_nothing() {
     let reply = east.write("sys/leases/revoke-prefix/ssh", json!({"sync": true})).await;
     assert!(!reply.notice().is_some_and(|text| text.contains("hold")), "{reply:?}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_join_counts_the_leases_that_it_would_not_revoke() {
+    let (site, folder) = (Site::start("south", Storage::File).await, TempDir::new().unwrap());
+    let (shell, join) =
+        (Shell::new(&site, folder.path()), "strongroom operator replication join x");
+    site.write("sys/namespaces/team", json!({})).await;
+    site.write("auth/token/create", json!({"ttl": "1h"})).await;
+    create_leases(&site, "").await;
+    create_leases(&site, "team/").await;
+    let in_team = "strongroom lease revoke -namespace=team/ -sync -prefix ssh/";
+    shell.check(join, 1, &["deletes 4 lease(s) without revoking", REVOKE, in_team]);
+    let login = "STRONGROOM_TOKEN=$(strongroom token create -policy=default -field=token)";
+    shell.check(&format!("{login} {join}"), 1, &["could not count them"]);
+
+    shell.check(&format!("{REVOKE}; {in_team}"), 0, &[]);
+    assert!(!shell.check(join, 1, &["Nothing was changed"]).err.contains("lease"));
+}

@@ -5,6 +5,7 @@
 //! This file has what the commands share. `state.rs` parses the status that they all read.
 
 mod disable;
+mod leases;
 mod moving;
 mod primary;
 mod report;

@@ -14,7 +14,7 @@ use terminal::{
 };
 
 use super::{
-    Cluster, DR_TOKEN, KIND, YES, chosen_kind, confirm, print_result, report,
+    Cluster, DR_TOKEN, KIND, YES, chosen_kind, confirm, leases, print_result, report,
     state::{Kind, Mode, State},
     wait_time,
 };
@@ -95,11 +95,12 @@ fn join(args: &Args) -> Outcome {
     let token = activation_token(args)?;
     let kind = chosen.unwrap_or_else(|| kind_of(&token));
     let (address, word) = (cluster.address(), kind.word());
+    let leases = leases::warning(&cluster.session).map(|it| format!("\n{it}")).unwrap_or_default();
     confirm(
         args,
         &format!(
             "The cluster at {address} becomes a {word} secondary.\n\
-             This deletes all its secrets, policies and tokens, including yours."
+             This deletes all its secrets, policies and tokens, including yours.{leases}"
         ),
     )?;
     cluster.change("Error joining", kind, "secondary/enable", json!({ "token": token }))?;

@@ -1,0 +1,90 @@
+//! Counts the leases of dynamic secrets, which a join deletes without revoking them.
+
+use client::{ApiRequest, Reply};
+use serde_json::Value;
+use terminal::show::text::printable;
+
+use crate::session::Session;
+
+/// Maximum number of list requests of one count.
+const REQUESTS_MAX: usize = 200;
+/// Maximum number of commands in the warning.
+const COMMANDS_MAX: usize = 10;
+/// Prefixes of the leases of tokens, which leave nothing behind in other systems.
+const TOKEN_PREFIXES: [&str; 2] = ["auth/", "sys/"];
+
+struct Counter<'a> {
+    session: &'a Session,
+    requests: usize,
+    /// Whether all lists so far could be read.
+    is_complete: bool,
+}
+
+/// Returns the warning for a cluster that joins, unless it certainly has no such leases.
+pub(super) fn warning(session: &Session) -> Option<String> {
+    let mut counter = Counter { session, requests: 0, is_complete: true };
+    let (mut namespaces, mut commands, mut total) = (vec![String::new()], Vec::new(), 0);
+    while let Some(namespace) = namespaces.pop() {
+        let flag = match namespace.as_str() {
+            "" => String::new(),
+            path => format!(" -namespace={path}"),
+        };
+        let root = format!("{namespace}sys/leases/lookup/");
+        for prefix in counter.list(&root) {
+            if !TOKEN_PREFIXES.contains(&prefix.as_str()) {
+                total += counter.count(format!("{root}{prefix}"));
+                commands.push(printable(&format!(
+                    "strongroom lease revoke{flag} -sync -prefix {prefix}"
+                )));
+            }
+        }
+        let children = counter.list(&format!("{namespace}sys/namespaces"));
+        namespaces.extend(children.iter().map(|child| format!("{namespace}{child}")));
+    }
+    let leases = match (total, counter.is_complete) {
+        (0, true) => return None,
+        (0, false) => "any leases (the command could not count them)".to_owned(),
+        (_, true) => format!("{total} lease(s)"),
+        (_, false) => format!("at least {total} lease(s)"),
+    };
+    if commands.is_empty() {
+        commands.push("strongroom lease revoke -sync -prefix MOUNT/".to_owned());
+    } else if commands.len() > COMMANDS_MAX {
+        let rest = commands.split_off(COMMANDS_MAX).len();
+        commands.push(format!("(and {rest} more)"));
+    }
+    Some(format!(
+        "It deletes {leases} without revoking them.\n\
+         Their credentials, such as database users, stay valid. Revoke them first:\n    {}",
+        commands.join("\n    ")
+    ))
+}
+
+impl Counter<'_> {
+    /// Returns the keys of a list. A failure only makes the count incomplete.
+    fn list(&mut self, path: &str) -> Vec<String> {
+        self.requests += 1;
+        let reply = (self.requests <= REQUESTS_MAX)
+            .then(|| self.session.send_once(&ApiRequest::list(path)).and_then(Reply::found));
+        let Some(Ok(reply)) = reply else {
+            self.is_complete = false;
+            return Vec::new();
+        };
+        let keys = reply.as_ref().and_then(|reply| reply.data()?.get("keys")?.as_array());
+        keys.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
+    }
+
+    /// Returns the number of leases below a path that ends with a slash.
+    fn count(&mut self, path: String) -> usize {
+        let (mut paths, mut count) = (vec![path], 0);
+        while let Some(path) = paths.pop() {
+            for key in self.list(&path) {
+                match key.ends_with('/') {
+                    true => paths.push(format!("{path}{key}")),
+                    false => count += 1,
+                }
+            }
+        }
+        count
+    }
+}
