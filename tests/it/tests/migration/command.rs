@@ -66,6 +66,7 @@ impl Migration {
     pub(crate) fn succeeds(&self) -> String {
         let text = self.ends_with(0, &[]);
         assert!(text.contains("Success! All of the keys have been migrated."), "{text}");
+        assert!(text.contains("a server still unseals the source"), "{text}");
         assert!(!text.contains("ERROR"), "{text}");
         text
     }

@@ -12,6 +12,14 @@ use terminal::{
 
 use crate::{commands::server::log_flags, progress::Progress};
 
+const NEXT_STEPS: &str = "Next steps:\n  \
+    1. Replace the storage stanza on every server, including standbys, before any of them starts.\n     \
+    With the old stanza, a server still unseals the source: it serves outdated secrets, accepts\n     \
+    revoked tokens, and rotates the same passwords.\n  \
+    2. Start the servers, and unseal them as before.\n  \
+    3. Once they work, delete the data of the source, or remove the servers' access to it.\n     \
+    If the destination is a subdirectory of the source, keep that subdirectory.";
+
 const FLAGS: &[Flag] = &[
     Flag::new(
         &["config"],
@@ -71,7 +79,10 @@ fn run(args: &Args) -> Outcome {
             false => "Success! The destination has no incomplete copy.".to_owned(),
         }),
         false => migration.run(&CopyOptions { start, parallel }, &show).map(|entries| {
-            format!("Success! All of the keys have been migrated.\nVerified {entries} entries.")
+            format!(
+                "Success! All of the keys have been migrated.\nVerified {entries} entries.\n\n\
+                 {NEXT_STEPS}"
+            )
         }),
     };
     drop(progress);
