@@ -259,7 +259,7 @@ fn listeners(
 }
 
 /// Returns the default and the maximum lifetime of a lease.
-fn lease_ttls(root: &mut Section<'_>) -> Result<(Duration, Duration)> {
+pub(crate) fn lease_ttls(root: &mut Section<'_>) -> Result<(Duration, Duration)> {
     let max = root.duration("max_lease_ttl")?.filter(|ttl| !ttl.is_zero());
     let default = root.duration("default_lease_ttl")?.filter(|ttl| !ttl.is_zero());
     let max = max.unwrap_or(LEASE_TTL);

@@ -1,8 +1,9 @@
 //! The configuration of Vault or OpenBao, as far as `operator import` needs it.
 
-use std::path::Path;
+use std::{path::Path, time::Duration};
 
 use crate::{
+    config::lease_ttls,
     error::{Error, Location, Result},
     load,
     section::{Entry, Section},
@@ -21,6 +22,8 @@ pub struct SourceConfig {
     pub seals: Vec<(String, Location)>,
     /// The addresses that the listener stanzas name.
     pub listeners: Vec<String>,
+    /// The default and the maximum lifetime of a lease, unless their settings are invalid.
+    pub lease_ttls: Option<(Duration, Duration)>,
 }
 
 impl SourceConfig {
@@ -41,6 +44,7 @@ impl SourceConfig {
             ha_storage: last(&mut root, ["ha_backend", "ha_storage"])?,
             seals: Vec::new(),
             listeners: Vec::new(),
+            lease_ttls: lease_ttls(&mut root).ok(),
         };
         for key in ["seal", "kms", "hsm"] {
             let seals = root.sections(key, 1).unwrap_or_default();

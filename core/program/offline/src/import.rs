@@ -51,6 +51,8 @@ pub struct Import {
 pub struct ImportOptions<'a> {
     /// Whether the import ends before it writes to the destination.
     pub is_dry_run: bool,
+    /// Whether a server on the result changes no other systems until its hold is released.
+    pub is_test_copy: bool,
     /// API paths that stay behind.
     pub skips: Vec<String>,
     /// Folder for the temporary files, if it is not the default.
@@ -110,6 +112,25 @@ impl Import {
         Ok(Self { source, old_config, config, catalog, _log: log })
     }
 
+    /// Returns a warning for each lease TTL that differs from that of the old configuration.
+    pub fn changed_ttls(&self) -> Vec<String> {
+        let old = self.old_config.as_ref().and_then(|old| old.lease_ttls);
+        let Some((default, max)) = old else { return Vec::new() };
+        let all = [
+            ("default_lease_ttl", default.as_secs(), self.config.default_lease_ttl.as_secs()),
+            ("max_lease_ttl", max.as_secs(), self.config.max_lease_ttl.as_secs()),
+        ];
+        all.into_iter()
+            .filter(|(_, old, new)| old != new)
+            .map(|(key, old, new)| {
+                format!(
+                    "{key} changes from {old}s to {new}s for each mount that has no value of its \
+                     own. To keep it, set {key} = \"{old}s\" in the new configuration."
+                )
+            })
+            .collect()
+    }
+
     /// Converts the data, and copies it unless this is a dry run. `show` gets the progress.
     ///
     /// Blocks the calling thread, and must not be called from an async runtime.
@@ -131,9 +152,8 @@ impl Import {
         reporter.step("checking the destination");
         let limits = destination::inspect(catalog, config).await?;
         let folder = options.work_folder.clone().unwrap_or_else(default_work_folder);
-        let value_bytes = limits.max_value_bytes.min(limits.max_batch_bytes);
-        let new =
-            Scratch::with_limits(&folder, limits.max_key_bytes, value_bytes).map_err(Error::of)?;
+        let bytes = limits.max_value_bytes.min(limits.max_batch_bytes);
+        let new = Scratch::with_limits(&folder, limits.max_key_bytes, bytes).map_err(Error::of)?;
         let plugins = Arc::new(Runtime::new(catalog.clone()));
         let seals = seals::open(&plugins, config).await?;
 
@@ -147,7 +167,7 @@ impl Import {
             let opened = keys::open(&old, seals, old_seals, &options.keys, reporter).await?;
             opened.check_recovery_key(&old).await?;
             opened.check_snapshot(copied.snapshot.as_ref()).await?;
-            let report = convert(&old, &new, &opened, &settings, &options.skips, reporter).await?;
+            let report = convert(&old, &new, &opened, &settings, options, reporter).await?;
             Ok::<_, Error>((report, opened.unseal))
         };
         let converted = converted.await;
@@ -168,9 +188,8 @@ impl Import {
             ImportState::Written(entries.await?)
         };
         let is_raft = config.storage.label == "raft";
-        let weakening_skips = report.weakening_skips();
         let needs_setup = config.peer_directory.as_ref().is_some_and(|folder| !folder.exists());
-        let report = report.to_string();
+        let (weakening_skips, report) = (report.weakening_skips(), report.to_string());
         Ok(Imported { report, weakening_skips, state, unseal, is_raft, needs_setup })
     }
 
@@ -232,12 +251,12 @@ async fn convert(
     new: &Scratch,
     seal: &OpenSeal,
     settings: &NodeSettings,
-    skips: &[String],
+    run: &ImportOptions<'_>,
     reporter: &Reporter<'_>,
 ) -> Result<Report> {
     reporter.step("converting the data");
     let options = import::Options {
-        skips,
+        skips: &run.skips,
         ttls: settings.ttls,
         audit_restrictions: &settings.audit_restrictions,
         declared_audit: &settings.audit_devices,
@@ -248,6 +267,9 @@ async fn convert(
     if !report.has_problems() {
         reporter.step("loading the result as a server would");
         load_result(new, &seal.reopen(new).await?, settings).await?;
+    }
+    if run.is_test_copy {
+        new.insert(node::HOLD_MARKER.into(), node::TEST_COPY.into()).map_err(Error::of)?;
     }
     Ok(report)
 }

@@ -89,7 +89,7 @@ pub use crate::{
     snapshots::{
         bucket::{SnapshotBucket, SnapshotBuckets},
         checksums::match_keyring as snapshot_matches_keyring,
-        copy::HOLD_MARKER,
+        copy::{HOLD_MARKER, TEST_COPY},
         stage::RESTORE_MARKER,
     },
     standby::ActiveLink,

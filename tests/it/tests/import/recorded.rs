@@ -107,8 +107,29 @@ async fn a_folder_of_openbao_with_a_shamir_seal_moves() {
     let server = store.serve(&[]).await;
     let root = server.client(Some(store.root_token()));
     assert_small_content(&root).await;
+    assert_eq!(data(&root, ApiRequest::get("sys/hold")).await["held"], false);
     let mounts = data(&root, ApiRequest::get("sys/mounts")).await;
     assert_eq!(differences("", &store.fixture.facts["secrets_mounts"], &mounts), [""; 0]);
+}
+
+#[tokio::test]
+async fn an_import_for_a_trial_is_a_test_copy() {
+    let store = Recorded::shamir();
+    let server = store.serve(&["-test-copy"]).await;
+    let root = server.client(Some(store.root_token()));
+    assert_small_content(&root).await;
+    let hold = data(&root, ApiRequest::get("sys/hold")).await;
+    assert!(hold["reasons"].to_string().contains("is a test copy"), "{hold}");
+}
+
+#[test]
+fn an_import_warns_of_a_lease_ttl_that_changes() {
+    let mut store = Recorded::shamir();
+    fs::write(&store.from, store.fixture.file_stanza() + "default_lease_ttl = \"10m\"\n").unwrap();
+    let (text, setting) = (store.import(&["-dry-run"]).unwrap(), "default_lease_ttl = \"600s\"");
+    assert!(text.contains(setting) && !text.contains("max_lease_ttl"), "{text}");
+    store.config = format!("{setting}\n{}", store.config);
+    assert!(!store.import(&["-dry-run"]).unwrap().contains("lease_ttl"));
 }
 
 #[test]

@@ -17,6 +17,8 @@ use crate::{
 
 /// Storage key of the unencrypted marker of a restored copy.
 pub const HOLD_MARKER: &str = "core/hold";
+/// Value of [`HOLD_MARKER`] in a test copy.
+pub const TEST_COPY: &str = "test-copy";
 /// Only a cluster that takes part in replication has keys in this folder.
 const REPLICATION: &str = "core/replication/";
 
@@ -24,7 +26,7 @@ impl Restored {
     const fn as_str(self) -> &'static str {
         match self {
             Self::Secondary => "secondary",
-            Self::TestCopy => "test-copy",
+            Self::TestCopy => TEST_COPY,
         }
     }
 

@@ -40,6 +40,12 @@ const FLAGS: &[Flag] = &[
         "Convert everything and print the report, but write nothing to the destination.",
     ),
     Flag::new(
+        &["test-copy"],
+        FlagType::Bool,
+        "Import for a trial. The new server revokes no leases and rotates no passwords in other \
+         systems until \"strongroom operator hold release\".",
+    ),
+    Flag::new(
         &["skip"],
         FlagType::Text,
         "Leave this mount or item behind, with all that is below its path. The flag may be repeated.",
@@ -114,13 +120,16 @@ fn run(args: &Args) -> Outcome {
     };
     let options = ImportOptions {
         is_dry_run: args.flags.is("dry-run"),
+        is_test_copy: args.flags.is("test-copy"),
         skips: args.flags.each("skip").into_iter().map(str::to_owned).collect(),
         work_folder: text("work-dir").map(PathBuf::from),
         keys: if file.is_some() { UnsealKeys::Given(&read) } else { UnsealKeys::Asked(&ask) },
     };
+    let warnings = import.changed_ttls();
     let imported = import.run(&options, &show);
     spinner().take();
-    conclude(&imported.map_err(|it| Failure::remote(format!("Error importing: {it}")))?, &config)
+    let imported = imported.map_err(|it| Failure::remote(format!("Error importing: {it}")))?;
+    conclude(&imported, &warnings, &next_steps(&imported, &config, options.is_test_copy))
 }
 
 fn ask_for_key(question: &str) -> Result<Secret<String>, String> {
@@ -134,8 +143,11 @@ fn ask_for_key(question: &str) -> Result<Secret<String>, String> {
 }
 
 /// Prints the report and what to do next.
-fn conclude(imported: &Imported, config: &[&str]) -> Outcome {
+fn conclude(imported: &Imported, warnings: &[String], steps: &[String]) -> Outcome {
     out::line(&format!("{}\n", imported.report.trim_end()));
+    for warning in warnings {
+        out::warning(&format!("WARNING! {warning}"));
+    }
     match imported.state {
         ImportState::Refused => {
             return Err(Failure::remote(
@@ -149,7 +161,7 @@ fn conclude(imported: &Imported, config: &[&str]) -> Outcome {
         ),
         ImportState::Written(entries) => {
             out::line(&format!("Success! Imported and verified {entries} entries.\n\nNext steps:"));
-            for (step, number) in next_steps(imported, config).iter().zip(1..) {
+            for (step, number) in steps.iter().zip(1..) {
                 out::line(&format!("  {number}. {step}"));
             }
         }
@@ -161,12 +173,15 @@ fn conclude(imported: &Imported, config: &[&str]) -> Outcome {
     Ok(())
 }
 
-fn next_steps(imported: &Imported, config: &[&str]) -> Vec<String> {
+fn next_steps(imported: &Imported, config: &[&str], is_test_copy: bool) -> Vec<String> {
     let flags: Vec<_> = config.iter().map(|path| format!("-config={path}")).collect();
-    let mut steps = vec![
-        "Keep the old servers stopped. Both would accept the same tokens and revoke the same leases."
-            .to_owned(),
-    ];
+    let first = if is_test_copy {
+        "Keep your clients on the old servers. This test copy changes no other systems."
+    } else {
+        "Keep the old servers stopped. Both would accept the same tokens and revoke the same leases.\n     \
+         For a trial beside them, import into another storage with -test-copy instead."
+    };
+    let mut steps = vec![first.to_owned()];
     if imported.needs_setup {
         steps.push("Set up the node: strongroom operator setup -first -imported".to_owned());
         return steps;
