@@ -16,7 +16,7 @@ use crate::{
     permissions::{Permissions, Probe},
 };
 
-mod hints;
+pub(crate) mod hints;
 mod subject;
 mod who_can;
 
@@ -236,6 +236,6 @@ fn reason(
 }
 
 /// Returns the API path at which a policy is read.
-fn policy_path(name: &str) -> String {
+pub(crate) fn policy_path(name: &str) -> String {
     format!("sys/policies/acl/{name}")
 }

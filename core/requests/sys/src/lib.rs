@@ -17,6 +17,7 @@ mod conditions;
 mod connectivity;
 mod control;
 mod cors;
+mod coverage;
 mod errors;
 mod events;
 mod explain;

@@ -10,6 +10,7 @@ use serde::Deserialize;
 
 use crate::{
     Services,
+    coverage::mount_change::Change,
     mount_info::{self, MountDetails, TuneSettings},
     mount_params::{self, Enable, Tune},
     plugin_mounts,
@@ -119,10 +120,17 @@ async fn read_tune(
 async fn tune(sys: &Services, cx: Context<'_>, input: Tune) -> Result<Reply> {
     let path = format!("{}{}", class(&cx).prefix(), input.path);
     let mut changes = mount_params::tune(input)?;
+    let mut consequences = Vec::new();
     if let Some(mount) = sys.mounts()?.at(&path) {
         plugin_mounts::check_tuning(sys, &cx, &mount, &mut changes).await?;
+        let version = changes.options.as_ref().and_then(|options| options.get("version"));
+        if version.is_some_and(|version| version == "2") {
+            let upgrade = Change { from: mount.path(), to: None };
+            consequences = upgrade.impact(sys, &cx).await.consequences;
+        }
     }
-    let warnings = sys.mounts()?.tune(cx.view, &path, changes).await?;
+    let mut warnings = sys.mounts()?.tune(cx.view, &path, changes).await?;
+    warnings.extend(consequences);
     Ok(warnings.into_iter().fold(mount_params::tune_reply(&cx.request.data), Reply::with_warning))
 }
 

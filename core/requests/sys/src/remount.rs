@@ -7,7 +7,7 @@ use access::RevokeMode;
 use sdk::{Context, Error, Flag, Item, JsonSchema, PathAuth, Reply, Result, Routes, View};
 use serde::{Deserialize, Serialize};
 
-use crate::{PathFilters, Services, namespaces, survivors};
+use crate::{PathFilters, Services, coverage::mount_change::Change, namespaces, survivors};
 
 /// The latest moves in a namespace, the newest first. Those of local mounts are local data.
 const MOVES: Item<Vec<Status>> = Item::new("sys/remounts");
@@ -64,6 +64,7 @@ async fn remount(sys: &Services, cx: Context<'_>, input: Move) -> Result<Reply<M
     let mounts = sys.mounts()?;
     let is_local = mounts.at(&from).is_some_and(|mount| mount.record.local);
     let warnings = mounts.at(&from).map(|mount| survivors::of_move(&mount)).unwrap_or_default();
+    let impact = Change { from: &from, to: Some(&to) }.impact(sys, &cx).await;
     mounts.remount(cx.view, &from, &to, cx.now.as_microsecond()).await?;
     mounts.check_no_namespace(cx.view, &to).await?;
     // The mount still exists afterwards, so a backend that fails need not prevent the move.
@@ -85,9 +86,10 @@ async fn remount(sys: &Services, cx: Context<'_>, input: Move) -> Result<Reply<M
     moves.insert(0, Status { migration_id: migration_id.clone(), migration_info });
     moves.truncate(MOVES_MAX);
     MOVES.put(view, &moves)?;
-    let reply = Reply::new(&MoveId { migration_id })?.with_top_level_data().with_warning(
-        "The mount has moved, and its leases are being revoked. Policies still name the old path.",
-    );
+    let reply = Reply::new(&MoveId { migration_id })?
+        .with_top_level_data()
+        .with_warning("The mount has moved, and its leases are being revoked.");
+    let reply = impact.consequences.into_iter().fold(reply, Reply::with_warning);
     Ok(survivors::warn(reply, warnings))
 }
 

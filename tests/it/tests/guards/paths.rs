@@ -1,1 +1,100 @@
-//! Guards.
+//! Tests of the warnings about policy rules that miss a path.
+
+use std::{
+    io::Write,
+    process::{Command, Stdio},
+};
+
+use client::{ApiRequest, Client, Reply};
+use serde_json::{Value, json};
+
+use crate::support::{TestServer, binary};
+
+async fn put(client: &Client, path: &str, body: Value) -> Reply {
+    client.send(&ApiRequest::put(path, body)).await.unwrap().check().unwrap()
+}
+
+/// Writes a policy, and returns the warning. A pattern after `!` is denied, and others are granted.
+async fn policy(root: &Client, name: &str, patterns: &str) -> String {
+    let rules = patterns.split(' ').map(|pattern| match pattern.strip_prefix('!') {
+        Some(path) => format!(r#"path "{path}" {{ capabilities = ["deny"] }}"#),
+        None => format!(r#"path "{pattern}" {{ capabilities = ["read", "update", "sudo"] }}"#),
+    });
+    let body = json!({"policy": rules.collect::<Vec<_>>().join("\n")});
+    let reply = put(root, &format!("sys/policies/acl/{name}"), body).await;
+    assert_eq!(reply.status, 204);
+    reply.notice().unwrap_or_default().to_owned()
+}
+
+async fn token(root: &Client, policy: &str) -> String {
+    let reply = put(root, "auth/token/create", json!({"policies": [policy]})).await;
+    reply.member("auth").unwrap()["client_token"].as_str().unwrap().to_owned()
+}
+
+/// Runs a command line on a terminal, types an answer, and returns the output.
+fn run(server: &TestServer, token: &str, line: &str, answer: &str) -> String {
+    let mut script = Command::new("script");
+    script.args(["-qec", &format!("\"$PROGRAM\" {line}"), "/dev/null"]);
+    script.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("PROGRAM", binary());
+    script.env("STRONGROOM_ADDR", server.url()).env("STRONGROOM_TOKEN", token);
+    script.env("HOME", server.folder()).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut child = script.spawn().expect("script is missing");
+    child.stdin.as_mut().unwrap().write_all(answer.as_bytes()).unwrap();
+    String::from_utf8(child.wait_with_output().unwrap().stdout).unwrap()
+}
+
+#[track_caller]
+fn assert_has(text: &str, parts: &[&str]) {
+    assert!(parts.iter().all(|part| text.contains(part)), "{parts:?}: {text}");
+}
+
+#[tokio::test]
+async fn a_kv_upgrade_names_the_rules_that_stop_applying() {
+    let (server, root) = TestServer::dev().await;
+    let admin = token(&root, "root").await;
+    for mount in ["plain", "ready"] {
+        put(&root, &format!("sys/mounts/{mount}"), json!({"type": "kv"})).await;
+    }
+    policy(&root, "p", "plain/* !plain/admin").await;
+    policy(&root, "q", "plain/app/* ready/* !ready/a !ready/data/a !ready/metadata/a").await;
+    let denial = r#"1 (policy "p", line 2, misses "plain/data/admin")"#;
+    for line in ["kv enable-versioning plain", "secrets tune -version=2 plain"] {
+        assert_has(&run(&server, &admin, line, "no\n"), &[denial, "Nothing was changed"]);
+    }
+    let text = run(&server, &admin, "kv enable-versioning plain </dev/null", "");
+    assert_has(&text, &[denial, "plain/data/app/*", "Success!"]);
+    for mount in ["plain", "ready"] {
+        let text = run(&server, &admin, &format!("kv enable-versioning {mount}"), "");
+        assert!(text.contains("Success!") && !text.contains("WARNING"), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn a_move_names_rules_and_leases_only_to_those_who_may_read_them() {
+    let (server, root) = TestServer::dev().await;
+    let admin = token(&root, "root").await;
+    put(&root, "sys/auth/up", json!({"type": "userpass"})).await;
+    put(&root, "auth/up/users/ann", json!({"password": "secret"})).await;
+    put(&root, "auth/up/login/ann", json!({"password": "secret"})).await;
+    put(&root, "sys/namespaces/app", json!({})).await;
+    put(&root, "app/sys/mounts/hr", json!({"type": "kv"})).await;
+    policy(&root, "hidden", "!auth/+/users/ann !auth/up/users/* app/* !app/hr/*").await;
+    policy(&root, "mover", "sys/remount").await;
+
+    let body = json!({"from": "auth/up", "to": "auth/new"});
+    let preview = ApiRequest::put("sys/policies/mount-change", body);
+    for (name, status, text) in [("default", 403, "denied"), ("mover", 200, "Not all policies")] {
+        let reply = server.client(Some(&token(&root, name).await)).send(&preview).await.unwrap();
+        assert!(reply.status == status && reply.text.contains(text), "{}", reply.text);
+        assert!(!reply.text.contains("hidden") && !reply.text.contains("revokes"));
+    }
+    let denial = r#"1 (policy "hidden", line 2, misses "auth/new/users/*")"#;
+    for (answer, result) in [("no\n", "Nothing was changed"), ("yes\n", "Success!")] {
+        let text = run(&server, &admin, "auth move auth/up auth/new", answer);
+        assert_has(&text, &[denial, "Tokens that the move revokes: 1.", result]);
+    }
+    let moved = put(&root, "app/sys/remount", json!({"from": "hr", "to": "staff"})).await;
+    assert_has(&moved.text, &["Deny rules", "in the namespace /, line 4", "app/staff/*"]);
+    let text = run(&server, &admin, "secrets move secret other", "");
+    assert!(text.contains("Success!") && !text.contains("olic"), "{text}");
+}

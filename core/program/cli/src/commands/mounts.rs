@@ -14,7 +14,7 @@ use terminal::{
     show::{self, Document, Secret, table, text},
 };
 
-use crate::{commands::lacking, session::Session};
+use crate::{commands::lacking, prompt, session::Session};
 
 /// Maximum number of status requests while a mount is moved, one per [`MOVE_STEP`].
 const MOVE_STEPS_MAX: usize = 600;
@@ -292,12 +292,31 @@ fn document(mount: &Map<String, Value>) -> Document {
     document
 }
 
+/// Asks on a terminal before a move or a KV upgrade that lifts a deny rule or revokes leases.
+pub(super) fn confirm_change(args: &Args, session: &Session, change: Value) -> Outcome {
+    if !prompt::can_confirm(args) {
+        return Ok(());
+    }
+    // An older server has no preview. The change itself reports any other failure.
+    let reply = session.send_once(&ApiRequest::post("sys/policies/mount-change", change)).ok();
+    let field = |name: &str| reply.as_ref().and_then(|reply| reply.data()?.get(name));
+    if field("needs_confirmation") != Some(&Value::Bool(true)) {
+        return Ok(());
+    }
+    for consequence in field("consequences").and_then(Value::as_array).into_iter().flatten() {
+        out::warning(&format!("WARNING! {}", text::of(consequence)));
+    }
+    prompt::confirm()
+}
+
 /// Moves a mount to another path and waits until the server has finished.
 pub(super) fn relocate(args: &Args, what: &str) -> Outcome {
     let (from, to) = (format!("{}/", args.path(0)), format!("{}/", args.path(1)));
     let session = Session::open(args)?;
     session.add_rule(&ApiRequest::get("sys/remount/status/*"));
-    let request = ApiRequest::post("sys/remount", json!({ "from": from, "to": to }));
+    let change = json!({ "from": from, "to": to });
+    confirm_change(args, &session, change.clone())?;
+    let request = ApiRequest::post("sys/remount", change);
     let context = format!("Error moving {what} {from} to {to}");
     let reply = session.request(&context, &request)?;
     Secret::of(&reply).iter().for_each(show::warnings);

@@ -101,8 +101,12 @@ fn enable(args: &Args) -> Outcome {
 fn tune(args: &Args) -> Outcome {
     let path = args.path(0);
     let body = Value::Object(mounts::tune_body(args));
+    let session = Session::open(args)?;
+    if body.pointer("/options/version").and_then(Value::as_str) == Some("2") {
+        mounts::confirm_change(args, &session, serde_json::json!({ "from": path }))?;
+    }
     let request = ApiRequest::post(format!("sys/mounts/{path}/tune"), body);
-    Session::open(args)?.change(&format!("Error tuning secrets engine {path}/"), &request)?;
+    session.change(&format!("Error tuning secrets engine {path}/"), &request)?;
     out::line(&format!("Success! Tuned the secrets engine at: {path}/"));
     Ok(())
 }

@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// The first segments of the paths of KV version 2.
-const KV_ENDPOINTS: [&str; 8] =
+pub(crate) const KV_ENDPOINTS: [&str; 8] =
     ["config", "data", "delete", "destroy", "detailed-metadata", "metadata", "subkeys", "undelete"];
 
 /// Returns the mount of a request if it has KV version 2 and the caller may know this.

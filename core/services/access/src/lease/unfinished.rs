@@ -107,6 +107,15 @@ impl Leases {
         Ok(is_id(id) && (walk.next().await?.is_some() || self.exists(view, id).await?))
     }
 
+    /// Counts the leases in a folder such as `database/`, and stops at `max`.
+    pub async fn count_up_to(&self, view: &dyn View, folder: &str, max: usize) -> Result<usize> {
+        let (mut walk, mut count) = (Walk::new(view, format!("{LEASES}{folder}")), 0);
+        while count < max && walk.next().await?.is_some() {
+            count += 1;
+        }
+        Ok(count)
+    }
+
     /// Returns the revoked leases that a prefix matches and that still exist.
     pub async fn unfinished(
         &self,

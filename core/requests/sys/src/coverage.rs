@@ -1,0 +1,74 @@
+//! Finds the paths that a policy rule does not cover, although its author probably expects it to.
+//!
+//! The patterns only suggest example paths, and the real access control list decides on them. Each
+//! policy is judged alone, because any token may combine it with others.
+
+pub(crate) mod mount_change;
+
+use std::{sync::Arc, time::Duration};
+
+use access::PolicyRecord;
+use jiff::Timestamp;
+use policy::{Acl, Policy, TemplateOptions};
+
+/// The text that stands for a wildcard or a template in an example path.
+const EXAMPLE: &str = "example";
+/// Time after which a check reports what it has found so far.
+const TIME_MAX: Duration = Duration::from_secs(2);
+/// Size of the largest policy that is checked.
+const POLICY_BYTES_MAX: usize = 128 << 10;
+
+/// Returns the unexpired rules of a policy, with examples for its templates, and their access
+/// control list. Returns `None` if the policy cannot be checked.
+fn compile(record: &PolicyRecord, now: Timestamp) -> Option<(Arc<Policy>, Acl)> {
+    if record.text.len() > POLICY_BYTES_MAX {
+        return None;
+    }
+    let parsed = Policy::parse(&record.name, &record.text).ok()?;
+    let mut filled =
+        parsed.fill(&|_| Some(EXAMPLE.to_owned()), TemplateOptions::default(), &mut 0).ok()?;
+    filled.rules.retain(|rule| rule.expiration.is_none_or(|end| end > now));
+    let policy = Arc::new(filled);
+    let acl = Acl::at(std::slice::from_ref(&policy), now);
+    Some((policy, acl))
+}
+
+/// Returns the pattern of the paths that match both patterns, or `None` if no path does.
+fn overlap(mut one: &str, mut other: &str) -> Option<String> {
+    let mut common = String::new();
+    loop {
+        if let Some(rest) = within_glob(one, other).or_else(|| within_glob(other, one)) {
+            return Some(common + &rest);
+        }
+        let (left, right) = (one.split_once('/'), other.split_once('/'));
+        common.push_str(match (left.map_or(one, |it| it.0), right.map_or(other, |it| it.0)) {
+            ("+", segment) | (segment, "+") => segment,
+            (first, second) if first == second => first,
+            _ => return None,
+        });
+        match (left, right) {
+            (Some(left), Some(right)) => (one, other) = (left.1, right.1),
+            (None, None) => return Some(common),
+            _ => return None,
+        }
+        common.push('/');
+    }
+}
+
+/// Narrows a pattern to `glob`, if that is a last segment such as `app*`. No pattern expresses a
+/// `+` with a prefix, so this becomes an example.
+fn within_glob(glob: &str, pattern: &str) -> Option<String> {
+    let start = glob.strip_suffix('*').filter(|start| !start.contains('/'))?;
+    if pattern.starts_with(start) {
+        return Some(pattern.to_owned());
+    }
+    let rest = pattern.strip_prefix('+').filter(|rest| rest.is_empty() || rest.starts_with('/'))?;
+    Some(format!("{start}{EXAMPLE}{rest}"))
+}
+
+/// Returns a path that matches a pattern.
+fn example(pattern: &str) -> String {
+    let (text, end) = pattern.strip_suffix('*').map_or((pattern, ""), |text| (text, EXAMPLE));
+    let segments: Vec<_> = text.split('/').map(|it| if it == "+" { EXAMPLE } else { it }).collect();
+    segments.join("/") + end
+}
