@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use crate::{
     Services,
+    coverage::denials,
     values::{Time, sent_text},
 };
 
@@ -244,10 +245,12 @@ async fn write(sys: &Services, cx: Context<'_>, input: NewPolicy) -> Result<Repl
     };
     sys.policies.set(cx.view, &settings.name, write, cx.now).await?;
     let name = settings.name.to_lowercase();
-    Ok(match name == settings.name {
+    let reply = match name == settings.name {
         true => Reply::none(),
         false => Reply::warning(format!("policy name was converted to {name}")),
-    })
+    };
+    let warnings = Box::pin(denials::warnings(sys, &cx, &name)).await.unwrap_or_default();
+    Ok(warnings.iter().fold(reply, |reply, text| reply.with_notice(text)))
 }
 
 fn expiration(settings: &Settings, now: Timestamp) -> Result<Option<Timestamp>> {

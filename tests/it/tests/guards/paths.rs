@@ -49,6 +49,34 @@ fn assert_has(text: &str, parts: &[&str]) {
 }
 
 #[tokio::test]
+async fn a_policy_write_shows_a_path_that_escapes_a_deny() {
+    let (_server, root) = TestServer::dev().await;
+    assert_eq!(policy(&root, "p", "* !sys/*").await, "");
+    put(&root, "sys/namespaces/app", json!({})).await;
+    put(&root, "app/sys/namespaces/sub", json!({})).await;
+    for (patterns, path) in [
+        ("kv/* !kv/+/db kv/shop/*", "kv/shop/db"),
+        ("!kv/+/db kv/shop*", "kv/shopexample/db"),
+        ("!kv/+/db kv/{{identity.entity.id}}/*", "kv/example/db"),
+        ("kv/* !kv/+/db/*", "kv/example/db/example"),
+        ("* !sys/*", "app/sys/example"),
+        ("* !sys/* !app/sys/*", "app/sub/sys/example"),
+    ] {
+        assert_has(&policy(&root, "p", patterns).await, &[&format!("allows {path:?}")]);
+    }
+    for patterns in [
+        "kv/* !kv/+/db kv/shop/db",
+        "!kv/+/db kv/shop/* !kv/shop/db",
+        "!kv/* kv/shop/* kv/+/db",
+        "!sys/* app/*",
+        "* !sys/seal !kv/*",
+        "* !sys/* !app/sys/* !app/sub/sys/*",
+    ] {
+        assert_eq!(policy(&root, "p", patterns).await, "", "{patterns}");
+    }
+}
+
+#[tokio::test]
 async fn a_kv_upgrade_names_the_rules_that_stop_applying() {
     let (server, root) = TestServer::dev().await;
     let admin = token(&root, "root").await;
