@@ -1,1 +1,42 @@
-//! Guards.
+//! Guards of root tokens, token roles, users, lockouts and rate limits.
+
+use client::{ApiRequest, Client, Reply};
+use serde_json::{Value, json};
+
+use crate::support::{TestServer, create_token};
+
+async fn put(client: &Client, path: &str, body: Value) -> Reply {
+    client.without_retries().send(&ApiRequest::put(path, body)).await.unwrap()
+}
+
+/// Sends a write that must succeed, and returns the warnings in its header.
+async fn set(client: &Client, path: &str, body: Value) -> String {
+    put(client, path, body).await.check().unwrap().notice().unwrap_or_default().to_owned()
+}
+
+async fn delete(client: &Client, path: &str) -> Reply {
+    client.without_retries().send(&ApiRequest::delete(path)).await.unwrap()
+}
+
+/// Writes the policy `operator` for a path, and returns a token with that policy.
+async fn operator(root: &Client, path: &str) -> String {
+    let policy = format!(r#"path "{path}" {{ capabilities = ["update", "delete"] }}"#);
+    set(root, "sys/policies/acl/operator", json!({"policy": policy})).await;
+    create_token(root, json!({"policies": ["operator"], "no_parent": true})).await
+}
+
+#[tokio::test]
+async fn a_token_role_that_only_disallows_policies_gets_a_warning() {
+    let (_server, root) = TestServer::dev().await;
+    for (change, warns) in [
+        (json!({"orphan": true}), false),
+        (json!({"disallowed_policies": "admin"}), true),
+        (json!({"allowed_policies": "app"}), false),
+        (json!({"allowed_policies": []}), true),
+        (json!({"disallowed_policies": [], "disallowed_policies_glob": "admin*"}), true),
+        (json!({"disallowed_policies_glob": "*"}), false),
+    ] {
+        let notice = set(&root, "auth/token/roles/jobs", change.clone()).await;
+        assert_eq!(notice.contains("any other policy"), warns, "{change}");
+    }
+}

@@ -164,6 +164,13 @@ impl Rules {
         }
     }
 
+    /// Reports whether a caller may take every policy that the role does not disallow.
+    pub(super) fn allows_unnamed_policies(&self) -> bool {
+        self.has_policy_lists()
+            && !self.has_allowed_policies()
+            && !self.disallowed_policies_glob.0.iter().any(|pattern| pattern == "*")
+    }
+
     fn has_allowed_policies(&self) -> bool {
         !(self.allowed_policies.0.is_empty() && self.allowed_policies_glob.0.is_empty())
     }

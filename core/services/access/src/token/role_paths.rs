@@ -27,6 +27,10 @@ const UNSUPPORTED: [(&str, &str); 4] = [
     ("token_ttl", "token_explicit_max_ttl, or ttl in each request"),
 ];
 
+const ALLOWS_OTHER_POLICIES: &str = "This role only disallows policies, so its callers can create \
+    tokens with any other policy except root, even one that they lack. Set allowed_policies or \
+    allowed_policies_glob.";
+
 /// The name of a token role in the path of a request.
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct RoleName {
@@ -109,15 +113,17 @@ async fn write(_: &TokenBackend, cx: Context<'_>, input: Write) -> Result<Reply>
     };
     let older_names = OLDER_NAMES.map(str::to_owned).into_iter().filter(is_shown).collect();
     let (explicit_max, max) = (rules.token_explicit_max_ttl, cx.mount.max_ttl);
+    let is_open = rules.allows_unnamed_policies();
     ROLES.put(cx.view, name, &TokenRole { name: name.to_owned(), rules, older_names })?;
-    Ok(match Duration::from(explicit_max) > max {
+    let reply = match Duration::from(explicit_max) > max {
         true => Reply::warning(format!(
             "token_explicit_max_ttl is greater than the maximum TTL of {} seconds, so it limits \
              only periodic tokens",
             max.as_secs()
         )),
         false => Reply::none(),
-    })
+    };
+    Ok(if is_open { reply.with_notice(ALLOWS_OTHER_POLICIES) } else { reply })
 }
 
 /// Refuses a wrong token type with Vault's text, and limits that would have no effect.
