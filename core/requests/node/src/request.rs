@@ -10,6 +10,7 @@
 //! `external` calls plugins, and `undelivered` revokes their secrets that get no lease.
 //! `revocation` waits for the leases below a revoked prefix.
 //! `notices` warns of other clusters and of deletions that find nothing.
+//! `quota_repair` finds the requests that no rate limit rejects.
 //! `wrapping` wraps responses.
 //! `headers` applies the header settings of a mount, and `help` answers requests for help.
 //! On a performance secondary, `placement` finds shared writes, and `forward` sends them to `remote`.
@@ -27,6 +28,7 @@ pub(crate) mod locate;
 mod notices;
 pub(crate) mod pipeline;
 mod placement;
+pub(crate) mod quota_repair;
 pub(crate) mod remote;
 mod replica;
 mod revocation;

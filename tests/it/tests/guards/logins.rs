@@ -40,3 +40,24 @@ async fn a_token_role_that_only_disallows_policies_gets_a_warning() {
         assert_eq!(notice.contains("any other policy"), warns, "{change}");
     }
 }
+
+#[tokio::test]
+async fn only_an_authorized_request_for_quotas_passes_an_exceeded_rate_limit() {
+    let (server, root) = TestServer::dev().await;
+    let allowed = operator(&root, "sys/quotas/*").await;
+    let other = create_token(&root, json!({"policies": ["default"]})).await;
+    let path = "sys/quotas/rate-limit/all";
+    set(&root, path, json!({"rate": 1, "interval": "1h", "block_interval": "1h"})).await;
+    for status in [204, 429] {
+        assert_eq!(delete(&root, "cubbyhole/a").await.status, status);
+    }
+    for token in [None, Some("wrong"), Some(other.as_str())] {
+        assert_eq!(delete(&server.client(token), path).await.status, 429);
+    }
+    let help = ApiRequest::get(path).query("help", "1");
+    let client = server.client(Some(&other)).without_retries();
+    assert_eq!(client.send(&help).await.unwrap().status, 429);
+    set(&root, "sys/quotas/config", json!({"enable_rate_limit_audit_logging": true})).await;
+    assert_eq!(delete(&server.client(Some(&allowed)), path).await.status, 204);
+    assert_eq!(delete(&root, "cubbyhole/a").await.status, 204);
+}

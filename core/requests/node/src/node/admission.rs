@@ -12,7 +12,7 @@ use sys::Cors;
 use crate::{
     Node,
     active::{Active, namespaces::NamespaceState},
-    request::{locate, role},
+    request::{locate, quota_repair, role},
 };
 
 /// A request whose body is not parsed yet.
@@ -93,6 +93,14 @@ async fn limit_rate(active: &Active, request: Unparsed<'_>) -> Result<Option<Rat
     else {
         return Ok(None);
     };
+    if decision.retry_after.is_some()
+        && namespace.namespace.is_root()
+        && path.starts_with("sys/quotas/")
+        && let Some(bare) = (request.decode)(false)?
+        && Box::pin(quota_repair::is_authorized(active, bare)).await.unwrap_or(false)
+    {
+        return Ok(None);
+    }
     let refusal = decision.retry_after.map(|_| {
         let text = format!("request path \"{}\": rate limit quota exceeded", request.path);
         Error::new(Code::RateLimited, text)
