@@ -11,6 +11,7 @@
 //! `revocation` waits for the leases below a revoked prefix.
 //! `notices` warns of other clusters and of deletions that find nothing.
 //! `quota_repair` finds the requests that no rate limit rejects.
+//! `live_tokens` counts the tokens that outlive a password, a user or a role.
 //! `wrapping` wraps responses.
 //! `headers` applies the header settings of a mount, and `help` answers requests for help.
 //! On a performance secondary, `placement` finds shared writes, and `forward` sends them to `remote`.
@@ -24,6 +25,7 @@ mod headers;
 mod help;
 mod identity_change;
 mod listing;
+mod live_tokens;
 pub(crate) mod locate;
 mod notices;
 pub(crate) mod pipeline;

@@ -55,6 +55,7 @@ pub use crate::{
         paths::token_endpoint_flags,
         remains::Cubbyholes,
         remote::RemoteCaller,
+        sample::TokenSample,
         uses::Use,
     },
     ttl::TtlLimits,

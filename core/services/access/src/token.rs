@@ -37,6 +37,7 @@ mod renew;
 mod revoke;
 pub(crate) mod role;
 pub(crate) mod role_paths;
+pub(crate) mod sample;
 pub(crate) mod uses;
 
 /// Maximum length of a token in bytes. Batch tokens are long, because they contain their record.

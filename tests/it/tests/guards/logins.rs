@@ -61,3 +61,45 @@ async fn only_an_authorized_request_for_quotas_passes_an_exceeded_rate_limit() {
     assert_eq!(delete(&server.client(Some(&allowed)), path).await.status, 204);
     assert_eq!(delete(&root, "cubbyhole/a").await.status, 204);
 }
+
+#[tokio::test]
+async fn a_change_of_a_user_counts_the_tokens_that_stay_valid() {
+    let (server, root) = TestServer::dev().await;
+    set(&root, "sys/auth/userpass", json!({"type": "userpass"})).await;
+    let (user, password) = ("auth/userpass/users/Ada", || json!({"password": "secret"}));
+    assert_eq!(set(&root, user, password()).await, "");
+    set(&root, "auth/userpass/login/ADA", password()).await;
+    assert_eq!(set(&root, user, json!({"token_ttl": "1h"})).await, "");
+    let counted =
+        r#"valid: 1. Revoke them with "strongroom lease revoke -prefix auth/userpass/login/ada""#;
+    let notice = set(&root, &format!("{user}/password"), password()).await;
+    assert!(notice.contains(counted), "{notice}");
+    let restricted = server.client(Some(&operator(&root, "auth/userpass/*").await));
+    assert!(set(&restricted, user, password()).await.starts_with("Existing tokens stay valid."));
+    assert!(delete(&root, user).await.notice().unwrap().contains(counted));
+    set(&root, "sys/leases/revoke-prefix/auth/userpass/login/ada", json!({})).await;
+    assert!(!delete(&root, user).await.notice().unwrap().contains("lease revoke"));
+}
+
+#[tokio::test]
+async fn the_deletion_of_a_role_counts_only_its_own_tokens() {
+    let (_server, root) = TestServer::dev().await;
+    set(&root, "sys/namespaces/team", json!({})).await;
+    set(&root, "team/sys/auth/approle", json!({"type": "approle"})).await;
+    for name in ["app", "other", "other"] {
+        let role =
+            json!({"role_id": name, "bind_secret_id": false, "token_bound_cidrs": "127.0.0.1"});
+        set(&root, &format!("team/auth/approle/role/{name}"), role).await;
+        set(&root, "team/auth/approle/login", json!({"role_id": name})).await;
+    }
+    let reply = delete(&root, "team/auth/approle/role/app").await;
+    let notice = reply.notice().unwrap();
+    assert!(notice.contains("valid: 1.") && notice.contains("-namespace=team/"), "{notice}");
+    set(&root, "team/sys/leases/revoke", json!({"lease_id": notice.rsplit(' ').next()})).await;
+    let reply = delete(&root, "team/auth/approle/role/app").await;
+    assert!(!reply.notice().unwrap().contains("lease revoke"), "{reply:?}");
+
+    set(&root, "auth/token/roles/jobs", json!({"allowed_policies": "default"})).await;
+    set(&root, "auth/token/create/jobs", json!({})).await;
+    assert!(delete(&root, "auth/token/roles/jobs").await.notice().unwrap().contains("valid: 1."));
+}

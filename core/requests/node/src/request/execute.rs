@@ -12,7 +12,8 @@ use crate::{
     active::{Active, mounts::limits},
     background::dr_wait,
     request::{
-        external, listing, remote, replica::Replica, role, stages::Authorized, wrapping::wrap,
+        external, listing, live_tokens, remote, replica::Replica, role, stages::Authorized,
+        wrapping::wrap,
     },
 };
 
@@ -99,6 +100,9 @@ pub(super) async fn deliver(
     mut response: Response,
 ) -> Result<Response> {
     let Authorized { identified, target, .. } = authorized;
+    if let Some(change) = live_tokens::Change::of(authorized) {
+        Box::pin(change.warn(authorized, view, &mut response)).await;
+    }
     if !response.unwrapped {
         // As in Vault, the type is empty where a client needs no token.
         let is_open = target.endpoint.auth == PathAuth::None;
