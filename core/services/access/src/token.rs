@@ -37,6 +37,7 @@ mod renew;
 mod revoke;
 pub(crate) mod role;
 pub(crate) mod role_paths;
+mod root_warning;
 pub(crate) mod sample;
 pub(crate) mod uses;
 

@@ -1,9 +1,14 @@
 //! Guards of root tokens, token roles, users, lockouts and rate limits.
 
+use std::{
+    io::Write,
+    process::{Command, Stdio},
+};
+
 use client::{ApiRequest, Client, Reply};
 use serde_json::{Value, json};
 
-use crate::support::{TestServer, create_token};
+use crate::support::{INMEM, TestServer, binary, create_token};
 
 async fn put(client: &Client, path: &str, body: Value) -> Reply {
     client.without_retries().send(&ApiRequest::put(path, body)).await.unwrap()
@@ -102,4 +107,39 @@ async fn the_deletion_of_a_role_counts_only_its_own_tokens() {
     set(&root, "auth/token/roles/jobs", json!({"allowed_policies": "default"})).await;
     set(&root, "auth/token/create/jobs", json!({})).await;
     assert!(delete(&root, "auth/token/roles/jobs").await.notice().unwrap().contains("valid: 1."));
+}
+
+/// Runs `token revoke -self` on a terminal, types the answer, and returns the output.
+fn revoke_on_terminal(server: &TestServer, token: &str, answer: &str) -> String {
+    let mut script = Command::new("script");
+    script.args(["-qec", "\"$PROGRAM\" token revoke -self", "/dev/null"]);
+    script.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("PROGRAM", binary());
+    script.env("STRONGROOM_ADDR", server.url()).env("STRONGROOM_TOKEN", token);
+    script.env("HOME", server.folder()).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut child = script.spawn().unwrap();
+    child.stdin.take().unwrap().write_all(answer.as_bytes()).unwrap();
+    String::from_utf8(child.wait_with_output().unwrap().stdout).unwrap()
+}
+
+#[tokio::test]
+async fn the_revocation_of_the_last_root_token_needs_a_confirmation_on_a_terminal() {
+    let (server, root, keys) = TestServer::unsealed(INMEM).await;
+    let second = create_token(&root, json!({"no_parent": true})).await;
+    let shown = revoke_on_terminal(&server, &second, "");
+    assert!(shown.contains("Success!") && !shown.contains("root token"), "{shown}");
+    for policy in ["default", "root"] {
+        let once = create_token(&root, json!({"policies": [policy], "num_uses": 1})).await;
+        assert!(revoke_on_terminal(&server, &once, "").contains("Success!"));
+    }
+
+    create_token(&root, json!({})).await;
+    create_token(&root, json!({"policies": ["default"], "period": "1h"})).await;
+    let shown = revoke_on_terminal(&server, &keys.root_token, "no\n");
+    assert!(shown.contains("2 (1 periodic)") && shown.contains("Nothing was changed"), "{shown}");
+    assert!(shown.contains("There is no other root token"), "{shown}");
+    operator(&root, "sys/generate-root-token/*").await;
+    let shown = revoke_on_terminal(&server, &keys.root_token, "yes\n");
+    assert!(shown.contains("Success!") && !shown.contains("no other root token"), "{shown}");
+    // The response to the revocation has the warning too, for scripts.
+    assert_eq!(shown.matches("2 (1 periodic)").count(), 2, "{shown}");
 }

@@ -11,6 +11,7 @@ use serde::Deserialize;
 
 use crate::{
     Error, Policies, TokenEntry, Tokens, TtlLimits,
+    intent::Children,
     token::{
         ancestry::ANCESTORS_MAX,
         create::{CreateInput, CreateRequest, Parent},
@@ -23,6 +24,9 @@ use crate::{
 
 /// Time fields of a token lookup, which audit entries contain in clear text.
 const TIMES: &[&str] = &["expire_time", "issue_time", "last_renewal"];
+
+/// Header of a client that can ask its user. Unlike a parameter, it affects no policy or older server.
+const CAN_CONFIRM: &str = "x-strongroom-can-confirm";
 
 /// Backend of `auth/token`. Its view is the whole barrier.
 pub(crate) struct TokenBackend {
@@ -321,8 +325,9 @@ impl TokenBackend {
             });
         };
         Error::require_service_token(found.entry.kind, "be revoked")?;
+        let warning = self.check_root(&cx, &found, Children::Revoke).await?;
         self.tokens.revoke(cx.view, &found.id, cx.now).await?;
-        revoked(&cx, target, &found.id).await
+        revoked(&cx, target, &found.id, warning).await
     }
 
     async fn revoke_orphan(&self, cx: Context<'_>, input: ByToken) -> Result<Reply> {
@@ -334,8 +339,27 @@ impl TokenBackend {
             return Ok(Reply::unmatched("valid token"));
         };
         Error::require_service_token(found.entry.kind, "be revoked")?;
+        let warning = self.check_root(&cx, &found, Children::Orphan).await?;
         self.tokens.revoke_orphan(cx.view, &found.id, cx.now).await?;
-        revoked(&cx, target, &found.id).await
+        revoked(&cx, target, &found.id, warning).await
+    }
+
+    /// Returns the warning for the revocation of a root token. A client that can ask for confirmation
+    /// gets an error instead, unless a second request would spend another use of its token.
+    async fn check_root(
+        &self,
+        call: &Call<'_>,
+        found: &TargetToken,
+        children: Children,
+    ) -> Result<Option<String>> {
+        let warning = self.root_warning(call, &found.id, &found.entry, children).await;
+        if let Some(text) = &warning
+            && call.request.header(CAN_CONFIRM).is_some()
+            && self.find(call, Target::Own).await?.is_some_and(|own| own.entry.num_uses == 0)
+        {
+            return Err(logical::Error::invalid(format!("confirmation required: {text}")));
+        }
+        Ok(warning)
     }
 
     /// Reads the token that a request is about from the store.
@@ -371,12 +395,18 @@ impl TokenBackend {
 }
 
 /// Returns the reply to the revocation of a token, with a warning if secrets may outlast the request.
-async fn revoked(call: &Call<'_>, target: Target<'_>, id: &str) -> Result<Reply> {
+async fn revoked(
+    call: &Call<'_>,
+    target: Target<'_>,
+    id: &str,
+    warning: Option<String>,
+) -> Result<Reply> {
+    let reply = warning.map_or_else(Reply::none, |text| Reply::none().with_notice(&text));
     Ok(match has_dependents(&PeekView(call.view), id).await? {
-        true => Reply::none().with_notice(crate::LEASES_FOLLOW),
+        true => reply.with_notice(crate::LEASES_FOLLOW),
         // A logout is routine, and the holder of the token knows what it has requested.
-        false if matches!(target, Target::Own) => Reply::none(),
-        false => Reply::none().with_notice(
+        false if matches!(target, Target::Own) => reply,
+        false => reply.with_notice(
             "Revoked the token. If it has requested orphan tokens, wrapping tokens or secrets \
              without a lease, such as certificates and secret IDs, they stay valid.",
         ),

@@ -1,0 +1,86 @@
+//! The warning about what ends with a root token.
+
+use std::time::Instant;
+
+use logical::{Call, PeekView, Result};
+
+use crate::{
+    TokenEntry,
+    intent::Children,
+    token::{IDS, children_marker, paths::TokenBackend, sample::is_exhausted},
+};
+
+impl TokenBackend {
+    /// Returns the warning for the revocation of a root token. Only a root token gets one, because
+    /// it describes other tokens and policies. A failed search must not prevent the revocation.
+    pub(super) async fn root_warning(
+        &self,
+        call: &Call<'_>,
+        id: &str,
+        entry: &TokenEntry,
+        children: Children,
+    ) -> Option<String> {
+        if !(is_root(entry) && call.grant.is_root()) {
+            return None;
+        }
+        let (mut sentences, keeps_children) = (Vec::new(), children == Children::Orphan);
+        // The parent of a root token is a root token too.
+        if entry.parent.is_empty() {
+            sentences.extend(self.last_root_warning(call, id, keeps_children).await.ok().flatten());
+        }
+        let folder = format!("{}/", children_marker(id));
+        if !keeps_children
+            && let Ok(found) = self.tokens.sample(call.view, &folder, call.now).await
+            && !found.tokens.is_empty()
+        {
+            let periodic = found.tokens.iter().filter(|(_, it)| !it.period.is_zero()).count();
+            sentences.push(format!(
+                "Child tokens that end with this root token: {} ({periodic} periodic).",
+                found.count()
+            ));
+        }
+        (!sentences.is_empty()).then(|| sentences.join(" "))
+    }
+
+    /// Returns a warning unless a root token without a TTL remains, or a policy can generate one.
+    async fn last_root_warning(
+        &self,
+        call: &Call<'_>,
+        id: &str,
+        keeps_children: bool,
+    ) -> Result<Option<String>> {
+        let found = self.tokens.sample(call.view, IDS, call.now).await?;
+        let has_other = found.tokens.iter().any(|(other, entry)| {
+            let remains = other != id && (keeps_children || entry.parent.is_empty());
+            remains && is_root(entry) && entry.expires.is_none()
+        });
+        if has_other {
+            return Ok(None);
+        }
+        let (view, start, mut is_certain) =
+            (PeekView(call.view), Instant::now(), found.is_complete);
+        let mut names = self.policies.list(&view).await?;
+        names.retain(|name| name != "root");
+        for (records, name) in names.into_iter().enumerate() {
+            if is_exhausted(records, start) {
+                is_certain = false;
+                break;
+            }
+            let acl = self.policies.acl_of(&view, &[name], "", call.now).await?;
+            if acl.capabilities("sys/generate-root-token/attempt").contains(&"update") {
+                return Ok(None);
+            }
+        }
+        Ok(Some(format!(
+            "{} no other root token without a TTL, and no policy that allows \
+             sys/generate-root-token/*. Without this root token, \"strongroom operator \
+             generate-root\" needs a listener with disable_unauthed_generate_root_endpoints = \
+             false, and changing that needs a restart.",
+            if is_certain { "There is" } else { "A partial search has found" }
+        )))
+    }
+}
+
+fn is_root(entry: &TokenEntry) -> bool {
+    entry.policies.iter().any(|name| name == "root")
+}
