@@ -12,6 +12,7 @@
 //! `<folder>` is the HMAC of the role's name. Both HMACs use the role's own key, as in Vault. The
 //! last three keys are local data if the role has `local_secret_ids`.
 
+mod failures;
 mod fields;
 pub mod import;
 mod login;
@@ -29,10 +30,13 @@ use sdk::{Backend, BackgroundCall, Engine, Lockout, LoginAttempt, Result, Routes
 
 /// Returns the backend for one mount.
 pub fn open() -> Arc<dyn Backend> {
-    sdk::backend(AppRole)
+    sdk::backend(AppRole::default())
 }
 
-struct AppRole;
+#[derive(Default)]
+struct AppRole {
+    failures: failures::CountedFailures,
+}
 
 impl Engine for AppRole {
     const HELP: &'static str = "Logs programs in with a role ID and a secret ID. Create a role at \

@@ -11,7 +11,7 @@ use sdk::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AppRole, network,
+    AppRole, failures, network,
     role::{self, OpenRole, Role, checked_id},
     secret::{Secret, Secrets},
 };
@@ -32,7 +32,7 @@ pub(crate) struct Session {
 }
 
 pub(crate) async fn login(
-    _: &AppRole,
+    approle: &AppRole,
     cx: Context<'_>,
     given: Credentials,
 ) -> Result<Verdict<Session>> {
@@ -50,16 +50,25 @@ pub(crate) async fn login(
     if lockout.is_locked() {
         return Ok(Verdict::denied());
     }
-    if let Some(open) = open {
-        let (secrets, hash) = (Secrets::of(cx.view, &open), open.hash(secret_id));
-        if let Some(mut secret) = secrets.get(&hash).await?.filter(|it| it.is_live(cx.now)) {
+    let mut is_known = false;
+    if let Some(open) = &open {
+        let (secrets, hash) = (Secrets::of(cx.view, open), open.hash(secret_id));
+        let stored = secrets.get(&hash).await?;
+        is_known = stored.is_some();
+        if let Some(mut secret) = stored.filter(|it| it.is_live(cx.now)) {
             let mut login = admit(&cx, &open.role, Some(&secret))?;
             secrets.count_use(&hash, &mut secret, cx.now)?;
             lockout.reset_with(&mut login)?;
             return Ok(accepted(&open.role, login));
         }
     }
-    lockout.count_failure()?;
+    // An expired secret ID is registered too, so that it does not count after its deletion.
+    if approle.failures.register(cx.view, role_id, secret_id) && !is_known {
+        lockout.count_failure()?;
+        if let Some(open) = &open {
+            failures::log_lockout(&cx, &open.role).await?;
+        }
+    }
     Ok(Verdict::refused(Code::InvalidRequest, "invalid role or secret ID"))
 }
 

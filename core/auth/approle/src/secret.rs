@@ -62,6 +62,11 @@ pub(crate) struct Secrets<'a> {
     folder: &'a str,
 }
 
+/// Reports whether a text has the form of a generated secret ID or accessor.
+pub(crate) fn is_uuid(text: &str) -> bool {
+    text.len() == 36 && text.chars().all(|it| it.is_ascii_hexdigit() || it == '-')
+}
+
 /// Returns the local or the shared data of a mount.
 pub(crate) fn data(view: &dyn View, is_local: bool) -> PrefixView<'_> {
     if is_local { view.local() } else { PrefixView::new(view, "") }
@@ -85,7 +90,7 @@ impl<'a> Secrets<'a> {
     /// Returns the HMAC and the record of the secret ID with this accessor.
     pub(crate) async fn by_accessor(&self, accessor: &str) -> Result<Option<(String, Secret)>> {
         // Only the form of a UUID may become a storage key.
-        if accessor.len() != 36 || !accessor.chars().all(|it| it.is_ascii_hexdigit() || it == '-') {
+        if !is_uuid(accessor) {
             return Ok(None);
         }
         let key = self.accessor_key(accessor);

@@ -143,3 +143,41 @@ async fn the_revocation_of_the_last_root_token_needs_a_confirmation_on_a_termina
     // The response to the revocation has the warning too, for scripts.
     assert_eq!(shown.matches("2 (1 periodic)").count(), 2, "{shown}");
 }
+
+#[tokio::test]
+async fn only_different_wrong_secret_ids_lock_out_a_role_and_lockouts_are_logged() {
+    let config = format!("{INMEM}user_lockout \"all\" {{ lockout_threshold = 2 }}\n");
+    let (server, root, _) = TestServer::unsealed(&config).await;
+    set(&root, "sys/auth/approle", json!({"type": "approle"})).await;
+    set(&root, "auth/approle/role/app", json!({"role_id": "hidden-id"})).await;
+    let login = async |secret_id: &Value| {
+        let body = json!({"role_id": "hidden-id", "secret_id": secret_id});
+        put(&root, "auth/approle/login", body).await.status
+    };
+    let create = async |limits: Value| {
+        let reply = put(&root, "auth/approle/role/app/secret-id", limits).await;
+        reply.data().unwrap()["secret_id"].clone()
+    };
+    let valid = create(json!({})).await;
+    for limits in [json!({"ttl": 1}), json!({"num_uses": 1})] {
+        let outdated = create(limits).await;
+        server.until("end the secret ID", async |_| login(&outdated).await == 400).await;
+        for _ in 0..5 {
+            assert_eq!(login(&outdated).await, 400);
+        }
+        assert_eq!(login(&valid).await, 200);
+    }
+    assert!(!server.log().contains("locked out"));
+    set(&root, "sys/auth/userpass", json!({"type": "userpass"})).await;
+    set(&root, "auth/userpass/users/ada", json!({"password": "secret"})).await;
+    for guess in 0..2 {
+        assert_eq!(login(&json!(format!("00000000-0000-0000-0000-{guess:012}"))).await, 400);
+        for name in ["hidden-name", "ada"] {
+            put(&root, &format!("auth/userpass/login/{name}"), json!({"password": "wrong"})).await;
+        }
+    }
+    assert_eq!(login(&valid).await, 403);
+    server.logged("a role is locked out").await;
+    server.logged("a user is locked out").await;
+    assert!(!server.log().contains("hidden-"));
+}

@@ -1,0 +1,53 @@
+//! Keeps a program that retries an outdated secret ID from locking out its whole role.
+//!
+//! The record of such a secret ID is soon deleted, so it looks like a guess. But a repeated guess
+//! tells an attacker nothing new, and needs to count only once.
+
+use std::{collections::HashSet, sync::Arc};
+
+use parking_lot::Mutex;
+use sdk::{Context, Lockout, Result, View};
+
+use crate::{role::Role, secret::is_uuid};
+
+/// Maximum number of failures that a mount remembers. A forgotten one only counts again.
+const REMEMBERED_MAX: usize = 4096;
+
+/// Hashes of the wrong credentials that this node has counted.
+#[derive(Default)]
+pub(crate) struct CountedFailures(Arc<Mutex<HashSet<String>>>);
+
+impl CountedFailures {
+    /// Reports whether a failed login counts towards a lockout, and remembers it after the commit.
+    /// A secret ID that the server cannot have generated counts each time, as in Vault.
+    pub(crate) fn register(&self, view: &dyn View, role_id: &str, secret_id: &str) -> bool {
+        if !is_uuid(secret_id) {
+            return true;
+        }
+        let hash =
+            [role_id, secret_id].map(|id| hex::encode(crypto::sha256(id.as_bytes()))).concat();
+        if self.0.lock().contains(&hash) {
+            return false;
+        }
+        let counted = Arc::clone(&self.0);
+        view.on_commit(Box::new(move || {
+            let mut counted = counted.lock();
+            if counted.len() >= REMEMBERED_MAX {
+                counted.clear();
+            }
+            counted.insert(hash);
+        }));
+        true
+    }
+}
+
+/// Logs the lockout of a role, if the failure that was just counted causes one.
+pub(crate) async fn log_lockout(cx: &Context<'_>, role: &Role) -> Result<()> {
+    if Lockout::read_secret(cx, &role.role_id, true).await?.is_locked() {
+        let (mount, role) = (cx.mount.accessor.clone(), role.name.clone());
+        cx.view.on_commit(Box::new(move || {
+            tracing::warn!(%mount, %role, "a role is locked out after failed logins; see sys/locked-users");
+        }));
+    }
+    Ok(())
+}
