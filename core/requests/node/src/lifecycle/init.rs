@@ -8,19 +8,19 @@ use std::{
     time::Duration,
 };
 
-use barrier::Barrier;
+use barrier::{Barrier, Claim};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use crypto::PgpKey;
 use futures_util::future::{BoxFuture, join_all};
 use ha::{HeldLock, LeaderLease};
 use logical::{Error, Result};
-use plugin_api::{Membership, Secret};
+use plugin_api::{Check, Membership, Secret};
 use seal::{InitParams, SplitRequest};
 use tokio::time::timeout;
 
 use crate::{
     ClusterContact, Node, StartError,
-    active::Active,
+    active::{ACTIVATION, Active},
     errors::{barrier_error, seal_error},
     node::{
         cleanup::Cleanup,
@@ -33,6 +33,11 @@ use crate::{
 
 /// Time limit of the request that asks whether another node is initialized.
 pub(super) const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
+
+const DELETING: &str = "deleting the data of an unfinished initialization";
+pub(super) const SHARED: &str = "another server is initializing the same storage backend, and this \
+    server has no HA lock; set ha_enabled in the storage stanza of all servers, or stop the other \
+    server and restart this one";
 
 impl Node {
     /// Initializes the storage and returns the keys and the root token. They are never shown again.
@@ -152,65 +157,98 @@ impl Node {
         token_key: Option<&PgpKey>,
         lease: &Arc<LeaderLease>,
     ) -> Result<InitialState> {
-        let mut pending_cleanup = self.pending_cleanup.lock().await;
-        if let Some(cleanup) = pending_cleanup.as_ref() {
-            self.clean_up(cleanup, lease).await?;
-            *pending_cleanup = None;
-        }
-        // The previous holder of the lock may have finished or abandoned an initialization.
-        if self.has_ha() && !self.clear_unless_initialized(lease).await? {
+        if !self.clear_unless_initialized(lease).await? {
             return Err(already_initialized());
         }
         let storage = self.storage.as_ref();
         let cleanup =
             Cleanup::prepare(storage, &mut prepared.records).await.map_err(storage_error)?;
-        let written = match self.write_initial_state(prepared, token_key, lease).await {
+        let written = match self.write_initial_state(prepared, token_key, &cleanup, lease).await {
             Ok(state) => {
-                let finished = self.finish(&state.active).await;
+                let finished = self.finish(&state.active, &cleanup).await;
                 finished.map(|()| state)
             }
             Err(error) => Err(error),
         };
-        if written.is_err()
-            && let Err(error) = self.clean_up(&cleanup, lease).await
-        {
+        if written.is_err() {
+            self.undo_initialization(cleanup, lease).await;
+        }
+        written
+    }
+
+    /// Removes the data of this node's failed initialization. The next attempt repeats the cleanup,
+    /// because a write that has timed out may take effect later.
+    pub(super) async fn undo_initialization(&self, cleanup: Cleanup, lease: &LeaderLease) {
+        if let Err(error) = self.clean_up(&cleanup, lease).await {
             tracing::error!(
                 error = error.with_cause(),
                 "cannot remove the data of a failed initialization; initialize again, or empty the \
                  storage if the server reports that it is initialized"
             );
-            *pending_cleanup = Some(cleanup);
         }
-        written
+        *self.pending_cleanup.lock().await = Some(cleanup);
     }
 
     /// Removes the marker of the unfinished initialization, unless another node has taken over.
-    pub(super) async fn finish(&self, active: &Active) -> Result<()> {
+    pub(super) async fn finish(&self, active: &Active, cleanup: &Cleanup) -> Result<()> {
         let transaction = active.begin();
-        let storage = self.storage.as_ref();
-        Cleanup::remove_marker_in(storage, &transaction).await.map_err(storage_error)?;
-        active.commit(transaction).await
+        Cleanup::remove_marker_in(&transaction, self.require_marker(cleanup).await?);
+        let Err(error) = active.commit(transaction).await else { return Ok(()) };
+        // A missing marker proves no takeover, because the commit may have taken effect.
+        if matches!(Cleanup::interrupted(self.storage.as_ref()).await, Ok(Some(_))) {
+            self.require_marker(cleanup).await?;
+        }
+        Err(error)
+    }
+
+    /// Fails if another server has replaced the marker of this node's initialization.
+    async fn require_marker(&self, cleanup: &Cleanup) -> Result<Check> {
+        let marker = cleanup.own_marker(self.storage.as_ref()).await.map_err(storage_error)?;
+        marker.ok_or_else(|| if self.has_ha() { lost_lock() } else { Error::invalid(SHARED) })
+    }
+
+    /// Claims the storage for an initialization that no HA lock protects. The marker is checked after
+    /// the claim is read, so this never replaces the claim of a later initialization.
+    async fn claim_without_lock(&self, barrier: &Barrier, cleanup: &Cleanup) -> Result<Claim> {
+        let found = barrier.find_claim(ACTIVATION).await;
+        self.require_marker(cleanup).await?;
+        barrier.claim(found.map_err(barrier_error)?).await.map_err(barrier_error)
     }
 
     /// Deletes the data of an unfinished initialization. Returns `false` if the storage is
-    /// initialized. Only the holder of the HA lock knows that no other node still writes this data.
+    /// initialized. Without an HA lock, only data that this process has written or has found at its
+    /// start is deleted. Other data proves that a second server is running.
     pub(super) async fn clear_unless_initialized(&self, lease: &LeaderLease) -> Result<bool> {
         if self.is_initialized() {
             return Ok(false);
         }
         let storage = self.storage.as_ref();
+        let mut pending = self.pending_cleanup.lock().await;
+        if let Some(cleanup) = pending.as_ref() {
+            if cleanup.own_marker(storage).await.map_err(storage_error)?.is_some() {
+                tracing::warn!("{DELETING}");
+            }
+            self.clean_up(cleanup, lease).await?;
+            *pending = None;
+        }
         let found = stored::state(&self.store, storage, &self.protection, &self.settings).await;
         let (state, unfinished) = found.map_err(StartError::into_logical)?;
         if !matches!(state, State::Uninitialized) {
-            self.state.store(Arc::new(state));
-            // A node of a cluster is already waiting for the data.
-            if !self.has_ha() {
+            // A node of a cluster is already waiting for the data. A rejected `sys/init` must not make
+            // a single server take the storage away from another one.
+            if self.has_ha() {
+                self.state.store(Arc::new(state));
+            } else if self.initializes_itself() {
+                self.state.store(Arc::new(state));
                 self.start_auto_unseal();
             }
             return Ok(false);
         }
         let Some(unfinished) = unfinished else { return Ok(true) };
-        tracing::warn!("deleting the data of an unfinished initialization");
+        if !self.has_ha() {
+            return Err(Error::invalid(SHARED));
+        }
+        tracing::warn!("{DELETING}");
         self.clean_up(&unfinished, lease).await.map(|()| true)
     }
 
@@ -231,6 +269,7 @@ impl Node {
         &self,
         prepared: &seal::InitialKeys,
         token_key: Option<&PgpKey>,
+        cleanup: &Cleanup,
         lease: &Arc<LeaderLease>,
     ) -> Result<InitialState> {
         let (records, now) = (prepared.records.clone(), self.clock.now());
@@ -238,8 +277,30 @@ impl Node {
         let barrier = Barrier::initialize_with(store, &prepared.root_key, records, now)
             .await
             .map_err(barrier_error)?;
+        let written = self.write_first_token(barrier, prepared, token_key, cleanup, lease).await;
+        if written.is_err() {
+            // A takeover by another server is the more useful error.
+            self.require_marker(cleanup).await?;
+        }
+        written
+    }
+
+    /// Activates a new barrier, and creates the root token.
+    async fn write_first_token(
+        &self,
+        barrier: Barrier,
+        prepared: &seal::InitialKeys,
+        token_key: Option<&PgpKey>,
+        cleanup: &Cleanup,
+        lease: &Arc<LeaderLease>,
+    ) -> Result<InitialState> {
+        let now = self.clock.now();
+        let claim = match self.has_ha() {
+            true => None,
+            false => Some(self.claim_without_lock(&barrier, cleanup).await?),
+        };
         let unsealed = Unsealed::new(barrier, prepared.seal_key.clone());
-        let active = self.activate(&unsealed, lease, None).await?;
+        let active = self.activate(&unsealed, lease, claim.as_ref()).await?;
         let transaction = active.begin();
         let namespace = active.namespaces.root();
         let root = namespace.access.tokens.create_root(&namespace.view(&transaction), now).await?;

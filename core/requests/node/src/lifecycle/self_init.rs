@@ -21,7 +21,7 @@ use logical::{Code, Data, Error, Flag, Namespace, Operation, Peer, Request, Resp
 use plugin_api::Secret;
 use tokio::time::sleep;
 
-use super::init::{FlagGuard, InitialState, lost_lock, params};
+use super::init::{FlagGuard, InitialState, SHARED, lost_lock, params};
 use crate::{
     InitRequest, Node,
     active::Active,
@@ -199,14 +199,36 @@ impl Node {
             return Ok(Err(SelfInitOutcome::NotNeeded));
         }
         let storage = self.storage.as_ref();
-        Cleanup::prepare(storage, &mut keys.records).await.map_err(storage_error)?;
-        let state = self.write_initial_state(&keys, None, lease).await?;
+        let mut cleanup =
+            Cleanup::prepare(storage, &mut keys.records).await.map_err(storage_error)?;
+        cleanup.keep_if_finished();
+        let written = self.write_and_run(&keys, script, &cleanup, lease).await;
+        if !matches!(written, Ok(Ok(_))) {
+            self.undo_initialization(cleanup, lease).await;
+        }
+        match written {
+            // This process remembers its deleted writes, and would take the data of the other server
+            // for a rollback of the storage. So it stops.
+            Err(error) if error.public == SHARED => Ok(Err(SelfInitOutcome::Failed(SHARED.into()))),
+            written => Ok(written?.map_err(SelfInitOutcome::Failed)),
+        }
+    }
+
+    /// Does the writes of one attempt. The inner error says why the server must stop.
+    async fn write_and_run(
+        &self,
+        keys: &seal::InitialKeys,
+        script: &dyn InitScript,
+        cleanup: &Cleanup,
+        lease: &Arc<LeaderLease>,
+    ) -> Result<Result<InitialState, String>> {
+        let state = self.write_initial_state(keys, None, cleanup, lease).await?;
         let session = InitSession { active: &state.active, root_token: &state.root_token };
         *self.configuring.lock() = Arc::downgrade(&state.active);
         let configured = session.configure(script).await;
         *self.configuring.lock() = Weak::new();
         let finished = match configured {
-            Ok(()) => self.finish(&state.active).await.map(|()| None),
+            Ok(()) => self.finish(&state.active, cleanup).await.map(|()| None),
             // The script is not at fault if another node has taken over.
             Err(_) if lease.state() == LeaderLeaseState::Ended => Err(lost_lock()),
             Err(message) => Ok(Some(message)),
@@ -217,10 +239,10 @@ impl Node {
         state.active.namespaces.close();
         state.unsealed.barrier.seal();
         let message = finished?.unwrap_or_default();
-        if let Err(error) = self.clear_unless_initialized(lease).await {
-            let error = error.with_cause();
-            tracing::warn!(error, "cannot delete the unfinished data; the next start deletes it");
+        match cleanup.own_marker(self.storage.as_ref()).await {
+            Ok(None) if self.has_ha() => Err(lost_lock()),
+            Ok(None) => Ok(Err(SHARED.to_owned())),
+            Ok(Some(_)) | Err(_) => Ok(Err(message)),
         }
-        Ok(Err(SelfInitOutcome::Failed(message)))
     }
 }

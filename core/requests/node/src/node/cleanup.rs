@@ -3,20 +3,26 @@
 //! Nobody has received the keys of a failed initialization, so its data is useless and would block
 //! the next attempt. A marker entry identifies an initialization that a crash interrupted. The
 //! marker is written first and removed last.
+//!
+//! Without an HA lock, the server that wrote a marker may still be running. So a cleanup first
+//! replaces the marker, and each deletion checks the new marker. An initialization can finish only
+//! with its own marker. Thus either the cleanup or the initialization takes effect, never both.
 
 use std::collections::BTreeSet;
 
 use async_trait::async_trait;
 use barrier::Transaction;
 use logical::{KeyTree, Page, Walk};
-use plugin_api::{Check, Error, ErrorKind, Result, Storage, Write};
+use plugin_api::{Bytes, Check, Error, ErrorKind, Result, Storage, Version, Write};
 
-use crate::storage_calls::op;
+use crate::{active::ACTIVATION, storage_calls::op};
 
 const KEYRING: &str = "core/keyring";
 /// Storage key of the marker of an unfinished initialization. Its value is a random ID and the list
 /// of keys that existed before the initialization.
 const MARKER: &str = "core/init-unfinished";
+/// Maximum number of attempts of a cleanup that conflicts with the writes of another server.
+const ATTEMPTS_MAX: usize = 3;
 
 /// Identifies the storage entries that an initialization writes, so that they can be removed if it
 /// fails.
@@ -26,6 +32,8 @@ pub(crate) struct Cleanup {
     /// The writes that store the initialization's marker entry and the seal records, in the order
     /// in which they are applied.
     records: Vec<Write>,
+    /// Value of the marker while this cleanup runs.
+    cleanup_marker: Bytes,
 }
 
 impl Cleanup {
@@ -33,11 +41,20 @@ impl Cleanup {
     /// inserts a marker entry before the seal records. Call this before the first write. Keys can
     /// exist only if an older version was interrupted during initialization.
     pub(crate) async fn prepare(storage: &dyn Storage, records: &mut Vec<Write>) -> Result<Self> {
-        let before = keys(storage).await?;
-        let marker = serde_json::to_vec(&(crypto::random::uuid(), &before));
-        let marker = marker.map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))?;
-        records.insert(0, Write::Put(MARKER.to_owned(), marker.into()));
-        Ok(Self { before, records: records.clone() })
+        let mut before = keys(storage).await?;
+        if !before.is_empty() {
+            // The keys of another server's attempt must not count as older data.
+            let again = keys(storage).await?;
+            before.retain(|key| !again.contains(KEYRING) && again.contains(key));
+            before.retain(|key| records.iter().all(|record| record.key() != key));
+        }
+        records.insert(0, Write::Put(MARKER.to_owned(), new_marker(&before)?));
+        Ok(Self { cleanup_marker: new_marker(&before)?, before, records: records.clone() })
+    }
+
+    /// Makes the cleanup keep an initialization whose last commit has succeeded without confirmation.
+    pub(crate) fn keep_if_finished(&mut self) {
+        self.records.truncate(1);
     }
 
     /// Returns the cleanup of an initialization that a crash interrupted, if its marker exists.
@@ -47,57 +64,81 @@ impl Cleanup {
             .map_err(|_| {
                 Error::new(ErrorKind::Corrupt, format!("initialization marker {MARKER} is corrupt"))
             })?;
-        Ok(Some(Self { before, records: vec![Write::Put(MARKER.to_owned(), marker.value)] }))
+        let records = vec![Write::Put(MARKER.to_owned(), marker.value)];
+        Ok(Some(Self { cleanup_marker: new_marker(&before)?, before, records }))
+    }
+
+    /// Returns a check that the marker of this initialization stays unchanged. Returns `None` if the
+    /// storage has no marker, or another one.
+    pub(crate) async fn own_marker(&self, storage: &dyn Storage) -> Result<Option<Check>> {
+        let Some(stored) = storage.get(op(), MARKER).await? else { return Ok(None) };
+        let is_own = self.records.first() == Some(&Write::Put(MARKER.to_owned(), stored.value));
+        Ok(is_own.then(|| Check::VersionIs(MARKER.to_owned(), stored.version)))
     }
 
     /// Adds the removal of the marker to a transaction, whose commit also checks the claim.
-    pub(crate) async fn remove_marker_in(
-        storage: &dyn Storage,
-        transaction: &Transaction,
-    ) -> Result<()> {
-        let missing = || Error::new(ErrorKind::Internal, format!("the marker {MARKER} is missing"));
-        let marker = storage.get(op(), MARKER).await?.ok_or_else(missing)?;
-        let unchanged = Check::VersionIs(MARKER.to_owned(), marker.version);
+    pub(crate) fn remove_marker_in(transaction: &Transaction, unchanged: Check) {
         transaction.write_plain(unchanged, Write::Delete(MARKER.to_owned()));
-        Ok(())
     }
 
-    /// Removes the storage entries of the failed initialization. After an error the caller may try
-    /// again.
+    /// Removes the storage entries of the failed initialization, unless another server has finished
+    /// or replaced it. After an error the caller may try again.
     pub(crate) async fn run(&self, storage: &dyn Storage) -> Result<()> {
-        if !self.is_ours(storage).await? {
-            return Ok(());
+        for _ in 1..ATTEMPTS_MAX {
+            match self.try_run(storage).await {
+                Err(error) if error.kind == ErrorKind::Conflict => {}
+                done => return done,
+            }
         }
-        // The keyring goes first: without it the storage does not count as initialized, even if a
-        // later deletion fails.
-        if !self.before.contains(KEYRING) {
-            delete(storage, KEYRING).await?;
-        }
-        let is_record = |key: &String| self.records.iter().any(|record| record.key() == key);
-        for key in keys(storage).await?.difference(&self.before).filter(|key| !is_record(key)) {
-            delete(storage, key).await?;
-        }
-        // The records go last and the marker at the very end, so that a second attempt can
-        // recognize an unfinished cleanup.
-        for record in self.records.iter().rev() {
-            delete(storage, record.key()).await?;
-        }
-        Ok(())
+        self.try_run(storage).await
     }
 
-    /// Reports whether the seal records in the storage belong to this initialization. Another
-    /// server may have initialized the same storage in the meantime.
-    async fn is_ours(&self, storage: &dyn Storage) -> Result<bool> {
-        let mut found = false;
+    async fn try_run(&self, storage: &dyn Storage) -> Result<()> {
+        let Some(unchanged) = self.own_records(storage).await? else { return Ok(()) };
+        let replace = Write::Put(MARKER.to_owned(), self.cleanup_marker.clone());
+        let version = apply(storage, &unchanged, &[replace]).await?;
+        let mut checks = vec![Check::VersionIs(MARKER.to_owned(), version)];
+        let delete = |key: &str| Write::Delete(key.to_owned());
+        // Without a claim no server can commit, so the following list stays complete.
+        apply(storage, &checks, &[delete(ACTIVATION)]).await?;
+        checks.push(Check::Absent(ACTIVATION.to_owned()));
+        // The keyring keeps the next initialization out until everything else is gone.
+        let last = [KEYRING, MARKER];
+        for key in keys(storage).await?.difference(&self.before) {
+            if !last.contains(&key.as_str()) {
+                apply(storage, &checks, &[delete(key)]).await?;
+            }
+        }
+        apply(storage, &checks, &last.map(delete)).await.map(drop)
+    }
+
+    /// Returns checks that the marker and the seal records stay unchanged, if they belong to this
+    /// initialization. Another server may have initialized the same storage in the meantime.
+    async fn own_records(&self, storage: &dyn Storage) -> Result<Option<Vec<Check>>> {
+        let mut checks = Vec::new();
         for record in &self.records {
             let Write::Put(key, value) = record else { continue };
             match storage.get(op(), key).await? {
-                Some(stored) if stored.value != *value => return Ok(false),
-                stored => found |= stored.is_some(),
+                Some(stored) if stored.value == *value || stored.value == self.cleanup_marker => {
+                    checks.push(Check::VersionIs(key.clone(), stored.version));
+                    if key == MARKER {
+                        break;
+                    }
+                }
+                // The last commit may have succeeded although nobody has received the keys.
+                None if key == MARKER && self.records.len() > 1 => {
+                    checks.push(Check::Absent(key.clone()));
+                }
+                _ => return Ok(None),
             }
         }
-        Ok(found)
+        Ok(Some(checks))
     }
+}
+
+fn new_marker(before: &BTreeSet<String>) -> Result<Bytes> {
+    let marker = serde_json::to_vec(&(crypto::random::uuid(), before));
+    marker.map(Bytes::from).map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))
 }
 
 /// Adapter that lists keys directly from the storage. The cleanup cannot use a barrier view,
@@ -118,6 +159,15 @@ async fn keys(storage: &dyn Storage) -> Result<BTreeSet<String>> {
     Walk::new(&StorageTree(storage), "").take(usize::MAX).await.map(BTreeSet::from_iter)
 }
 
-async fn delete(storage: &dyn Storage, key: &str) -> Result<()> {
-    storage.delete(op(), key).await
+/// Applies writes if the checks hold, and returns the last version. A storage without checks has
+/// only one server, so it writes in any case.
+async fn apply(storage: &dyn Storage, checks: &[Check], writes: &[Write]) -> Result<Version> {
+    let capabilities = storage.capabilities();
+    let is_checked = capabilities.checks && capabilities.atomic_batch();
+    let checks = if is_checked { checks } else { &[] };
+    let mut version = None;
+    for batch in writes.chunks(if is_checked { writes.len() } else { 1 }) {
+        version = storage.apply(op(), checks, batch).await?.pop();
+    }
+    Ok(version.unwrap_or(Version::NONE))
 }

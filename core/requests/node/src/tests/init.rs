@@ -125,3 +125,49 @@ async fn the_abandoned_initialization_of_another_node_is_replaced() {
     }
     Server::initialize(storage, second).await;
 }
+
+/// Without an HA lock, the second server takes the marker of the first one for the result of a crash.
+#[tokio::test]
+async fn a_cleanup_keeps_an_initialization_that_finishes_meanwhile() {
+    let storage = Arc::new(FlakyStorage::default());
+    let first = Server::node(storage.clone()).await;
+    storage.block_return_at("core/keyring");
+    let mut running = first.initialize(request());
+    tokio::select! {
+        _ = &mut running => panic!("the storage has not blocked"),
+        () = storage.call_blocked() => {}
+    }
+    let second = Server::node(storage.clone()).await;
+    // The second server has read the marker, and stops before its first write.
+    storage.block_at("");
+    let mut late = second.initialize(request());
+    tokio::select! {
+        _ = &mut late => panic!("the storage has not blocked"),
+        () = storage.call_blocked() => {}
+    }
+    storage.unblock();
+    let key = running.await.unwrap().unseal_keys.remove(0);
+    storage.unblock();
+    assert!(late.await.err().unwrap().public.contains("already initialized"));
+    let node = Server::node(storage.clone()).await;
+    let server = Server { storage, node, root: String::new(), key, standby: None };
+    assert!(!server.unseal().await.unwrap().sealed);
+}
+
+#[tokio::test]
+async fn a_replaced_initialization_writes_nothing_more() {
+    let storage = Arc::new(FlakyStorage::default());
+    let (first, early) = (Server::node(storage.clone()).await, Server::node(storage.clone()).await);
+    storage.block_return_at("core/keyring");
+    let second = async {
+        storage.call_blocked().await;
+        assert!(early.initialize(request()).await.err().unwrap().public.contains("ha_enabled"));
+        let node = Server::node(storage.clone()).await;
+        let server = Server::initialize(storage.clone(), node).await;
+        storage.unblock();
+        server
+    };
+    let (replaced, server) = tokio::join!(first.initialize(request()), second);
+    assert!(replaced.err().unwrap().public.contains("ha_enabled"));
+    server.write("sys/mounts/kv", json!({"type": "kv"})).await;
+}
