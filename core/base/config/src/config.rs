@@ -8,7 +8,7 @@ use crate::{
     env::Environment,
     error::{Error, Location, Result},
     ha_lock,
-    initialize::{self, InitStanza},
+    initialize::{self, FirstNode, InitStanza},
     listener::{self, Bind, ListenerStanza, RequestLimits},
     lockout::{self, UserLockout},
     log::{self, LogSettings},
@@ -49,6 +49,8 @@ pub struct Config {
     /// The `initialize` stanzas, in the order of the files. `None` if the files have none, and
     /// empty if one of them has a mistake.
     pub initialize: Option<Vec<InitStanza>>,
+    /// The Raft node that runs the `initialize` stanzas.
+    pub initialize_first_node: Option<FirstNode>,
     /// Audit devices that exist from the start of the server.
     pub audit: Vec<AuditStanza>,
     /// The `plugin` stanzas, which declare providers that are loaded from files.
@@ -177,8 +179,7 @@ impl Config {
         let storages = storage::read(root, files, env, &mut warnings)?;
         let seals = seal::read(root, env, &mut warnings)?;
         let listeners = listeners(root, env, &mut warnings)?;
-        let (api_addr, cluster_addr) = addresses(root, &storages, &listeners, env)?;
-        let (default_lease_ttl, max_lease_ttl) = lease_ttls(root)?;
+        let (urls, ttls) = (addresses(root, &storages, &listeners, env)?, lease_ttls(root)?);
         let config = Self {
             witness: witness::read(root, &storages, &seals)?,
             seals,
@@ -187,17 +188,18 @@ impl Config {
             pod_registration: registration::read(root, env, &mut warnings),
             consul_registration: registration::read_consul(root, &mut warnings),
             initialize: initialize::read(root, &mut warnings),
+            initialize_first_node: initialize::first_node(root)?,
             audit: audit::read(root, &mut warnings)?,
             plugins: plugin::read(root)?,
             programs: crate::program::read(root)?,
             log: log::read(root, env, &mut warnings)?,
-            api_addr,
-            cluster_addr,
+            api_addr: urls.0,
+            cluster_addr: urls.1,
             disable_clustering: disable_clustering(root, &storages)?,
             disable_standby_reads: disable_standby_reads(root)?,
             cluster_name: root.text("cluster_name")?,
-            default_lease_ttl,
-            max_lease_ttl,
+            default_lease_ttl: ttls.0,
+            max_lease_ttl: ttls.1,
             user_lockout: lockout::read(root, env, &mut warnings)?,
             disable_server_identity_in_namespaces: is_on(root, SERVER_IDENTITY)?,
             disable_cache: is_on(root, "disable_cache")?,

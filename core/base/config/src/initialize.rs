@@ -31,6 +31,26 @@ pub struct InitStanza {
     pub location: Location,
 }
 
+/// The key `initialize_first_node`: the Raft node that creates the cluster.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum FirstNode {
+    /// `true`: this node creates the cluster.
+    This,
+    /// `false`: this node only joins.
+    Other,
+    /// The node with this `node_id` creates the cluster.
+    Named(String),
+}
+
+/// Reads `initialize_first_node`. Other spellings of a boolean, such as `1`, are node IDs.
+pub(crate) fn first_node(root: &mut Section<'_>) -> Result<Option<FirstNode>> {
+    Ok(root.text("initialize_first_node")?.map(|text| match text.as_str() {
+        "true" => FirstNode::This,
+        "false" => FirstNode::Other,
+        _ => FirstNode::Named(text),
+    }))
+}
+
 /// A block `request "name" { … }`.
 #[derive(Clone, Debug)]
 pub struct InitRequestBlock {

@@ -49,7 +49,7 @@ pub use crate::{
     error::{Error, Location, Result},
     ha_lock::{HA_LOCK_TTL, HA_LOCK_TTL_MAX},
     import::SourceConfig,
-    initialize::{EvalType, Expression, InitRequestBlock, InitStanza, ValueSource},
+    initialize::{EvalType, Expression, FirstNode, InitRequestBlock, InitStanza, ValueSource},
     limits::{FILES_MAX, SEALS_MAX},
     listener::*,
     lockout::{LockoutStanza, UserLockout},

@@ -9,14 +9,19 @@ mod values;
 
 use std::{future::pending, net::SocketAddr, time::Duration};
 
-use config::{Address, Bind, Config, InitStanza, JoinAddress};
-use node::{Node, SelfInitOutcome};
-use tokio::{net::lookup_host, time::sleep};
+use config::{Address, Bind, Config, FirstNode, InitStanza, JoinAddress};
+use node::{FounderRule, Node, SelfInitOutcome};
+use tokio::{
+    net::lookup_host,
+    time::{Instant, sleep},
+};
 
 use crate::{error::Error, self_init::script::Script};
 
 /// Minimum pause between two attempts. A random part separates nodes that have begun together.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// Time for which the node of `initialize_first_node` looks for a cluster before it creates one.
+const SEARCH_TIME: Duration = Duration::from_secs(10);
 
 /// Reserves the initialization of a new server for the stanzas, even if they cannot run. Nobody
 /// watches such a server, so any client could otherwise take its root token.
@@ -26,24 +31,51 @@ pub(crate) fn reserve(config: &Config, node: &Node) {
     }
     node.reserve_for_self_initialization();
     if let Err(problem) = usable_stanzas(config, node) {
-        tracing::error!(
+        let status = format!(
             "this node cannot initialize itself, and rejects \"operator init\": {problem}, or \
              remove the initialize stanzas; then restart the server"
         );
+        tracing::error!("{status}");
+        node.set_self_init_status(status);
     }
 }
 
 /// Returns the stanzas, or the reason why this node cannot run them.
 fn usable_stanzas<'a>(config: &'a Config, node: &Node) -> Result<&'a [InitStanza], &'static str> {
-    match (config.initialize.as_deref(), first_join_address(config)) {
-        (None | Some([]), _) => Err("a stanza has a mistake, which a warning names; correct it"),
-        (_, Some(JoinAddress::Host { .. } | JoinAddress::Search { .. })) => Err(
-            "with auto_join, several nodes could each create a cluster; name one node in a first \
-             retry_join block with leader_api_addr",
-        ),
-        (Some(stanzas), _) if node.initializes_itself() => Ok(stanzas),
+    match config.initialize.as_deref() {
+        None | Some([]) => Err("a stanza has a mistake, which a warning names; correct it"),
+        Some(stanzas) if node.initializes_itself() => Ok(stanzas),
         _ => Err("the server has no seal stanza for auto-unseal; add one"),
     }
+}
+
+/// Returns the rule by which this node may create the cluster, or the reason why it only joins.
+fn founder_rule(config: &Config, node: &Node) -> Result<FounderRule, String> {
+    // On a shared storage, the HA lock chooses the node.
+    let Some(id) = node.storage_node_id() else { return Ok(FounderRule::Named) };
+    match &config.initialize_first_node {
+        Some(FirstNode::Other) => Err("initialize_first_node is false".to_owned()),
+        Some(FirstNode::Named(name)) if *name != id => {
+            Err(format!("initialize_first_node is {name:?}, and this node has the node_id {id:?}"))
+        }
+        Some(_) => Ok(FounderRule::Named),
+        None if first_join_address(config).is_none() || is_listed_first(config) => {
+            Ok(FounderRule::ListedFirst)
+        }
+        None => {
+            Err("the first retry_join block does not have the host of this node's cluster_addr \
+                     and the port of its listener; if no node creates the cluster, set \
+                     initialize_first_node to the node_id of one node"
+                .to_owned())
+        }
+    }
+}
+
+/// Says in the log and in the status why this node does not initialize the cluster.
+fn leave_to_other_node(node: &Node, reason: &str) {
+    let status = format!("this node leaves the self-initialization to another node: {reason}");
+    node.set_self_init_status(status.clone());
+    tracing::info!("{status}");
 }
 
 /// Initializes the cluster if that is the task of this node. Returns only if a request has failed,
@@ -51,11 +83,21 @@ fn usable_stanzas<'a>(config: &'a Config, node: &Node) -> Result<&'a [InitStanza
 pub(crate) async fn run(node: &Node, config: &Config) -> Error {
     let Ok(stanzas) = usable_stanzas(config, node) else { return pending().await };
     let (script, mut logged) = (Script::new(stanzas), String::new());
+    let started = Instant::now();
     while !node.is_initialized() {
+        let rule = match founder_rule(config, node) {
+            Ok(FounderRule::Named) if started.elapsed() < SEARCH_TIME => FounderRule::Search,
+            Ok(rule) => rule,
+            Err(reason) => {
+                leave_to_other_node(node, &reason);
+                break;
+            }
+        };
         let attempt = async {
-            check_first_address(config).await?;
-            let outcome = node.initialize_itself(&script, is_listed_first(config)).await;
-            outcome.map_err(|error| error.with_cause())
+            if rule == FounderRule::ListedFirst {
+                check_first_address(config).await.map_err(logical::Error::invalid)?;
+            }
+            node.initialize_itself(&script, rule).await
         };
         match attempt.await {
             Ok(SelfInitOutcome::Done) => {
@@ -63,30 +105,33 @@ pub(crate) async fn run(node: &Node, config: &Config) -> Error {
                 break;
             }
             Ok(SelfInitOutcome::NotNeeded) => {
-                let first_address = first_url(config);
-                tracing::info!(
-                    first_address,
-                    "this node leaves the self-initialization to another node"
-                );
+                leave_to_other_node(node, "a cluster exists, or this node is set up only to join");
                 break;
             }
             Ok(SelfInitOutcome::Failed(message)) => {
                 return Error::new(format!(
-                    "self-initialization failed: {message}; the storage is still uninitialized, so \
-                     correct the cause and start the server again"
+                    "self-initialization failed: {message}; correct the cause and start the server \
+                     again"
                 ));
             }
-            // One line is enough as long as the reason is the same.
-            Err(reason) if reason == logged => {}
-            Err(reason) => {
-                tracing::warn!("self-initialization is waiting, and retries: {reason}");
-                logged = reason;
-            }
+            Err(error) => report_wait(node, &error, &mut logged),
         }
         let [random] = crypto::random::bytes();
         sleep(RETRY_PAUSE + Duration::from_millis(4 * u64::from(random))).await;
     }
     pending().await
+}
+
+/// Reports why an attempt must be repeated. Only the log has the cause, because the status needs no
+/// token. One line is enough as long as the reason is the same.
+fn report_wait(node: &Node, error: &logical::Error, logged: &mut String) {
+    const WAITING: &str = "self-initialization is waiting, and retries";
+    node.set_self_init_status(format!("{WAITING}: {}", error.public));
+    let reason = error.with_cause();
+    if reason != *logged {
+        tracing::warn!("{WAITING}: {reason}");
+        *logged = reason;
+    }
 }
 
 fn first_join_address(config: &Config) -> Option<&JoinAddress> {
@@ -133,5 +178,5 @@ async fn check_first_address(config: &Config) -> Result<(), String> {
     if v4.len().max(v6.len()) <= 1 {
         return Ok(());
     }
-    Err(format!("{host} has several addresses; name a single node in the first retry_join block"))
+    Err(format!("{host} has several addresses; name one node in initialize_first_node"))
 }

@@ -67,7 +67,7 @@ struct SealStatusBody<'a> {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     split_brain: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    warnings: Vec<&'static str>,
+    warnings: Vec<&'a str>,
     storage_type: &'a str,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     removed_from_cluster: bool,
@@ -77,6 +77,9 @@ struct SealStatusBody<'a> {
 
 pub(crate) fn seal_status(status: &NodeSealStatus, build: &BuildInfo) -> Bytes {
     let faults = status.faults.iter().filter_map(|fault| fault.warning());
+    let mut warnings: Vec<&str> =
+        status.has_split_brain.then_some(SPLIT_BRAIN).into_iter().chain(faults).collect();
+    warnings.extend(status.self_init_status.as_deref());
     line(&SealStatusBody {
         r#type: &status.kind,
         initialized: status.initialized,
@@ -94,7 +97,7 @@ pub(crate) fn seal_status(status: &NodeSealStatus, build: &BuildInfo) -> Bytes {
         cluster_name: status.cluster.as_ref().map(|cluster| cluster.name.as_str()),
         cluster_id: status.cluster.as_ref().map(|cluster| cluster.id.as_str()),
         split_brain: status.has_split_brain,
-        warnings: status.has_split_brain.then_some(SPLIT_BRAIN).into_iter().chain(faults).collect(),
+        warnings,
         storage_type: &status.storage_kind,
         removed_from_cluster: status.is_removed,
         witness: status.is_witness,

@@ -72,7 +72,7 @@ pub use sys::{
 pub use crate::{
     background::presence::{HEARTBEAT_KEY, HEARTBEAT_PERIOD},
     cluster::{connections::UnsealedPeriod, connectivity::LocalConnectivity},
-    lifecycle::self_init::{InitScript, InitSession, SelfInitOutcome},
+    lifecycle::self_init::{FounderRule, InitScript, InitSession, SelfInitOutcome},
     links::{LinkPort, Replication},
     node::{
         Node, NodeComponents, StartError,

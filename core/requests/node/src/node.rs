@@ -132,6 +132,8 @@ pub struct Node {
     pub(crate) is_initializing: AtomicBool,
     /// Whether the `initialize` stanzas initialize the cluster, so that clients must not do it.
     pub(crate) initializes_itself: AtomicBool,
+    /// What the self-initialization waits for.
+    pub(crate) self_init_status: parking_lot::Mutex<Option<String>>,
     /// The activation on which a self-initialization runs its requests, before the node is active.
     pub(crate) configuring: parking_lot::Mutex<Weak<crate::active::Active>>,
     ui_headers: Mutex<ui_headers::CachedUiHeaders>,
@@ -188,6 +190,7 @@ impl Node {
             hold_flag: parking_lot::Mutex::default(),
             is_initializing: AtomicBool::new(false),
             initializes_itself: AtomicBool::new(false),
+            self_init_status: parking_lot::Mutex::default(),
             configuring: parking_lot::Mutex::default(),
             ui_headers: Mutex::default(),
             standby: StandbyReads::default(),
@@ -334,6 +337,7 @@ impl Node {
             storage_kind: self.settings.storage_kind.clone(),
             has_split_brain: self.has_split_brain(),
             faults: self.public_faults(),
+            self_init_status: if initialized { None } else { self.self_init_status.lock().clone() },
         }
     }
 

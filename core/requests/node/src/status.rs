@@ -39,6 +39,8 @@ pub struct NodeSealStatus {
     pub has_split_brain: bool,
     /// The conditions that need no token.
     pub faults: Vec<sys::Fault>,
+    /// Why a node with `initialize` stanzas is still uninitialized.
+    pub self_init_status: Option<String>,
 }
 
 /// Health of a seal, as reported by `sys/seal-backend-status`.

@@ -97,6 +97,14 @@ async fn check_unfinished(server: &TestServer) {
     assert!(refusal.contains("this server initializes itself"), "{refusal}");
 }
 
+/// Waits until the log and the status of a node give the reason why it is uninitialized.
+async fn check_status(server: &TestServer, reason: &str) {
+    server.logged(reason).await;
+    let status = server.client(None).send(&ApiRequest::get("sys/seal-status")).await.unwrap();
+    let warnings = status.member("warnings").unwrap().to_string();
+    assert!(warnings.contains(reason), "{warnings}");
+}
+
 fn initializations<'a>(nodes: impl IntoIterator<Item = &'a TestServer>) -> usize {
     nodes.into_iter().map(|node| node.log().matches(DONE).count()).sum()
 }
@@ -198,9 +206,7 @@ async fn only_the_first_node_of_retry_join_creates_a_raft_cluster() {
     let setup = Setup::new().await;
     let addresses = [(); 3].map(|()| free_address());
     let block = |it: &String| format!("retry_join {{ leader_api_addr = \"http://{it}\" }}\n");
-    // The first node is not listed with the host of its `cluster_addr`.
-    let blocks =
-        addresses.iter().map(block).collect::<String>().replacen("127.0.0.1", "localhost", 1);
+    let blocks: String = addresses.iter().map(block).collect();
     let storage = format!("storage \"raft\" {{\npath = \"{{folder}}/data\"\n{blocks}}}\n");
     let launch = |number: usize| setup.launch_at(addresses[number].clone(), &storage, STANZAS);
     let (first, second) = (launch(0), launch(1));
@@ -208,6 +214,7 @@ async fn only_the_first_node_of_retry_join_creates_a_raft_cluster() {
     first.logged(&format!("waiting, and retries: http://{}", addresses[2])).await;
     second.logged("leaves the self-initialization to another node").await;
     check_unfinished(&first).await;
+    check_status(&first, "name one node in initialize_first_node").await;
     let third = launch(2);
     for node in [&first, &second, &third] {
         check_configured(node).await;
@@ -219,6 +226,32 @@ async fn only_the_first_node_of_retry_join_creates_a_raft_cluster() {
     let first = launch(0);
     first.logged("leaves the self-initialization to another node").await;
     assert_eq!(initializations([&first]), 0);
+}
+
+/// OpenBao's Helm chart starts a pod only after the previous one is ready.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_named_first_node_does_not_wait_for_the_others() {
+    let setup = Setup::new().await;
+    let addresses = [(); 3].map(|()| free_address());
+    let block = |it: &String| format!("retry_join {{ leader_api_addr = \"http://{it}\" }}\n");
+    let blocks: String = addresses.iter().map(block).collect();
+    let launch = |number: usize, first: &str| {
+        let storage = format!(
+            "initialize_first_node = {first}\nstorage \"raft\" {{\npath = \"{{folder}}/data\"\n\
+             node_id = \"n{number}\"\n{blocks}}}\n"
+        );
+        setup.launch_at(addresses[number].clone(), &storage, STANZAS)
+    };
+    let listed_first = launch(0, "\"n1\"");
+    check_status(&listed_first, "this node has the node_id").await;
+    let named = launch(1, "\"n1\"");
+    named.logged(DONE).await;
+    // A first node without data joins a cluster that exists.
+    let late = launch(2, "true");
+    for node in [&listed_first, &late] {
+        check_configured(node).await;
+    }
+    assert_eq!(initializations([&listed_first, &late]), 0);
 }
 
 /// The node gets only its own answers, as when the other nodes have not started yet.
@@ -238,7 +271,7 @@ async fn an_address_that_other_nodes_may_share_creates_no_raft_cluster() {
     ];
     let founder = launch(&direct, &[&direct]);
     for node in &refused {
-        node.logged("may lead to other nodes, too").await;
+        check_status(node, "set initialize_first_node").await;
         check_unfinished(node).await;
     }
     founder.logged(DONE).await;
@@ -255,7 +288,7 @@ async fn unusable_stanzas_let_no_client_initialize_the_server() {
         (FILE, ("\"skipped\"", "\"mount\""), "is used twice"),
         (FILE, ("= \"login\"", "= \"store\""), "no earlier request is named"),
         (FILE, ("initialize \"", "initialise \""), "belong into a top-level stanza"),
-        (auto_join, ("", ""), "several nodes could each create a cluster"),
+        (auto_join, ("", ""), "set initialize_first_node"),
     ] {
         let address = free_address();
         let storage = storage.replace("PORT", address.rsplit_once(':').unwrap().1);

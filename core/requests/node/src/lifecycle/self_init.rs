@@ -5,7 +5,7 @@
 //! are uninitialized and serve no client. After a failure or a crash, the next attempt deletes the
 //! data and starts again. So a cluster is either empty or completely configured.
 //!
-//! On a shared storage, the HA lock chooses the node. `founder` chooses it for a clustered storage.
+//! On a shared storage, the HA lock chooses the node. With Raft, the configuration chooses it.
 
 mod founder;
 
@@ -21,6 +21,7 @@ use logical::{Code, Data, Error, Flag, Namespace, Operation, Peer, Request, Resp
 use plugin_api::Secret;
 use tokio::time::sleep;
 
+pub use self::founder::FounderRule;
 use super::init::{FlagGuard, InitialState, SHARED, lost_lock, params};
 use crate::{
     InitRequest, Node,
@@ -113,6 +114,16 @@ impl Node {
         self.initializes_itself.load(Ordering::SeqCst) && self.protection.is_auto()
     }
 
+    /// Sets the warning that `sys/seal-status` shows to all clients while the node is uninitialized.
+    pub fn set_self_init_status(&self, status: String) {
+        *self.self_init_status.lock() = Some(status);
+    }
+
+    /// Returns the ID of this node in a clustered storage.
+    pub fn storage_node_id(&self) -> Option<String> {
+        self.storage.clustered().map(|clustered| clustered.this_node().id)
+    }
+
     pub(super) fn refuse_beside_self_initialization(&self) -> Result<()> {
         if self.is_initialized() || !self.initializes_itself.load(Ordering::SeqCst) {
             return Ok(());
@@ -125,24 +136,25 @@ impl Node {
     }
 
     /// Makes one attempt to initialize and configure the cluster, without recovery keys. An error
-    /// says what the node waits for, and the caller tries again. `is_listed_first` tells whether the
-    /// first `retry_join` block has an address that belongs to this node alone.
+    /// says what the node waits for, and the caller tries again.
     pub fn initialize_itself<'a>(
         &'a self,
         script: &'a dyn InitScript,
-        is_listed_first: bool,
+        rule: FounderRule,
     ) -> BoxFuture<'a, Result<SelfInitOutcome>> {
         Box::pin(async move {
             let _flag = FlagGuard::new(&self.is_initializing);
-            if self.is_initialized() || !founder::is_founder(self, is_listed_first).await? {
+            if self.is_initialized() || !founder::is_founder(self, rule).await? {
                 return Ok(SelfInitOutcome::NotNeeded);
             }
             self.store.check_origin().await.map_err(barrier_error)?;
             let without_keys = params(&InitRequest::default());
             let keys = self.protection.prepare(&without_keys).await.map_err(seal_error)?;
+            self.set_self_init_status("self-initialization is waiting for the HA lock".to_owned());
             let Some(lock) = self.lock_for_initialization().await? else {
                 return Ok(SelfInitOutcome::NotNeeded);
             };
+            self.set_self_init_status("self-initialization is running".to_owned());
             let work = async {
                 let transition = self.transition.lock().await;
                 (transition, self.write_configured(keys, script, lock.lease()).await)

@@ -1,12 +1,7 @@
-//! Chooses the node that creates the cluster of a clustered storage during a self-initialization.
+//! Checks that no cluster exists before a self-initialization creates one on a clustered storage.
 //!
-//! Nodes without data cannot vote. So the configuration decides: the founder is the node that its
-//! first `retry_join` block names. It waits until all listed nodes answer that they have no data,
-//! because it may have lost its own disk while the others hold a cluster.
-//!
-//! A node that finds itself at the first address is not yet the founder: a load balancer or a name of
-//! several nodes can lead each node to itself, however often it asks. So the address must be the
-//! node's own, or the node must be none of the other listed ones.
+//! Nodes without data cannot vote, so the configuration chooses the founder. The founder still asks
+//! the nodes of its `retry_join` blocks, because it may have lost its disk while they hold a cluster.
 
 use futures_util::future::join_all;
 use logical::{Code, Error, Result};
@@ -14,6 +9,19 @@ use plugin_api::Candidate;
 use tokio::time::timeout;
 
 use crate::{ClusterContact, InitStatus, Node, lifecycle::init::STATUS_TIMEOUT};
+
+const REMEDY: &str = "if this lasts and no cluster exists, name one node in initialize_first_node";
+
+/// What the founder requires of the nodes in its `retry_join` blocks. None of them may be initialized.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum FounderRule {
+    /// The first block leads only to this node, and all other nodes answer.
+    ListedFirst,
+    /// The node only looks for an existing cluster, and creates none yet.
+    Search,
+    /// Nodes that do not answer are ignored, because they may start only after this one is ready.
+    Named,
+}
 
 /// The answer of one address to `sys/init`.
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -26,39 +34,37 @@ enum Found {
 
 /// Reports whether this node must create the cluster. An error says what the node waits for. The
 /// caller has set the flag `is_initializing`, by which the node recognizes its own answer.
-pub(super) async fn is_founder(node: &Node, is_listed_first: bool) -> Result<bool> {
+pub(super) async fn is_founder(node: &Node, rule: FounderRule) -> Result<bool> {
     let join = &node.settings.join;
     let Some(first) = join.targets.first() else { return Ok(true) };
     if first.contact.ticket().is_some() || first.candidate == Candidate::NonVoter {
         return Ok(false);
     }
-    let answers = ask_all(node, first.contact.as_ref(), join.tries()).await?;
-    let found = answers.into_iter().map(|(_, found)| found).collect::<Result<Vec<_>>>()?;
-    if found.contains(&Found::Initialized) || !found.contains(&Found::ThisNode) {
-        return Ok(false);
-    }
-    if (!is_listed_first && join.targets.len() == 1)
-        || found.iter().any(|it| *it != Found::ThisNode)
-    {
-        return Err(shared_address());
-    }
-    let others = join.targets.iter().skip(1).map(|it| ask_all(node, it.contact.as_ref(), 1));
+    let asked = join.targets.iter().map(|it| ask_all(node, it.contact.as_ref(), join.tries()));
     let mut obstacle = None;
-    for answers in join_all(others).await {
+    for (index, answers) in join_all(asked).await.into_iter().enumerate() {
         for (address, found) in answers.unwrap_or_else(|error| vec![(String::new(), Err(error))]) {
-            match found {
-                Ok(Found::ThisNode) if !is_listed_first => obstacle = Some(shared_address()),
-                Ok(Found::ThisNode | Found::Empty) => {}
-                Ok(Found::Initialized) => return Ok(false),
-                // The lists of two nodes may have different orders.
-                Ok(Found::Initializing) => {
+            match (found, rule) {
+                (Ok(Found::Initialized), _) => return Ok(false),
+                (Ok(Found::Initializing), _) => {
                     obstacle = Some(waiting(&address, "is about to initialize itself, too"));
                 }
-                Err(error) => obstacle = Some(error),
+                (Ok(Found::Empty), FounderRule::ListedFirst) if index == 0 => {
+                    obstacle = Some(waiting(&address, "also leads to another node"));
+                }
+                (Err(error), FounderRule::ListedFirst) => obstacle = Some(error),
+                _ => {}
             }
         }
     }
-    obstacle.map_or(Ok(true), Err)
+    match (obstacle, rule) {
+        (Some(mut error), _) => {
+            error.public = format!("{}; {REMEDY}", error.public).into();
+            Err(error)
+        }
+        (None, FounderRule::Search) => Err(waiting("this node", "looks for an existing cluster")),
+        (None, _) => Ok(true),
+    }
 }
 
 /// Asks each node of a contact `tries` times, because a load balancer leads to several nodes.
@@ -91,13 +97,6 @@ async fn ask(node: &Node, contact: &dyn ClusterContact, address: &str) -> Result
         Some(_) => Found::Initializing,
         None => Found::Empty,
     })
-}
-
-fn shared_address() -> Error {
-    Error::invalid(
-        "the first retry_join block leads to this node, but may lead to other nodes, too; list each \
-         node once, by an address of its own, and restart the nodes",
-    )
 }
 
 fn waiting(subject: &str, problem: &str) -> Error {
