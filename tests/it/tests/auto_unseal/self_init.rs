@@ -301,6 +301,39 @@ async fn unusable_stanzas_let_no_client_initialize_the_server() {
     check_unfinished(&shamir).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn recovery_keys_must_reach_somebody() {
+    let create = r#"initialize "keys" { request "create" {
+        operation = "update"
+        path = "sys/rotate/recovery/init"
+        data = { secret_shares = 2, secret_threshold = 2 }
+    } }"#;
+    let store = r#"initialize "copy" { request "store" {
+        operation = "update"
+        path = "team/kv/data/keys"
+        data = { data = { eval_source = "response", initialize_name = "keys",
+            response_name = "create", field_selector = ["data"] } }
+    } }"#;
+    let setup = Setup::new().await;
+    let mut lost = setup.launch_at(free_address(), FILE, create);
+    let kept = setup.launch_at(free_address(), FILE, &[STANZAS, create, store].join("\n"));
+    assert_eq!(lost.ended().code(), Some(1));
+    assert!(lost.log().contains("recovery keys that nobody would receive"), "{}", lost.log());
+    kept.logged(DONE).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_line_with_a_line_break_gives_a_warning() {
+    let setup = Setup::new().await;
+    for (content, warns) in [("a\n", true), ("a", false), ("a\nb\n", false)] {
+        setup.set_gate(content);
+        let stanzas = STANZAS.replace("\"int\"", "\"string\"");
+        let server = setup.launch_at(free_address(), FILE, &stanzas);
+        server.logged(DONE).await;
+        assert_eq!(server.log().contains("ends with a line break"), warns, "{content:?}");
+    }
+}
+
 /// Kills each new server a little later than the one before, until a kill comes too late.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: tests/run full runs it"]

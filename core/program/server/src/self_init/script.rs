@@ -40,6 +40,7 @@ impl<'a> Script<'a> {
 impl InitScript for Script<'_> {
     async fn run(&self, session: &InitSession<'_>) -> Result<(), String> {
         let mut values = Values::default();
+        let mut shares = UndeliveredShares::default();
         for stanza in self.stanzas {
             let name = &stanza.name;
             let applies = values.flag("when", stanza.when.as_ref()).await;
@@ -48,12 +49,42 @@ impl InitScript for Script<'_> {
                 continue;
             }
             for block in &stanza.requests {
-                send(session, &mut values, name, block).await.map_err(|problem| {
+                send(session, &mut values, &mut shares, name, block).await.map_err(|problem| {
                     format!("{}: request {:?} of {name:?}: {problem}", block.location, block.name)
                 })?;
             }
         }
-        Ok(())
+        match shares.0.first() {
+            None => Ok(()),
+            Some((request, _)) => Err(format!(
+                "request {request:?} creates recovery keys that nobody would receive; create them \
+                 after the first login, or add pgp_keys and backup = true to its data"
+            )),
+        }
+    }
+}
+
+/// New recovery keys that exist only in a response: the name of the request, and the key in
+/// hexadecimal and in Base64. Nobody could replace such keys, because a rekey needs them.
+#[derive(Default)]
+struct UndeliveredShares(Vec<(String, [String; 2])>);
+
+impl UndeliveredShares {
+    /// Removes the keys that a successful request has passed on, and adds those of its response.
+    fn update(&mut self, name: &str, sent: &Value, received: &Value) {
+        let path = sent.get("path").and_then(Value::as_str).unwrap_or_default();
+        let data = |key: &str| received.get("data").and_then(|data| data.get(key));
+        if !path.contains("sys/rotate/recovery/") {
+            let parameters = sent.to_string();
+            self.0.retain(|(_, forms)| !forms.iter().any(|it| parameters.contains(it.as_str())));
+        } else if data("backup").and_then(Value::as_bool) != Some(true) {
+            let list = |key: &'static str| {
+                data(key).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str)
+            };
+            for (hex, base64) in list("keys").zip(list("keys_base64")) {
+                self.0.push((name.to_owned(), [hex.to_owned(), base64.to_owned()]));
+            }
+        }
     }
 }
 
@@ -61,6 +92,7 @@ impl InitScript for Script<'_> {
 async fn send(
     session: &InitSession<'_>,
     values: &mut Values,
+    shares: &mut UndeliveredShares,
     stanza: &str,
     block: &InitRequestBlock,
 ) -> Result<(), String> {
@@ -92,6 +124,9 @@ async fn send(
             }
             Err(error) => return Err(error),
         };
+    if !received.is_null() {
+        shares.update(name, &sent, &received);
+    }
     values.record(stanza, name, sent, received);
     Ok(())
 }

@@ -118,6 +118,11 @@ impl Values {
                 }
                 Expression::Source(source, kind) => {
                     let value = self.read(source).await?;
+                    if let (ValueSource::File(path), EvalType::Text | EvalType::Any) =
+                        (source, kind)
+                    {
+                        warn_of_line_break(path, value.as_str().unwrap_or_default());
+                    }
                     self.redaction.add(&value);
                     convert(&value, *kind)
                         .map_err(|problem| format!("the value of its source {problem}"))?
@@ -161,6 +166,18 @@ impl Values {
 /// Returns the member of an object, or the item of a list.
 fn member<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
     value.get(name).or_else(|| value.get(name.parse::<usize>().ok()?))
+}
+
+/// Warns of a single line with a line break, as `echo` writes it. Nobody can type such a password.
+/// Files with several lines, such as policies and certificates, normally end with a line break.
+fn warn_of_line_break(path: &Path, text: &str) {
+    if text.ends_with('\n') && text.trim_end().lines().count() == 1 {
+        tracing::warn!(
+            "{} ends with a line break, which becomes a part of the value; if it is a password, log \
+             in with password=@FILE and change it",
+            path.display()
+        );
+    }
 }
 
 fn read_file(path: &Path) -> io::Result<String> {
