@@ -1,7 +1,6 @@
 //! Guards against actions that lose data or grant access by surprise.
 
 mod engines;
-mod init;
 mod logins;
 mod paths;
 mod people;
