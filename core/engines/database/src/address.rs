@@ -49,15 +49,35 @@ impl Address {
     /// Parses `postgresql://user:password@host:port/database?name=value`, or `name=value …`.
     pub(crate) fn of_postgresql(text: &str) -> Result<Self> {
         let mut address = Self::default();
-        let parsed = match text.split_once("://") {
-            Some((scheme @ ("postgres" | "postgresql"), url)) => address.read_url(scheme, url),
-            _ => address.read_pairs(text),
-        };
+        let parsed = address.read_postgresql(text);
         let form = "postgresql://{{username}}:{{password}}@HOST:5432/DATABASE";
         parsed
             .and_then(|()| address.take_postgresql_parameters())
             .ok_or_else(|| malformed(form))?;
         address.checked(form)
+    }
+
+    /// Parses the connection string of the storage backend, which environment variables complete.
+    pub(crate) fn of_postgresql_storage(text: &str) -> Option<Self> {
+        let (mut address, variable) = (Self::default(), |name: &str| std::env::var(name).ok());
+        address.read_postgresql(text)?;
+        address.parameters.remove("connect_timeout");
+        for (name, default) in [
+            ("user", variable("PGUSER")),
+            ("user", variable("USER")),
+            ("port", variable("PGPORT")),
+            ("host", variable("PGHOST")),
+            ("host", address.parameters.remove("hostaddr")),
+            ("host", variable("PGHOSTADDR")),
+            ("host", Some("localhost".to_owned())),
+        ] {
+            let value = address.parameters.entry(name.to_owned()).or_default();
+            if value.is_empty() {
+                *value = default.unwrap_or_default();
+            }
+        }
+        address.take_postgresql_parameters()?;
+        Some(address)
     }
 
     /// Parses `user:password@tcp(host:port)/database?name=value`.
@@ -104,6 +124,13 @@ impl Address {
     pub(crate) fn connect_time(&self) -> Duration {
         let default = if self.hosts.len() > 1 { CONNECT_TIME_PER_HOST } else { CONNECT_TIME };
         self.timeout.filter(|time| !time.is_zero()).unwrap_or(default)
+    }
+
+    fn read_postgresql(&mut self, text: &str) -> Option<()> {
+        match text.split_once("://") {
+            Some((scheme @ ("postgres" | "postgresql"), url)) => self.read_url(scheme, url),
+            _ => self.read_pairs(text),
+        }
     }
 
     fn read_url(&mut self, scheme: &str, url: &str) -> Option<()> {

@@ -6,6 +6,7 @@
 //!
 //! `external` has the connections that an external plugin serves instead.
 
+pub mod accounts;
 mod address;
 mod connection;
 mod connections;

@@ -40,6 +40,8 @@ mod self_init;
 pub mod setup;
 mod signals;
 mod snapshot_buckets;
+#[cfg(feature = "engine-database")]
+mod storage_accounts;
 mod storage_health;
 mod systemd;
 mod telemetry;

@@ -212,6 +212,10 @@ pub fn settings(config: &Config, plugins: &Arc<Runtime>, metrics: RenderMetrics)
         audit_devices: config.audit.iter().map(declared_device).collect(),
         audit_restrictions: audit_restrictions(config),
         snapshot_buckets: Some(Arc::new(CloudBuckets)),
+        #[cfg(feature = "engine-database")]
+        rotation_guard: Some(Arc::new(crate::storage_accounts::StorageAccounts::of(config))),
+        #[cfg(not(feature = "engine-database"))]
+        rotation_guard: None,
         sys: SysSettings {
             raw: config.raw_storage_endpoint,
             introspection: config.introspection_endpoint,

@@ -4,6 +4,8 @@
 
 use std::sync::Arc;
 
+#[cfg(feature = "engine-database")]
+pub use engine_database::accounts as database_accounts;
 use logical::Backend;
 use mount::{BUILTIN_VERSION, BackendType, MountClass};
 

@@ -80,6 +80,7 @@ pub use crate::{
         expected::ExpectedInput,
     },
     proof::enrollment_key,
+    request::rotation::RotationGuard,
     request::standby::Forward,
     roles::relay::RelayConnection,
     settings::{

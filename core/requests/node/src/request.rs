@@ -35,6 +35,7 @@ pub(crate) mod remote;
 mod replica;
 mod revocation;
 pub(crate) mod role;
+pub(crate) mod rotation;
 mod space;
 pub(crate) mod stages;
 pub(crate) mod standby;

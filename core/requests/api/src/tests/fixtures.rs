@@ -82,6 +82,7 @@ pub(super) async fn node(
         audit_devices: Vec::new(),
         audit_restrictions: DeviceRestrictions::default(),
         snapshot_buckets: None,
+        rotation_guard: None,
         sys: SysSettings::default(),
         sanitized_config: Data::new(),
         metrics: Arc::new(|format| Raw {

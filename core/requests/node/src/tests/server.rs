@@ -160,6 +160,7 @@ impl Server {
                 ..DeviceRestrictions::default()
             },
             snapshot_buckets: None,
+            rotation_guard: None,
             sys: SysSettings::default(),
             sanitized_config: Data::new(),
             metrics: Arc::new(|_| Raw {
