@@ -1,6 +1,6 @@
 //! Tests of snapshots with real storages. `buckets.rs` tests automatic snapshots in the clouds.
 
-mod buckets;
+pub(crate) mod buckets;
 mod recover;
 
 use std::{path::Path, process::Command};

@@ -211,7 +211,7 @@ pub fn settings(config: &Config, plugins: &Arc<Runtime>, metrics: RenderMetrics)
         join: node::JoinSettings::default(),
         audit_devices: config.audit.iter().map(declared_device).collect(),
         audit_restrictions: audit_restrictions(config),
-        snapshot_buckets: Some(Arc::new(CloudBuckets)),
+        snapshot_buckets: Some(Arc::new(CloudBuckets { storage: config.storage.clone() })),
         #[cfg(feature = "engine-database")]
         rotation_guard: Some(Arc::new(crate::storage_accounts::StorageAccounts::of(config))),
         #[cfg(not(feature = "engine-database"))]

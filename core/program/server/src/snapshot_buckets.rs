@@ -1,5 +1,6 @@
 //! Uploads, lists and deletes automatic snapshots in S3, Azure Blob Storage and GCS.
 
+mod overlap;
 mod settings;
 
 use std::{fs::File, io, time::Duration};
@@ -32,7 +33,9 @@ const PAUSE: Duration = Duration::from_secs(1);
 const UPLOAD: &str = "write the snapshot";
 
 /// The clients for the buckets of all clouds that this build supports.
-pub(crate) struct CloudBuckets;
+pub(crate) struct CloudBuckets {
+    pub(crate) storage: config::Stanza,
+}
 
 /// The folder of a schedule in a bucket.
 struct Folder {
@@ -45,6 +48,10 @@ struct UploadGuard(Option<Box<dyn MultipartUpload>>);
 
 #[async_trait]
 impl SnapshotBuckets for CloudBuckets {
+    fn is_in_storage(&self, schedule: &SnapshotSchedule) -> bool {
+        overlap::is_in_storage(schedule, &self.storage)
+    }
+
     async fn open(&self, schedule: &SnapshotSchedule) -> Result<Box<dyn SnapshotBucket>> {
         let path = Path::parse(schedule.path_prefix.trim_matches('/')).map_err(|_malformed| {
             Error::invalid(

@@ -2,10 +2,15 @@
 
 use client::{ApiRequest, Client};
 use serde_json::{Value, json};
-use testkit::{mysql, postgresql};
+use testkit::{
+    mysql,
+    objects::{BUCKET, Cloud, Service},
+    postgresql,
+};
 
 use crate::{
     cluster::store::{Store, StoreKind},
+    snapshots::buckets::schedule,
     support::TestServer,
 };
 
@@ -74,4 +79,25 @@ async fn a_rotation_spares_the_mysql_storage_backend() {
     });
     root.write("db/config/store", &connection).await.unwrap();
     assert_protects_storage(&root, "db/rotate-root/store", json!({})).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_schedule_saves_among_the_entries_of_the_storage_backend() {
+    let path = "sys/storage/raft/snapshot-auto/config/hourly";
+    for (cloud, label, rejected, accepted) in
+        [(Cloud::S3, "s3", "/prod/", "prod/backups"), (Cloud::Gcs, "gcs", "prod/backups", "prod2")]
+    {
+        let service = Service::start(cloud);
+        let settings = service.stanza(BUCKET);
+        let stanza = format!("storage \"{label}\" {{\n{settings}\n path = \"prod\"\n}}\n");
+        let (_server, root, _keys) = TestServer::unsealed(&stanza).await;
+        let at = |bucket: &str, prefix: &str| {
+            let mut schedule = schedule(cloud, &service.address(), bucket);
+            schedule["path_prefix"] = json!(prefix);
+            schedule
+        };
+        assert_protects_storage(&root, path, at(BUCKET, rejected)).await;
+        assert_eq!(notice(&root, path, at(BUCKET, accepted)).await, "");
+        assert_eq!(notice(&root, path, at("other", rejected)).await, "");
+    }
 }

@@ -28,7 +28,7 @@ const CREDENTIALS: [&str; 4] = [
 ];
 
 /// Returns a schedule that keeps two snapshots in a bucket of the service at `address`.
-fn schedule(cloud: Cloud, address: &str, bucket: &str) -> Value {
+pub(crate) fn schedule(cloud: Cloud, address: &str, bucket: &str) -> Value {
     let mut schedule = match cloud {
         Cloud::S3 => json!({
             "storage_type": "aws-s3", "aws_s3_bucket": bucket, "aws_s3_region": "us-east-1",

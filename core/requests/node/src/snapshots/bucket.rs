@@ -10,9 +10,16 @@ use sys::{SavedSnapshot, SnapshotSchedule};
 use super::Archives;
 use crate::active::Active;
 
+const IN_STORAGE: &str = "the storage backend keeps its data at this place in the bucket, so a \
+    restore would delete the snapshots; choose another bucket, or a path_prefix outside the path of \
+    the storage backend";
+
 /// Creates the clients for the buckets of automatic snapshots.
 #[async_trait]
 pub trait SnapshotBuckets: Send + Sync {
+    /// Reports whether the storage backend would take the snapshots of a schedule for its entries.
+    fn is_in_storage(&self, schedule: &SnapshotSchedule) -> bool;
+
     /// Returns a client for the bucket of a schedule, or an error if its settings are invalid. Sends
     /// no request.
     async fn open(&self, schedule: &SnapshotSchedule) -> Result<Box<dyn SnapshotBucket>>;
@@ -32,6 +39,18 @@ pub trait SnapshotBucket: Send + Sync {
 }
 
 impl Archives {
+    fn is_in_storage(&self, schedule: &SnapshotSchedule) -> bool {
+        self.buckets.as_ref().is_some_and(|buckets| buckets.is_in_storage(schedule))
+    }
+
+    /// Checks a schedule that a client writes.
+    pub(super) async fn check_bucket(&self, schedule: &SnapshotSchedule) -> Result<()> {
+        if self.is_in_storage(schedule) {
+            return Err(Error::invalid(IN_STORAGE));
+        }
+        self.open_bucket(schedule).await.map(drop)
+    }
+
     pub(super) async fn open_bucket(
         &self,
         schedule: &SnapshotSchedule,
@@ -49,6 +68,10 @@ impl Archives {
         schedule: &SnapshotSchedule,
         bucket: &dyn SnapshotBucket,
     ) -> Result<SavedSnapshot> {
+        // A stored schedule keeps running, because it may be the only backup.
+        if self.is_in_storage(schedule) {
+            tracing::warn!(path_prefix = %schedule.path_prefix, "automatic snapshot: {IN_STORAGE}");
+        }
         let time = active.clock.now();
         let file = snapshot::temporary_file().map_err(Error::internal)?;
         let file = self.create_snapshot(active, file).await?;

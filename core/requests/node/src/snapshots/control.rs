@@ -50,7 +50,7 @@ impl Snapshots for NodeControl {
     }
 
     async fn check_bucket(&self, schedule: &SnapshotSchedule) -> Result<()> {
-        self.node()?.archives.open_bucket(schedule).await.map(drop)
+        self.node()?.archives.check_bucket(schedule).await
     }
 
     async fn check_folder(&self, schedule: &SnapshotSchedule) -> Result<()> {

@@ -1,0 +1,44 @@
+//! Detects a schedule whose snapshots the storage backend would take for its own entries.
+
+use config::Stanza;
+use node::{SnapshotSchedule, StorageType};
+
+/// Domains in which a bucket's name means the same bucket at every endpoint.
+const CLOUD_DOMAINS: [&str; 3] = [".amazonaws.com", ".core.windows.net", ".googleapis.com"];
+
+pub(super) fn is_in_storage(schedule: &SnapshotSchedule, storage: &Stanza) -> bool {
+    let setting = |name: &str| storage.settings.get(name).map_or("", String::as_str);
+    let has = |name: &str, value: &Option<String>| value.as_deref() == Some(setting(name));
+    let cloud = &schedule.cloud;
+    let (has_name, endpoint) = match (schedule.storage_type, storage.label.as_str()) {
+        (StorageType::AwsS3, "s3") => (has("bucket", &cloud.aws_s3_bucket), &cloud.aws_s3_endpoint),
+        (StorageType::GoogleGcs, "gcs") => {
+            (has("bucket", &cloud.google_gcs_bucket), &cloud.google_endpoint)
+        }
+        (StorageType::AzureBlob, "azure") => (
+            has("container", &cloud.azure_container_name)
+                && has("accountName", &cloud.azure_account_name),
+            &cloud.azure_endpoint,
+        ),
+        _ => return false,
+    };
+    let (root, folder) =
+        (setting("path").trim_matches('/'), schedule.path_prefix.trim_matches('/'));
+    // The S3 backend marks its own directories, and ignores all others.
+    let is_below =
+        storage.label != "s3" && (root.is_empty() || folder.starts_with(&format!("{root}/")));
+    has_name
+        && service(endpoint.as_deref().unwrap_or_default()) == service(setting("endpoint"))
+        && (folder == root || is_below)
+}
+
+/// Returns the host and port of an endpoint, or an empty text for the cloud's own service.
+fn service(endpoint: &str) -> String {
+    let rest = endpoint.split_once("://").map_or(endpoint, |(_, rest)| rest).to_ascii_lowercase();
+    let host = rest.split('/').next().unwrap_or_default();
+    let host = host.trim_end_matches(":443").trim_end_matches(":80");
+    match CLOUD_DOMAINS.iter().any(|domain| host.ends_with(domain)) {
+        true => String::new(),
+        false => host.replace("localhost", "127.0.0.1"),
+    }
+}
