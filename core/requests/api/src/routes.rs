@@ -251,6 +251,9 @@ impl Router {
         let mut request = head.request(&Bytes::new(), &self.settings.limits, &mut reservation)?;
         if head.path.trim_end_matches('/') == archive::RECOVER {
             request.data = head.query()?.into_data();
+        } else if let Ok(query) = head.query() {
+            request.data = query.into_data();
+            request.data.retain(|name, _| name == "reject_losses");
         }
         request.upload = Some(Arc::new(ArchiveUpload::new(body)));
         self.handle(request, reservation).await?.ok_or_else(|| self.no_active_node().into())

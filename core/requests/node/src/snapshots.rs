@@ -14,6 +14,7 @@ pub(crate) mod checksums;
 mod control;
 pub(crate) mod copy;
 pub(crate) mod folder;
+mod losses;
 mod recover;
 pub(crate) mod replace;
 mod save;

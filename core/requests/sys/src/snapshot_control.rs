@@ -24,6 +24,11 @@ pub trait Snapshots: Send + Sync {
     /// with the same seal.
     async fn check(&self, archive: Arc<File>, force: bool) -> Result<()>;
 
+    /// Returns warnings about the keys, credentials and leases that a restore would discard.
+    async fn losses(&self, _archive: Arc<File>) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+
     /// Returns the archive that replaces the data. It is a new one if the restored cluster must hold
     /// its work or its links.
     async fn prepare(&self, archive: Arc<File>, _is_test_copy: bool) -> Result<Arc<File>> {

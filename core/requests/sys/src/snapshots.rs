@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use logical::NodeAction;
-use sdk::{Context, Error, Flag, Nothing, Reply, Result, Routes, Writes};
+use sdk::{Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes, Writes};
+use serde::Deserialize;
 
 use crate::Services;
 
@@ -30,6 +31,13 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
     crate::recover::routes(routes);
 }
 
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct Restore {
+    /// In the query: whether the request fails if the snapshot lacks current keys, credentials or leases.
+    reject_losses: bool,
+}
+
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Mode {
     Own,
@@ -43,29 +51,40 @@ async fn save(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
     Ok(reply.edit(|response| response.archive = Some(archive)))
 }
 
-async fn restore_own(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply> {
-    restore(sys, cx, Mode::Own).await
+async fn restore_own(sys: &Services, cx: Context<'_>, input: Restore) -> Result<Reply> {
+    restore(sys, cx, input, Mode::Own).await
 }
 
-async fn restore_any(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply> {
-    restore(sys, cx, Mode::Any).await
+async fn restore_any(sys: &Services, cx: Context<'_>, input: Restore) -> Result<Reply> {
+    restore(sys, cx, input, Mode::Any).await
 }
 
-async fn restore_copy(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply> {
-    restore(sys, cx, Mode::TestCopy).await
+async fn restore_copy(sys: &Services, cx: Context<'_>, input: Restore) -> Result<Reply> {
+    restore(sys, cx, input, Mode::TestCopy).await
 }
 
 /// Receives and checks a snapshot archive. The node replaces its data only after the request is
 /// committed and audited, because the snapshot may contain other tokens and audit devices.
-async fn restore(sys: &Services, cx: Context<'_>, mode: Mode) -> Result<Reply> {
+async fn restore(sys: &Services, cx: Context<'_>, input: Restore, mode: Mode) -> Result<Reply> {
     let upload = cx.request.upload.as_ref();
     let upload = upload.ok_or_else(|| Error::invalid("the request contains no snapshot"))?;
     let archive = upload.file().await?;
     let snapshots = sys.control.snapshots();
     snapshots.check(Arc::clone(&archive), mode != Mode::Own).await?;
     let archive = snapshots.prepare(archive, mode == Mode::TestCopy).await?;
+    let losses = snapshots.losses(Arc::clone(&archive)).await?;
+    if input.reject_losses && !losses.is_empty() {
+        // The CLI recognizes the start of this text.
+        return Err(Error::invalid(format!("reject_losses is set: {}", losses.join(" "))));
+    }
+    let mut reply: Reply = Reply::none();
+    for loss in &losses {
+        // Other clients do not print the warnings of a response without a body.
+        tracing::warn!("restoring a snapshot: {loss}");
+        reply = reply.with_notice(loss);
+    }
     // The original of a test copy still has the later leases.
     let warning = (mode != Mode::TestCopy).then_some(crate::survivors::OF_RESTORE);
-    let reply: Reply = crate::survivors::warn(Reply::none(), warning);
+    let reply = crate::survivors::warn(reply, warning);
     Ok(reply.edit(|response| response.then = Some(NodeAction::Restore(archive))))
 }

@@ -1,5 +1,7 @@
 //! Tests of the guards of password rotations, snapshot schedules and restores.
 
+use std::{fs, process::Command};
+
 use client::{ApiRequest, Client};
 use serde_json::{Value, json};
 use testkit::{
@@ -10,8 +12,8 @@ use testkit::{
 
 use crate::{
     cluster::store::{Store, StoreKind},
-    snapshots::buckets::schedule,
-    support::TestServer,
+    snapshots::{buckets::schedule, run},
+    support::{FILE, TestServer, binary, one_recovery_key},
 };
 
 /// Sends a write that must return 204, and returns its warning.
@@ -99,5 +101,74 @@ async fn no_schedule_saves_among_the_entries_of_the_storage_backend() {
         assert_protects_storage(&root, path, at(BUCKET, rejected)).await;
         assert_eq!(notice(&root, path, at(BUCKET, accepted)).await, "");
         assert_eq!(notice(&root, path, at("other", rejected)).await, "");
+    }
+}
+
+/// Restores `a.snap` on a terminal. Returns whether the command has succeeded, and its output.
+async fn restore(server: &TestServer, token: &str, flags: &str, answer: &str) -> (bool, String) {
+    let (mut script, input) = (Command::new("script"), server.folder().join("answer"));
+    fs::write(&input, answer).unwrap();
+    let line = format!("\"$PROGRAM\" operator snapshot restore {flags} a.snap");
+    script.args(["-qec", &line, "/dev/null"]).current_dir(server.folder());
+    script.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("PROGRAM", binary());
+    script.env("STRONGROOM_ADDR", server.url()).env("STRONGROOM_TOKEN", token);
+    script.env("HOME", server.folder()).stdin(fs::File::open(input).unwrap());
+    let output = script.output().unwrap();
+    server.active().await;
+    (output.status.success(), String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_warns_of_replaced_recovery_keys() {
+    let key = "ab".repeat(32);
+    let seal = format!("seal \"static\" {{\n current_key_id = \"a\"\n current_key = \"{key}\"\n}}");
+    let server = TestServer::with_config(&format!("{FILE}\n{seal}\n")).await;
+    let keys = server.client(None).init(&one_recovery_key()).await.unwrap();
+    server.active().await;
+    let (token, root) = (&keys.root_token, server.client(Some(&keys.root_token)));
+    run(&server, token, &["save"], &server.folder().join("a.snap"));
+    root.write("sys/rotate", &json!({})).await.unwrap();
+    let (is_done, text) = restore(&server, token, "", "").await;
+    assert!(is_done && !text.contains("keys have changed"), "{text}");
+
+    let split = json!({"secret_shares": 1, "secret_threshold": 1});
+    let started = root.send(&ApiRequest::post("sys/rotate/recovery/init", split)).await.unwrap();
+    let share = json!({"key": keys.recovery_keys[0], "nonce": started.data().unwrap()["nonce"]});
+    root.write("sys/rotate/recovery/update", &share).await.unwrap();
+    for (flags, proceeds) in [("", false), ("-non-interactive", true)] {
+        let (is_done, text) = restore(&server, token, flags, "").await;
+        assert!(is_done == proceeds && text.contains("recovery keys have changed"), "{text}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_asks_before_it_discards_credentials_and_leases() {
+    let database = postgresql::Server::start().unwrap();
+    database.sql("CREATE ROLE admin SUPERUSER LOGIN PASSWORD 'first'; CREATE ROLE app").unwrap();
+    let (server, root, keys) = TestServer::unsealed(FILE).await;
+    root.write("sys/namespaces/team", &json!({})).await.unwrap();
+    notice(&root, "team/sys/mounts/db", json!({"type": "database"})).await;
+    connect(&root, "team/db/config/a", &database.address(), "admin").await;
+    let role = json!({"db_name": "a", "username": "app", "rotation_period": "1h"});
+    root.write("team/db/static-roles/app", &role).await.unwrap();
+    let role = json!({"db_name": "a", "creation_statements": r#"CREATE ROLE "{{name}}""#});
+    root.write("team/db/roles/new", &role).await.unwrap();
+    let change = async || {
+        notice(&root, "team/db/rotate-root/a", json!({})).await;
+        notice(&root, "team/db/rotate-role/app", json!({})).await;
+        root.read("team/db/creds/new").await.unwrap().unwrap();
+    };
+    change().await;
+    run(&server, &keys.root_token, &["save"], &server.folder().join("a.snap"));
+    let (is_done, text) = restore(&server, &keys.root_token, "", "").await;
+    assert!(is_done && !text.contains("lacks"), "{text}");
+
+    change().await;
+    for (answer, proceeds) in [("no\n", false), ("yes\n", true)] {
+        let (is_done, text) = restore(&server, &keys.root_token, "", answer).await;
+        assert_eq!(is_done, proceeds, "{text}");
+        for path in ["config/a", "static-roles/app", ""] {
+            assert!(text.contains(&format!("(at least 1: team/db/{path})")), "{text}");
+        }
     }
 }

@@ -2,12 +2,7 @@
 //!
 //! `operator raft snapshot …` are the names of the same commands in Vault.
 
-use std::{
-    collections::BTreeMap,
-    fs::File,
-    io::{self, IsTerminal},
-    path::Path,
-};
+use std::{collections::BTreeMap, fs::File, io, path::Path};
 
 use client::{ApiRequest, Method, Transfer};
 use serde_json::json;
@@ -21,7 +16,7 @@ use terminal::{
     show::{self, Document, table, text::printable},
 };
 
-use crate::{output_file::OutputFile, progress::Progress, session::Session};
+use crate::{output_file::OutputFile, progress::Progress, prompt, session::Session};
 
 mod recover;
 
@@ -160,9 +155,23 @@ fn restore(args: &Args) -> Outcome {
     let request = ApiRequest::new(Method::POST, format!("sys/storage/raft/{endpoint}"));
     let context = "Error installing the snapshot";
     let session = Session::open(args)?;
-    let progress = Progress::reading("Restoring the snapshot", &file);
-    let reply = session.transfer(context, &request, Transfer::Upload(&file))?;
-    drop(progress);
+    let send = |request: &ApiRequest| {
+        let _progress = Progress::reading("Restoring the snapshot", &file);
+        session.transfer(context, request, Transfer::Upload(&file))
+    };
+    let mut result = match prompt::can_confirm(args) {
+        true => send(&request.clone().query("reject_losses", "true")),
+        false => send(&request),
+    };
+    if let Err(Failure::Remote(text)) = &result
+        && let Some((_, losses)) = text.split_once("reject_losses is set: ")
+    {
+        out::warning(&format!("WARNING! {}", losses.trim()));
+        out::note("To keep the present state, first run \"strongroom operator snapshot save\".");
+        prompt::confirm()?;
+        result = send(&request);
+    }
+    let reply = result?;
     if let Some(notice) = reply.notice() {
         out::warning(&format!("WARNING! {notice}"));
     }
@@ -179,8 +188,7 @@ fn ask_for_test_copy(args: &Args) -> Outcome<bool> {
          database users of expired leases, rotates passwords, and deletes old automatic snapshots.\n\
          Choose with -test-copy or -test-copy=false.",
     );
-    if !io::stdin().is_terminal() || !io::stderr().is_terminal() || args.flags.is("non-interactive")
-    {
+    if !prompt::can_confirm(args) {
         return Ok(false);
     }
     out::note("Is this a test copy? Type \"yes\" or \"no\":");

@@ -31,6 +31,11 @@ impl Snapshots for NodeControl {
         node.archives.check_snapshot(&active, archive, force).await
     }
 
+    async fn losses(&self, archive: Arc<File>) -> Result<Vec<String>> {
+        let (node, active) = self.active()?;
+        node.archives.losses(&active, archive).await
+    }
+
     async fn prepare(&self, archive: Arc<File>, is_test_copy: bool) -> Result<Arc<File>> {
         let (node, active) = self.active()?;
         // The old data would serve again, beside the cluster that has taken over.

@@ -1,0 +1,203 @@
+//! Finds the keys, credentials and leases that the restore of a cluster's own snapshot discards.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs::File,
+    sync::Arc,
+    time::Duration,
+};
+
+use barrier::Barrier;
+use bytes::Bytes;
+use logical::Result;
+use serde_json::Value;
+use tokio::time::timeout;
+
+use super::{Archives, blocking};
+use crate::active::{Active, cluster_record};
+
+/// Maximum time for reading the present state. A slow storage must not prevent its restore.
+const READ_TIME_MAX: Duration = Duration::from_secs(5);
+/// Maximum number of storage keys that are listed below one prefix.
+const KEYS_MAX: usize = 10_000;
+/// Maximum number of paths in one warning.
+const NAMES_MAX: usize = 3;
+const RECOVERY_VERIFIER: &str = "core/recovery-verifier";
+
+/// The credentials that the server rotates in other systems: the type of the mount, the storage key
+/// or folder, the API path, and the JSON pointer to a field that each rotation changes.
+const CREDENTIALS: [(&str, &str, &str, &str, Loss); 5] = [
+    ("database", "config/", "config/", "/sent_passwords/0", Loss::Root),
+    ("database", "static-role/", "static-roles/", "/password", Loss::StaticRole),
+    ("aws", "config/root", "config/root", "/access_key", Loss::Root),
+    ("aws", "static-role/", "static-roles/", "/key/id", Loss::StaticRole),
+    ("ldap", "config", "config", "/bindpass", Loss::Root),
+];
+
+#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+enum Loss {
+    RecoveryKeys,
+    UnsealKeys,
+    Root,
+    StaticRole,
+    Lease,
+}
+
+/// A present storage entry that the snapshot should have too.
+struct Entry {
+    loss: Loss,
+    path: String,
+    /// JSON pointer to the compared field, or empty for the whole value.
+    field: &'static str,
+    /// `None` if only the existence of the entry counts.
+    digest: Option<Vec<u8>>,
+}
+
+/// Entries by their storage keys.
+type Entries = BTreeMap<String, Entry>;
+
+impl Archives {
+    /// Returns a warning for each kind of loss, or none for the snapshot of another cluster.
+    pub(super) async fn losses(&self, active: &Active, archive: Arc<File>) -> Result<Vec<String>> {
+        let mut entries = Entries::new();
+        let reading = read_present(active, self.protection.is_auto(), &mut entries);
+        let is_complete = timeout(READ_TIME_MAX, reading).await.is_ok();
+        let barrier = active.barrier.clone();
+        let (record, lost) = blocking(move || subtract(&archive, &barrier, entries)).await?;
+        if !cluster_record::is_of(&active.barrier, &record, &active.cluster) {
+            return Ok(Vec::new());
+        }
+        let mut paths = BTreeMap::<Loss, Vec<String>>::new();
+        for entry in lost.into_values() {
+            paths.entry(entry.loss).or_default().push(entry.path);
+        }
+        let mut warnings: Vec<_> = paths.iter().map(|(loss, it)| describe(*loss, it)).collect();
+        if !is_complete {
+            warnings.push("The search for newer credentials and leases has timed out.".to_owned());
+        }
+        Ok(warnings)
+    }
+}
+
+/// Collects the entries to compare. Skips unreadable ones, because a restore repairs corruption.
+async fn read_present(active: &Active, is_auto: bool, entries: &mut Entries) {
+    let barrier = &active.barrier;
+    let (key, loss) = match is_auto {
+        true => (RECOVERY_VERIFIER, Loss::RecoveryKeys),
+        false => (seal::SHAMIR_KEK, Loss::UnsealKeys),
+    };
+    entries.extend(read_entry(barrier, key.to_owned(), loss, String::new(), "").await);
+    let mut lease_folders = Vec::new();
+    for state in active.namespaces.loaded() {
+        let (prefix, routes) = (state.namespace.storage_prefix(), state.mounts.routes());
+        for mount in routes.all() {
+            let path = format!("{}{}", state.namespace.path, mount.path());
+            for (kind, stored, shown, field, loss) in CREDENTIALS {
+                if mount.record.kind != kind {
+                    continue;
+                }
+                let start = format!("{prefix}{}{stored}", mount.data_prefix());
+                for key in keys_at(barrier, &start).await {
+                    let path = format!("{path}{shown}{}", key.trim_start_matches(start.as_str()));
+                    entries.extend(read_entry(barrier, key, loss, path, field).await);
+                }
+            }
+            let creates_users = matches!(mount.record.kind.as_str(), "aws" | "database");
+            if mount.class == mount::MountClass::Secret
+                && (creates_users || mount.record.is_external)
+            {
+                lease_folders.push((format!("{prefix}{}{}", access::LEASES, mount.path()), path));
+            }
+        }
+    }
+    for (folder, path) in lease_folders {
+        for key in keys_at(barrier, &folder).await {
+            let path = path.clone();
+            entries.insert(key, Entry { loss: Loss::Lease, path, field: "", digest: None });
+        }
+    }
+}
+
+async fn read_entry(
+    barrier: &Barrier,
+    key: String,
+    loss: Loss,
+    path: String,
+    field: &'static str,
+) -> Option<(String, Entry)> {
+    let value = barrier.begin().peek(&key).await.ok()??;
+    Some((key, Entry { loss, path, field, digest: Some(digest(&value, field)?) }))
+}
+
+/// Returns the keys at any depth below a folder, or `start` itself if it is no folder.
+async fn keys_at(barrier: &Barrier, start: &str) -> Vec<String> {
+    let (mut open, mut keys) = (vec![(start.to_owned(), String::new())], Vec::new());
+    while keys.len() < KEYS_MAX
+        && let Some((key, after)) = open.pop()
+    {
+        if !key.ends_with('/') {
+            keys.push(key);
+        } else if let Ok(page) = barrier.list(&key, &after, 1000).await {
+            open.extend(page.keys.last().filter(|_| page.more).map(|it| (key.clone(), it.clone())));
+            open.extend(page.keys.iter().map(|name| (format!("{key}{name}"), String::new())));
+        }
+    }
+    keys
+}
+
+/// Returns the hash of a value or of its field, unless the field is empty.
+fn digest(value: &[u8], field: &str) -> Option<Vec<u8>> {
+    if field.is_empty() {
+        return Some(crypto::sha256(value).to_vec());
+    }
+    let record: Value = serde_json::from_slice(value).ok()?;
+    let text = record.pointer(field)?.as_str().filter(|text| !text.is_empty())?;
+    digest(text.as_bytes(), "")
+}
+
+/// Returns the cluster record of an archive, and the entries that it lacks or has with other values.
+fn subtract(
+    archive: &File,
+    barrier: &Barrier,
+    mut entries: Entries,
+) -> snapshot::Result<(Bytes, Entries)> {
+    let mut record = Bytes::new();
+    snapshot::read(archive, |key, value| {
+        let saved = |field: &str| digest(&barrier.decrypt_entry(&key, &value).ok()?, field);
+        if entries.get(&key).is_some_and(|it| it.digest.is_none() || it.digest == saved(it.field)) {
+            entries.remove(&key);
+        } else if key == cluster_record::CLUSTER {
+            record = value;
+        }
+        Ok(())
+    })?;
+    Ok((record, entries))
+}
+
+fn describe(loss: Loss, paths: &[String]) -> String {
+    let distinct: BTreeSet<&str> = paths.iter().map(String::as_str).collect();
+    let more = (distinct.len() > NAMES_MAX).then_some("...");
+    let names = Vec::from_iter(distinct.into_iter().take(NAMES_MAX).chain(more)).join(", ");
+    let list = format!("at least {}: {names}", paths.len());
+    let of_keys = |kind: &str, flag: &str| {
+        format!(
+            "The {kind} keys have changed since the snapshot. After the restore, only the keys of \
+             that time work. Replace them with \"strongroom operator rekey{flag}\"."
+        )
+    };
+    match loss {
+        Loss::RecoveryKeys => of_keys("recovery", " -target=recovery"),
+        Loss::UnsealKeys => of_keys("unseal", ""),
+        Loss::Root => format!(
+            "The snapshot lacks current root credentials ({list}). After rotate-root, no other \
+             copy exists. Reset them in the other system, and write them to these paths."
+        ),
+        Loss::StaticRole => format!(
+            "The snapshot lacks current credentials of static roles ({list}). Rotate or create \
+             these roles after the restore."
+        ),
+        Loss::Lease => format!(
+            "The snapshot lacks leases ({list}). After the restore, nothing revokes their users."
+        ),
+    }
+}
