@@ -22,6 +22,9 @@ use crate::{error::Error, self_init::script::Script};
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// Time for which the node of `initialize_first_node` looks for a cluster before it creates one.
 const SEARCH_TIME: Duration = Duration::from_secs(10);
+const NOT_LISTED_FIRST: &str = "the first retry_join block does not have the host of this node's \
+    cluster_addr and the port of its listener; if no node creates the cluster, set \
+    initialize_first_node to the node_id of one node";
 
 /// Reserves the initialization of a new server for the stanzas, even if they cannot run. Nobody
 /// watches such a server, so any client could otherwise take its root token.
@@ -50,7 +53,7 @@ fn usable_stanzas<'a>(config: &'a Config, node: &Node) -> Result<&'a [InitStanza
 }
 
 /// Returns the rule by which this node may create the cluster, or the reason why it only joins.
-fn founder_rule(config: &Config, node: &Node) -> Result<FounderRule, String> {
+async fn founder_rule(config: &Config, node: &Node) -> Result<FounderRule, String> {
     // On a shared storage, the HA lock chooses the node.
     let Some(id) = node.storage_node_id() else { return Ok(FounderRule::Named) };
     match &config.initialize_first_node {
@@ -59,15 +62,8 @@ fn founder_rule(config: &Config, node: &Node) -> Result<FounderRule, String> {
             Err(format!("initialize_first_node is {name:?}, and this node has the node_id {id:?}"))
         }
         Some(_) => Ok(FounderRule::Named),
-        None if first_join_address(config).is_none() || is_listed_first(config) => {
-            Ok(FounderRule::ListedFirst)
-        }
-        None => {
-            Err("the first retry_join block does not have the host of this node's cluster_addr \
-                     and the port of its listener; if no node creates the cluster, set \
-                     initialize_first_node to the node_id of one node"
-                .to_owned())
-        }
+        None if first_join_address(config).is_none() => Ok(FounderRule::ListedFirst),
+        None => rule_of_first_block(config).await.ok_or_else(|| NOT_LISTED_FIRST.to_owned()),
     }
 }
 
@@ -85,16 +81,21 @@ pub(crate) async fn run(node: &Node, config: &Config) -> Error {
     let (script, mut logged) = (Script::new(stanzas), String::new());
     let started = Instant::now();
     while !node.is_initialized() {
-        let rule = match founder_rule(config, node) {
+        let rule = match founder_rule(config, node).await {
             Ok(FounderRule::Named) if started.elapsed() < SEARCH_TIME => FounderRule::Search,
             Ok(rule) => rule,
             Err(reason) => {
-                leave_to_other_node(node, &reason);
-                break;
+                if reason != logged {
+                    leave_to_other_node(node, &reason);
+                    logged = reason;
+                }
+                // The DNS record of a new node may appear after its start.
+                sleep(RETRY_PAUSE).await;
+                continue;
             }
         };
         let attempt = async {
-            if rule == FounderRule::ListedFirst {
+            if rule.is_inferred() {
                 check_first_address(config).await.map_err(logical::Error::invalid)?;
             }
             node.initialize_itself(&script, rule).await
@@ -154,16 +155,26 @@ fn address_of(url: &str) -> Option<Address> {
         .ok()
 }
 
-/// Reports whether the first `retry_join` block has the host of `cluster_addr` and the port of a
+/// Returns a rule if the first `retry_join` block has the host of `cluster_addr` and the port of a
 /// listener. Raft needs a `cluster_addr` that leads to one node, whereas `api_addr` may be a load
-/// balancer. Names are not resolved, because a name of several nodes may give one address at a time.
-fn is_listed_first(config: &Config) -> bool {
-    let first = first_url(config).and_then(address_of);
-    let own = config.cluster_addr.as_deref().and_then(address_of);
-    let (Some(first), Some(own)) = (first, own) else { return false };
+/// balancer. Another name of the host needs further blocks, because a name of several nodes may give
+/// one address at a time.
+async fn rule_of_first_block(config: &Config) -> Option<FounderRule> {
+    let first = first_url(config).and_then(address_of)?;
+    let own = config.cluster_addr.as_deref().and_then(address_of)?;
     let has_port = |bind: &Bind| matches!(bind, Bind::Tcp(address) if address.port == first.port);
-    first.host.eq_ignore_ascii_case(&own.host)
-        && config.listeners.iter().any(|it| has_port(&it.bind))
+    if !config.listeners.iter().any(|it| has_port(&it.bind)) {
+        return None;
+    }
+    if first.host.eq_ignore_ascii_case(&own.host) {
+        return Some(FounderRule::ListedFirst);
+    }
+    if config.raft.as_ref()?.retry_join.len() == 1 {
+        return None;
+    }
+    let listed: Vec<SocketAddr> = lookup_host((first.host, 0)).await.ok()?.collect();
+    let mut addresses = lookup_host((own.host, 0)).await.ok()?;
+    addresses.any(|it| listed.contains(&it)).then_some(FounderRule::ListedByAlias)
 }
 
 /// Fails if the first `retry_join` block has a name for several nodes, such as a headless service of

@@ -206,7 +206,9 @@ async fn only_the_first_node_of_retry_join_creates_a_raft_cluster() {
     let setup = Setup::new().await;
     let addresses = [(); 3].map(|()| free_address());
     let block = |it: &String| format!("retry_join {{ leader_api_addr = \"http://{it}\" }}\n");
-    let blocks: String = addresses.iter().map(block).collect();
+    // The first node is listed by a name, and its `cluster_addr` has an IP address.
+    let blocks =
+        addresses.iter().map(block).collect::<String>().replacen("127.0.0.1", "localhost", 1);
     let storage = format!("storage \"raft\" {{\npath = \"{{folder}}/data\"\n{blocks}}}\n");
     let launch = |number: usize| setup.launch_at(addresses[number].clone(), &storage, STANZAS);
     let (first, second) = (launch(0), launch(1));
@@ -271,7 +273,7 @@ async fn an_address_that_other_nodes_may_share_creates_no_raft_cluster() {
     ];
     let founder = launch(&direct, &[&direct]);
     for node in &refused {
-        check_status(node, "set initialize_first_node").await;
+        check_status(node, "initialize_first_node").await;
         check_unfinished(node).await;
     }
     founder.logged(DONE).await;

@@ -17,10 +17,20 @@ const REMEDY: &str = "if this lasts and no cluster exists, name one node in init
 pub enum FounderRule {
     /// The first block leads only to this node, and all other nodes answer.
     ListedFirst,
+    /// Like `ListedFirst`, but the first block has another name than `cluster_addr`. No further block
+    /// may lead to this node, because the first name could then belong to several nodes.
+    ListedByAlias,
     /// The node only looks for an existing cluster, and creates none yet.
     Search,
     /// Nodes that do not answer are ignored, because they may start only after this one is ready.
     Named,
+}
+
+impl FounderRule {
+    /// Reports whether the order of the `retry_join` blocks has chosen this node.
+    pub fn is_inferred(self) -> bool {
+        matches!(self, Self::ListedFirst | Self::ListedByAlias)
+    }
 }
 
 /// The answer of one address to `sys/init`.
@@ -49,10 +59,13 @@ pub(super) async fn is_founder(node: &Node, rule: FounderRule) -> Result<bool> {
                 (Ok(Found::Initializing), _) => {
                     obstacle = Some(waiting(&address, "is about to initialize itself, too"));
                 }
-                (Ok(Found::Empty), FounderRule::ListedFirst) if index == 0 => {
+                (Ok(Found::Empty), _) if index == 0 && rule.is_inferred() => {
                     obstacle = Some(waiting(&address, "also leads to another node"));
                 }
-                (Err(error), FounderRule::ListedFirst) => obstacle = Some(error),
+                (Ok(Found::ThisNode), FounderRule::ListedByAlias) if index > 0 => {
+                    obstacle = Some(waiting(&address, "lists this node a second time"));
+                }
+                (Err(error), _) if rule.is_inferred() => obstacle = Some(error),
                 _ => {}
             }
         }
