@@ -41,12 +41,13 @@ enum Overlap {
 }
 
 impl Account {
-    /// Returns the account of a storage backend, if that is PostgreSQL or MySQL.
+    /// Returns the account of a storage backend, if that is MySQL, or PostgreSQL with a password.
     pub fn of_storage(kind: &str, settings: &BTreeMap<String, String>) -> Option<Self> {
         let setting = |name: &str| settings.get(name).map_or("", |value| trim(value));
         match kind {
             "postgresql" => {
-                let address = Address::of_postgresql_storage(setting("connection_url"))?;
+                let address = Address::of_postgresql_storage(setting("connection_url"))
+                    .filter(Address::has_storage_password)?;
                 Some(Self { user: address.user(&Details::default()), hosts: address.hosts })
             }
             "mysql" => {

@@ -80,6 +80,19 @@ impl Address {
         Some(address)
     }
 
+    /// Reports whether the PostgreSQL storage backend has any source of a password. Without one, it
+    /// uses a certificate or peer authentication, which a rotation does not affect.
+    pub(crate) fn has_storage_password(&self) -> bool {
+        let variable = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
+        !self.password.is_empty()
+            || ["passfile", "service"].into_iter().any(|name| self.parameters.contains_key(name))
+            || ["PGPASSWORD", "PGPASSFILE", "PGSERVICE"]
+                .into_iter()
+                .any(|it| variable(it).is_some())
+            || variable("HOME")
+                .is_some_and(|home| std::path::Path::new(&home).join(".pgpass").is_file())
+    }
+
     /// Parses `user:password@tcp(host:port)/database?name=value`.
     pub(crate) fn of_mysql(text: &str) -> Result<Self> {
         let (mut address, form) = (Self::default(), "{{username}}:{{password}}@tcp(HOST:3306)/");

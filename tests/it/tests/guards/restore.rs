@@ -70,6 +70,21 @@ async fn a_rotation_spares_the_storage_backend_and_warns_of_other_connections() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_storage_backend_without_a_password_prevents_no_rotation() {
+    let rules = "local all all trust\nhost data all all trust\nhost all all all scram-sha-256\n";
+    let database = postgresql::Server::start_with(&[("pg_hba.conf", rules)], &[]).unwrap();
+    database.sql("CREATE ROLE store SUPERUSER LOGIN PASSWORD 'first'").unwrap();
+    database.sql("CREATE DATABASE data").unwrap();
+    let url = format!("postgres://store@{}/data", database.address());
+    let stanza = format!("storage \"postgresql\" {{\n connection_url = \"{url}\"\n}}\n");
+    let (_server, root, _keys) = TestServer::unsealed(&stanza).await;
+    notice(&root, "sys/mounts/db", json!({"type": "database"})).await;
+    connect(&root, "db/config/store", &database.address(), "store").await;
+    assert_eq!(notice(&root, "db/rotate-root/store", json!({})).await, "");
+    assert!(!database.accepts("store", "first"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_rotation_spares_the_mysql_storage_backend() {
     let store = Store::start(StoreKind::Mysql).await;
     let (_server, root, _keys) = TestServer::unsealed(&store.stanza("storage")).await;
