@@ -91,6 +91,9 @@ async fn a_join_counts_the_leases_that_it_would_not_revoke() {
     shell.check(join, 1, &["deletes 4 lease(s) without revoking", REVOKE, in_team]);
     let login = "STRONGROOM_TOKEN=$(strongroom token create -policy=default -field=token)";
     shell.check(&format!("{login} {join}"), 1, &["could not count them"]);
+    let script = "STRONGROOM_TOKEN=$(strongroom token create -use-limit=2 -field=token) \
+                  strongroom operator replication join -yes s.AnotherToken";
+    shell.check(script, 2, &["without revoking", "not an activation token"]);
 
     shell.check(&format!("{REVOKE}; {in_team}"), 0, &[]);
     assert!(!shell.check(join, 1, &["Nothing was changed"]).err.contains("lease"));

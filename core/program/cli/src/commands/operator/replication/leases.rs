@@ -2,7 +2,7 @@
 
 use client::{ApiRequest, Reply};
 use serde_json::Value;
-use terminal::show::text::printable;
+use terminal::{args::Args, show::text::printable};
 
 use crate::session::Session;
 
@@ -21,7 +21,12 @@ struct Counter<'a> {
 }
 
 /// Returns the warning for a cluster that joins, unless it certainly has no such leases.
-pub(super) fn warning(session: &Session) -> Option<String> {
+pub(super) fn warning(args: &Args, session: &Session) -> Option<String> {
+    // Without a question, nobody can act on a count. Its requests could use up the token or the
+    // rate limit that the join of a script needs.
+    if ["yes", "output-curl-string", "output-policy"].iter().any(|flag| args.flags.is(flag)) {
+        return Some("It deletes any leases without revoking their credentials.".to_owned());
+    }
     let mut counter = Counter { session, requests: 0, is_complete: true };
     let (mut namespaces, mut commands, mut total) = (vec![String::new()], Vec::new(), 0);
     while let Some(namespace) = namespaces.pop() {

@@ -95,7 +95,8 @@ fn join(args: &Args) -> Outcome {
     let token = activation_token(args)?;
     let kind = chosen.unwrap_or_else(|| kind_of(&token));
     let (address, word) = (cluster.address(), kind.word());
-    let leases = leases::warning(&cluster.session).map(|it| format!("\n{it}")).unwrap_or_default();
+    let leases =
+        leases::warning(args, &cluster.session).map(|it| format!("\n{it}")).unwrap_or_default();
     confirm(
         args,
         &format!(
