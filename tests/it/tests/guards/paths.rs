@@ -74,6 +74,8 @@ async fn a_policy_write_shows_a_path_that_escapes_a_deny() {
     ] {
         assert_eq!(policy(&root, "p", patterns).await, "", "{patterns}");
     }
+    let too_long = format!("!kv/+/{} kv/shop/*", "a".repeat(512));
+    assert_eq!(policy(&root, "p", &too_long).await, "");
 }
 
 #[tokio::test]

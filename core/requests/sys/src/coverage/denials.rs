@@ -16,6 +16,10 @@ use crate::{
 const WARNINGS_MAX: usize = 3;
 /// Maximum number of descendant namespaces that are checked.
 const NAMESPACES_MAX: usize = 32;
+/// Length of the longest pattern that is checked. Each pair of rules copies its patterns.
+const PATTERN_BYTES_MAX: usize = 512;
+/// Maximum number of example paths for one denial. Each is compared with all exceptions.
+const EXAMPLES_MAX: usize = 128;
 /// The paths that each namespace has.
 const BUILT_IN: [&str; 3] = ["sys/", "auth/", "identity/"];
 
@@ -25,8 +29,9 @@ pub(crate) async fn warnings(sys: &Services, cx: &Context<'_>, name: &str) -> Re
     let record = sys.policies.get(cx.view, name, cx.now).await?;
     let compiled = record.filter(|it| it.text.contains("deny")).and_then(|it| compile(&it, cx.now));
     let Some((policy, acl)) = compiled else { return Ok(warnings) };
-    let grants: Vec<_> = policy.rules.iter().filter(|it| it.capabilities.allows_any()).collect();
-    let denials: Vec<_> = policy.rules.iter().filter(|it| it.capabilities.denies()).collect();
+    let rules = || policy.rules.iter().filter(|it| it.path.len() <= PATTERN_BYTES_MAX);
+    let grants: Vec<_> = rules().filter(|it| it.capabilities.allows_any()).collect();
+    let denials: Vec<_> = rules().filter(|it| it.capabilities.denies()).collect();
     let reaches_down =
         grants.iter().any(|it| is_unanchored(it)) && denials.iter().any(|it| is_built_in(it));
     let namespaces = if reaches_down { descendants(sys, cx).await? } else { Vec::new() };
@@ -61,9 +66,11 @@ fn outranked(acl: &Acl, denial: &Rule, grants: &[&Rule]) -> Option<String> {
         .iter()
         .filter_map(|grant| Some((&grant.path, overlap(&denial.path, &grant.path)?)))
         .partition(|(granted, common)| granted.as_str() == common.as_str());
-    let path = others.iter().map(|(_, common)| example(common)).find(|path| {
-        allows(acl, path) && exceptions.iter().all(|(granted, _)| overlap(granted, path).is_none())
-    })?;
+    let path =
+        others.iter().take(EXAMPLES_MAX).map(|(_, common)| example(common)).find(|path| {
+            allows(acl, path)
+                && exceptions.iter().all(|(granted, _)| overlap(granted, path).is_none())
+        })?;
     Some(format!(
         "Line {} denies {:?}, but the policy allows {path:?}, because another pattern has \
          priority. Deny that path without \"+\", or narrow the grant. \"strongroom policy explain \

@@ -171,6 +171,9 @@ impl Change<'_> {
                     _ => format!(" in the namespace /{}", namespace.path),
                 };
                 for rule in &policy.rules {
+                    if start.elapsed() > TIME_MAX {
+                        return Ok((denials, grants, false));
+                    }
                     budget::spend(1).await;
                     let Some(new) = self.uncovered(&acl, rule, prefix) else { continue };
                     let lost = if rule.capabilities.denies() { &mut denials } else { &mut grants };
