@@ -96,10 +96,11 @@ fn report_unknown(group: &str, words: &[String]) {
 fn warn_of_empty_limits(command: &Command, flags: &FlagValues) {
     for flag in command.all_flags().flatten() {
         let name = flag.name();
-        let is_limit = flag.kind == FlagType::Ttl
+        // An empty -wait is an error.
+        let is_limit = (flag.kind == FlagType::Ttl && name != "wait")
             || matches!((command.name, name), ("token create", "use-limit" | "role"));
         if is_limit && flags.text(name) == Some("") {
-            let effect = if name == "wrap-ttl" { "requests no wrapping" } else { "sets no limit" };
+            let effect = if name == "wrap-ttl" { "requests no wrapping" } else { "is ignored" };
             out::warning(&format!(
                 "WARNING! -{name} is empty, so it {effect}. Check for an unset shell variable."
             ));

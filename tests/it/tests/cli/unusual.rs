@@ -59,7 +59,7 @@ const FORMS: &[Case] = &[
     ok("token create -ttl= -use-limit=0x10 -wrap-ttl= -format=pretty", &["token_accessor"])
         .err(&["-ttl is empty", "-wrap-ttl is empty, so it requests no wrapping"]),
     ok("token create -role= -use-limit=", &["token_accessor"])
-        .err(&["-role is empty", "-use-limit is empty"]),
+        .err(&["-role is empty, so it is ignored", "-use-limit is empty"]),
     ok("token create -ttl= -ttl=1h -use-limit=0", &["token_accessor"]),
     fails(1, "operator rekey -init -pgp-keys=", &["-pgp-keys is empty"]),
     ok("login -method= -token-only root", &["root"]),
