@@ -88,7 +88,7 @@ async fn a_change_of_a_user_counts_the_tokens_that_stay_valid() {
 
 #[tokio::test]
 async fn the_deletion_of_a_role_counts_only_its_own_tokens() {
-    let (_server, root) = TestServer::dev().await;
+    let (server, root) = TestServer::dev().await;
     set(&root, "sys/namespaces/team", json!({})).await;
     set(&root, "team/sys/auth/approle", json!({"type": "approle"})).await;
     for name in ["app", "other", "other"] {
@@ -103,6 +103,14 @@ async fn the_deletion_of_a_role_counts_only_its_own_tokens() {
     set(&root, "team/sys/leases/revoke", json!({"lease_id": notice.rsplit(' ').next()})).await;
     let reply = delete(&root, "team/auth/approle/role/app").await;
     assert!(!reply.notice().unwrap().contains("lease revoke"), "{reply:?}");
+
+    let rules = r#"path "team/*" { capabilities = ["delete", "list", "sudo"] }
+        path "team/sys/leases/lookup/auth/approle/login/*" { capabilities = ["list"] }"#;
+    set(&root, "sys/policies/acl/no-sudo", json!({"policy": rules})).await;
+    set(&root, "auth/token/create", json!({"id": "no-sudo", "policies": ["no-sudo"]})).await;
+    let reply = delete(&server.client(Some("no-sudo")), "team/auth/approle/role/other").await;
+    assert_eq!(reply.status, 204);
+    assert!(!reply.notice().unwrap_or_default().contains("lease revoke"), "{reply:?}");
 
     set(&root, "auth/token/roles/jobs", json!({"allowed_policies": "default"})).await;
     set(&root, "auth/token/create/jobs", json!({})).await;

@@ -94,16 +94,16 @@ async fn find(request: &Authorized<'_>, view: &dyn View, prefix: &str) -> Option
     let (access, now) = (&request.identified.namespace().access, request.identified.now);
     let caller = request.identified.caller()?;
     let acl = access.policies.acl_of_caller(&PeekView(view), caller, now).await.ok()?;
-    let granted = acl.capabilities(&format!("sys/leases/lookup/{prefix}"));
-    if !(granted.contains(&"root") || (granted.contains(&"list") && granted.contains(&"sudo"))) {
+    let may_list = |folder: &str| {
+        let granted = acl.capabilities(&format!("sys/leases/lookup/{folder}"));
+        granted.contains(&"root") || (granted.contains(&"list") && granted.contains(&"sudo"))
+    };
+    if !may_list(prefix) {
         return None;
     }
     let mut sample = access.tokens.sample(view, &format!("{LEASES}{prefix}"), now).await.ok()?;
     // A policy may hide a folder below the prefix.
-    sample.tokens.retain(|(_, entry)| {
-        let granted = acl.capabilities(&format!("sys/leases/lookup/{}/", entry.path));
-        granted.contains(&"root") || granted.contains(&"list")
-    });
+    sample.tokens.retain(|(_, entry)| may_list(&format!("{}/", entry.path)));
     Some(sample)
 }
 
