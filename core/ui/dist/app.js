@@ -7056,6 +7056,7 @@ function roleStep({ mount, role, domain, key }) {
         key_type: key,
         ttl: "30d",
         max_ttl: "90d",
+        not_after_bound: "ttl-limited",
         issuer_ref: isDefault2 ? "default" : issuer
       });
     }
