@@ -212,12 +212,7 @@ fn confirm(args: &Args, consequences: &str) -> Outcome {
              changed.",
         ));
     }
-    out::note("Type \"yes\" to continue:");
-    let mut answer = String::new();
-    match stdin().read_line(&mut answer) {
-        Ok(_) if answer.trim().eq_ignore_ascii_case("yes") => Ok(()),
-        _ => Err(Failure::local("The command was not confirmed. Nothing was changed.")),
-    }
+    crate::prompt::confirm()
 }
 
 /// Prints the result of a change: a text, or the new state as JSON or YAML.
