@@ -208,14 +208,5 @@ fn lifted_restrictions(old: &Config, new: &Config, given: &Data) -> Option<Strin
         ("jwks_ca_pem", !old.jwks_ca_pem.is_empty() && !new.jwks_url.is_empty()),
         ("oidc_discovery_ca_pem", !old.oidc_discovery_ca_pem.is_empty() && has_discovery),
     ];
-    let is_omitted = |name: &str| given.get(name).is_none_or(serde_json::Value::is_null);
-    let lifted =
-        Vec::from_iter(set.into_iter().filter(|it| it.1 && is_omitted(it.0)).map(|it| it.0));
-    (!lifted.is_empty()).then(|| {
-        format!(
-            "A write replaces all fields, so these omitted restrictions were reset: {}. To keep \
-             them, repeat the write with their values.",
-            lifted.join(", ")
-        )
-    })
+    sdk::reset_warning(given, set)
 }

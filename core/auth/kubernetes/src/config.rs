@@ -188,14 +188,5 @@ fn lifted_restrictions(old: &Config, given: &Data) -> Option<String> {
         ("kubernetes_ca_cert", !old.kubernetes_ca_cert.is_empty()),
         ("disable_local_ca_jwt", old.disable_local_ca_jwt),
     ];
-    let is_omitted = |name: &str| given.get(name).is_none_or(serde_json::Value::is_null);
-    let lifted =
-        Vec::from_iter(set.into_iter().filter(|it| it.1 && is_omitted(it.0)).map(|it| it.0));
-    (!lifted.is_empty()).then(|| {
-        format!(
-            "A write replaces all fields, so these omitted restrictions were reset: {}. To keep \
-             them, repeat the write with their values.",
-            lifted.join(", ")
-        )
-    })
+    sdk::reset_warning(given, set)
 }

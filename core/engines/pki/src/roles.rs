@@ -108,8 +108,8 @@ async fn save(
         role.not_after.is_empty() && matches!(role.end_bound()?, NotAfterBound::Permit);
     if is_unbounded
         && role.max_ttl.0 > 0
-        && is_given(&cx, "max_ttl")
-        && !is_given(&cx, "not_after_bound")
+        && !sdk::is_omitted(&cx.request.data, "max_ttl")
+        && sdk::is_omitted(&cx.request.data, "not_after_bound")
     {
         warnings.push(format!(
             "max_ttl does not limit a request with not_after. To limit it, run \"strongroom patch \
@@ -134,25 +134,14 @@ async fn save(
     Ok(warnings.into_iter().fold(Reply::new(&role)?, Reply::with_warning))
 }
 
-/// Names the restrictions that a write has reset. The caller may not be allowed to read their values.
+/// Names the restrictions that a write has reset.
 fn reset_warning(cx: &Context<'_>, before: &Value, after: &Value) -> Option<String> {
-    let is_reset = |name: &&str| match *name {
-        // The default size follows the type.
-        "key_bits" if before.get("key_type") != after.get("key_type") => false,
-        name => !is_given(cx, name) && before.get(name) != after.get(name),
-    };
-    let names: Vec<&str> = RESTRICTIONS.iter().copied().filter(is_reset).collect();
-    (!names.is_empty()).then(|| {
-        format!(
-            "This write has reset the restrictions that it left out: {}. Set them again with \
-             \"strongroom patch {}{}\", which keeps all other fields.",
-            names.join(", "),
-            cx.mount.path,
-            cx.path
-        )
-    })
-}
-
-fn is_given(cx: &Context<'_>, parameter: &str) -> bool {
-    cx.request.data.get(parameter).is_some_and(|value| !value.is_null())
+    let changed = |name: &str| before.get(name) != after.get(name);
+    // The default size follows the type.
+    let names = RESTRICTIONS.iter().filter(|&&name| name != "key_bits" || !changed("key_type"));
+    let text = sdk::reset_warning(&cx.request.data, names.map(|&name| (name, changed(name))))?;
+    Some(format!(
+        "{text} \"strongroom patch {}{}\" keeps all other fields.",
+        cx.mount.path, cx.path
+    ))
 }

@@ -147,7 +147,7 @@ async fn write(_: &Ssh, cx: Context<'_>, mut input: Write) -> Result<Reply> {
     let names = other_fields.as_object().into_iter().flatten().map(|(name, _)| name.as_str());
     let mut reply = Reply::none().ignoring(&cx.request.data, &names.collect::<Vec<_>>(), why);
     if !input.fields.ca.default_critical_options.is_empty()
-        && is_omitted(&cx, "enforce_default_critical_options")
+        && sdk::is_omitted(&cx.request.data, "enforce_default_critical_options")
     {
         reply = reply.with_notice(
             "A client can remove default_critical_options by sending its own critical_options. To \
@@ -160,23 +160,11 @@ async fn write(_: &Ssh, cx: Context<'_>, mut input: Write) -> Result<Reply> {
     Ok(reply)
 }
 
-/// Names the restrictions that a write has reset. The caller may not be allowed to read their values.
+/// Names the restrictions that a write has reset.
 fn reset_warning(cx: &Context<'_>, before: &Role, after: &Role) -> Option<String> {
     let (old, new) = (json!(before), json!(after));
-    let names = RESTRICTIONS.iter().copied();
-    let names: Vec<&str> =
-        names.filter(|name| is_omitted(cx, name) && old.get(*name) != new.get(*name)).collect();
-    (before.key_type == after.key_type && !names.is_empty()).then(|| {
-        format!(
-            "This write has reset the restrictions that it left out: {}. To keep them, write the \
-             role again with all of its fields.",
-            names.join(", ")
-        )
-    })
-}
-
-fn is_omitted(cx: &Context<'_>, parameter: &str) -> bool {
-    cx.request.data.get(parameter).is_none_or(serde_json::Value::is_null)
+    let fields = RESTRICTIONS.iter().map(|&name| (name, old.get(name) != new.get(name)));
+    sdk::reset_warning(&cx.request.data, fields).filter(|_| before.key_type == after.key_type)
 }
 
 async fn delete(_: &Ssh, cx: Context<'_>, input: Named) -> Result<Reply> {

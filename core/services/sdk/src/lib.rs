@@ -19,6 +19,7 @@ pub mod http;
 mod ignored;
 mod lease;
 mod login;
+mod omitted;
 pub mod openapi;
 mod params;
 mod password;
@@ -53,6 +54,7 @@ pub use crate::{
         Accepted, AuthMethod, Lockout, LoginLimit, OldTokenParams, Subject, TokenChoice,
         TokenParams, Verdict, refuse_automation, session_data,
     },
+    omitted::{is_omitted, reset_warning},
     params::{
         Base64, Change, Changes, Cidr, DurationText, Input, Nothing, Object, Paging, PolicyNames,
         Seconds, Sensitive, SignedSeconds, refuse_parameters,

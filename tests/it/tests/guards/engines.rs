@@ -87,7 +87,7 @@ async fn a_partial_write_names_the_restrictions_that_it_resets() {
             assert_eq!(write(body).await, "", "{path}");
         }
         let said = write(partial.clone()).await;
-        assert!(said.contains("left out") && said.contains(field), "{path}: {said}");
+        assert!(said.contains("omitted") && said.contains(field), "{path}: {said}");
         assert_eq!(write(partial).await, "", "{path}");
     }
 }

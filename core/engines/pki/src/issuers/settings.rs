@@ -271,7 +271,7 @@ async fn update(
     }
     if resets_usage && after.usage.iter().any(|it| !before.usage.contains(it)) {
         reply = reply.with_warning(format!(
-            "This write left out usage, so the issuer has all usages again. Restrict it with \
+            "This write omitted usage, so the issuer has all usages again. Restrict it with \
              \"strongroom patch {folder}{} usage=...\", which keeps all other settings.",
             before.id
         ));

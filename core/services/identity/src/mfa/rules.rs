@@ -161,16 +161,7 @@ impl Settings {
             ("key_size", self.key_size > default.key_size),
             ("algorithm", self.algorithm != default.algorithm),
         ];
-        let is_omitted = |name: &str| given.get(name).is_none_or(serde_json::Value::is_null);
-        let lifted =
-            Vec::from_iter(set.into_iter().filter(|it| it.1 && is_omitted(it.0)).map(|it| it.0));
-        (!lifted.is_empty()).then(|| {
-        format!(
-            "A write replaces all fields, so these omitted restrictions were reset: {}. To keep \
-                 them, repeat the write with their values.",
-            lifted.join(", ")
-        )
-    })
+        sdk::reset_warning(given, set)
     }
 
     /// Returns a new key for an entity. The key is long enough even if an imported method asks for less.
