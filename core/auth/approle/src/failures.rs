@@ -6,9 +6,9 @@
 use std::{collections::HashSet, sync::Arc};
 
 use parking_lot::Mutex;
-use sdk::{Context, Lockout, Result, View};
+use sdk::View;
 
-use crate::{role::Role, secret::is_uuid};
+use crate::secret::is_uuid;
 
 /// Maximum number of failures that a mount remembers. A forgotten one only counts again.
 const REMEMBERED_MAX: usize = 4096;
@@ -39,15 +39,4 @@ impl CountedFailures {
         }));
         true
     }
-}
-
-/// Logs the lockout of a role, if the failure that was just counted causes one.
-pub(crate) async fn log_lockout(cx: &Context<'_>, role: &Role) -> Result<()> {
-    if Lockout::read_secret(cx, &role.role_id, true).await?.is_locked() {
-        let (mount, role) = (cx.mount.accessor.clone(), role.name.clone());
-        cx.view.on_commit(Box::new(move || {
-            tracing::warn!(%mount, %role, "a role is locked out after failed logins; see sys/locked-users");
-        }));
-    }
-    Ok(())
 }

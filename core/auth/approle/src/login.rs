@@ -11,7 +11,7 @@ use sdk::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AppRole, failures, network,
+    AppRole, network,
     role::{self, OpenRole, Role, checked_id},
     secret::{Secret, Secrets},
 };
@@ -64,10 +64,7 @@ pub(crate) async fn login(
     }
     // An expired secret ID is registered too, so that it does not count after its deletion.
     if approle.failures.register(cx.view, role_id, secret_id) && !is_known {
-        lockout.count_failure()?;
-        if let Some(open) = &open {
-            failures::log_lockout(&cx, &open.role).await?;
-        }
+        lockout.logged_as(open.map(|it| it.role.name.clone())).count_failure()?;
     }
     Ok(Verdict::refused(Code::InvalidRequest, "invalid role or secret ID"))
 }

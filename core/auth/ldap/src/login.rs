@@ -119,22 +119,10 @@ pub(crate) async fn login(
     }
     let Check::Correct(member) = &*check else {
         lockout.count_failure()?;
-        log_lockout(&cx, canonical).await?;
         return Ok(Verdict::refused(Code::InvalidRequest, REFUSAL));
     };
     lockout.reset()?;
     accept(cx, &question.directory.config, member).await
-}
-
-/// Logs the lockout of an existing user, if the failure that was just counted causes one.
-async fn log_lockout(cx: &Context<'_>, name: &str) -> Result<()> {
-    if Lockout::read(cx, name, true).await?.is_locked() {
-        let (mount, user) = (cx.mount.accessor.clone(), name.to_owned());
-        cx.view.on_commit(Box::new(move || {
-            tracing::warn!(%mount, ?user, "a user is locked out after failed logins; see sys/locked-users");
-        }));
-    }
-    Ok(())
 }
 
 /// Reports whether one of these names is locked out, as after an import or an upgrade.

@@ -42,29 +42,14 @@ pub(crate) async fn login(
     }
     let hash = user.as_ref().map(|user| user.password_hash.clone());
     let is_correct = *cx.compute((given.password, hash), password::verify).await?;
-    let exists = user.is_some();
     let Some(user) = user.filter(|_| is_correct) else {
         lockout.count_failure()?;
-        if exists {
-            log_lockout(&cx, &username).await?;
-        }
         return Ok(Verdict::refused(Code::InvalidRequest, "invalid username or password"));
     };
     lockout.reset()?;
     let metadata = [("username".to_owned(), username.clone())].into();
     let subject = Subject { metadata, ..Subject::named(&username) };
     Ok(user.token.accept(&cx, subject, Session { username }))
-}
-
-/// Logs the lockout of an existing user, if the failure that was just counted causes one.
-async fn log_lockout(cx: &Context<'_>, name: &str) -> Result<()> {
-    if Lockout::read(cx, name, true).await?.is_locked() {
-        let (mount, user) = (cx.mount.accessor.clone(), name.to_owned());
-        cx.view.on_commit(Box::new(move || {
-            tracing::warn!(%mount, ?user, "a user is locked out after failed logins; see sys/locked-users");
-        }));
-    }
-    Ok(())
 }
 
 impl AuthMethod for Userpass {

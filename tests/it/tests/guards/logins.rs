@@ -185,7 +185,7 @@ async fn only_different_wrong_secret_ids_lock_out_a_role_and_lockouts_are_logged
         }
     }
     assert_eq!(login(&valid).await, 403);
-    server.logged("a role is locked out").await;
-    server.logged("a user is locked out").await;
+    server.logged("sys/locked-users name=\"app\"").await;
+    server.logged("sys/locked-users name=\"ada\"").await;
     assert!(!server.log().contains("hidden-"));
 }

@@ -69,13 +69,15 @@ pub struct Lockout<'a> {
     key: String,
     name_hash: u64,
     hashed_name: Option<String>,
+    logged_name: Option<String>,
     failures: Option<Failures>,
 }
 
 impl<'a> Lockout<'a> {
     /// Reads the state of a name, which must be in the form in which the method looks up its users.
     pub async fn read(call: &Call<'a>, name: &str, user_exists: bool) -> Result<Self> {
-        Self::open(call, name, user_exists, USERS.key(name).is_err()).await
+        let lockout = Self::open(call, name, user_exists, USERS.key(name).is_err()).await?;
+        Ok(lockout.logged_as(user_exists.then(|| name.to_owned())))
     }
 
     /// Reads the state of a name that is part of the credentials, such as a role ID. The name stays
@@ -98,7 +100,13 @@ impl<'a> Lockout<'a> {
         };
         let stored = counters.get(&call.view.local(), &key).await?;
         let failures = stored.filter(|failures| failures.name_hash == name_hash);
-        Ok(Self { call: *call, counters, key, name_hash, hashed_name, failures })
+        Ok(Self { call: *call, counters, key, name_hash, hashed_name, logged_name: None, failures })
+    }
+
+    /// Sets the name with which a new lockout is logged. Without a name, nothing is logged.
+    #[must_use]
+    pub fn logged_as(self, logged_name: Option<String>) -> Self {
+        Self { logged_name, ..self }
     }
 
     /// Reports whether the login must be refused without a check of its credentials.
@@ -117,6 +125,16 @@ impl<'a> Lockout<'a> {
         let count = recent.map_or(0, |it| it.count).saturating_add(1);
         let failures =
             Failures { count, last: now, name_hash: self.name_hash, name: self.hashed_name };
+        if let Some(name) = self.logged_name.filter(|_| failures.locks(rules, now)) {
+            let mount = self.call.mount.accessor.clone();
+            self.call.view.on_commit(Box::new(move || {
+                tracing::warn!(
+                    ?name,
+                    %mount,
+                    "a user or role is locked out after failed logins; see sys/locked-users"
+                );
+            }));
+        }
         self.counters.put(&self.call.view.local(), &self.key, &failures)
     }
 
