@@ -130,6 +130,7 @@ async fn max_age_counts_from_the_login_also_for_tokens_that_the_user_creates() {
     let alias = json!({"name": "ada", "mount_accessor": accessor, "canonical_id": entity});
     root.write("identity/entity-alias", alias).await;
     let login = ada.read("auth/token/lookup-self").await["creation_time"].take();
+    // Creation times have whole seconds, and those of the children must differ from the login.
     tokio::time::sleep(std::time::Duration::from_secs(1)).await;
     let mut holder = ada;
     for (path, body) in

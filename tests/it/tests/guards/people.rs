@@ -1,7 +1,5 @@
 //! Guards of entities, MFA, OIDC issuers and the settings of auth methods.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 
 use crate::{
@@ -131,12 +129,8 @@ async fn an_enforcement_counts_the_users_that_it_locks_out() {
 async fn an_issuer_that_a_failover_would_change_causes_a_warning() {
     let ((_server, single), cluster) = tokio::join!(dev(), Cluster::start_steady_raft(3));
     let root = Api::of(cluster.nodes()[cluster.active().await].root.clone());
-    let has_standby = async {
-        while root.read("sys/ha-status").await["nodes"][1].is_null() {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), has_standby).await.unwrap();
+    let has_standby = async || !root.read("sys/ha-status").await["nodes"][1].is_null();
+    testkit::poll::until("a standby is listed", has_standby).await;
     for api in [&single, &root] {
         api.write("identity/oidc/key/k", json!({"algorithm": "ES256"})).await;
     }
