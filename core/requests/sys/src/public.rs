@@ -17,7 +17,7 @@ pub struct PublicEndpoint {
 
 /// The name of a handler in the HTTP layer.
 #[derive(Clone, Copy, Debug)]
-#[allow(missing_docs, reason = "the declarations below describe the handlers")]
+#[expect(missing_docs, reason = "the declarations below describe the handlers")]
 pub enum PublicHandler {
     Health,
     Init,
