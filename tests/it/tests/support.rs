@@ -392,6 +392,12 @@ impl TestServer {
         self.until("become active", active).await;
     }
 
+    /// Waits until exactly these seals are stored. `sys/seal-status` and the log name a seal earlier.
+    pub(crate) async fn has_seals(&self, root: &Client, names: &[&str]) {
+        let has_them = async |_: &Client| root.list("sys/seals").await.is_ok_and(|it| it == names);
+        self.until(&format!("have the seals {names:?}"), has_them).await;
+    }
+
     /// Waits until a condition is true. `what` completes the message "the server did not …".
     pub(crate) async fn until(&self, what: &str, done: impl AsyncFn(&Client) -> bool) {
         let client = self.client(None);

@@ -139,11 +139,7 @@ async fn migrate_from_shamir(service: &Service, kind: &str) {
     command.args(["operator", "unseal", "-migrate", &format!("-address={}", server.url())]);
     let output = command.arg(&keys.keys[0]).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let has_only_new_seal = async |_: &Client| {
-        let seals = root.read("sys/seals").await.ok().flatten();
-        seals.is_some_and(|seals| seals.data().unwrap()["keys"] == json!([kind]))
-    };
-    server.until("finish the migration", has_only_new_seal).await;
+    server.has_seals(&root, &[kind]).await;
     server.kill_and_restart().await;
     server.active().await;
     assert_secret(&root).await;

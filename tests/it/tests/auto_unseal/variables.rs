@@ -21,8 +21,9 @@ async fn a_variable_does_not_merge_two_seals_unnoticed() {
     let variables = vec![(KEY, key('3')), (KEY_OF_B, key('3'))];
     let mut server = TestServer::launch_at(free_address(), &format!("{FILE}{a}{b}"), "", variables);
     server.ready().await;
-    server.client(None).init(&one_recovery_key()).await.unwrap();
+    let keys = server.client(None).init(&one_recovery_key()).await.unwrap();
     server.logged(SHARED).await;
+    server.has_seals(&server.client(Some(&keys.root_token)), &["a", "b"]).await;
     server.stop();
 
     // The seal "b" now has the key of its stanza, although the ID of the key is the same.

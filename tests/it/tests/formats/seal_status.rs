@@ -28,12 +28,7 @@ async fn status(client: &Client) -> Value {
 async fn migrate(server: &TestServer, root: &Client, key: &str, seal: &str) {
     let reply = root.write("sys/unseal", &json!({"key": key, "migrate": true})).await.unwrap();
     assert_eq!(reply.member("type").unwrap(), seal);
-    has_seals(server, root, &[seal]).await;
-}
-
-async fn has_seals(server: &TestServer, root: &Client, names: &[&str]) {
-    let has_them = async |_: &Client| root.list("sys/seals").await.is_ok_and(|it| it == names);
-    server.until(&format!("have the seals {names:?}"), has_them).await;
+    server.has_seals(root, &[seal]).await;
 }
 
 /// The expected values are those of Vault 2.0.1 with the seal `transit`.
@@ -62,12 +57,12 @@ async fn a_snapshot_from_before_a_migration_keeps_the_new_seal() {
 
     restore(&root, FORCE, &snapshot).await.check().unwrap();
     assert_eq!(status(&root).await[0], "static");
-    has_seals(&server, &root, &["shamir", "static"]).await;
+    server.has_seals(&root, &["shamir", "static"]).await;
     server.restart().await;
     server.active().await;
     // The keys of the operators are unseal keys again, until they remove the Shamir seal.
     assert_eq!(status(&root).await, json!(["static", false, false]));
     root.delete("sys/seals/shamir").await.unwrap();
-    has_seals(&server, &root, &["static"]).await;
+    server.has_seals(&root, &["static"]).await;
     assert_eq!(status(&root).await, json!(["static", true, false]));
 }

@@ -59,11 +59,7 @@ impl Fixture {
 
     /// Waits until the server has exactly these seals.
     async fn has_seals(&self, names: &[&str]) {
-        let has_them = async |_: &Client| {
-            let seals = self.root.read("sys/seals").await.unwrap().unwrap();
-            seals.data().unwrap()["keys"] == json!(names)
-        };
-        self.server.until(&format!("have the seals {names:?}"), has_them).await;
+        self.server.has_seals(&self.root, names).await;
     }
 
     /// Restarts the server, which unseals itself.

@@ -81,13 +81,11 @@ async fn a_shamir_source_moves_to_a_server_with_a_kms() {
         let body = json!({ "key": key, "migrate": true });
         server.client(None).write("sys/unseal", &body).await.unwrap();
     }
-    let has_moved = async |client: &client::Client| {
-        client.seal_status().await.is_ok_and(|status| status.kind == "transit")
-    };
-    server.until("change the seal", has_moved).await;
+    let root = server.client(Some(&vault.keys.root_token));
+    server.has_seals(&root, &["transit"]).await;
     server.restart().await;
     server.active().await;
-    server.client(Some(&vault.keys.root_token)).read("kv/a").await.unwrap();
+    root.read("kv/a").await.unwrap();
 }
 
 #[tokio::test]
