@@ -14,6 +14,7 @@
 
 mod allocator;
 mod available;
+mod compared;
 mod conditions;
 #[cfg(feature = "consul")]
 mod consul_service;

@@ -69,9 +69,8 @@ fn log_start(config: &Config, commit: &str) {
 async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Result {
     let generated = dev_config(options)?;
     let (config, log) = load_config_and_start_log(options, generated.as_ref())?;
-    let open_files = process::prepare(&config);
-    let (telemetry, mut signals) = (Telemetry::start()?, Signals::listen()?);
-    let upkeep = telemetry.upkeep();
+    let (open_files, telemetry) = (process::prepare(&config), Telemetry::start()?);
+    let (mut signals, upkeep) = (Signals::listen()?, telemetry.upkeep());
     systemd::starting();
     diagnostics::start(telemetry.clone())?;
     // Listeners come before the storage: a wrong address or certificate must not leave it open.
@@ -112,6 +111,7 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
         seals: config.seals.clone().into(),
         renewals: Renewals::start(&config),
         started_with: &config,
+        in_effect: config.clone().into(),
     };
     let registrations = Registrations::start(&config, &node);
     let outcome = run_until_stop(&node, storage.as_ref(), signals, &reload).await;

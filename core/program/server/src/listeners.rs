@@ -7,7 +7,7 @@ use api::{
     Server, SharedState,
 };
 use cluster::PeerTransport;
-use config::Config;
+use config::{Config, ListenerStanza};
 
 use crate::{
     error::{Error, Result},
@@ -73,8 +73,12 @@ pub(crate) async fn bind(
 }
 
 /// Reloads the certificates of the listeners. With a new configuration, also applies its TLS
-/// settings, and warns of the changes that need a restart.
-pub(crate) fn reload(servers: &[Server], config: Option<&Config>) {
+/// settings, records them in `in_effect`, and warns of the changes that need a restart.
+pub(crate) fn reload(
+    servers: &[Server],
+    config: Option<&Config>,
+    in_effect: &mut [ListenerStanza],
+) {
     let mut stanzas: Vec<_> = config.iter().flat_map(|config| &config.listeners).collect();
     for server in servers {
         let Some(running) = server.settings() else { continue };
@@ -82,7 +86,10 @@ pub(crate) fn reload(servers: &[Server], config: Option<&Config>) {
         let found = stanzas.iter().position(|stanza| stanza.bind == running.bind);
         let new = found.map(|index| ListenerSettings::from(stanzas.remove(index)));
         let reloaded = match new.as_ref().and_then(|new| new.tls.as_ref()) {
-            Some(settings) => server.replace_tls(settings),
+            Some(settings) => server.replace_tls(settings).map(|()| {
+                let stanzas = in_effect.iter_mut().filter(|it| it.bind == running.bind);
+                stanzas.filter_map(|it| it.tls.as_mut()).for_each(|tls| tls.clone_from(settings));
+            }),
             None => server.reload(),
         };
         if let Err(error) = reloaded {

@@ -9,6 +9,7 @@ use plugin_host::{ProviderKind, Runtime};
 use tokio::sync::Mutex;
 
 use crate::{
+    compared,
     dev::DevConfig,
     error::{Error, Result},
     key_vault::Renewals,
@@ -37,6 +38,8 @@ pub(crate) struct Reload<'s> {
     pub(crate) renewals: Renewals,
     /// Configuration with which the server has started.
     pub(crate) started_with: &'s Config,
+    /// The same configuration with the TLS settings and external plugins that reloads have applied.
+    pub(crate) in_effect: parking_lot::Mutex<Config>,
 }
 
 impl Reload<'_> {
@@ -52,7 +55,8 @@ impl Reload<'_> {
         if let Some(loaded) = config {
             self.renewals.reload(&loaded.config).await;
         }
-        listeners::reload(self.servers, config.map(|loaded| &loaded.config));
+        let config = config.map(|loaded| &loaded.config);
+        listeners::reload(self.servers, config, &mut self.in_effect.lock().listeners);
         let is_applied = match loaded {
             Some(Ok(loaded)) => self.apply(&loaded).await,
             Some(Err(error)) => {
@@ -61,6 +65,7 @@ impl Reload<'_> {
             }
             None => true,
         };
+        compared::update(self.node, &self.in_effect.lock());
         let refused = (!is_applied).then(|| Fault::RELOAD.because(REFUSED));
         self.node.report("reload", Vec::from_iter(refused));
         tracing::info!("configuration reload finished");
@@ -86,6 +91,8 @@ impl Reload<'_> {
         let programs = programs.unwrap_or_else(|error| Err(error.to_string()));
         if let Err(error) = &programs {
             tracing::error!(error, "cannot reload the external plugins, keeping the previous ones");
+        } else {
+            self.in_effect.lock().programs.clone_from(&config.programs);
         }
         self.replace_providers(config).await && audit.is_ok() && programs.is_ok()
     }

@@ -72,6 +72,7 @@ async fn start(
     let OpenedStorage { storage, ha_lock } = opened;
     let lock = open_lock(plugins, config, storage.as_ref(), ha_lock).await?;
     let layers = layers(config, storage.capabilities().clustered);
+    let compared = crate::compared::at_start(config, &storage.capabilities());
     let stack = stack(storage, &layers);
     let protection = Protection::new(seals::open(plugins, config).await?);
     let settings = NodeSettings {
@@ -80,6 +81,7 @@ async fn start(
         programs: Some(Arc::new(programs.clone())),
         ..settings(config, plugins, metrics(config, telemetry))
     };
+    settings.compared.store(Arc::new(compared));
     let components = NodeComponents {
         storage: stack.storage(),
         cache: stack.cache().cloned(),
@@ -220,6 +222,7 @@ pub fn settings(config: &Config, plugins: &Arc<Runtime>, metrics: RenderMetrics)
             raw: config.raw_storage_endpoint,
             introspection: config.introspection_endpoint,
         },
+        compared: Arc::default(),
         sanitized_config: sanitized(config),
         plugins: plugins::describe(plugins),
         log: Some(Arc::new(ProcessLog)),
@@ -237,7 +240,7 @@ fn metrics(config: &Config, telemetry: &Telemetry) -> RenderMetrics {
 }
 
 /// Completes the configured rules for locking out users with the default values.
-fn lockout_defaults(configured: &config::UserLockout) -> node::LockoutDefaults {
+pub(crate) fn lockout_defaults(configured: &config::UserLockout) -> node::LockoutDefaults {
     let default = logical::LockoutRules::default();
     let rules = |stanza: &config::LockoutStanza| logical::LockoutRules {
         threshold: stanza.threshold.unwrap_or(default.threshold),

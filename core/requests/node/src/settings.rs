@@ -1,7 +1,8 @@
 //! The settings of a node from the configuration file.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
+use arc_swap::ArcSwap;
 use async_trait::async_trait;
 use audit::{DeclaredDevice, DeviceRestrictions};
 use logical::{Data, Error, Raw, Result};
@@ -67,6 +68,8 @@ pub struct NodeSettings {
     pub rotation_guard: Option<Arc<dyn crate::RotationGuard>>,
     /// Settings of the `sys/` endpoints.
     pub sys: SysSettings,
+    /// The effective values of the settings that nodes compare, by name. A reload replaces them.
+    pub compared: Arc<ArcSwap<BTreeMap<String, String>>>,
     /// The configuration without its secrets, as reported by `sys/config/state/sanitized`.
     pub sanitized_config: Data,
     /// Renders the response of `sys/metrics`.

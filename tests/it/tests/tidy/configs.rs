@@ -2,8 +2,11 @@
 
 use config::Config;
 
-use super::{assert_none, files};
+use super::{assert_none, files, read};
 use crate::support::repository;
+
+/// The module that declares which settings are compared. It names each field, used or not.
+const COMPARED: &str = "core/program/server/src/compared";
 
 #[test]
 fn example_configurations_load() {
@@ -28,6 +31,7 @@ fn each_field_of_the_configuration_is_used() {
     let (definitions, users): (Vec<_>, Vec<_>) = files(".rs")
         .into_iter()
         .filter(|file| file.path.starts_with("core/") && !file.is_test())
+        .filter(|file| !file.path.starts_with(COMPARED))
         .partition(|file| file.path.starts_with("core/base/config/"));
     let mut complaints = Vec::new();
     for file in definitions {
@@ -45,6 +49,27 @@ fn each_field_of_the_configuration_is_used() {
         }
     }
     assert_none(complaints);
+}
+
+/// A pattern with `..` would let a new setting compile without a declaration.
+#[test]
+fn the_declaration_of_compared_settings_skips_no_field() {
+    for ending in [".rs", "/listener.rs"] {
+        let code: String = read(&format!("{COMPARED}{ending}")).split_whitespace().collect();
+        assert!(!code.contains("..}"), "{COMPARED}{ending} must name each field");
+    }
+    let declaration = read(&format!("{COMPARED}.rs"));
+    for stanza in ["Lockout", "Seal", "Audit", "Plugin"] {
+        let line =
+            declaration.lines().find(|it| it.contains(&format!("`{stanza}Stanza`"))).unwrap();
+        let code = read(&format!("core/base/config/src/{}.rs", stanza.to_lowercase()));
+        let (_, body) = code.split_once(&format!("pub struct {stanza}Stanza {{")).unwrap();
+        let lines = body.lines().take_while(|it| *it != "}");
+        for (field, _) in lines.filter_map(|it| it.strip_prefix("    pub ")?.split_once(':')) {
+            let is_named = field == "location" || line.contains(&format!("`{field}`"));
+            assert!(is_named, "{COMPARED}.rs must declare {stanza}Stanza::{field}");
+        }
+    }
 }
 
 /// Reports whether Rust source code reads a struct field, as `.field` or in a pattern `Owner {

@@ -84,6 +84,7 @@ pub(super) async fn node(
         snapshot_buckets: None,
         rotation_guard: None,
         sys: SysSettings::default(),
+        compared: Arc::default(),
         sanitized_config: Data::new(),
         metrics: Arc::new(|format| Raw {
             status: 200,

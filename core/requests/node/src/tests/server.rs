@@ -162,6 +162,7 @@ impl Server {
             snapshot_buckets: None,
             rotation_guard: None,
             sys: SysSettings::default(),
+            compared: Arc::default(),
             sanitized_config: Data::new(),
             metrics: Arc::new(|_| Raw {
                 status: 200,
