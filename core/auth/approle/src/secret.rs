@@ -141,8 +141,8 @@ impl<'a> Secrets<'a> {
     }
 
     fn put(&self, hash: &str, secret: &Secret) -> Result<()> {
-        let key = self.key(hash);
-        self.view.put(&key, sdk::encode(&key, secret)?)
+        let view: &dyn View = &self.view;
+        view.put_record(&self.key(hash), secret)
     }
 
     fn key(&self, hash: &str) -> String {

@@ -32,6 +32,7 @@ pub mod path;
 mod pattern;
 mod prefix_view;
 mod program;
+pub mod record;
 mod request;
 mod response;
 #[cfg(any(test, feature = "testing"))]

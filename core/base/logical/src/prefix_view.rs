@@ -103,6 +103,10 @@ impl View for PrefixView<'_> {
         self.inner.list(&self.key(prefix), after, limit).await
     }
 
+    fn seen(&self, key: &str) -> Option<Bytes> {
+        self.inner.seen(&self.key(key))
+    }
+
     fn put(&self, key: &str, value: Bytes) -> Result<()> {
         self.inner.put(&self.writable_key(key)?, value)
     }

@@ -81,6 +81,10 @@ impl View for Memory {
         Ok(Page { keys: names.into_iter().take(limit).collect(), more })
     }
 
+    fn seen(&self, key: &str) -> Option<Bytes> {
+        lock(&self.entries).get(key).cloned()
+    }
+
     fn put(&self, key: &str, value: Bytes) -> Result<()> {
         lock(&self.entries).insert(key.to_owned(), value);
         Ok(())

@@ -46,7 +46,13 @@ pub trait View: Send + Sync {
     /// `limit` names after `after`, in byte order. A `limit` of 0 returns all names.
     async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Page>;
 
-    /// Sets the value of a storage key.
+    /// Returns the value that this transaction has written, or has read with [`get`](Self::get).
+    /// Never reads the storage.
+    fn seen(&self, _key: &str) -> Option<Bytes> {
+        None
+    }
+
+    /// Sets the value of a storage key. For a JSON record, use `put_record`.
     fn put(&self, key: &str, value: Bytes) -> Result<()>;
 
     /// Deletes a storage key.

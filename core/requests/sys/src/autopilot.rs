@@ -42,7 +42,7 @@ struct ConfigChanges {
 }
 
 /// The settings as responses and the storage have them, with durations such as `10s`.
-#[derive(JsonSchema, Serialize)]
+#[derive(Deserialize, JsonSchema, Serialize)]
 struct ConfigText {
     /// Whether to remove failed members.
     cleanup_dead_servers: bool,
@@ -58,7 +58,7 @@ struct ConfigText {
     server_stabilization_time: String,
 }
 
-#[derive(Serialize)]
+#[derive(Deserialize, Serialize)]
 struct StoredConfig {
     #[serde(flatten)]
     config: ConfigText,
@@ -117,7 +117,7 @@ impl AutopilotConfig {
     fn write(&self, view: &dyn View) -> Result<()> {
         let cleanup_dead_servers_value = if self.cleanup_dead_servers { 1 } else { 2 };
         let stored = StoredConfig { config: self.text(), cleanup_dead_servers_value };
-        view.put(KEY, serde_json::to_vec(&stored).map_err(Error::internal)?.into())
+        view.put_record(KEY, &stored)
     }
 
     /// Applies autopilot settings from a request or from the storage. Zero restores the default.

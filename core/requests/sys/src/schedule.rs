@@ -110,8 +110,7 @@ impl SnapshotSchedule {
             }
         }
         view.put(LAST_CHANGED, name.to_owned().into())?;
-        let stored = serde_json::to_vec(self).map_err(Error::internal)?;
-        view.put(&format!("{FOLDER}{name}"), stored.into())
+        view.put_record(&format!("{FOLDER}{name}"), self)
     }
 
     /// Deletes a schedule and its history.

@@ -1,6 +1,5 @@
 //! Reads and writes storage records as JSON.
 
-use bytes::Bytes;
 use logical::{Result, View};
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -16,7 +15,10 @@ pub(crate) async fn get<T: DeserializeOwned>(view: &dyn View, key: &str) -> Resu
 }
 
 /// Writes a record to the storage as JSON.
-pub(crate) fn put<T: Serialize>(view: &dyn View, key: &str, record: &T) -> Result<()> {
-    let bytes = serde_json::to_vec(record).map_err(logical::Error::internal)?;
-    view.put(key, Bytes::from(bytes))
+pub(crate) fn put<T: Serialize + DeserializeOwned>(
+    view: &dyn View,
+    key: &str,
+    record: &T,
+) -> Result<()> {
+    view.put_record(key, record)
 }

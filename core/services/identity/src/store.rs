@@ -33,8 +33,7 @@ pub(crate) async fn get<T: Record>(view: &dyn View, folder: &str, id: &str) -> R
 
 /// Writes the record with an ID.
 pub(crate) fn put<T: Record>(view: &dyn View, folder: &str, id: &str, record: &T) -> Result<()> {
-    let key = format!("{folder}{id}");
-    view.put(&key, sdk::encode(&key, record)?)
+    view.put_record(&format!("{folder}{id}"), record)
 }
 
 /// Deletes the record with an ID.

@@ -48,6 +48,10 @@ impl View for NamespaceView<'_> {
         self.barrier.list(&self.key(prefix), after, limit).await
     }
 
+    fn seen(&self, key: &str) -> Option<Bytes> {
+        self.barrier.seen(&self.key(key))
+    }
+
     fn put(&self, key: &str, value: Bytes) -> Result<()> {
         self.barrier.put(&self.key(key), value)
     }

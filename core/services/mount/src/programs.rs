@@ -32,7 +32,7 @@ pub async fn registered(root: &dyn View, kind: ProgramKind, name: &str) -> Resul
 pub fn store(root: &dyn View, kind: ProgramKind, name: &str, all: &[Program]) -> Result<()> {
     match all {
         [] => root.delete(&key(kind, name)),
-        all => root.put(&key(kind, name), serde_json::to_vec(all).map_err(Error::internal)?.into()),
+        all => root.put_record(&key(kind, name), &all.to_vec()),
     }
 }
 

@@ -7,7 +7,7 @@ use logical::{Error, Result, View};
 use crate::{
     Mount, MountClass, MountTable,
     enable::{MOUNT_PATH_MAX, is_reserved},
-    table::put_record,
+    table::update_record,
 };
 
 /// Maximum number of earlier paths that the record of a mount keeps.
@@ -56,7 +56,7 @@ impl MountTable {
         record.moved_micros = (mount.class == MountClass::Auth).then_some(now_micros);
         let kind = catalog.of(mount.class, &record);
         let moved: Arc<Mount> = Arc::new(mount.with_record(record, kind, self.system));
-        put_record(view, moved.class, &moved.record)?;
+        update_record(view, moved.class, &moved.record).await?;
         self.commit(view, routes.replaced(from, Some(moved)))
     }
 }

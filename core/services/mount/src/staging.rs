@@ -16,7 +16,7 @@ use crate::{
     enable::{MOUNTS_MAX, is_reserved},
     mount::data_prefix,
     start_purge,
-    table::{put_record, record_key},
+    table::{put_record, record_key, update_record},
 };
 
 /// Type of a staging mount. An older release shows it as an unusable mount at a path of its own.
@@ -118,7 +118,7 @@ impl MountTable {
         let (catalog, routes) = (self.catalog()?, self.begin(view).await?);
         let Some(mount) = routes.at(path).filter(|it| it.record.is_held) else { return Ok(()) };
         let record = MountRecord { is_held: false, ..mount.record.clone() };
-        put_record(view, mount.class, &record)?;
+        update_record(view, mount.class, &record).await?;
         let kind = catalog.of(mount.class, &record);
         let released = Arc::new(mount.with_record(record, kind, self.system));
         self.commit(view, routes.replaced(path, Some(released)))

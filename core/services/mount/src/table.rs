@@ -240,7 +240,18 @@ impl MountTable {
 }
 
 pub(crate) fn put_record(view: &dyn View, class: MountClass, record: &MountRecord) -> Result<()> {
-    view.put(&record_key(class, &record.uuid), record.encode()?)
+    view.put_record(&record_key(class, &record.uuid), record)
+}
+
+/// Stores the changed record of a mount. The table in memory lacks the fields of newer releases, so
+/// this reads the stored record first.
+pub(crate) async fn update_record(
+    view: &dyn View,
+    class: MountClass,
+    record: &MountRecord,
+) -> Result<()> {
+    Error::unless_damaged(view.get(&record_key(class, &record.uuid)).await)?;
+    put_record(view, class, record)
 }
 
 /// Returns the storage key of a mount record.

@@ -6,7 +6,7 @@ use logical::{Error, Result, View};
 
 use crate::{
     IssuedTokens, Lockout, Mount, MountClass, MountRecord, MountTable, enable::check_visibility,
-    table::put_record, ttl,
+    table::update_record, ttl,
 };
 
 #[cfg(test)]
@@ -96,7 +96,7 @@ impl MountTable {
             let kind = catalog.of(mount.class, &record);
             mount.with_record(record, kind, self.system)
         };
-        put_record(view, next.class, &next.record)?;
+        update_record(view, next.class, &next.record).await?;
         self.commit(view, routes.replaced(mount.path(), Some(Arc::new(next))))?;
         Ok(warnings)
     }

@@ -69,6 +69,10 @@ impl View for TransactionView<'_> {
         }
     }
 
+    fn seen(&self, key: &str) -> Option<Bytes> {
+        self.0.seen(key)
+    }
+
     fn put(&self, key: &str, value: Bytes) -> Result<()> {
         self.0.put(key, value);
         Ok(())

@@ -11,7 +11,10 @@ use std::{
 };
 
 use arc_swap::ArcSwap;
-use logical::{Code, Error, Result, View};
+use logical::{
+    Code, Error, Result, View,
+    record::{keep_unknown, recode},
+};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{Config, Kind, Limit, Place, Quota, RateDecision, Record, index::Index, rate::Clients};
@@ -156,7 +159,8 @@ impl Quotas {
                 "the server has the maximum of {QUOTAS_MAX} {kind} quotas; delete one first"
             )));
         }
-        self.commit(view, &state, [(key(kind, name), Some(encode(record)?))])
+        let change = updated(view, key(kind, name), record).await?;
+        self.commit(view, &state, [change])
     }
 
     /// Deletes quotas, if they exist.
@@ -191,7 +195,8 @@ impl Quotas {
     ) -> Result<()> {
         let state = self.begin(view).await?;
         let config = change(&state.config);
-        self.commit(view, &state, [(CONFIG.to_owned(), Some(encode(&config)?))])
+        let change = updated(view, CONFIG.to_owned(), &config).await?;
+        self.commit(view, &state, [change])
     }
 
     /// Returns the state for a change, or a conflict if another change was just committed.
@@ -302,6 +307,17 @@ fn id_of(stored_at: &str) -> Option<(Kind, String)> {
 
 fn conflict() -> Error {
     Error::new(Code::Conflict, "the quotas have changed; retry the request")
+}
+
+/// Returns the change that stores a record, with the fields of newer releases that its entry has.
+async fn updated<T: Serialize + DeserializeOwned + Sync>(
+    view: &dyn View,
+    key: String,
+    record: &T,
+) -> Result<(String, Option<Vec<u8>>)> {
+    let old = Error::unless_damaged(view.get(&key).await)?.flatten();
+    let value = keep_unknown(old.as_deref(), encode(record)?.into(), recode::<T>);
+    Ok((key, Some(value.into())))
 }
 
 fn encode(value: &impl Serialize) -> Result<Vec<u8>> {

@@ -4,7 +4,10 @@
 //! takes it on with its promotion.
 
 use barrier::{Barrier, Position, Transaction};
-use logical::{Error, Result};
+use logical::{
+    Error, Result,
+    record::{encode, keep_unknown, recode},
+};
 use serde::{Deserialize, Serialize};
 
 use crate::Kind;
@@ -200,8 +203,9 @@ impl Role {
             transaction.delete(key(kind));
             return Ok(());
         }
-        let value = serde_json::to_vec(&Stored { format: FORMAT, role: self });
-        transaction.put(key(kind), value.map_err(Error::internal)?);
+        let key = key(kind);
+        let value = encode(key, &Stored { format: FORMAT, role: self })?;
+        transaction.put(key, keep_unknown(transaction.seen(key).as_deref(), value, recode::<Self>));
         Ok(())
     }
 }

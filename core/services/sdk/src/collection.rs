@@ -3,14 +3,12 @@
 use std::{marker::PhantomData, sync::Arc};
 
 use bytes::Bytes;
+pub use logical::record::encode;
 use logical::{Error, Page, Parse, Result, View};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// Maximum length of the name of a record.
 pub const NAME_BYTES_MAX: usize = 1024;
-
-/// Initial capacity for a serialized value, in bytes. A buffer that grows is copied and wiped.
-const VALUE_BYTES: usize = 1024;
 
 /// A type that is stored as JSON. A field that a later release adds needs `#[serde(default)]`.
 pub trait Record: Serialize + DeserializeOwned + Send + Sync + 'static {}
@@ -49,8 +47,7 @@ impl<T: Record> Collection<T> {
 
     /// Creates or replaces a record.
     pub fn put(&self, view: &dyn View, name: &str, record: &T) -> Result<()> {
-        let key = self.key(name)?;
-        view.put(&key, encode(&key, record)?)
+        view.put_record(&self.key(name)?, record)
     }
 
     /// Deletes a record, if it exists.
@@ -114,7 +111,7 @@ impl<T: Record> Item<T> {
 
     /// Creates or replaces the record.
     pub fn put(&self, view: &dyn View, record: &T) -> Result<()> {
-        view.put(self.key, encode(self.key, record)?)
+        view.put_record(self.key, record)
     }
 
     /// Deletes the record, if it exists.
@@ -167,12 +164,4 @@ pub fn decode<T: DeserializeOwned>(key: &str, value: &[u8]) -> Result<T> {
     // One check of the whole value is faster than the parser's check of each string.
     let text = str::from_utf8(value).map_err(|error| corrupt(error.valid_up_to() + 1))?;
     serde_json::from_str(text).map_err(|error| corrupt(error.column()))
-}
-
-/// Serializes the value of a storage entry as JSON.
-pub fn encode<T: Serialize>(key: &str, content: &T) -> Result<Bytes> {
-    let mut value = Vec::with_capacity(VALUE_BYTES);
-    serde_json::to_writer(&mut value, content)
-        .map_err(|_| Error::internal(format!("the storage entry \"{key}\" cannot be encoded")))?;
-    Ok(value.into())
 }

@@ -38,6 +38,7 @@ pub use logical::{
     Alias, Backend, BackgroundCall, Code, Data, Error, Flag, LeaseCall, LeaseTerms, LoginAttempt,
     LoginTerms, MountInfo, Outcome, Parse, PathAuth, Result, View, WriteTarget, Writes,
     comma_separated,
+    record::{keep_unknown, recode},
 };
 pub use patterns::{Placeholder, Scanner, glob};
 pub use schemars::JsonSchema;

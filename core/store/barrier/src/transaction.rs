@@ -173,6 +173,12 @@ impl Transaction {
         self.known(key).map_or(Ok(found), |known| self.plaintext(key, known))
     }
 
+    /// Returns the value that this transaction has written or read, unless it is damaged. Never
+    /// reads the storage.
+    pub fn seen(&self, key: &str) -> Option<Bytes> {
+        self.plaintext(key, self.known(key)?).ok()?
+    }
+
     /// Buffers a storage write until the transaction commits.
     pub fn put(&self, key: &str, value: impl Into<Bytes>) {
         self.state.lock().writes.insert(key.to_owned(), Some(value.into()));

@@ -169,7 +169,7 @@ impl Records {
                 RECORDS_BYTES_MAX >> 10
             )));
         }
-        view.put(RECORDS_KEY, value)
+        view.put_encoded(RECORDS_KEY, value, sdk::recode::<Self>)
     }
 
     /// Returns the issuer with this ID or name, or the default issuer.

@@ -28,7 +28,7 @@ pub(super) async fn open(
     if let Some(version) = current.filter(|it| history.iter().all(|known| known.version != *it)) {
         history.push(InstalledVersion { version: version.to_owned(), installed: now });
         history.drain(..history.len().saturating_sub(VERSIONS_MAX));
-        view.put(HISTORY, serde_json::to_vec(&history).map_err(Error::internal)?.into())?;
+        view.put_record(HISTORY, &history)?;
     }
     Ok(history)
 }

@@ -123,6 +123,6 @@ pub(crate) async fn read(transaction: &Transaction) -> Result<Vec<KnownNode>> {
 }
 
 fn write(transaction: &Transaction, nodes: &[KnownNode]) -> Result<()> {
-    transaction.put(KEY, serde_json::to_vec(nodes).map_err(Error::internal)?);
-    Ok(())
+    let view: &dyn logical::View = &mount::TransactionView(transaction);
+    view.put_record(KEY, &nodes.to_vec())
 }

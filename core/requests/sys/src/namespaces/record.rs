@@ -137,8 +137,7 @@ impl NamespaceRecord {
 
     /// Stores the record.
     pub(crate) fn put(&self, root: &dyn View) -> Result<()> {
-        let value = serde_json::to_vec(self).map_err(logical::Error::internal)?;
-        root.put(&format!("{NAMESPACE_RECORDS}{}", self.uuid), value.into())
+        root.put_record(&format!("{NAMESPACE_RECORDS}{}", self.uuid), self)
     }
 
     /// Marks a namespace that the primary has deleted, so that it stays until the leases of this

@@ -62,15 +62,12 @@ impl PathFilters {
             root.delete(SHARED_FILTERS)?;
             return root.delete(KEY);
         }
-        let value = self.encode()?;
+        let stored = root.seen(KEY);
+        let old = stored.as_deref().and_then(|value| value.strip_prefix(&[VERSION]));
+        let json = sdk::keep_unknown(old, sdk::encode(KEY, self)?, sdk::recode::<Self>);
+        let value = Bytes::from([[VERSION].as_slice(), json.as_ref()].concat());
         root.put(SHARED_FILTERS, value.clone())?;
         root.put(KEY, value)
-    }
-
-    fn encode(&self) -> Result<Bytes> {
-        let mut value = vec![VERSION];
-        serde_json::to_writer(&mut value, self).map_err(Error::internal)?;
-        Ok(value.into())
     }
 
     /// Takes over the filters of the former primary, at a promotion. Filters from an earlier time as

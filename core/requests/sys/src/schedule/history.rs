@@ -39,8 +39,7 @@ impl ScheduleHistory {
 
     /// Stores the history of a schedule.
     pub fn store(&self, view: &dyn View, name: &str) -> Result<()> {
-        let stored = serde_json::to_vec(self).map_err(Error::internal)?;
-        view.put(&format!("{FOLDER}{name}"), stored.into())
+        view.put_record(&format!("{FOLDER}{name}"), self)
     }
 
     pub(crate) fn delete(view: &dyn View, name: &str) -> Result<()> {

@@ -10,7 +10,10 @@ use std::collections::BTreeMap;
 use barrier::EntryLimits;
 use crypto::Secret;
 use jiff::Timestamp;
-use logical::{Error, Result, View};
+use logical::{
+    Error, Result, View,
+    record::{encode, recode},
+};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned};
 
 use crate::link::{Duties, Kind};
@@ -231,7 +234,11 @@ pub(super) async fn read<T: DeserializeOwned>(view: &dyn View, key: &str) -> Res
     Ok(Some(record.content))
 }
 
-pub(super) fn write(view: &dyn View, key: &str, content: &impl Serialize) -> Result<()> {
+pub(super) fn write<T: Serialize + DeserializeOwned>(
+    view: &dyn View,
+    key: &str,
+    content: &T,
+) -> Result<()> {
     let record = Versioned { version: VERSION, content };
-    view.put(key, serde_json::to_vec(&record).map_err(Error::internal)?.into())
+    view.put_encoded(key, encode(key, &record)?, recode::<Versioned<T>>)
 }

@@ -3,7 +3,7 @@
 //! The metadata of a secret grows with each version and deletion. JSON text never uses all byte values,
 //! so compression makes room for the metadata even beside random data.
 
-use std::io::Read;
+use std::{borrow::Cow, io::Read};
 
 use bytes::Bytes;
 use flate2::{
@@ -33,10 +33,15 @@ pub(super) fn compress(json: Bytes) -> Result<Bytes> {
 
 /// Parses a stored record, which may be compressed.
 pub(super) fn decode<D: DeserializeOwned>(key: &str, value: &[u8]) -> Result<Record<D>> {
+    sdk::decode(key, &expand(value)?)
+}
+
+/// Returns the JSON text of a stored record, which may be compressed.
+pub(super) fn expand(value: &[u8]) -> Result<Cow<'_, [u8]>> {
     if !value.starts_with(MAGIC) {
-        return sdk::decode(key, value);
+        return Ok(Cow::Borrowed(value));
     }
     let (mut json, mut decoder) = (Vec::new(), GzDecoder::new(value).take(RECORD_BYTES_MAX as u64));
     decoder.read_to_end(&mut json).map_err(Error::internal)?;
-    sdk::decode(key, &json)
+    Ok(Cow::Owned(json))
 }

@@ -162,12 +162,15 @@ impl Record<Box<RawValue>> {
     /// other metadata, for which compression makes room.
     pub(super) fn encode(&self, key: &str, view: &dyn sdk::View) -> sdk::Result<Bytes> {
         let room = view.value_room();
-        let mut value = sdk::encode(key, self)?;
+        let stored = view.seen(key);
+        let old = stored.as_deref().and_then(|value| compression::expand(value).ok());
+        let keep_unknown = |value| sdk::keep_unknown(old.as_deref(), value, sdk::recode::<Self>);
+        let mut value = keep_unknown(sdk::encode(key, self)?);
         if value.len() > room {
             let (mut smaller, mut count) = (self.clone(), self.versions.len());
             while value.len() > room && !smaller.authors.is_empty() {
                 smaller.keep_authors(count);
-                value = sdk::encode(key, &smaller)?;
+                value = keep_unknown(sdk::encode(key, &smaller)?);
                 count /= 2;
             }
         }

@@ -1,0 +1,49 @@
+//! A scan that shows for most writes, without decoding, that the old record has no unknown field.
+
+/// The multiplier of the 64-bit FNV hash.
+const FNV_PRIME: u64 = 0x0100_0000_01b3;
+
+/// Reports whether the path of each member of the JSON text `old` also exists in `new`.
+pub(super) fn are_kept(old: &str, new: &str) -> bool {
+    let (old, mut new) = (paths(old), paths(new));
+    old == new || {
+        new.sort_unstable();
+        old.iter().all(|path| new.binary_search(path).is_ok())
+    }
+}
+
+/// Returns a hash of the path of each member. The elements of an array share one path, and so do
+/// numbered members, such as the versions of a secret.
+fn paths(json: &str) -> Vec<u64> {
+    let (mut found, mut outer) = (Vec::with_capacity(128), Vec::new());
+    let (mut parent, mut path, mut text, mut next) = (0, 0, "", 0);
+    while let Some(byte) = json.as_bytes().get(next) {
+        next += 1;
+        match byte {
+            b'"' => {
+                text = string(json.get(next..).unwrap_or_default());
+                next += text.len() + 1;
+            }
+            b':' => {
+                let name = text.trim_start_matches(|it: char| it.is_ascii_digit());
+                path = name.bytes().fold(mix(parent, b'"'), mix);
+                found.push(path);
+            }
+            b'{' => outer.push(std::mem::replace(&mut parent, path)),
+            b'}' => path = std::mem::replace(&mut parent, outer.pop().unwrap_or_default()),
+            _ => {}
+        }
+    }
+    found
+}
+
+fn mix(hash: u64, byte: u8) -> u64 {
+    (hash ^ u64::from(byte)).wrapping_mul(FNV_PRIME)
+}
+
+/// Returns the text before the first quote that is not escaped.
+fn string(rest: &str) -> &str {
+    let mut texts = rest.match_indices('"').filter_map(|(end, _)| rest.get(..end));
+    let backslashes = |text: &str| text.len() - text.trim_end_matches('\\').len();
+    texts.find(|text| backslashes(text).is_multiple_of(2)).unwrap_or(rest)
+}
