@@ -1,5 +1,5 @@
-//! The layout of the storage, as replication needs it: the class of each key, and its mount and
-//! namespace.
+//! The layout of the storage, as replication and restores need it: the class of each key, what a
+//! restore does to it, and its mount and namespace.
 //!
 //! A key is shared only while its mount and its namespace exist. After their removal, each cluster
 //! revokes its own leases and then deletes the data itself.
@@ -13,6 +13,7 @@ use barrier::{
 use logical::{INTENTS, LOCAL, NAMESPACE_NAMES, Namespace};
 use serde::{Deserialize, de::IgnoredAny};
 
+use self::OnRestore::{Kept, KeptIfPresent, Replaced};
 use crate::{MountClass, PURGE_INTENTS};
 
 #[cfg(test)]
@@ -31,72 +32,94 @@ pub const REMOVED_MOUNTS: &str = "core/removed/";
 
 const MOUNT_CLASSES: [MountClass; 2] = [MountClass::Secret, MountClass::Auth];
 
-/// Classes of the keys that belong to no mount and no audit device. The first match counts.
-const PREFIXES: &[(&str, Class)] = &[
+/// What happens to a key when a cluster restores its own snapshot.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum OnRestore {
+    /// The snapshot counts. This is right for data, and for all that describes or decrypts the data.
+    Replaced,
+    /// The present entry or its absence counts, because a restore does not change other machines.
+    Kept,
+    /// The present entry counts. The snapshot repairs an entry that was lost.
+    KeptIfPresent,
+}
+
+/// The keys that belong to no mount and no audit device. The first match counts. A prefix that a
+/// restore keeps must be a folder or a whole key below `core/`, with encrypted entries.
+const PREFIXES: &[(&str, Class, OnRestore)] = &[
     // Tokens and leases.
-    ("sys/token/roles/", Shared),
-    ("sys/token/batch-key", Shared),
-    ("sys/token/", Local),
-    ("sys/expire/", Local),
-    ("sys/revoke/", Local),
-    ("core/wrapping/", Local),
+    ("sys/token/roles/", Shared, Replaced),
+    ("sys/token/batch-key", Shared, Replaced),
+    ("sys/token/", Local, Replaced),
+    ("sys/expire/", Local, Replaced),
+    ("sys/revoke/", Local, Replaced),
+    ("core/wrapping/", Local, Replaced),
     // The local data and tasks of mounts, and the changes of the mount table.
-    (LOCAL, Local),
-    ("core/intents/local/", Local),
-    ("core/mount-generation", Local),
-    (REMOVED_MOUNTS, Local),
-    (PURGE_INTENTS, Local),
+    (LOCAL, Local, Replaced),
+    ("core/intents/local/", Local, Replaced),
+    ("core/mount-generation", Local, Replaced),
+    (REMOVED_MOUNTS, Local, Replaced),
+    (PURGE_INTENTS, Local, Replaced),
     // Settings.
-    ("sys/policy/", Shared),
-    ("sys/remounts", Shared),
-    ("sys/password_policy/", Shared),
-    ("sys/quotas/", Shared),
-    ("sys/config/cors", Shared),
-    ("core/ui-headers", Shared),
-    ("core/audited-headers", Shared),
-    (crate::programs::CATALOG, Shared),
+    ("sys/policy/", Shared, Replaced),
+    ("sys/remounts", Shared, Replaced),
+    ("sys/password_policy/", Shared, Replaced),
+    ("sys/quotas/", Shared, Replaced),
+    ("sys/config/cors", Shared, Replaced),
+    ("core/ui-headers", Shared, Replaced),
+    ("core/audited-headers", Shared, Replaced),
+    (crate::programs::CATALOG, Shared, Replaced),
     // Namespaces.
-    (NAMESPACE_RECORDS, Shared),
-    (NAMESPACE_IDS, Shared),
-    (NAMESPACE_NAMES, Shared),
-    ("core/newest-namespace", Shared),
-    (NAMESPACE_DELETIONS, Local),
+    (NAMESPACE_RECORDS, Shared, Replaced),
+    (NAMESPACE_IDS, Shared, Replaced),
+    (NAMESPACE_NAMES, Shared, Replaced),
+    ("core/newest-namespace", Shared, Replaced),
+    (NAMESPACE_DELETIONS, Local, Replaced),
     // Replication.
-    ("core/replication/dr/", Private),
-    ("core/replication/private/", Private),
-    ("core/replication/performance/", Local),
-    ("core/replication/local/", Local),
-    ("core/replication/shared/", Shared),
-    ("core/log/", Private),
-    ("core/history", Private),
+    ("core/replication/dr/data/", Private, Replaced),
+    ("core/replication/dr/probe", Private, Replaced),
+    ("core/replication/dr/", Private, Kept),
+    ("core/replication/private/", Private, Kept),
+    ("core/replication/performance/data/", Local, Replaced),
+    ("core/replication/performance/departures/", Local, Replaced),
+    ("core/replication/performance/", Local, Kept),
+    ("core/replication/local/dr/handover", Local, Replaced),
+    ("core/replication/local/filtered/", Local, Replaced),
+    ("core/replication/local/", Local, Kept),
+    ("core/replication/shared/", Shared, Kept),
+    ("core/log/", Private, Replaced),
+    ("core/history", Private, Replaced),
     // The barrier and the seals.
-    ("core/keyring", Private),
-    ("core/root-key", Private),
-    ("core/upgrade/", Private),
-    ("core/journal/", Private),
-    ("core/hsm/", Private),
-    ("core/seal", Private),
-    ("core/shamir-kek", Private),
-    ("core/recovery-", Private),
-    ("core/retired-root-key", Private),
-    ("core/unseal-keys-backup", Private),
-    // The nodes of the cluster, and its storage.
-    ("core/activation", Private),
-    ("core/leader", Private),
-    ("core/lock", Private),
-    ("core/in-use", Private),
-    ("core/reserve", Private),
-    ("core/cluster/", Private),
-    ("core/peers/", Private),
-    ("core/raft/", Private),
-    ("core/audit-declared", Private),
-    ("core/version-history", Private),
-    ("core/init-unfinished", Private),
-    ("core/migration-state", Private),
-    ("core/restore", Private),
-    ("core/hold", Private),
-    ("core/check-", Private),
-    ("core/plugin-reload-probe-", Private),
+    ("core/keyring", Private, Replaced),
+    ("core/root-key", Private, Replaced),
+    ("core/upgrade/", Private, Replaced),
+    ("core/journal/", Private, Replaced),
+    ("core/hsm/", Private, Replaced),
+    ("core/seal", Private, Replaced),
+    ("core/shamir-kek", Private, Replaced),
+    ("core/recovery-", Private, Replaced),
+    ("core/retired-root-key", Private, Replaced),
+    ("core/unseal-keys-backup", Private, Replaced),
+    // The nodes of the cluster, and its storage. No restore touches the claim, the heartbeat, the
+    // checks or its own marker (`is_skipped` in `node`).
+    ("core/activation", Private, Replaced),
+    ("core/leader", Private, Replaced),
+    ("core/lock", Private, Replaced),
+    ("core/in-use", Private, Replaced),
+    ("core/reserve", Private, Replaced),
+    ("core/cluster/local/info", Private, Replaced),
+    ("core/cluster/", Private, KeptIfPresent),
+    ("core/peers/authority", Private, KeptIfPresent),
+    ("core/peers/config", Private, KeptIfPresent),
+    ("core/peers/", Private, Kept),
+    ("core/raft/", Private, Replaced),
+    ("core/audit-declared", Private, Replaced),
+    ("core/version-history", Private, Replaced),
+    ("core/init-unfinished", Private, Replaced),
+    ("core/migration-state", Private, Replaced),
+    ("core/restore", Private, Replaced),
+    ("core/hold", Private, Replaced),
+    ("core/check-", Private, Replaced),
+    ("core/plugin-reload-probe-", Private, Replaced),
 ];
 
 /// The classes of the keys of this server.
@@ -155,13 +178,23 @@ pub fn known_rule(key: &str) -> Option<Rule> {
         } else if let Some(uuid) = folder_below(key, AUDIT_DATA) {
             shared_with([AUDIT_RECORDS, uuid].concat(), false)
         } else {
-            let (_, class) = PREFIXES.iter().find(|(prefix, _)| inner.starts_with(prefix))?;
+            let (_, class, _) = PREFIXES.iter().find(|(prefix, ..)| inner.starts_with(prefix))?;
             Rule { is_owner: key.starts_with(NAMESPACE_RECORDS), ..Rule::fixed(*class) }
         };
     if rule.class == Shared && !namespace.is_empty() {
         rule.owners.push([NAMESPACE_RECORDS, namespace].concat());
     }
     Some(rule)
+}
+
+/// Returns what the restore of a cluster's own snapshot does to a storage key.
+pub fn on_restore(key: &str) -> OnRestore {
+    PREFIXES.iter().find(|(prefix, ..)| key.starts_with(prefix)).map_or(Replaced, |line| line.2)
+}
+
+/// Returns the folders and keys in which a restore keeps entries.
+pub fn kept_prefixes() -> Vec<&'static str> {
+    PREFIXES.iter().filter(|line| line.2 != Replaced).map(|line| line.0).collect()
 }
 
 /// Returns the namespace and the mount of a key, for path filters.

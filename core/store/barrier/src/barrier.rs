@@ -123,6 +123,12 @@ impl Barrier {
         self.with_keyring(|keyring| keyring.decrypt(key, stored))
     }
 
+    /// Encrypts an entry for a snapshot, whose keyring may lack the active key. Uses the key of
+    /// `sample`, an entry of the snapshot that [`decrypt_entry`](Self::decrypt_entry) has accepted.
+    pub fn encrypt_entry_like(&self, key: &str, plaintext: &[u8], sample: &[u8]) -> Result<Bytes> {
+        self.with_keyring(|keyring| keyring.encrypt_like(key, plaintext, sample))
+    }
+
     /// Creates a barrier. `stored` is the encrypted keyring as the storage has it now.
     pub(crate) fn from_parts(store: Store, keyring: Keyring, stored: Entry) -> Self {
         let keyring = ArcSwapOption::from_pointee(keyring);

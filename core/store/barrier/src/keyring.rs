@@ -181,6 +181,13 @@ impl Keyring {
         entry::seal(&self.active.aead, self.active.term, aad, plaintext)
     }
 
+    /// Encrypts a storage entry with the encryption key of the entry `sample`.
+    pub(crate) fn encrypt_like(&self, key: &str, plaintext: &[u8], sample: &[u8]) -> Result<Bytes> {
+        let term = entry::at(key, Entry::parse(sample))?.term;
+        let found = self.key(term).ok_or_else(|| Error::corrupt(key, Corruption::Term(term)))?;
+        entry::seal(&found.aead, found.term, key.as_bytes(), plaintext).map(Bytes::from)
+    }
+
     /// Decrypts the storage entry that is stored under `key`.
     pub(crate) fn decrypt(&self, key: &str, stored: &[u8]) -> Result<Bytes> {
         self.open_entry(key, stored).map(Bytes::from)
