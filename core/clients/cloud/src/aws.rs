@@ -24,7 +24,7 @@ use tracing::{instrument::WithSubscriber, subscriber::NoSubscriber};
 
 use self::transport::Transport;
 pub use self::{
-    chain::{ca_file, profile_changes, sdk_config, variables},
+    chain::{access_key_id, ca_file, profile_changes, sdk_config, variables},
     errors::{explanation, is_temporary, retries},
     propagation::Propagation,
     stanza::storage_credentials,
