@@ -4243,6 +4243,34 @@ function Lookup2({ can }) {
   ] });
 }
 
+// web/cluster/model.ts
+function hostOf(address) {
+  return address.replace(/^https?:\/\//, "");
+}
+function nameOf2(node, all) {
+  const isUnique = all.every((other) => other === node || other.hostname !== node.hostname);
+  return node.node_id || isUnique && node.hostname || hostOf(node.api_address || node.cluster_address) || "This node";
+}
+function isSilent(node) {
+  const mayBeSilent = node.role === "unknown" || node.role === "witness";
+  return mayBeSilent && node.round_trip_ms === null && node.connection_error !== null;
+}
+function roleOf(node) {
+  if (isSilent(node)) return "no answer";
+  return node.role === "standby" && node.voter === false ? "non-voter" : node.role;
+}
+function releaseOf(version) {
+  return version.replace(/^.*\+strongroom\./, "");
+}
+function latency(microseconds) {
+  const value = toNumber(microseconds);
+  const [number, unit] = value < 1e3 ? [value, "µs"] : value < 1e6 ? [value / 1e3, "ms"] : [value / 1e6, "s"];
+  return `${number < 10 ? number.toFixed(1) : Math.round(number)} ${unit}`;
+}
+function capitalized(text) {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
 // web/cluster/readings.ts
 var ROOT = { namespace: "" };
 var LEADER_MS = 1e3;
@@ -4417,6 +4445,13 @@ function NoSuccessor({ cluster: { report, leader } }) {
   if (hasStandby !== false && leader.data?.ha_enabled) return null;
   return /* @__PURE__ */ a3(Notice, { tone: "warning", children: "No standby can take over. No request is served until this node is active again." });
 }
+function Differences({ cluster: { report } }) {
+  const nodes = report.data?.nodes ?? [];
+  const lines = nodes.flatMap(
+    (node) => (node.readiness?.differences ?? []).map(({ message }) => `${nameOf2(node, nodes)}: ${message}`)
+  );
+  return /* @__PURE__ */ a3($, { children: lines.map((line) => /* @__PURE__ */ a3(Notice, { tone: "warning", children: line }, line)) });
+}
 function StepDownDialog({ cluster, onClose }) {
   const stepDown = async () => {
     await api.write("sys/step-down", {}, ROOT);
@@ -4434,6 +4469,7 @@ function StepDownDialog({ cluster, onClose }) {
       children: /* @__PURE__ */ a3("div", { class: "stack", children: [
         /* @__PURE__ */ a3("p", { children: "The active node becomes a standby, and does not try to become active for 10 seconds." }),
         /* @__PURE__ */ a3(NoSuccessor, { cluster }),
+        /* @__PURE__ */ a3(Differences, { cluster }),
         /* @__PURE__ */ a3(Command, { text: rootCommand("operator step-down") })
       ] })
     }
@@ -4453,36 +4489,9 @@ function SealDialog({ cluster, onClose }) {
       cluster.leader.data?.ha_enabled && " The other nodes stay unsealed."
     ] }),
     /* @__PURE__ */ a3(NoSuccessor, { cluster }),
+    /* @__PURE__ */ a3(Differences, { cluster }),
     /* @__PURE__ */ a3(Command, { text: rootCommand("operator seal") })
   ] }) });
-}
-
-// web/cluster/model.ts
-function hostOf(address) {
-  return address.replace(/^https?:\/\//, "");
-}
-function nameOf2(node, all) {
-  const isUnique = all.every((other) => other === node || other.hostname !== node.hostname);
-  return node.node_id || isUnique && node.hostname || hostOf(node.api_address || node.cluster_address) || "This node";
-}
-function isSilent(node) {
-  const mayBeSilent = node.role === "unknown" || node.role === "witness";
-  return mayBeSilent && node.round_trip_ms === null && node.connection_error !== null;
-}
-function roleOf(node) {
-  if (isSilent(node)) return "no answer";
-  return node.role === "standby" && node.voter === false ? "non-voter" : node.role;
-}
-function releaseOf(version) {
-  return version.replace(/^.*\+strongroom\./, "");
-}
-function latency(microseconds) {
-  const value = toNumber(microseconds);
-  const [number, unit] = value < 1e3 ? [value, "µs"] : value < 1e6 ? [value / 1e3, "ms"] : [value / 1e6, "s"];
-  return `${number < 10 ? number.toFixed(1) : Math.round(number)} ${unit}`;
-}
-function capitalized(text) {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
 // web/cluster/changes.tsx
@@ -4533,11 +4542,12 @@ function stateOf({ state, copy: copy2 }, isConnected) {
   if (copy2) return "copying";
   return state === "stream-wals" ? "streaming" : "catching up";
 }
-function lagOf(progress) {
+function progressOf(progress) {
   return {
     lagCommits: progress.lag_commits ?? 0,
     lagSeconds: toNumber(progress.lag_seconds ?? 0),
-    copy: progress.copy
+    copy: progress.copy,
+    readiness: progress.readiness
   };
 }
 function linksOf(kind, status) {
@@ -4545,7 +4555,7 @@ function linksOf(kind, status) {
     const primary = status.primaries?.[0];
     const name = hostOf(primary?.api_address || status.primary_cluster_addr || "unknown");
     const state = stateOf(status, status.connection_state === "ready");
-    return [{ name, role: `${kind} primary`, state, lastContact: primary?.last_heartbeat, ...lagOf(status) }];
+    return [{ name, role: `${kind} primary`, state, lastContact: primary?.last_heartbeat, ...progressOf(status) }];
   }
   return (status.secondaries ?? []).map((secondary) => ({
     name: secondary.node_id,
@@ -4553,7 +4563,7 @@ function linksOf(kind, status) {
     role: `${kind} secondary`,
     state: secondary.pending ? "has not joined" : stateOf(secondary, secondary.connection_status === "connected"),
     lastContact: secondary.last_heartbeat,
-    ...lagOf(secondary)
+    ...progressOf(secondary)
   }));
 }
 
@@ -4626,9 +4636,10 @@ function problemOf({
 }
 function ofReplication(kind, status) {
   const problems = new Map((status.problems ?? []).map((it) => [`${it.code} ${it.secondary_id}`, it]));
-  return [...problems.values()].map(
+  const warnings = new Map((status.warnings ?? []).map((it) => [`${it.secondary_id} ${it.message}`, it]));
+  return [...problems.values(), ...warnings.values()].map(
     ({ code, secondary_id, message }) => ({
-      tone: code === "link" ? "warning" : "bad",
+      tone: code !== "link" && problems.has(`${code} ${secondary_id}`) ? "bad" : "warning",
       subject: capitalized(secondary_id ? `${kind} secondary ${secondary_id}` : `${kind} replication`),
       text: message ?? "there is a problem; log in with a token of the root namespace to see it"
     })
@@ -4674,8 +4685,17 @@ function verdictOf(cluster, findings) {
   if (report.isDenied) return { tone: "info", title: "Unsealed", text };
   if (!report.data || !leader.data || report.isOld || leader.isOld)
     return { tone: "info", title: "Testing the nodes…", text };
+  if (report.data.nodes.some(({ readiness }) => readiness?.state === "not-checked"))
+    return { tone: "info", title: "Not all standbys are checked", text };
   const isComplete = report.data.conditions && [sealHealth, plugins].every(({ data, isOld }) => data && !isOld);
   return { tone: "good", title: isComplete ? "Healthy" : "The nodes are healthy", text };
+}
+
+// web/cluster/readiness.tsx
+var TONES = { ready: "good", differs: "warning", "not-ready": "bad", "not-checked": "info" };
+function ReadinessBadge({ readiness }) {
+  if (!readiness) return null;
+  return /* @__PURE__ */ a3("span", { title: readiness.reason ?? "Whether it can take over without a change for clients", children: /* @__PURE__ */ a3(Badge, { tone: TONES[readiness.state], children: capitalized(readiness.state.replace("-", " ")) }) });
 }
 
 // web/cluster/section.tsx
@@ -4793,6 +4813,7 @@ var LINK_COLUMNS = [
     ] })
   },
   { title: "Link", cell: ({ state }) => /* @__PURE__ */ a3(Badge, { tone: LINK_TONES[state], children: capitalized(state) }) },
+  { title: "Readiness", kind: "optional", cell: ({ readiness }) => /* @__PURE__ */ a3(ReadinessBadge, { readiness }) },
   { title: "Lag", cell: lagText },
   { title: "Last contact", kind: "optional", cell: ({ lastContact }) => /* @__PURE__ */ a3(Time, { at: lastContact }) }
 ];
@@ -4851,7 +4872,8 @@ function NodeBox({ node, name, isWell }) {
       /* @__PURE__ */ a3(Badge, { tone: isActive || !isWell ? tone : void 0, children: capitalized(roleOf(node)) })
     ] }),
     address && address !== name && /* @__PURE__ */ a3("code", { children: address }),
-    /* @__PURE__ */ a3("span", { class: "cluster-small", children: capitalized(factsOf(node).join(" · ")) })
+    /* @__PURE__ */ a3("span", { class: "cluster-small", children: capitalized(factsOf(node).join(" · ")) }),
+    /* @__PURE__ */ a3(ReadinessBadge, { readiness: node.readiness })
   ] });
 }
 
@@ -10486,7 +10508,7 @@ function decodeText(bytes) {
 // web/secrets/import.tsx
 var FILE_BYTES_MAX2 = 32 << 20;
 var WARNINGS_SHOWN_MAX = 10;
-var TONES = { Added: "good", Changed: "warning", Removed: "bad", Unchanged: void 0 };
+var TONES2 = { Added: "good", Changed: "warning", Removed: "bad", Unchanged: void 0 };
 async function readVariables(source) {
   if (source instanceof File && source.size > FILE_BYTES_MAX2) throw new Error("The file is larger than 32 MiB.");
   const text = source instanceof File ? decodeText(new Uint8Array(await source.arrayBuffer())) : source;
@@ -10603,7 +10625,7 @@ function ChangeTable({ changes: changes2 }) {
       rowKey: ({ key }) => key,
       columns: [
         { title: "Key", cell: ({ key }) => /* @__PURE__ */ a3(Name, { children: key }) },
-        { title: "Change", cell: ({ kind }) => /* @__PURE__ */ a3(Badge, { tone: TONES[kind], children: kind }) },
+        { title: "Change", cell: ({ kind }) => /* @__PURE__ */ a3(Badge, { tone: TONES2[kind], children: kind }) },
         { title: "Value", cell: ({ key, value }) => /* @__PURE__ */ a3(Masked, { value: toText(value), what: key }) }
       ]
     }
@@ -10650,7 +10672,7 @@ async function loadReach() {
 // web/secrets/side-by-side.tsx
 var SECRETS_MAX = 500;
 var CONCURRENT_READS2 = 4;
-var TONES2 = {
+var TONES3 = {
   Missing: "bad",
   Different: "warning",
   "Not readable": "info",
@@ -10736,7 +10758,7 @@ function Comparison2({ places }) {
   }, places.map(addressOf));
   return /* @__PURE__ */ a3(Await, { loaded, children: ({ rows, unlisted }) => {
     const shown = rows.filter(({ state }) => showsSame || state !== "Same");
-    const numbers = Object.keys(TONES2).map(
+    const numbers = Object.keys(TONES3).map(
       (state) => [state, rows.filter((it) => it.state === state).length]
     );
     const summary = numbers.flatMap(([state, number]) => number ? `${number} ${state.toLowerCase()}` : []);
@@ -10781,7 +10803,7 @@ function Rows3({ places, rows }) {
       rowKey: ({ secret, key }) => JSON.stringify([secret, key]),
       columns: [
         { title: "Secret and key", cell: name },
-        { title: "State", cell: ({ state }) => /* @__PURE__ */ a3(Badge, { tone: TONES2[state], children: state }) },
+        { title: "State", cell: ({ state }) => /* @__PURE__ */ a3(Badge, { tone: TONES3[state], children: state }) },
         ...places.map(side)
       ]
     }

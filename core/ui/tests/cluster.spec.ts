@@ -32,7 +32,7 @@ test("three nodes: a step-down, a failover, and a node that does not answer", as
   await expect(verdict(page)).toHaveText("Healthy");
   await expect(page.getByText("The cluster survives the failure of any one node.")).toBeVisible();
   await expect(figure(page, "Failure tolerance")).toHaveText("1 node");
-  await expect(page.getByRole("article").filter({ hasText: /Standby.*no lag/ })).toHaveCount(2);
+  await expect(page.getByRole("article").filter({ hasText: /Standby.*no lag.*Ready/ })).toHaveCount(2);
   await expect(page.getByRole("row", { name: /raft Storage Built\sin [\d.]+ Read [\d.]+\s.?s/ })).toBeVisible();
   await expect(page.getByRole("row", { name: /raft HA lock/ })).toBeVisible();
   await inspect(page, "cluster-page");
@@ -151,7 +151,7 @@ test("a replication link waits, streams and breaks @slow", async ({ page, server
   await expect(findings(page)).toContainText("strongroom operator replication join");
 
   await east.write("sys/replication/dr/secondary/enable", { token: wrap_info.token });
-  await expect(link).toContainText("Streaming");
+  await expect(link).toContainText(/Streaming.*Ready/);
   await expect(verdict(page)).toHaveText("Healthy");
   await inspect(page, "cluster-replication");
 
@@ -160,6 +160,27 @@ test("a replication link waits, streams and breaks @slow", async ({ page, server
   await expect(verdict(page)).toHaveText("1 problem");
   await expect(findings(page)).toContainText("DR secondary east: ");
   await inspect(page, "cluster-replication-down");
+});
+
+test("a standby and a secondary with other settings @slow", async ({ page, servers }) => {
+  const [west] = await servers.cluster(1);
+  const standby = Object.assign(await servers.node({ config: "introspection_endpoint = true" }), { keys: west.keys });
+  await standby.write("sys/storage/raft/join", { leader_api_addr: west.address });
+  await standby.unseal();
+  await open(page, west, "cluster");
+  await expect(page.getByRole("article").filter({ hasText: /Standby.*Differs/ })).toHaveCount(1);
+  await expect(findings(page).getByRole("listitem").filter({ hasText: "introspection_endpoint" })).toHaveCount(1);
+
+  const [east] = await servers.cluster(1, { config: 'max_lease_ttl = "1h"' });
+  await west.write("sys/replication/dr/primary/enable");
+  const { wrap_info } = await west.write("sys/replication/dr/primary/secondary-token", { id: "east" });
+  await east.write("sys/replication/dr/secondary/enable", { token: wrap_info.token });
+  await expect(page.getByRole("row", { name: /east DR secondary/ })).toContainText("Differs");
+  await expect(findings(page)).toContainText("max_lease_ttl");
+  await inspect(page, "cluster-differences");
+
+  await button(page, "Step down").click();
+  await expect(page.getByRole("dialog")).toContainText("introspection_endpoint");
 });
 
 /** Starts etcd, which ends with the other servers. Returns its address. */

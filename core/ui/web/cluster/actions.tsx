@@ -14,6 +14,7 @@ import { Button } from "../parts/button";
 import { ConfirmDialog } from "../parts/dialog";
 import { Notice, toast } from "../parts/notice";
 import { Command } from "../parts/page";
+import { nameOf } from "./model";
 import { CREDENTIALS, PeerDialog } from "./peer";
 import { type Cluster, ROOT } from "./readings";
 
@@ -81,6 +82,23 @@ function NoSuccessor({ cluster: { report, leader } }: { cluster: Cluster }): VNo
   );
 }
 
+/** Shows what changes for clients if a standby takes over. */
+function Differences({ cluster: { report } }: { cluster: Cluster }): VNode {
+  const nodes = report.data?.nodes ?? [];
+  const lines = nodes.flatMap((node) =>
+    (node.readiness?.differences ?? []).map(({ message }) => `${nameOf(node, nodes)}: ${message}`),
+  );
+  return (
+    <>
+      {lines.map((line) => (
+        <Notice key={line} tone="warning">
+          {line}
+        </Notice>
+      ))}
+    </>
+  );
+}
+
 function StepDownDialog({ cluster, onClose }: DialogProps): VNode {
   const stepDown = async (): Promise<void> => {
     await api.write("sys/step-down", {}, ROOT);
@@ -98,6 +116,7 @@ function StepDownDialog({ cluster, onClose }: DialogProps): VNode {
       <div class="stack">
         <p>The active node becomes a standby, and does not try to become active for 10 seconds.</p>
         <NoSuccessor cluster={cluster} />
+        <Differences cluster={cluster} />
         <Command text={rootCommand("operator step-down")} />
       </div>
     </ConfirmDialog>
@@ -118,6 +137,7 @@ function SealDialog({ cluster, onClose }: DialogProps): VNode {
           {cluster.leader.data?.ha_enabled && " The other nodes stay unsealed."}
         </p>
         <NoSuccessor cluster={cluster} />
+        <Differences cluster={cluster} />
         <Command text={rootCommand("operator seal")} />
       </div>
     </ConfirmDialog>

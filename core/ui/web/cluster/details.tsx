@@ -10,6 +10,7 @@ import { Name, Time } from "../parts/text";
 import { problemOf } from "./findings";
 import { linksOf, type ReplicationLink, rolesOf } from "./links";
 import { capitalized, type SealHealth } from "./model";
+import { ReadinessBadge } from "./readiness";
 import type { Cluster } from "./readings";
 import { Denied, Section } from "./section";
 
@@ -126,6 +127,7 @@ const LINK_COLUMNS: Column<ReplicationLink>[] = [
     ),
   },
   { title: "Link", cell: ({ state }) => <Badge tone={LINK_TONES[state]}>{capitalized(state)}</Badge> },
+  { title: "Readiness", kind: "optional", cell: ({ readiness }) => <ReadinessBadge readiness={readiness} /> },
   { title: "Lag", cell: lagText },
   { title: "Last contact", kind: "optional", cell: ({ lastContact }) => <Time at={lastContact} /> },
 ];

@@ -114,9 +114,10 @@ export function problemOf({
 function ofReplication(kind: string, status: ReplicationRole): Finding[] {
   // A broken link is reported twice: for the transfer, and then for the connection.
   const problems = new Map((status.problems ?? []).map((it) => [`${it.code} ${it.secondary_id}`, it]));
-  return [...problems.values()].map(
+  const warnings = new Map((status.warnings ?? []).map((it) => [`${it.secondary_id} ${it.message}`, it]));
+  return [...problems.values(), ...warnings.values()].map(
     ({ code, secondary_id, message }): Finding => ({
-      tone: code === "link" ? "warning" : "bad",
+      tone: code !== "link" && problems.has(`${code} ${secondary_id}`) ? "bad" : "warning",
       subject: capitalized(secondary_id ? `${kind} secondary ${secondary_id}` : `${kind} replication`),
       text: message ?? "there is a problem; log in with a token of the root namespace to see it",
     }),
@@ -170,6 +171,8 @@ export function verdictOf(cluster: Cluster, findings: Finding[]): Verdict {
   if (report.isDenied) return { tone: "info", title: "Unsealed", text };
   if (!report.data || !leader.data || report.isOld || leader.isOld)
     return { tone: "info", title: "Testing the nodes…", text };
+  if (report.data.nodes.some(({ readiness }) => readiness?.state === "not-checked"))
+    return { tone: "info", title: "Not all standbys are checked", text };
   const isComplete = report.data.conditions && [sealHealth, plugins].every(({ data, isOld }) => data && !isOld);
   return { tone: "good", title: isComplete ? "Healthy" : "The nodes are healthy", text };
 }

@@ -14,6 +14,8 @@ export interface ReplicationLink {
   lagCommits: number;
   lagSeconds: number;
   copy?: LinkProgress["copy"];
+  /** Whether the secondary of this link could replace its primary. */
+  readiness?: LinkProgress["readiness"];
   lastContact?: string;
   /** The ID under which the server reports the problems of this link. */
   secondaryId?: string;
@@ -33,11 +35,12 @@ function stateOf({ state, copy }: LinkProgress, isConnected: boolean): LinkState
   return state === "stream-wals" ? "streaming" : "catching up";
 }
 
-function lagOf(progress: LinkProgress): Pick<ReplicationLink, "lagCommits" | "lagSeconds" | "copy"> {
+function progressOf(progress: LinkProgress): Pick<ReplicationLink, "lagCommits" | "lagSeconds" | "copy" | "readiness"> {
   return {
     lagCommits: progress.lag_commits ?? 0,
     lagSeconds: toNumber(progress.lag_seconds ?? 0),
     copy: progress.copy,
+    readiness: progress.readiness,
   };
 }
 
@@ -46,7 +49,7 @@ export function linksOf(kind: string, status: ReplicationRole): ReplicationLink[
     const primary = status.primaries?.[0];
     const name = hostOf(primary?.api_address || status.primary_cluster_addr || "unknown");
     const state = stateOf(status, status.connection_state === "ready");
-    return [{ name, role: `${kind} primary`, state, lastContact: primary?.last_heartbeat, ...lagOf(status) }];
+    return [{ name, role: `${kind} primary`, state, lastContact: primary?.last_heartbeat, ...progressOf(status) }];
   }
   return (status.secondaries ?? []).map((secondary) => ({
     name: secondary.node_id,
@@ -54,6 +57,6 @@ export function linksOf(kind: string, status: ReplicationRole): ReplicationLink[
     role: `${kind} secondary`,
     state: secondary.pending ? "has not joined" : stateOf(secondary, secondary.connection_status === "connected"),
     lastContact: secondary.last_heartbeat,
-    ...lagOf(secondary),
+    ...progressOf(secondary),
   }));
 }

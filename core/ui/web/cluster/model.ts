@@ -21,6 +21,13 @@ export interface Condition {
   message: string;
 }
 
+/** Whether a standby or a secondary would serve what the active node serves. Details need a token. */
+export interface Readiness {
+  state: "ready" | "differs" | "not-ready" | "not-checked";
+  reason?: string;
+  differences?: { message: string }[];
+}
+
 export interface ClusterNode {
   node_id: string | null;
   hostname: string;
@@ -37,6 +44,7 @@ export interface ClusterNode {
   problems: string[];
   /** Missing in the report of an older version. */
   conditions?: Condition[];
+  readiness?: Readiness | null;
 }
 
 /** `sys/ha-status/connectivity`. */
@@ -98,6 +106,7 @@ export interface LinkProgress {
   lag_commits?: number;
   lag_seconds?: Figure;
   copy?: { entries: number; bytes: number };
+  readiness?: Readiness | null;
 }
 
 export interface Remote {
@@ -113,6 +122,7 @@ export interface ReplicationRole extends LinkProgress {
   primaries?: Remote[];
   secondaries?: (Remote & LinkProgress & { node_id: string; pending: boolean })[];
   problems?: { code: string; secondary_id?: string; message?: string }[];
+  warnings?: ReplicationRole["problems"];
 }
 
 /** `sys/replication/status`. */

@@ -6,6 +6,7 @@ import { toNumber } from "../lib/json";
 import { Badge } from "../parts/notice";
 import { Name } from "../parts/text";
 import { type ClusterNode, capitalized, hostOf, isSilent, nameOf, releaseOf, roleOf } from "./model";
+import { ReadinessBadge } from "./readiness";
 
 interface PictureProps {
   nodes: ClusterNode[];
@@ -77,6 +78,7 @@ function NodeBox({ node, name, isWell }: { node: ClusterNode; name: string; isWe
       </header>
       {address && address !== name && <code>{address}</code>}
       <span class="cluster-small">{capitalized(factsOf(node).join(" · "))}</span>
+      <ReadinessBadge readiness={node.readiness} />
     </article>
   );
 }
