@@ -3,7 +3,9 @@
 //! `manual.rs` follows the manual, `load.rs` moves between real storages and seals while clients work,
 //! `kills.rs` interrupts each step, and `refusals.rs` has the checks that stop a move. `features.rs`
 //! combines a move with other secondaries, and the relay with the audit log, CORS and quotas.
+//! `differences.rs` moves to nodes with other settings.
 
+mod differences;
 mod features;
 mod kills;
 mod load;
@@ -44,6 +46,6 @@ fn check_move(old: &Site, new: &Site, flags: &str, code: i32, texts: &[&str]) ->
 /// Moves a site. From then on, the client of the new site uses the token of the old one.
 #[track_caller]
 fn complete_move(old: &Site, new: &mut Site) {
-    check_move(old, new, "", 0, &["Success! The cluster has moved"]);
+    check_move(old, new, "", 0, &["The cluster has moved"]);
     new.token.clone_from(&old.token);
 }

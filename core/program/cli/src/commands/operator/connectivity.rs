@@ -91,7 +91,7 @@ fn run(args: &Args) -> Outcome {
 
 /// Requests one report. A node that reaches no active node sends its report with an error.
 fn test(args: &Args, session: &Session) -> Outcome<Report> {
-    let request = ApiRequest::get("sys/ha-status/connectivity");
+    let request = ApiRequest::get("sys/ha-status/connectivity").query("fresh", "true");
     let is_printed = args.flags.is("output-curl-string") || args.flags.is("output-policy");
     let reply = if is_printed { session.send(&request)? } else { session.send_once(&request) };
     let failed = |error: client::Error| Failure::request(CONTEXT, &error);

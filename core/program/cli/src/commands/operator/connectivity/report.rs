@@ -112,8 +112,10 @@ fn row(node: &Object) -> Vec<String> {
     };
     let round_trip = node.get("round_trip_ms").and_then(Value::as_f64);
     let clock = node.get("clock_difference_ms").and_then(Value::as_i64);
+    let readiness = node.get("readiness").and_then(|it| it.get("state")?.as_str());
     let result = match (problems(node).is_empty(), warnings(node).is_empty()) {
         (false, _) => "problem",
+        (true, _) if readiness == Some("not-checked") => "not checked",
         (true, false) => "warning",
         (true, true) => "ok",
     };

@@ -27,7 +27,8 @@ pub(super) const COMMAND: Command = Command {
     summary: "Move the running cluster to nodes with another storage or seal",
     usage: "[options] -to=ADDRESS",
     about: "Moves all data to a new cluster while clients work. The command checks the limits of the \
-            new storage, copies the data, compares it, and switches. Tokens, leases and schedules \
+            new storage, copies the data, compares it, and switches. Before the switch, it shows \
+            each setting, seal and service in which the new nodes differ. Tokens, leases and schedules \
             stay valid. The old nodes then relay all requests to the new ones.\n\nThe new cluster \
             must be initialized, unsealed and empty. After an interruption, run the command again. \
             To switch back, exchange the two addresses.",
@@ -76,9 +77,11 @@ fn run(args: &Args) -> Outcome {
         ));
     }
     let pair = Pair::open(args)?;
-    let id = match pair.stage()? {
-        Stage::Switched => return finish(args, &pair),
-        Stage::Joined(id) => confirm(args, &consequences(args, &pair, "")).map(|()| id)?,
+    let stage = pair.stage()?;
+    let was_separate = matches!(stage, Stage::Separate);
+    let id = match stage {
+        Stage::Switched => return finish(args, &pair, None),
+        Stage::Joined(id) => id,
         Stage::Separate => {
             join::check_old_cluster(&pair)?;
             let limits = join::check_new_cluster(args, &pair)?;
@@ -95,17 +98,42 @@ fn run(args: &Args) -> Outcome {
     if !args.flags.is("skip-compare") {
         steps::compare(&pair, &id)?;
     }
+    let warnings = steps::check_switch(&pair, &id)?;
     if args.flags.is("prepare") {
-        steps::check_switch(&pair, &id)?;
-        let text = format!(
-            "Success! The new cluster has the data, and receives each commit as the DR secondary \
-             {id:?}.\nTo switch, run the command again without -prepare."
-        );
-        show::output(args, &text, &Document::Leaf(json!({ "moved": false, "new_id": id })));
+        print_prepared(args, &id, &warnings);
         return Ok(());
     }
+    // The first question came before the clusters were linked, and so before any comparison.
+    if !was_separate {
+        confirm(args, &consequences(args, &pair, ""))?;
+    } else if !warnings.is_empty() {
+        confirm(args, "The cluster switches despite these warnings.").map_err(|_| {
+            Failure::local(
+                "Nothing has switched. Correct the new nodes, and run the command again.",
+            )
+        })?;
+    }
     steps::switch(&pair, &id)?;
-    finish(args, &pair)
+    finish(args, &pair, Some(&warnings))
+}
+
+fn print_prepared(args: &Args, id: &str, warnings: &[String]) {
+    let text = format!(
+        "{} The new cluster has the data, and receives each commit as the DR secondary {id:?}.\n\
+         To switch, run the command again without -prepare.",
+        verdict(warnings)
+    );
+    let result = json!({ "moved": false, "new_id": id, "warnings": warnings });
+    show::output(args, &text, &Document::Leaf(result));
+}
+
+/// Returns the first sentence of the result.
+fn verdict(warnings: &[String]) -> String {
+    match warnings.len() {
+        0 => "Success!".to_owned(),
+        1 => "Done, with 1 warning.".to_owned(),
+        count => format!("Done, with {count} warnings."),
+    }
 }
 
 fn consequences(args: &Args, pair: &Pair, loss: &str) -> String {
@@ -113,10 +141,12 @@ fn consequences(args: &Args, pair: &Pair, loss: &str) -> String {
     format!("{loss}The cluster at {} {action} to {}.", pair.old.description, pair.new.description)
 }
 
-/// Waits for the end of the switch, and prints the next steps.
-fn finish(args: &Args, pair: &Pair) -> Outcome {
+/// Waits for the end of the switch, and prints the next steps. `warnings` is `None` if an earlier
+/// run has switched.
+fn finish(args: &Args, pair: &Pair, warnings: Option<&[String]>) -> Outcome {
     steps::await_relay(pair)?;
     let status = pair.new.status().map_err(Failure::Remote)?;
+    let verdict = warnings.map_or_else(|| "An earlier run has switched.".to_owned(), verdict);
     let old_id = printable(&pair.old.status().map_err(Failure::Remote)?.of(Kind::Dr).secondary_id);
     let (old, new) = (pair.old.address(), pair.new.address());
     let at_new = format!("-address={new}{}", pair.new.authority_flag("ca-cert"));
@@ -130,14 +160,15 @@ fn finish(args: &Args, pair: &Pair) -> Outcome {
         _ => format!("remove {at_new} -kind=dr {old_id}"),
     };
     let text = format!(
-        "Success! The cluster has moved to {new}. The old nodes relay all requests. Next:\n\n  \
+        "{verdict} The cluster has moved to {new}. The old nodes relay all requests. Next:\n\n  \
          1. Send the clients to the new address, and save a snapshot there.\n  \
          2. Stop the old nodes.\n  \
          3. strongroom operator replication {last}\n\n\
          Before step 2, you can switch back:\n\n    \
          strongroom operator move {at_new} {to_old}"
     );
-    show::output(args, &text, &Document::Leaf(json!({ "moved": true, "old_id": old_id })));
+    let result = json!({ "moved": true, "old_id": old_id, "warnings": warnings });
+    show::output(args, &text, &Document::Leaf(result));
     Ok(())
 }
 

@@ -6,13 +6,14 @@ use terminal::{
     show::{table, text::printable},
 };
 
-use super::state::{Kind, LinkProgress, Mode, Peer, Problem, Replication, State};
+use super::state::{Kind, LinkProgress, Mode, Peer, Problem, Readiness, Replication, State};
 
 /// Returns the tables of one kind, followed by its problems.
 pub(super) fn text(kind: Kind, state: &State) -> String {
     let mut rows = vec![("Role", role(kind, state))];
     if state.mode == Mode::Secondary {
         rows.extend(secondary_rows(state));
+        rows.extend(state.readiness.as_ref().map(|it| ("Readiness", readiness(it))));
     } else {
         rows.push(("Last Commit", state.last_wal.to_string()));
     }
@@ -20,7 +21,7 @@ pub(super) fn text(kind: Kind, state: &State) -> String {
     rows.push(("Replication ID", printable(&state.cluster_id)));
     let mut parts = vec![table::plain_pairs(&rows)];
     if !state.secondaries.is_empty() {
-        let header = ["Secondary", "Link", "Lag", "Last Contact"];
+        let header = ["Secondary", "Link", "Lag", "Last Contact", "Readiness"];
         parts.push(table::with_header(&header, state.secondaries.iter().map(peer_row)));
     } else if state.mode == Mode::Primary {
         let command = format!("strongroom operator replication add -kind={} ID", kind.name());
@@ -28,7 +29,41 @@ pub(super) fn text(kind: Kind, state: &State) -> String {
     }
     parts.extend(problems(state));
     parts.extend(state.warnings.iter().map(|warning| problem("Warning", warning)));
+    let connected = state.secondaries.iter().filter(|peer| peer.is_connected());
+    let ids = connected.map(|peer| Some(peer.node_id.as_str()));
+    let ids = ids.chain(state.is_connected().then_some(None));
+    parts.extend(ids.filter_map(|id| not_checked(state, id)));
+    parts.dedup();
     parts.join("\n\n")
+}
+
+/// Returns a line for each reason why the secondary `id`, or else this cluster, may not serve as
+/// its primary does. A move takes the snapshot schedules along, so they do not count for it.
+pub(super) fn differences(state: &State, id: Option<&str>, is_move: bool) -> Vec<String> {
+    let counts = |kind: &str| !is_move || kind != "no-snapshots";
+    let listed = state.readiness_of(id).into_iter().flat_map(|it| &it.differences);
+    let listed = listed.filter(|it| counts(&it.kind));
+    let mut lines = Vec::from_iter(listed.map(|it| format!("Warning: {}", printable(&it.message))));
+    // Without a token, or from an older release, the status has only problems and warnings.
+    if lines.is_empty() {
+        let all = state.problems.iter().filter(|it| it.code == "not-ready").chain(&state.warnings);
+        let own = all.filter(|it| it.secondary_id.as_deref() == id && counts(&it.code));
+        lines.extend(own.map(|it| problem("Warning", it)));
+        lines.dedup();
+    }
+    lines.extend(not_checked(state, id));
+    lines
+}
+
+fn not_checked(state: &State, id: Option<&str>) -> Option<String> {
+    let readiness = state.readiness_of(id).filter(|it| !it.is_checked())?;
+    let subject = id.map_or("this cluster".to_owned(), |id| format!("{id:?}"));
+    let reason = readiness.reason.as_deref().unwrap_or("the reason is shown only with a token");
+    Some(printable(&format!("The readiness of {subject} is not fully checked: {reason}")))
+}
+
+fn readiness(readiness: &Readiness) -> String {
+    printable(&readiness.state.replace('-', " "))
 }
 
 /// Returns one line about the links that a command waits for.
@@ -97,6 +132,7 @@ fn peer_row(peer: &Peer) -> Vec<String> {
         }
         false => [lag(&peer.progress), ago(heartbeat(peer))],
     });
+    row.push(peer.readiness.as_ref().map(readiness).unwrap_or_default());
     row
 }
 
@@ -163,6 +199,7 @@ pub(super) fn problem(label: &str, problem: &Problem) -> String {
         "data" => "replication has stopped",
         "higher-epoch" => "another cluster was promoted after this one",
         "not-ready" => "the secondary cannot serve with its configuration",
+        "differs" => "the clusters differ in their settings, or in the services that they reach",
         "no-snapshots" => "a snapshot schedule is missing",
         "no-audit" => "an audit device is missing",
         other => other,

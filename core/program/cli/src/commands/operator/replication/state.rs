@@ -84,8 +84,9 @@ pub(super) struct State {
     /// Whether the cluster has moved, and relays requests.
     pub(super) relays: bool,
     pub(super) problems: Vec<Problem>,
-    /// Duties that a cluster lacks. They do not make a link unhealthy.
+    /// Differences between a secondary and its primary that do not make a link unhealthy.
     pub(super) warnings: Vec<Problem>,
+    pub(super) readiness: Option<Readiness>,
     /// All fields as the server has sent them.
     #[serde(skip)]
     pub(super) json: Value,
@@ -100,11 +101,32 @@ pub(super) struct Peer {
     pub(super) pending: bool,
     pub(super) relays: bool,
     pub(super) comparison: Option<Comparison>,
+    pub(super) readiness: Option<Readiness>,
     pub(super) cluster_address: String,
     connection_status: String,
     pub(super) last_heartbeat: Option<String>,
     #[serde(flatten)]
     pub(super) progress: LinkProgress,
+}
+
+/// Whether a secondary could replace its primary. Older releases do not send it.
+#[derive(Clone, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Readiness {
+    /// `ready`, `differs`, `not-ready` or `not-checked`.
+    pub(super) state: String,
+    /// Why the secondary is not fully checked.
+    pub(super) reason: Option<String>,
+    /// Empty for a client without a token.
+    pub(super) differences: Vec<Difference>,
+}
+
+/// One way in which a secondary would not serve as its primary does.
+#[derive(Clone, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Difference {
+    pub(super) kind: String,
+    pub(super) message: String,
 }
 
 /// How much of the primary's data a secondary has.
@@ -208,6 +230,14 @@ impl State {
         links.all(|link| link.lag_commits == 0 || link.last_remote_wal >= commit)
     }
 
+    /// Returns the readiness of the secondary `id`, or else of this cluster.
+    pub(super) fn readiness_of(&self, id: Option<&str>) -> Option<&Readiness> {
+        match id {
+            Some(id) => self.secondary(id)?.readiness.as_ref(),
+            None => self.readiness.as_ref(),
+        }
+    }
+
     pub(super) fn has_secondary(&self, id: &str) -> bool {
         self.secondary(id).is_some()
     }
@@ -220,6 +250,12 @@ impl State {
 impl Peer {
     pub(super) fn is_connected(&self) -> bool {
         self.connection_status == "connected"
+    }
+}
+
+impl Readiness {
+    pub(super) fn is_checked(&self) -> bool {
+        self.state != "not-checked" && self.reason.is_none()
     }
 }
 

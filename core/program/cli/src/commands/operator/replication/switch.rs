@@ -10,7 +10,7 @@ use terminal::{
     failure::{Failure, Outcome},
     flags::{Flag, FlagType},
     globals::Globals,
-    pasted,
+    out, pasted,
     show::text::printable,
 };
 
@@ -82,6 +82,7 @@ pub(super) const DEMOTE: Command = Command {
 fn promote(args: &Args) -> Outcome {
     let cluster = Cluster::open(args)?;
     let kind = cluster.kind_with_role(args, Mode::Secondary)?;
+    print_differences(cluster.before.of(kind), None);
     confirm(args, &risk_of_promotion(cluster.address(), kind, cluster.before.of(kind)))?;
     let body = json!({
         "primary_cluster_addr": args.flags.text("primary-cluster-addr"),
@@ -103,6 +104,11 @@ fn promote(args: &Args) -> Outcome {
     );
     print_result(args, &text, &state);
     Ok(())
+}
+
+/// Prints what would change for clients, while the operator can still decline.
+fn print_differences(state: &State, successor: Option<&str>) {
+    report::differences(state, successor, false).iter().for_each(|line| out::warning(line));
 }
 
 fn risk_of_promotion(address: &str, kind: Kind, state: &State) -> String {
@@ -150,6 +156,7 @@ fn switch(args: &Args, cluster: &Cluster, successor: &str, time: Duration) -> Ou
     let lack = format!("has no secondary {successor:?}");
     let kind = cluster.kind(args, &lack, |state| state.has_secondary(successor))?;
     let effect = effect_of_demotion(cluster, kind);
+    print_differences(cluster.before.of(kind), Some(successor));
     confirm(args, &format!("{effect}\n{successor:?} becomes the primary."))?;
     cluster.change("Error demoting", kind, "primary/demote", json!({ "successor": successor }))?;
     let state = cluster.wait(kind, time, State::follows)?;

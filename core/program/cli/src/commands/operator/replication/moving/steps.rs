@@ -16,7 +16,7 @@ use terminal::{
 use super::{
     super::{
         POLL_INTERVAL, poll, report,
-        state::{Comparison, Kind, Mode, Peer, Replication},
+        state::{Comparison, Kind, Mode, Peer, Readiness, Replication},
     },
     join::change,
     note,
@@ -28,6 +28,8 @@ use crate::progress::Progress;
 const REPORT_PERIOD: Duration = Duration::from_secs(5);
 /// Maximum number of times that a copy or a comparison starts again without getting further.
 const RESTARTS_MAX: u32 = 8;
+/// Time for which a move waits for a late result of the readiness check.
+const CHECK_TIME: Duration = Duration::from_secs(15);
 const RESUME: &str = "Remove the cause, and run the command again.";
 
 /// Waits until the new cluster has all data, and receives each commit.
@@ -58,14 +60,9 @@ pub(super) fn compare(pair: &Pair, id: &str) -> Outcome {
     Ok(())
 }
 
-/// Prints the duties that the new cluster lacks, silent secondaries, and an earlier failed comparison.
+/// Prints silent secondaries, and an earlier failed comparison.
 pub(super) fn print_warnings(pair: &Pair, id: &str) -> Outcome {
     let status = pair.old.status().map_err(Failure::Remote)?;
-    for warning in &status.of(Kind::Dr).warnings {
-        if warning.secondary_id.as_deref() == Some(id) && warning.code != "no-snapshots" {
-            out::warning(&report::problem("Warning", warning));
-        }
-    }
     let others = status.of(Kind::Dr).secondaries.iter().filter(|peer| peer.node_id != id);
     for other in others.filter(|peer| !peer.pending && !peer.is_connected()) {
         out::warning(&format!(
@@ -85,20 +82,37 @@ pub(super) fn print_warnings(pair: &Pair, id: &str) -> Outcome {
     Ok(())
 }
 
-/// Runs the checks of the switch alone.
-pub(super) fn check_switch(pair: &Pair, id: &str) -> Outcome {
-    change(&pair.old, "The switch would fail", "primary/check-move", json!({ "id": id }))?;
-    note("Check", "the new cluster can serve, and the old one can relay to it");
-    Ok(())
+/// Runs the checks of the switch. Prints and returns the differences that do not stop it.
+pub(super) fn check_switch(pair: &Pair, id: &str) -> Outcome<Vec<String>> {
+    request_step(pair, id, "The switch would fail", "primary/check-move")?;
+    let is_known = |status: &Replication| {
+        status.of(Kind::Dr).readiness_of(Some(id)).is_none_or(Readiness::is_checked)
+    };
+    let status = poll(&pair.old.session, pair.patience.min(CHECK_TIME), is_known);
+    let status = status.map_err(Failure::Remote)?;
+    let state = status.of(Kind::Dr);
+    let mut warnings = report::differences(state, Some(id), true);
+    if state.mode == Mode::Primary && state.readiness_of(Some(id)).is_none() {
+        warnings.push("Not checked: the old cluster cannot compare settings. Upgrade it.".into());
+    }
+    let result = match warnings.is_empty() {
+        true => "the new cluster can serve, and the old one can relay to it",
+        false => "a switch is possible, but the new cluster may not serve as the old one does",
+    };
+    note("Check", result);
+    warnings.iter().for_each(|line| out::warning(line));
+    Ok(warnings)
 }
 
 /// Makes the old cluster hand its role over to the new one.
 pub(super) fn switch(pair: &Pair, id: &str) -> Outcome {
-    let Err(failure) = change(&pair.old, "Error switching", "primary/move", json!({ "id": id }))
-    else {
-        return Ok(());
-    };
-    // The response may have been lost.
+    request_step(pair, id, "Error switching", "primary/move")
+}
+
+/// Sends a request to the old cluster. Its failure does not count if the cluster has switched.
+fn request_step(pair: &Pair, id: &str, context: &str, path: &str) -> Outcome {
+    let Err(failure) = change(&pair.old, context, path, json!({ "id": id })) else { return Ok(()) };
+    // The response may have been lost, or the switch of an interrupted run may have ended.
     match pair.old.status() {
         Ok(status) if status.of(Kind::Dr).relays => Ok(()),
         _ => Err(Failure::Remote(format!("{}\n\n{RESUME}", failure.text().unwrap_or_default()))),
