@@ -9,7 +9,8 @@ use http::Uri;
 use jose::PublicKey;
 use parking_lot::Mutex;
 use sdk::{
-    Context, Data, Error, Item, JsonSchema, MountInfo, Nothing, Reply, Result, Sensitive, View,
+    Context, Data, Dependency, Error, Item, JsonSchema, MountInfo, Nothing, Reply, Result,
+    Sensitive, View,
 };
 use serde::{Deserialize, Serialize};
 use watched::{Files, Watched};
@@ -139,6 +140,30 @@ impl Cluster {
         let api = tokio::task::spawn_blocking(|| Watched::new(load)).await;
         Ok(self.api.lock().insert(api.map_err(Error::internal)??).cached())
     }
+}
+
+/// Returns the check of the files of the server's pod, if a configuration uses them.
+pub(crate) fn pod_files(config: Config) -> Option<Dependency> {
+    let needs_certificate = config.kubernetes_ca_cert.trim().is_empty();
+    let needs_token = config.token_reviewer_jwt.expose().is_empty();
+    if config.disable_local_ca_jwt || !(needs_certificate || needs_token) {
+        return None;
+    }
+    let (path, settings) = ("config".to_owned(), format!("{needs_certificate} {needs_token}"));
+    Some(Dependency::Resource {
+        kind: "file",
+        path,
+        settings,
+        check: Box::pin(check_files(config)),
+    })
+}
+
+async fn check_files(config: Config) -> Result<()> {
+    let cluster = Cluster::try_from(config)?;
+    if cluster.cached_api().await?.has_reviewer() {
+        return Ok(());
+    }
+    Err(Error::invalid("this node has no service account token; set token_reviewer_jwt"))
 }
 
 /// Returns the URL of the API server, without a slash at its end.

@@ -12,7 +12,7 @@ mod selector;
 
 use std::sync::Arc;
 
-use sdk::{Backend, Engine, LoginAttempt, Result, Routes};
+use sdk::{Backend, Dependency, Engine, LoginAttempt, MountInfo, Result, Routes, View};
 
 /// Returns the backend for one mount.
 pub fn open() -> Arc<dyn Backend> {
@@ -41,6 +41,10 @@ impl Engine for Kubernetes {
             .write(roles::write)
             .delete_record(roles::RESOURCE)
             .revoking_nothing();
+    }
+
+    async fn dependencies(&self, view: &dyn View, _: &MountInfo) -> Result<Vec<Dependency>> {
+        Ok(config::CONFIG.get(view).await?.and_then(config::pod_files).into_iter().collect())
     }
 
     async fn login_role(&self, login: LoginAttempt<'_>) -> Result<Option<String>> {

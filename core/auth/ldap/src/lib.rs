@@ -3,6 +3,7 @@
 mod account;
 mod config;
 mod connection;
+mod dependencies;
 mod directory;
 mod filter;
 mod groups;
@@ -18,7 +19,7 @@ mod wire;
 
 use std::sync::Arc;
 
-use sdk::{Backend, BackgroundCall, Engine, Lockout, Result, Routes, View};
+use sdk::{Backend, BackgroundCall, Dependency, Engine, Lockout, MountInfo, Result, Routes, View};
 
 /// Returns the backend for one mount.
 pub fn open() -> Arc<dyn Backend> {
@@ -60,6 +61,10 @@ impl Engine for LdapMethod {
 
     async fn user_names(&self, view: &dyn View, name: &str) -> Result<Vec<String>> {
         known::names_of(view, name).await
+    }
+
+    async fn dependencies(&self, view: &dyn View, _: &MountInfo) -> Result<Vec<Dependency>> {
+        Ok(config::CONFIG.get(view).await?.map(dependencies::directory).into_iter().collect())
     }
 
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {

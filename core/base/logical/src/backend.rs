@@ -29,11 +29,14 @@ pub trait Backend: Send + Sync {
         Vec::new()
     }
 
-    /// Checks that this node has the programs of all external plugins that the mount uses. Does not
-    /// run them. `view` is the backend's part of the storage.
-    async fn check_programs(&self, view: &dyn View) -> Result<()> {
-        let _ = view;
-        Ok(())
+    /// Returns what the mount needs from its node. Only reads `view`, the backend's part of the storage.
+    async fn dependencies(
+        &self,
+        view: &dyn View,
+        mount: &MountInfo,
+    ) -> Result<Vec<crate::Dependency>> {
+        let _ = (view, mount);
+        Ok(Vec::new())
     }
 
     /// Describes the backend and its endpoints.

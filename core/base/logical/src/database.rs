@@ -33,9 +33,6 @@ pub trait DatabasePlugins: Send + Sync {
     /// Returns the versions of a plugin, the latest last. An empty text stands for no version.
     async fn versions(&self, name: &str) -> Result<Vec<String>>;
 
-    /// Checks that a program exists and has its digest. Does not run it.
-    async fn check_file(&self, name: &str, version: &str) -> Result<()>;
-
     /// Notes the names and versions of the plugins that the mount's connections use. Forgets the
     /// other plugins, unless they still run.
     fn set_used(&self, used: BTreeSet<(String, String)>);

@@ -39,6 +39,13 @@ pub trait Programs: Send + Sync {
     /// program reports, or an empty text.
     async fn try_out(&self, program: &Program, mount: MountInfo) -> Result<String>;
 
+    /// Checks that a program exists and has its digest. Does not run it.
+    async fn check_file(&self, program: &Program) -> Result<()>;
+
+    /// Returns a number that changes with the file, the settings and the rights of a program. Does not
+    /// read the file.
+    async fn fingerprint(&self, program: &Program) -> Result<u64>;
+
     /// Returns the backend of a mount. Its process starts with the first call.
     fn open(&self, mount: PluginMount, host: Arc<dyn PluginHost>) -> Arc<dyn Backend>;
 

@@ -13,6 +13,7 @@ mod call;
 mod clock;
 mod data;
 mod database;
+mod dependency;
 mod description;
 pub mod duration;
 mod endpoint;
@@ -56,6 +57,7 @@ pub use crate::{
         BUILT_IN_DATABASES, DatabaseHost, DatabasePlugin, DatabasePlugins, NewDatabaseUser,
         UserChange,
     },
+    dependency::{Dependency, DependencyCheck},
     description::{BackendDescription, EndpointDescription, OperationDescription},
     endpoint::{BinaryBody, EndpointInfo, TextParser, Writes},
     envelope::Envelope,

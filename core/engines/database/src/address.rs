@@ -14,7 +14,7 @@ use crate::connection::{Details, given};
 
 const USERNAME: &str = "{{username}}";
 const PASSWORD: &str = "{{password}}";
-const HOSTS_MAX: usize = 16;
+pub(crate) const HOSTS_MAX: usize = 16;
 /// Maximum number of repetitions of a placeholder in one part, which limits the filled text.
 const PLACEHOLDERS_MAX: usize = 8;
 /// Default time for the login at one host.
@@ -263,7 +263,7 @@ impl Address {
 // === impl Host ===
 
 impl Host {
-    fn new(name: &str, port: &str, default_port: u16) -> Option<Self> {
+    pub(crate) fn new(name: &str, port: &str, default_port: u16) -> Option<Self> {
         let port = if port.is_empty() { default_port } else { port.parse().ok()? };
         (!name.is_empty()).then(|| Self { name: name.to_owned(), port })
     }

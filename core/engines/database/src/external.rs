@@ -165,15 +165,6 @@ impl Plugins {
         changed.map_err(|error| cleaned(error, connection, password, &change.failed()))
     }
 
-    /// Checks that this node has the programs of all connections.
-    pub(crate) async fn check_files(&self, view: &dyn View) -> Result<()> {
-        let Some(available) = &self.available else { return Ok(()) };
-        for (name, version) in used_plugins(view).await? {
-            available.check_file(&name, &version).await?;
-        }
-        Ok(())
-    }
-
     /// Finds out which plugins this node lacks, before a request or a revocation needs them.
     pub(crate) async fn look_up(&self, view: &dyn View) {
         let Some(available) = &self.available else { return };

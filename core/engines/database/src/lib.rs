@@ -10,6 +10,7 @@ pub mod accounts;
 mod address;
 mod connection;
 mod connections;
+mod dependencies;
 mod external;
 pub mod import;
 mod mysql;
@@ -32,7 +33,9 @@ use std::{sync::Arc, time::Duration};
 
 use jiff::Timestamp;
 use logical::{DatabasePlugins, PluginState};
-use sdk::{Backend, BackgroundCall, Engine, JsonSchema, Result, Routes, View};
+use sdk::{
+    Backend, BackgroundCall, Dependency, Engine, JsonSchema, MountInfo, Result, Routes, View,
+};
 use serde::{Deserialize, Serialize};
 
 /// Returns the backend for a mount of the type `database`.
@@ -97,8 +100,8 @@ impl Engine for DatabaseEngine {
         self.pools.external.states()
     }
 
-    async fn check_programs(&self, view: &dyn View) -> Result<()> {
-        self.pools.external.check_files(view).await
+    async fn dependencies(&self, view: &dyn View, mount: &MountInfo) -> Result<Vec<Dependency>> {
+        dependencies::of_mount(view, mount).await
     }
 
     async fn close(&self) {

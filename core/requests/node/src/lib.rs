@@ -16,6 +16,7 @@
 //! | `request` | the request pipeline |
 //! | `node` | the [`Node`], its states and its status |
 //! | `cluster` | other nodes: joining, autopilot |
+//! | `probes` | trials of the plugins, audit devices and databases that the stored data needs |
 //! | `health` | the conditions from which all reports of health derive |
 //! | `links` | the connections to other clusters |
 //! | `roles` | the roles in replication: their changes, their transfers, their status |
@@ -45,6 +46,7 @@ mod lifecycle;
 mod links;
 mod node;
 mod performance;
+mod probes;
 mod recovery;
 mod replication_metrics;
 mod request;

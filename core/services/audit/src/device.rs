@@ -16,6 +16,11 @@ pub trait Device: Send + Sync {
     /// entry.
     async fn write(&self, entry: &[u8]) -> io::Result<()>;
 
+    /// Checks that the receiver can be reached, without sending an entry.
+    async fn reach(&self) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Opens a new audit file after the old one was renamed, for log rotation.
     async fn reopen(&self) -> io::Result<()> {
         Ok(())

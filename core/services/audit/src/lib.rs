@@ -33,4 +33,5 @@ pub use crate::{
     record::{DeclaredDevice, DeviceOptions, DeviceRecord},
     restrictions::DeviceRestrictions,
     trail::{Broker, Trail},
+    trial::DeviceTrial,
 };

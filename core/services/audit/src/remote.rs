@@ -89,6 +89,12 @@ impl TimeLimited {
 
 #[async_trait]
 impl Device for TimeLimited {
+    async fn reach(&self) -> io::Result<()> {
+        let (name, reached) = (&self.name, timeout(self.timeout, self.device.reach()).await);
+        let reached = reached.unwrap_or_else(|elapsed| Err(elapsed.into()));
+        reached.map_err(|it| io::Error::other(format!("cannot reach {name}: {it}")))
+    }
+
     async fn write(&self, entry: &[u8]) -> io::Result<()> {
         let Self { name, timeout: limit, .. } = self;
         if !self.may_send() {

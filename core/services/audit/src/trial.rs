@@ -1,11 +1,59 @@
 //! Checks that this server can use stored audit devices, before it has to serve with them.
 
+use std::sync::Arc;
+
 use logical::{Error, Result, View};
 
 use crate::{
-    Broker, DeclaredDevice, DeviceRecord, DeviceRestrictions, entry::EntryFormat,
+    Broker, DeclaredDevice, Device, DeviceRecord, DeviceRestrictions, entry::EntryFormat,
     store::stored_records,
 };
+
+/// An audit device that this node would use as the active node.
+pub struct DeviceTrial {
+    /// The settings of the device.
+    pub record: DeviceRecord,
+    /// `None` for a device that the configuration declares.
+    pub limits: Option<DeviceRestrictions>,
+}
+
+impl DeviceTrial {
+    /// Returns the declared devices, and the stored ones that they do not hide.
+    pub async fn all(
+        view: &dyn View,
+        declared: &[DeclaredDevice],
+        limits: &DeviceRestrictions,
+    ) -> Result<Vec<Self>> {
+        let mut devices: Vec<Self> =
+            declared.iter().map(|it| Self { record: it.record(), limits: None }).collect();
+        for record in stored_records(view).await? {
+            if !devices.iter().any(|known| known.record.path == record.path) {
+                devices.push(Self { record, limits: Some(limits.clone()) });
+            }
+        }
+        Ok(devices)
+    }
+
+    /// Opens the file of the device, or connects to its receiver. Writes no entry.
+    pub async fn reach(self) -> Result<()> {
+        let opened = tokio::task::spawn_blocking(move || self.open()).await;
+        let Some(device) = opened.map_err(Error::internal)?? else { return Ok(()) };
+        device.reach().await.map_err(|error| Error::invalid(format!("{error}; check the receiver")))
+    }
+
+    /// Returns `None` for a pipe, because closing it would end the program that reads it.
+    fn open(&self) -> Result<Option<Arc<dyn Device>>> {
+        let (record, limits) = (&self.record, self.limits.as_ref());
+        if record.kind == "file" && record.destination(limits).is_ok_and(|it| it.0.is_pipe()) {
+            return Ok(None);
+        }
+        record.open(limits).map(Some)
+    }
+
+    fn failure(&self, cause: impl std::fmt::Display) -> Error {
+        Error::invalid(format!("the audit device {} fails: {cause}", self.record.path))
+    }
+}
 
 impl Broker {
     /// Opens and closes each device that [`load`](Self::load) would use with this view. With
@@ -32,36 +80,17 @@ impl Broker {
         declared: &[DeclaredDevice],
         writes_entry: bool,
     ) -> Result<Vec<Result<()>>> {
-        let mut devices: Vec<_> = declared.iter().map(|it| (it.record(), None)).collect();
-        for record in stored_records(view).await? {
-            if !devices.iter().any(|(known, _)| known.path == record.path) {
-                devices.push((record, Some(&self.restrictions)));
-            }
-        }
         let mut results = Vec::new();
-        for (record, limits) in devices {
-            let path = &record.path;
-            let named = |why| Error::invalid(format!("the audit device {path} fails: {why}"));
-            results.push(self.try_one(&record, limits, writes_entry).await.map_err(named));
+        for trial in DeviceTrial::all(view, declared, &self.restrictions).await? {
+            results.push(self.try_one(&trial, writes_entry).await);
         }
         Ok(results)
     }
 
-    async fn try_one(
-        &self,
-        record: &DeviceRecord,
-        limits: Option<&DeviceRestrictions>,
-        writes_entry: bool,
-    ) -> Result<(), String> {
-        // Closing a pipe would end the program that reads it.
-        if record.kind == "file" && record.destination(limits).is_ok_and(|it| it.0.is_pipe()) {
-            return Ok(());
-        }
-        let device = record.open(limits).map_err(|error| error.to_string())?;
-        if writes_entry {
-            let entry = EntryFormat::test_entry(self.clock.now());
-            device.write(&entry).await.map_err(|error| error.to_string())?;
-        }
-        Ok(())
+    async fn try_one(&self, trial: &DeviceTrial, writes_entry: bool) -> Result<()> {
+        let opened = trial.open().map_err(|error| trial.failure(error))?;
+        let Some(device) = opened.filter(|_| writes_entry) else { return Ok(()) };
+        let entry = EntryFormat::test_entry(self.clock.now());
+        device.write(&entry).await.map_err(|error| trial.failure(error))
     }
 }

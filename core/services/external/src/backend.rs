@@ -88,10 +88,6 @@ impl Backend for ExternalBackend {
         vec![self.running.state()]
     }
 
-    async fn check_programs(&self, _: &dyn logical::View) -> Result<()> {
-        self.running.launch().await?.check_file_later().await
-    }
-
     async fn exists(&self, target: WriteTarget<'_>) -> Result<Option<bool>> {
         let (instance, mount) = (self.running.instance().await?, self.running.host.facts()?.mount);
         let request = requests::new("create", &mount, target.path, target.data)?;

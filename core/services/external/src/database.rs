@@ -126,10 +126,6 @@ impl DatabasePlugins for Databases {
         Ok(self.lookup.host.versions(name).await?.into_iter().map(|it| it.version).collect())
     }
 
-    async fn check_file(&self, name: &str, version: &str) -> Result<()> {
-        self.lookup.launch(name, version).await?.check_file_later().await
-    }
-
     fn set_used(&self, used: BTreeSet<(String, String)>) {
         let mut all = self.used.lock();
         all.retain(|key, starts| used.contains(key) || starts.history.is_running());

@@ -2,7 +2,8 @@
 
 use std::{
     collections::HashMap,
-    hash::Hash,
+    hash::{DefaultHasher, Hash, Hasher},
+    os::unix::fs::MetadataExt,
     path::PathBuf,
     sync::{
         Arc, Weak,
@@ -158,6 +159,17 @@ impl Programs for ExternalPlugins {
         tried.map_err(|cause| Error::invalid(format!("the plugin {name} does not start: {cause}")))
     }
 
+    async fn check_file(&self, program: &Program) -> Result<()> {
+        let launch = self.0.launch(program.clone())?;
+        let checked = tokio::task::spawn_blocking(move || launch.check_file()).await;
+        checked.map_err(Error::internal)?.map_err(Error::invalid)
+    }
+
+    async fn fingerprint(&self, program: &Program) -> Result<u64> {
+        let launch = self.0.launch(program.clone())?;
+        tokio::task::spawn_blocking(move || launch.fingerprint()).await.map_err(Error::internal)
+    }
+
     fn databases(&self, host: Arc<dyn DatabaseHost>) -> Arc<dyn DatabasePlugins> {
         Arc::new(Databases::new(Arc::clone(&self.0), host))
     }
@@ -298,10 +310,13 @@ impl Launch {
         check_digest(open_program(&self.path)?, &self.path, &self.program.sha256)
     }
 
-    /// Runs [`check_file`](Self::check_file) on a thread that may block.
-    pub(crate) async fn check_file_later(self) -> Result<()> {
-        let checked = tokio::task::spawn_blocking(move || self.check_file()).await;
-        checked.map_err(Error::internal)?.map_err(Error::invalid)
+    /// Hashes this value with the metadata of its files. Blocks.
+    fn fingerprint(&self) -> u64 {
+        let file =
+            self.path.metadata().ok().map(|it| (it.ino(), it.len(), it.ctime(), it.ctime_nsec()));
+        let mut hasher = DefaultHasher::new();
+        (self, file, check_folders(&self.rights.folders)).hash(&mut hasher);
+        hasher.finish()
     }
 
     /// Fails if a registered command is a symbolic link that leaves `plugin_directory`.

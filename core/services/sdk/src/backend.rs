@@ -100,8 +100,12 @@ impl<E: Engine> Backend for Mounted<E> {
         self.engine.plugin_states()
     }
 
-    async fn check_programs(&self, view: &dyn logical::View) -> Result<()> {
-        self.engine.check_programs(view).await
+    async fn dependencies(
+        &self,
+        view: &dyn logical::View,
+        mount: &logical::MountInfo,
+    ) -> Result<Vec<logical::Dependency>> {
+        self.engine.dependencies(view, mount).await
     }
 
     fn twins(&self, path: &str, parameters: &logical::Data) -> Vec<logical::Twin> {

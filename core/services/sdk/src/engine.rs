@@ -66,10 +66,15 @@ pub trait Engine: Send + Sync + Sized + 'static {
         Vec::new()
     }
 
-    /// Checks that this node has the programs of all external plugins that the mount uses.
-    fn check_programs(&self, view: &dyn View) -> impl Future<Output = Result<()>> + Send {
-        let _ = view;
-        async { Ok(()) }
+    /// Returns what the mount needs from its node, so that other nodes can check it before a failover.
+    /// The function only reads `view`.
+    fn dependencies(
+        &self,
+        view: &dyn View,
+        mount: &logical::MountInfo,
+    ) -> impl Future<Output = Result<Vec<logical::Dependency>>> + Send {
+        let _ = (view, mount);
+        async { Ok(Vec::new()) }
     }
 
     /// Ends the connections to other systems. The node calls this when the mount is removed or

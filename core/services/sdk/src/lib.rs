@@ -35,9 +35,9 @@ pub mod tools;
 mod twins;
 
 pub use logical::{
-    Alias, Backend, BackgroundCall, Code, Data, Error, Flag, LeaseCall, LeaseTerms, LoginAttempt,
-    LoginTerms, MountInfo, Outcome, Parse, PathAuth, Result, View, WriteTarget, Writes,
-    comma_separated,
+    Alias, Backend, BackgroundCall, Code, Data, Dependency, Error, Flag, LeaseCall, LeaseTerms,
+    LoginAttempt, LoginTerms, MountInfo, Outcome, Parse, PathAuth, Result, View, WriteTarget,
+    Writes, comma_separated,
     record::{keep_unknown, recode},
 };
 pub use patterns::{Placeholder, Scanner, glob};

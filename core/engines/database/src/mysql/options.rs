@@ -1,6 +1,6 @@
 //! Opens sessions of MySQL and MariaDB, with the parameters of the driver of Go.
 
-use mysql_async::{DriverError, OptsBuilder};
+use mysql_async::{Conn, DriverError, OptsBuilder};
 use sdk::{Error, Result};
 use sql::mysql;
 use tls::{Identity, Trust, Verification};
@@ -35,6 +35,11 @@ pub(crate) const WITHOUT_EFFECT: [&str; 19] = [
     "timeTruncate",
     "writeTimeout",
 ];
+
+/// User name for checks. It names no account, so a rejected login locks none.
+const CHECK_USER: &str = "strongroom-check";
+/// The error codes `ER_HOST_IS_BLOCKED` and `ER_HOST_NOT_PRIVILEGED`.
+const HOST_REJECTIONS: [u16; 2] = [1129, 1130];
 
 /// The checked settings of a connection.
 pub(crate) struct Options {
@@ -105,19 +110,49 @@ impl Options {
         })
     }
 
-    async fn log_in(self, host: &Host) -> Answer<Session> {
+    /// Checks that the server lets this node try a login. A connection without one would count towards
+    /// `max_connect_errors`.
+    pub(crate) async fn reach(mut self, host: &Host) -> Answer<()> {
+        self.builder = self.builder.user(Some(CHECK_USER));
+        let host = host.clone();
+        let mut login = JoinSet::from_iter([Box::pin(async move { self.connect(&host).await })]);
+        // An unknown user may get any authentication plugin, also one that the library lacks.
+        let Some(Ok(connected)) = login.join_next().await else { return Ok(()) };
+        match connected? {
+            Err(mysql_async::Error::Server(it)) if HOST_REJECTIONS.contains(&it.code) => {
+                Err(Failure::unavailable(it.message))
+            }
+            Ok(_)
+            | Err(
+                mysql_async::Error::Server(_)
+                | mysql_async::Error::Driver(
+                    DriverError::UnknownAuthPlugin { .. }
+                    | DriverError::CleartextPluginDisabled
+                    | DriverError::MysqlOldPasswordDisabled,
+                ),
+            ) => Ok(()),
+            Err(other) => Err(Failure::of_transport(&other)),
+        }
+    }
+
+    async fn connect(self, host: &Host) -> Answer<mysql_async::Result<Conn>> {
         let (address, name) = ((host.name.as_str(), host.port), host.name.clone());
         let tls = self.tls.filter(|_| !host.is_socket());
         let tls = spawn_blocking(move || tls.map(|tls| tls.for_host(&name)).transpose());
         let tls = tls.await.map_err(Error::internal)??;
-        let connected = match mysql::connect(self.builder.clone(), address, tls).await {
+        Ok(match mysql::connect(self.builder.clone(), address, tls).await {
             Err(mysql_async::Error::Driver(DriverError::NoClientSslFlagFromServer))
                 if self.is_tls_optional =>
             {
                 mysql::connect(self.builder, address, None).await
             }
             other => other,
-        };
+        })
+    }
+
+    async fn log_in(mut self, host: &Host) -> Answer<Session> {
+        let setup = std::mem::take(&mut self.setup);
+        let connected = self.connect(host).await?;
         let mut session = Session(connected.map_err(|error| match error {
             // Proxies refuse a password with various codes.
             mysql_async::Error::Server(it) => {
@@ -125,7 +160,7 @@ impl Options {
             }
             other => Failure::of_transport(&other),
         })?);
-        for statement in &self.setup {
+        for statement in &setup {
             session.execute(statement).await?;
         }
         Ok(session)

@@ -100,10 +100,25 @@ impl Options {
         Self { setup: String::new(), ..self }
     }
 
-    pub(crate) async fn open(self, host: &Host, user: &str, password: &str) -> Answer<Session> {
+    /// Begins a login, and ends it when the server asks for the password. By then, TLS and
+    /// `pg_hba.conf` have admitted this node.
+    pub(crate) async fn reach(self, host: &Host, user: &str) -> Answer<()> {
+        match self.for_trial().connect(host, user).await {
+            // The driver has no code for this error.
+            Err(failure) if failure.text == "password missing" => Ok(()),
+            other => other.map(drop),
+        }
+    }
+
+    pub(crate) async fn open(mut self, host: &Host, user: &str, password: &str) -> Answer<Session> {
+        self.config.password(password);
+        self.connect(host, user).await
+    }
+
+    async fn connect(self, host: &Host, user: &str) -> Answer<Session> {
         let Self { mut config, encryption, setup, hashes_passwords } = self;
         let mode = if host.is_socket() { SslMode::Disable } else { encryption.mode.to_ssl_mode() };
-        config.host(&host.name).port(host.port).user(user).password(password).ssl_mode(mode);
+        config.host(&host.name).port(host.port).user(user).ssl_mode(mode);
         let connector = tokio::task::spawn_blocking(|| encryption.connector());
         let connector = connector.await.map_err(Error::internal)??;
         let connected = postgresql::connect(&config, &connector).await;

@@ -74,6 +74,14 @@ fn headers(text: &str) -> Option<HeaderMap> {
 
 #[async_trait]
 impl Device for HttpDevice {
+    async fn reach(&self) -> io::Result<()> {
+        let mut request = Request::new(Bytes::new());
+        *request.method_mut() = Method::HEAD;
+        *request.uri_mut() = self.uri.clone();
+        // Any status counts, because a receiver may accept only POST.
+        self.client.send(request).await.map(drop).map_err(|error| io::Error::other(error.message))
+    }
+
     async fn write(&self, entry: &[u8]) -> io::Result<()> {
         let _permit = self.requests.acquire().await.map_err(io::Error::other)?;
         let mut request = Request::new(Bytes::copy_from_slice(entry));

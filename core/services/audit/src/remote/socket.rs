@@ -112,6 +112,10 @@ impl SocketDevice {
 
 #[async_trait]
 impl Device for SocketDevice {
+    async fn reach(&self) -> io::Result<()> {
+        self.connect().await.map(drop)
+    }
+
     async fn write(&self, entry: &[u8]) -> io::Result<()> {
         let mut slot = self.connection.lock().await;
         if let Some(mut connection) = slot.take() {

@@ -78,6 +78,10 @@ impl SyslogDevice {
 
 #[async_trait]
 impl Device for SyslogDevice {
+    async fn reach(&self) -> io::Result<()> {
+        self.socket.reach().await
+    }
+
     async fn write(&self, entry: &[u8]) -> io::Result<()> {
         self.socket.write(&[self.header.as_bytes(), entry].concat()).await
     }

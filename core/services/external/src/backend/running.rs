@@ -56,7 +56,7 @@ impl Running {
     }
 
     /// Looks up the mount's program.
-    pub(super) async fn launch(&self) -> Result<Launch> {
+    async fn launch(&self) -> Result<Launch> {
         self.shared.launch(self.host.program().await?)
     }
 

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use logical::{Dependency, MountInfo};
 use mount::{BackendType, MountClass, MountRecord};
 use parking_lot::Mutex;
 use sdk::{
@@ -189,6 +190,14 @@ impl Engine for DatabaseEngine {
         routes.task(Self::run);
         routes.lease::<User>();
         routes.lease::<Session>();
+    }
+
+    /// A probe opens a backend only for this call, so that opening does not count.
+    async fn dependencies(&self, _: &dyn View, _: &MountInfo) -> Result<Vec<Dependency>> {
+        let mut events = self.database.events.lock();
+        let opening = events.iter().rposition(|it| *it == "open").unwrap();
+        events.remove(opening);
+        Ok(Vec::new())
     }
 
     async fn periodic(&self, _: BackgroundCall<'_>) -> Result<()> {

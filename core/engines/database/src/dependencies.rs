@@ -1,0 +1,161 @@
+//! Checks that a node reaches the databases of a mount.
+//!
+//! No check sends a password. It is the same on all nodes, and a secondary may still have the one from
+//! before a rotation, with which it could lock the account.
+
+use std::time::Duration;
+
+use logical::{PluginId, ProgramKind};
+use sdk::{Data, Dependency, Error, MountInfo, Result, View};
+use serde_json::{Value, json};
+use sql::notation::split_port;
+use tokio::{net::TcpStream, time::timeout};
+
+use crate::{
+    address::{HOSTS_MAX, Host},
+    connection::{CONNECTIONS, Connection, Plugin},
+    mysql, postgresql,
+    session::{Answer, Failure},
+};
+
+/// Time for the answer of one host.
+const HOST_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// Returns the plugins and the databases of all connections.
+pub(crate) async fn of_mount(view: &dyn View, mount: &MountInfo) -> Result<Vec<Dependency>> {
+    let mut all = Vec::new();
+    for name in CONNECTIONS.page(view, "", 0).await?.keys {
+        let found = Error::unless_damaged(CONNECTIONS.get(view, &name).await)?.flatten();
+        let Some(connection) = found else { continue };
+        if connection.is_external() {
+            all.push(Dependency::Plugin(PluginId {
+                kind: ProgramKind::Database,
+                name: connection.settings.plugin_name.clone(),
+                version: connection.settings.plugin_version.clone(),
+            }));
+        }
+        let Some((hosts, settings)) = destination(&connection) else { continue };
+        let permission = connection.check_socket(mount);
+        let check = Box::pin(async move {
+            permission?;
+            Box::pin(reach_any(&connection, &hosts)).await
+        });
+        all.push(Dependency::Resource {
+            kind: "database",
+            path: format!("config/{name}"),
+            settings,
+            check,
+        });
+    }
+    Ok(all)
+}
+
+/// Returns the hosts of a connection, if they are known, and all settings that its check uses.
+fn destination(connection: &Connection) -> Option<(Vec<Host>, String)> {
+    if let Some(parameters) = &connection.plugin_parameters {
+        let hosts = plugin_hosts(parameters)?;
+        let names: Vec<String> = hosts.iter().map(Host::to_string).collect();
+        return Some((hosts, names.join(",")));
+    }
+    let (address, details) = (connection.address().ok()?, &connection.details);
+    let settings = json!([
+        address.redacted,
+        details.username,
+        details.tls_ca,
+        details.identity_pem().map(|(chain, _)| chain),
+        details.tls_server_name,
+        details.tls_skip_verify,
+    ]);
+    Some((address.hosts, settings.to_string()))
+}
+
+/// Finds the hosts in the parameters of an external plugin: a URL, or `host` or `hosts` with `port`.
+fn plugin_hosts(parameters: &Data) -> Option<Vec<Host>> {
+    let text = |name: &str| parameters.get(name).and_then(Value::as_str).map(str::trim);
+    let (hosts, default_port) = match text("connection_url").or_else(|| text("url")) {
+        Some(url) => url_hosts(url)?,
+        None => {
+            let port = parameters.get("port").map(Value::to_string).unwrap_or_default();
+            (text("hosts").or_else(|| text("host"))?, port.trim_matches('"').parse().unwrap_or(0))
+        }
+    };
+    let host = |address: &str| {
+        let (name, port) = split_port(address.trim())?;
+        Host::new(name, port, default_port).filter(|host| host.port != 0 && !host.is_socket())
+    };
+    hosts.split(',').take(HOSTS_MAX).map(host).collect()
+}
+
+/// Returns the hosts of a URL, and the default port of its scheme or 0.
+fn url_hosts(url: &str) -> Option<(&str, u16)> {
+    let (scheme, rest) = url.split_once("://")?;
+    let (authority, tail) = rest.split_once(['/', '?', ';', '#']).unwrap_or((rest, ""));
+    // An unescaped password may have ended the authority. MySQL blocks a client after several
+    // connections without a handshake.
+    if tail.contains('@') || matches!(scheme, "mysql" | "mariadb") {
+        return None;
+    }
+    let port = match scheme {
+        "http" => 80,
+        "https" => 443,
+        "mongodb" => 27017,
+        "postgres" | "postgresql" => 5432,
+        _ => 0,
+    };
+    Some((authority.rsplit('@').next()?, port))
+}
+
+async fn reach_any(connection: &Connection, hosts: &[Host]) -> Result<()> {
+    let mut causes = Vec::new();
+    for host in hosts {
+        match timeout(HOST_TIME_MAX, reach(connection, host)).await {
+            Ok(Ok(())) => return Ok(()),
+            Ok(Err(failure)) => causes.push(format!("{host}: {}", failure.text)),
+            Err(_) => causes.push(format!("{host}: no answer within {HOST_TIME_MAX:?}")),
+        }
+    }
+    let text = causes.join("; ") + "; allow this node in the firewall and in the database";
+    Err(Failure::unavailable(text).into_error("cannot reach the database"))
+}
+
+async fn reach(connection: &Connection, host: &Host) -> Answer<()> {
+    if connection.is_external() {
+        let connected = TcpStream::connect((host.name.as_str(), host.port)).await;
+        return connected.map(drop).map_err(|error| Failure::of_transport(&error));
+    }
+    let (address, details) = (connection.address()?, &connection.details);
+    match connection.plugin()? {
+        Plugin::Postgresql => {
+            let options = postgresql::Options::new(&address, details)?;
+            options.reach(host, &address.user(details)).await
+        }
+        Plugin::Mysql | Plugin::MysqlLegacy => {
+            let options = mysql::Options::new(&address, details)?;
+            options.for_trial().reach(host).await
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::plugin_hosts;
+
+    #[test]
+    fn the_hosts_of_a_plugin_never_come_from_a_password() {
+        for (parameters, expected) in [
+            (json!({"connection_url": "mongodb://u:p@a,b:1/admin"}), "a port 27017,b port 1"),
+            (json!({"url": "https://[::1]:9200"}), "::1 port 9200"),
+            (json!({"hosts": "a, b:2", "port": 9042}), "a port 9042,b port 2"),
+            (json!({"host": "a", "port": "6379"}), "a port 6379"),
+            (json!({"host": "a"}), ""),
+            (json!({"connection_url": "mongodb://u:12/34@a"}), ""),
+            (json!({"connection_url": "u:p@tcp(a:3306)/"}), ""),
+        ] {
+            let hosts = plugin_hosts(&serde_json::from_value(parameters).unwrap());
+            let names: Vec<String> = hosts.iter().flatten().map(ToString::to_string).collect();
+            assert_eq!(names.join(","), expected);
+        }
+    }
+}

@@ -1,0 +1,227 @@
+//! Tries what the stored data needs from this node: plugins, audit devices, databases and files.
+//!
+//! `scan` finds the probes in the storage, so they run on every unsealed node, in each role. A result
+//! is kept until its inputs change or its period ends. The periods follow the clock, so all nodes
+//! notice the outage of a database together, and it does not look like a difference between them.
+
+mod scan;
+mod view;
+
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use barrier::Barrier;
+use futures_util::future::BoxFuture;
+use logical::{Error, Result};
+use tokio::{
+    sync::{Mutex, Semaphore},
+    task::JoinSet,
+    time::{Instant, timeout, timeout_at},
+};
+
+use crate::Node;
+
+/// Time for which a call waits for its probes. Slower ones continue.
+const WAIT_MAX: Duration = Duration::from_secs(10);
+/// Time for one probe. It covers the start of a plugin, or the attempts with 16 hosts.
+const PROBE_TIME_MAX: Duration = Duration::from_secs(90);
+/// Maximum number of concurrent probes, besides the one plugin that may start.
+const RUNNING_MAX: usize = 16;
+/// Shortest pause between two scans, and first pause after a failed probe.
+const PAUSE_MIN: Duration = Duration::from_secs(4);
+const PAUSE_MAX: Duration = Duration::from_secs(30 * 60);
+/// Pause after a scan for each of its storage calls, so that many namespaces cause little load.
+const PAUSE_PER_READ: Duration = Duration::from_millis(100);
+const TEXT_CHARS_MAX: usize = 400;
+
+/// The result of one probe.
+#[derive(Clone, Debug)]
+pub(crate) struct Outcome {
+    /// `mount`, `plugin`, `audit`, `database`, `ldap` or `file`.
+    pub(crate) kind: &'static str,
+    /// Names the first mount or configuration that needs what was tried.
+    pub(crate) subject: String,
+    /// Digest of the stored settings. Empty for an audit device of this node's configuration.
+    pub(crate) revision: String,
+    pub(crate) verdict: Verdict,
+}
+
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub(crate) enum Verdict {
+    Works,
+    /// The cause and the remedy.
+    Fails(String),
+    /// The reason why there is no result.
+    NotChecked(String),
+}
+
+/// The probes of a node, and their latest results. Dropping this value ends them.
+pub(crate) struct Probes {
+    state: Mutex<State>,
+    is_outdated: AtomicBool,
+    permits: Arc<Semaphore>,
+    /// Requests also try plugins out, and must not wait for a long queue of probes.
+    plugin_permit: Arc<Semaphore>,
+}
+
+#[derive(Default)]
+struct State {
+    entries: BTreeMap<Key, Entry>,
+    next_scan: Option<Instant>,
+}
+
+/// The kind of a probe, and a text that is equal for all mounts that can share its result.
+type Key = (&'static str, String);
+
+/// A probe that a scan has found. It does nothing until `check` is awaited.
+struct Probe {
+    subject: String,
+    revision: String,
+    /// Hash of the inputs that belong to this node.
+    fingerprint: u64,
+    period_seconds: i64,
+    check: BoxFuture<'static, Verdict>,
+}
+
+struct Entry {
+    outcome: Outcome,
+    /// The fingerprint and the number of the period at the last start.
+    started_with: Option<(u64, i64)>,
+    task: JoinSet<Verdict>,
+    /// Time of the next attempt after a failure, and the pause before it.
+    retry: Option<(Instant, Duration)>,
+}
+
+// === impl Probes ===
+
+impl Default for Probes {
+    fn default() -> Self {
+        Self {
+            state: Mutex::default(),
+            is_outdated: AtomicBool::new(false),
+            permits: Arc::new(Semaphore::new(RUNNING_MAX)),
+            plugin_permit: Arc::new(Semaphore::new(1)),
+        }
+    }
+}
+
+impl Probes {
+    /// Makes the next run scan the storage. It repeats only the probes whose inputs have changed.
+    pub(crate) fn outdate(&self) {
+        self.is_outdated.store(true, Ordering::Relaxed);
+    }
+
+    /// Runs the probes that are due, or all with `is_fresh`, and returns all results. Fails if the
+    /// storage cannot be read. The call may be cancelled.
+    pub(crate) async fn run(
+        &self,
+        node: &Node,
+        barrier: &Barrier,
+        is_fresh: bool,
+    ) -> Result<Vec<Outcome>> {
+        let mut state = self.state.lock().await;
+        let is_due = state.next_scan.is_none_or(|time| time <= Instant::now());
+        let mut deadline = None;
+        if self.is_outdated.swap(false, Ordering::Relaxed) || is_fresh || is_due {
+            state.next_scan = None;
+            let (found, reads) = scan::scan(node, barrier).await?;
+            self.start_due(&mut state, found, node.clock.now().as_second(), is_fresh);
+            let pause = (PAUSE_PER_READ * reads).clamp(PAUSE_MIN, PAUSE_MAX);
+            state.next_scan = Some(Instant::now() + pause);
+            deadline = Some(Instant::now() + WAIT_MAX);
+        }
+        let mut outcomes = Vec::new();
+        for entry in state.entries.values_mut() {
+            if let (Some(deadline), Verdict::NotChecked(_)) = (deadline, &entry.outcome.verdict)
+                && let Ok(Some(ended)) = timeout_at(deadline, entry.task.join_next()).await
+            {
+                entry.finish(ended.ok());
+            }
+            entry.poll();
+            outcomes.push(entry.outcome.clone());
+        }
+        Ok(outcomes)
+    }
+
+    fn start_due(&self, state: &mut State, found: BTreeMap<Key, Probe>, now: i64, is_fresh: bool) {
+        state.entries.retain(|key, _| found.contains_key(key));
+        for (key, Probe { subject, revision, fingerprint, period_seconds, check }) in found {
+            let (kind, inputs) = (key.0, Some((fingerprint, now / period_seconds)));
+            let entry = state.entries.entry(key).or_insert_with(|| Entry::new(kind));
+            entry.poll();
+            // A slow probe would never finish if each demand started it again.
+            let is_demanded = is_fresh && entry.task.is_empty();
+            if is_demanded || entry.started_with.is_some_and(|it| it.0 != fingerprint) {
+                *entry = Entry::new(kind);
+            } else if is_fresh {
+                entry.outcome.verdict = Verdict::running();
+            }
+            (entry.outcome.subject, entry.outcome.revision) = (printable(&subject), revision);
+            let retries = entry.retry.is_some_and(|it| it.0 <= Instant::now());
+            if entry.task.is_empty() && (retries || entry.started_with != inputs) {
+                let permits = if kind == "plugin" { &self.plugin_permit } else { &self.permits };
+                entry.task.spawn(run_limited(check, Arc::clone(permits)));
+                entry.started_with = inputs;
+            }
+        }
+    }
+}
+
+async fn run_limited(check: BoxFuture<'static, Verdict>, permits: Arc<Semaphore>) -> Verdict {
+    let _permit = permits.acquire().await;
+    let late = |_| Verdict::Fails(format!("no answer within {PROBE_TIME_MAX:?}"));
+    timeout(PROBE_TIME_MAX, check).await.unwrap_or_else(late)
+}
+
+// === impl Entry ===
+
+impl Entry {
+    fn new(kind: &'static str) -> Self {
+        let (subject, revision) = (String::new(), String::new());
+        let outcome = Outcome { kind, subject, revision, verdict: Verdict::running() };
+        Self { outcome, started_with: None, task: JoinSet::new(), retry: None }
+    }
+
+    fn poll(&mut self) {
+        if let Some(ended) = self.task.try_join_next() {
+            self.finish(ended.ok());
+        }
+    }
+
+    /// Stores the result of the task, which is `None` after a panic.
+    fn finish(&mut self, verdict: Option<Verdict>) {
+        let crashed = || Verdict::Fails("the check has crashed; see the server log".to_owned());
+        self.outcome.verdict = verdict.unwrap_or_else(crashed);
+        let pause = self.retry.map_or(PAUSE_MIN, |it| (it.1 * 2).min(PAUSE_MAX));
+        let has_failed = matches!(self.outcome.verdict, Verdict::Fails(_));
+        self.retry = has_failed.then(|| (Instant::now() + pause, pause));
+    }
+}
+
+// === impl Verdict ===
+
+impl Verdict {
+    fn of(result: Result<()>) -> Self {
+        result.map_or_else(|it: Error| Self::Fails(printable(&it.to_string())), |()| Self::Works)
+    }
+
+    fn running() -> Self {
+        Self::NotChecked("the check is still running".to_owned())
+    }
+
+    fn held() -> Self {
+        Self::NotChecked(
+            "a cluster on hold starts no plugin and contacts no other system".to_owned(),
+        )
+    }
+}
+
+fn printable(text: &str) -> String {
+    text.chars().take(TEXT_CHARS_MAX).map(|it| if it.is_control() { ' ' } else { it }).collect()
+}
