@@ -9,6 +9,7 @@ mod published;
 mod raw;
 mod requests;
 pub(crate) mod seals;
+mod standbys;
 mod vault;
 
 use std::{

@@ -135,27 +135,3 @@ async fn reach(connection: &Connection, host: &Host) -> Answer<()> {
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::plugin_hosts;
-
-    #[test]
-    fn the_hosts_of_a_plugin_never_come_from_a_password() {
-        for (parameters, expected) in [
-            (json!({"connection_url": "mongodb://u:p@a,b:1/admin"}), "a port 27017,b port 1"),
-            (json!({"url": "https://[::1]:9200"}), "::1 port 9200"),
-            (json!({"hosts": "a, b:2", "port": 9042}), "a port 9042,b port 2"),
-            (json!({"host": "a", "port": "6379"}), "a port 6379"),
-            (json!({"host": "a"}), ""),
-            (json!({"connection_url": "mongodb://u:12/34@a"}), ""),
-            (json!({"connection_url": "u:p@tcp(a:3306)/"}), ""),
-        ] {
-            let hosts = plugin_hosts(&serde_json::from_value(parameters).unwrap());
-            let names: Vec<String> = hosts.iter().flatten().map(ToString::to_string).collect();
-            assert_eq!(names.join(","), expected);
-        }
-    }
-}

@@ -33,6 +33,7 @@ async fn users_and_rotations_of_mysql() {
 
 async fn all_cases(server: &Server) {
     a_user_lives_as_long_as_its_lease(server).await;
+    a_probe_needs_no_password(server).await;
     names_and_passwords_stay_text(server).await;
     a_partly_created_user_is_dropped(server).await;
     a_user_with_two_hosts_keeps_its_lease(server).await;
@@ -265,4 +266,18 @@ async fn an_account_that_cannot_list_users_works(server: &Server) {
     assert!(!exists(server, &user.name));
     mount.set("config/db", json!({"username_template": USER})).await;
     assert!(failure(mount.request_user().await).contains("cannot read mysql.user"));
+}
+
+async fn a_probe_needs_no_password(server: &Server) {
+    let mut mount = Mount::connected(MYSQL, &url_of(server, ""), USER, PASSWORD).await;
+    // The server has no certificate that the system trusts.
+    for (parameters, is_reached) in [("", true), ("?tls=true", false)] {
+        let url = url_of(server, parameters);
+        let change = json!({"connection_url": url, "password": "old", "verify_connection": false});
+        mount.write("config/db", change).await.unwrap();
+        let found = mount.backend.dependencies(&mount.storage, &mount.mount).await.unwrap().pop();
+        let Some(sdk::Dependency::Resource { check, .. }) = found else { unreachable!() };
+        let result = check.await;
+        assert_eq!(result.is_ok(), is_reached, "{result:?}");
+    }
 }

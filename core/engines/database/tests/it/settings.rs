@@ -187,3 +187,27 @@ async fn wrong_static_roles_are_refused() {
         mount.refuses("static-roles/app-2", with(&role, changes), text).await;
     }
 }
+
+#[tokio::test]
+async fn the_probed_hosts_of_a_plugin_never_come_from_a_password() {
+    let mount = Mount::new();
+    for (parameters, expected) in [
+        (json!({"connection_url": "mongodb://u:p@a,b:1/admin"}), "a port 27017,b port 1"),
+        (json!({"url": "https://[::1]:9200"}), "::1 port 9200"),
+        (json!({"hosts": "a, b:2", "port": 9042}), "a port 9042,b port 2"),
+        (json!({"host": "a", "port": "6379"}), "a port 6379"),
+        (json!({"host": "a"}), ""),
+        (json!({"connection_url": "mongodb://u:12/34@a"}), ""),
+        (json!({"connection_url": "u:p@tcp(a:3306)/"}), ""),
+    ] {
+        let record = json!({"settings": {}, "details": {}, "plugin_parameters": parameters});
+        let value = sdk::encode("config/db", &record).unwrap();
+        sdk::View::put(&mount.storage, "config/db", value).unwrap();
+        let mut all = mount.backend.dependencies(&mount.storage, &mount.mount).await.unwrap();
+        let hosts = match all.pop().unwrap() {
+            sdk::Dependency::Resource { settings, .. } => settings,
+            sdk::Dependency::Plugin(_) => String::new(),
+        };
+        assert_eq!(hosts, expected);
+    }
+}

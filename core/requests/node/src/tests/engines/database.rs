@@ -19,6 +19,7 @@ use crate::tests::{
 };
 
 mod faults;
+mod probes;
 
 const CREATE: &str = r#"CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}'"#;
 

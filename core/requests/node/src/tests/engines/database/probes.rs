@@ -1,0 +1,72 @@
+//! Tests of the probes of database connections.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering::SeqCst},
+};
+
+use serde_json::json;
+use testkit::postgresql;
+use tokio::net::TcpListener;
+
+use crate::{
+    probes::{Outcome, Probes, Verdict},
+    tests::server::Server,
+};
+
+async fn connect(server: &Server, path: &str, address: &str, user: &str) {
+    let connection = json!({
+        "plugin_name": "postgresql-database-plugin", "verify_connection": false,
+        "connection_url": format!("postgresql://{address}/postgres"),
+        "username": user, "password": "outdated",
+    });
+    server.write(path, connection).await;
+}
+
+async fn databases(probes: &Probes, server: &Server, is_fresh: bool) -> Vec<Outcome> {
+    probes.outdate();
+    let mut all = probes.run(&server.node, &server.active().barrier, is_fresh).await.unwrap();
+    all.retain(|it| it.kind == "database");
+    all.sort_by_key(|it| it.subject.clone());
+    all
+}
+
+#[tokio::test]
+async fn a_probe_meets_the_access_rules_of_postgresql_and_needs_no_password() {
+    let rules = "local all all trust\nhost all postgres 127.0.0.1/32 scram-sha-256\n";
+    let database = postgresql::Server::start_with(&[("pg_hba.conf", rules)], &[]).unwrap();
+    let server = Server::start().await;
+    server.write("sys/mounts/db", json!({"type": "database"})).await;
+    connect(&server, "db/config/admitted", &database.address(), "postgres").await;
+    connect(&server, "db/config/rejected", &database.address(), "other").await;
+    let found = databases(&Probes::default(), &server, false).await;
+    assert_eq!(found[0].verdict, Verdict::Works);
+    assert!(matches!(&found[1].verdict, Verdict::Fails(it) if it.contains("pg_hba")), "{found:?}");
+}
+
+#[tokio::test]
+async fn equal_connections_share_a_probe_and_a_hold_prevents_it() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (address, count) =
+        (listener.local_addr().unwrap().to_string(), Arc::new(AtomicUsize::new(0)));
+    let counted = Arc::clone(&count);
+    tokio::spawn(async move {
+        while let Ok(connection) = listener.accept().await {
+            counted.fetch_add(1, SeqCst);
+            drop(connection);
+        }
+    });
+    let (server, probes) = (Server::start().await, Probes::default());
+    server.write("sys/mounts/db", json!({"type": "database"})).await;
+    connect(&server, "db/config/a", &address, "admin").await;
+    connect(&server, "db/config/b", &address, "admin").await;
+    for round in 1..=2 {
+        let found = databases(&probes, &server, true).await;
+        assert!(matches!(&found[..], [Outcome { verdict: Verdict::Fails(_), .. }]), "{found:?}");
+        assert_eq!(count.load(SeqCst), round);
+    }
+    server.node.hold_work();
+    let found = databases(&probes, &server, true).await;
+    assert!(matches!(found[0].verdict, Verdict::NotChecked(_)), "{found:?}");
+    assert_eq!(count.load(SeqCst), 2);
+}

@@ -1,0 +1,62 @@
+//! Tests of the probes with which a standby finds out what it lacks.
+
+use std::fs;
+
+use client::{ApiRequest, Client};
+use serde_json::json;
+use testkit::poll::retry_async;
+
+use super::{PROBE, program, stanza};
+use crate::cluster::{nodes::Cluster, raft::RaftSettings};
+
+/// Waits until the standby has a state, and its readiness contains a text.
+async fn until_reported(root: &Client, state: &str, text: &str) {
+    let request = ApiRequest::get("sys/ha-status/connectivity").query("fresh", "true");
+    retry_async(async || {
+        let reply = root.send(&request).await.map_err(|it| it.to_string())?;
+        let nodes = reply.data().and_then(|it| it["nodes"].as_array());
+        let mut all = nodes.into_iter().flatten().map(|node| &node["readiness"]);
+        let is_found = all.any(|it| it["state"] == state && it.to_string().contains(text));
+        if is_found { Ok(()) } else { Err(reply.text.clone()) }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_standby_starts_the_plugins_of_all_namespaces_and_tries_its_audit_devices() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name: &str| folder.path().join(name).display().to_string();
+    let audit = format!(
+        "audit \"file\" \"main\" {{\n options {{ file_path = {:?} }}\n}}\n",
+        path("all/log")
+    );
+    let stanzas = stanza("secret", "probe", PROBE, "args = []") + &audit;
+    let settings = RaftSettings { stanzas: &stanzas, ..RaftSettings::steady(2) };
+    let cluster = Cluster::start_raft_with(&settings).await;
+    let active = cluster.active().await;
+    let (root, standby) = (&cluster[active].root, &cluster[1 - active].server);
+    root.write("sys/namespaces/team", &json!({})).await.unwrap();
+    root.write("team/sys/mounts/p", &json!({"type": "probe"})).await.unwrap();
+
+    // With this argument, the intact program is an auth method. Only a start shows that.
+    let config = fs::read_to_string(standby.config()).unwrap();
+    fs::write(standby.config(), config.replace("args = []", "args = [\"auth\"]")).unwrap();
+    standby.reload().await;
+    until_reported(root, "not-ready", "it is an auth method").await;
+
+    let original = program(PROBE).0.display().to_string();
+    fs::copy(&original, path("copy")).unwrap();
+    let own = config.replace(&original, &path("copy")).replace("all/log", "own/log");
+    fs::write(standby.config(), own).unwrap();
+    standby.reload().await;
+    until_reported(root, "ready", "").await;
+
+    fs::remove_file(path("copy")).unwrap();
+    until_reported(root, "not-ready", "probe of the mount team/p/").await;
+    // A probe may create the audit file again between these two calls.
+    testkit::poll::retry(|| {
+        let _ = fs::remove_file(path("own/log"));
+        fs::create_dir(path("own/log")).map_err(|it| it.to_string())
+    });
+    until_reported(root, "not-ready", "own/log").await;
+}
