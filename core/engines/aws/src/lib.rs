@@ -14,6 +14,7 @@ mod policies;
 mod roles;
 mod root;
 mod rotation;
+pub mod server_keys;
 mod static_roles;
 mod sts;
 mod users;

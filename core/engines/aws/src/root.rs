@@ -25,7 +25,7 @@ const ACCEPTANCE_CALLS_MAX: usize = 5;
 pub(crate) struct Rotation {
     username: String,
     /// ID of the key that is replaced. It was the only key of the user when the rotation began.
-    old_key: String,
+    pub(crate) old_key: String,
 }
 
 #[derive(JsonSchema, Serialize)]

@@ -1,6 +1,7 @@
 //! Finds out who else logs in as the user whose password a rotation replaces.
 //!
-//! A mount sees only its own data, so the server calls [`check_rotation`] before the commit.
+//! A mount sees only its own data, so the server calls [`check_rotation`] before the commit of a
+//! request, and before a task runs in the background.
 
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 

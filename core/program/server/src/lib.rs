@@ -41,7 +41,7 @@ mod self_init;
 pub mod setup;
 mod signals;
 mod snapshot_buckets;
-#[cfg(feature = "engine-database")]
+#[cfg(any(feature = "engine-aws", feature = "engine-database"))]
 mod storage_accounts;
 mod storage_health;
 mod systemd;

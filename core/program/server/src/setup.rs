@@ -214,9 +214,9 @@ pub fn settings(config: &Config, plugins: &Arc<Runtime>, metrics: RenderMetrics)
         audit_devices: config.audit.iter().map(declared_device).collect(),
         audit_restrictions: audit_restrictions(config),
         snapshot_buckets: Some(Arc::new(CloudBuckets { storage: config.storage.clone() })),
-        #[cfg(feature = "engine-database")]
+        #[cfg(any(feature = "engine-aws", feature = "engine-database"))]
         rotation_guard: Some(Arc::new(crate::storage_accounts::StorageAccounts::of(config))),
-        #[cfg(not(feature = "engine-database"))]
+        #[cfg(not(any(feature = "engine-aws", feature = "engine-database")))]
         rotation_guard: None,
         sys: SysSettings {
             raw: config.raw_storage_endpoint,

@@ -64,7 +64,7 @@ pub struct NodeSettings {
     pub audit_restrictions: DeviceRestrictions,
     /// Clients for automatic snapshots in a cloud, if the server has any.
     pub snapshot_buckets: Option<Arc<dyn SnapshotBuckets>>,
-    /// Check of password rotations, if the server has the database secrets engine.
+    /// Check of rotations, if the server has the database or AWS secrets engine.
     pub rotation_guard: Option<Arc<dyn crate::RotationGuard>>,
     /// Settings of the `sys/` endpoints.
     pub sys: SysSettings,
