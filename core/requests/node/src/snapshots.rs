@@ -3,6 +3,8 @@
 //! `save` writes an archive, and `archive` checks and reads one. A clustered storage replaces its
 //! data in one step. For other storages, `stage` copies the archive into the
 //! storage, and `replace` changes the entries. `copy` marks the snapshot of another cluster.
+//! For a cluster's own snapshot, `kept` adds the present peers and links, `losses` finds what the
+//! restore discards, and `undo` saves it.
 //!
 //! `schedules` saves automatic snapshots, in a `folder` or in a `bucket`. `control` serves the
 //! endpoints. `lifecycle::restore` stops the requests for a restore, and loads the new state.
@@ -14,12 +16,14 @@ pub(crate) mod checksums;
 mod control;
 pub(crate) mod copy;
 pub(crate) mod folder;
+pub(crate) mod kept;
 mod losses;
 mod recover;
 pub(crate) mod replace;
 mod save;
 pub(crate) mod schedules;
 pub(crate) mod stage;
+mod undo;
 
 use std::{sync::Arc, time::Duration};
 

@@ -24,8 +24,9 @@ pub trait Snapshots: Send + Sync {
     /// with the same seal.
     async fn check(&self, archive: Arc<File>, force: bool) -> Result<()>;
 
-    /// Returns warnings about the keys, credentials and leases that a restore would discard.
-    async fn losses(&self, _archive: Arc<File>) -> Result<Vec<String>> {
+    /// Returns warnings about the keys, credentials and leases that a restore would discard. If the
+    /// restore `proceeds` despite them, first saves what nobody else has.
+    async fn losses(&self, _archive: Arc<File>, _proceeds: bool) -> Result<Vec<String>> {
         Ok(Vec::new())
     }
 

@@ -72,7 +72,7 @@ async fn restore(sys: &Services, cx: Context<'_>, input: Restore, mode: Mode) ->
     let snapshots = sys.control.snapshots();
     snapshots.check(Arc::clone(&archive), mode != Mode::Own).await?;
     let archive = snapshots.prepare(archive, mode == Mode::TestCopy).await?;
-    let losses = snapshots.losses(Arc::clone(&archive)).await?;
+    let losses = snapshots.losses(Arc::clone(&archive), !input.reject_losses).await?;
     if input.reject_losses && !losses.is_empty() {
         // The CLI recognizes the start of this text.
         return Err(Error::invalid(format!("reject_losses is set: {}", losses.join(" "))));

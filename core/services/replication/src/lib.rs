@@ -16,6 +16,7 @@ mod error;
 mod message;
 mod progress;
 mod receiver;
+mod restore;
 mod role;
 mod sender;
 mod source;
@@ -29,6 +30,7 @@ pub use crate::{
     link::Kind,
     progress::{Compared, ComparisonState, CopyProgress, Phase, Progress, Status},
     receiver::Receiver,
+    restore::PlainEntries,
     role::{DR_SECONDARY_FOLDER, Mode, Role, Roles, TookOver, Unfinished},
     sender::Sender,
     source::{Filter, Source},

@@ -210,7 +210,7 @@ impl Role {
     }
 }
 
-const fn key(kind: Kind) -> &'static str {
+pub(crate) const fn key(kind: Kind) -> &'static str {
     match kind {
         Kind::Dr => "core/replication/dr/role",
         Kind::Performance => "core/replication/performance/role",

@@ -24,7 +24,7 @@ use crate::{
         hold::{Reasons, Restored, Succession},
     },
     background::workers::StepResult,
-    snapshots::copy::HOLD_MARKER,
+    snapshots::copy::{COPY_ID, HOLD_MARKER},
 };
 
 /// Storage key of the time of the last release. It ends the flag on the other nodes too.
@@ -71,6 +71,7 @@ impl Node {
             if active.claim.is_some() {
                 let transaction = active.begin();
                 transaction.delete(HOLD_MARKER);
+                transaction.put(COPY_ID, crypto::random::uuid());
                 active.commit(transaction).await?;
             }
         }
@@ -132,6 +133,9 @@ async fn store_release(active: &Active, ends_copy: bool) -> Result<()> {
     let transaction = active.begin();
     if ends_copy {
         transaction.delete(HOLD_MARKER);
+        if active.hold().closes_links() {
+            transaction.put(COPY_ID, crypto::random::uuid());
+        }
     }
     let now = serde_json::Value::from(active.clock.now().to_string());
     TransactionView(&transaction).put(RELEASED, now.to_string().into())?;

@@ -8,11 +8,12 @@ use plugin_api::ClusteredStorage;
 
 use crate::{
     Node,
-    active::gate::Invalidation,
+    active::{Active, gate::Invalidation},
     errors::no_longer_active,
     node::state::{Activation, State},
     snapshots::{
         archive::ArchiveEntries,
+        kept::Kept,
         stage::{self, Stage, not_restored},
         transfer_op,
     },
@@ -48,21 +49,13 @@ impl Node {
         let active = &activation.active;
         // Writes would be lost from now on. They fail, and clients repeat them.
         active.gate.retire().await;
-        let entries = Box::new(ArchiveEntries::read(archive));
-        let imported = clustered.import(transfer_op(), entries).await;
+        let imported = import_into(clustered, active, &archive).await;
         // Requests wait from now on until the new activation has loaded its state.
         active.gate.invalidate(Invalidation::Outdated);
         // The import has deleted the claim. After a failure, the claim is still there.
         let claim = active.claim.as_ref().filter(|_| imported.is_err());
         let reloaded = self.reload(activation, claim).await;
-        match imported {
-            Ok(()) => Ok(reloaded),
-            Err(error) if error.maybe_applied => Err(unconfirmed(error)),
-            Err(error) => {
-                let public = format!("the snapshot was not restored: {error}").into();
-                Err(Error { public, ..storage_error(error) })
-            }
-        }
+        imported.map(|()| reloaded)
     }
 
     /// Copies the archive into the storage, and then replaces the entries. The inner result is that
@@ -72,8 +65,9 @@ impl Node {
         let state = self.valid_state().await?;
         let State::Active(activation) = &*state else { return Err(no_longer_active()) };
         let active = &activation.active;
-        let stage = match Stage::upload(self.storage.as_ref(), active, &archive).await {
-            Ok(stage) => stage,
+        let kept = Kept::find(active, &archive).await.map_err(not_restored)?;
+        let mut staged = match self.stage_archive(active, &archive, &kept, false).await {
+            Ok(staged) => staged,
             Err(error) => {
                 // If this fails too, the next activation deletes the parts.
                 drop(stage::remove_parts(&self.storage, active).await);
@@ -84,11 +78,36 @@ impl Node {
         active.gate.retire().await;
         // A commit with an unknown outcome could take effect in the middle of the new data.
         if active.gate.invalidation().is_some() || !Arc::ptr_eq(&state, &self.state.load_full()) {
-            let text = "a failover or a storage failure has interrupted it; retry the request";
-            return Err(not_restored(Error::unavailable(text, "the activation has ended")));
+            return Err(interrupted());
         }
         active.gate.refuse_reads();
+        // A request may have revoked a peer during the upload.
+        let again = async {
+            let latest = Kept::find(active, &archive).await?;
+            if latest != kept {
+                staged = self.stage_archive(active, &archive, &latest, true).await?;
+            }
+            Ok::<(), Error>(())
+        };
+        if let Err(error) = again.await {
+            drop(self.reload(activation, active.claim.as_ref()).await);
+            return Err(not_restored(error));
+        }
+        let (stage, archive) = staged;
         self.replace_data(activation, &stage, archive).await
+    }
+
+    /// Adds the kept entries to an archive, and copies the result into the storage.
+    async fn stage_archive(
+        &self,
+        active: &Active,
+        archive: &Arc<File>,
+        kept: &Kept,
+        is_retired: bool,
+    ) -> Result<(Stage, Arc<File>)> {
+        let archive = kept.apply(&active.barrier, archive).await?;
+        let stage = Stage::upload(self.storage.as_ref(), active, &archive, is_retired).await?;
+        Ok((stage, archive))
     }
 
     /// Stores the marker, replaces the entries, and loads the state. The caller holds `transition`.
@@ -126,6 +145,33 @@ impl Node {
             Ok(()) => Ok(reloaded),
         }
     }
+}
+
+/// Passes an archive with the kept entries to a clustered storage. The commit gate is retired.
+async fn import_into(
+    clustered: &dyn ClusteredStorage,
+    active: &Active,
+    archive: &Arc<File>,
+) -> Result<()> {
+    // The roles of this activation are outdated.
+    if matches!(active.gate.invalidation(), Some(Invalidation::NewRole)) {
+        return Err(interrupted());
+    }
+    let kept = Kept::find(active, archive).await.map_err(not_restored)?;
+    let archive = kept.apply(&active.barrier, archive).await.map_err(not_restored)?;
+    match clustered.import(transfer_op(), Box::new(ArchiveEntries::read(archive))).await {
+        Ok(()) => Ok(()),
+        Err(error) if error.maybe_applied => Err(unconfirmed(error)),
+        Err(error) => {
+            let public = format!("the snapshot was not restored: {error}").into();
+            Err(Error { public, ..storage_error(error) })
+        }
+    }
+}
+
+fn interrupted() -> Error {
+    let text = "a failover or a storage failure has interrupted it; retry the request";
+    not_restored(Error::unavailable(text, "the activation has ended"))
 }
 
 fn unconfirmed(error: plugin_api::Error) -> Error {

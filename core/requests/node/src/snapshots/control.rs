@@ -31,9 +31,9 @@ impl Snapshots for NodeControl {
         node.archives.check_snapshot(&active, archive, force).await
     }
 
-    async fn losses(&self, archive: Arc<File>) -> Result<Vec<String>> {
+    async fn losses(&self, archive: Arc<File>, proceeds: bool) -> Result<Vec<String>> {
         let (node, active) = self.active()?;
-        node.archives.losses(&active, archive).await
+        node.archives.losses(&active, archive, proceeds).await
     }
 
     async fn prepare(&self, archive: Arc<File>, is_test_copy: bool) -> Result<Arc<File>> {

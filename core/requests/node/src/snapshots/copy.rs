@@ -3,7 +3,7 @@
 //! The marker is an entry of the archive, so it arrives with the data, also after a crash. It is not
 //! encrypted, because the restoring node may lack the keys of the snapshot.
 
-use std::{fs::File, sync::Arc};
+use std::{collections::BTreeMap, fs::File, sync::Arc};
 
 use bytes::Bytes;
 use logical::Result;
@@ -20,7 +20,10 @@ pub const HOLD_MARKER: &str = "core/hold";
 /// Value of [`HOLD_MARKER`] in a test copy.
 pub const TEST_COPY: &str = "test-copy";
 /// Only a cluster that takes part in replication has keys in this folder.
-const REPLICATION: &str = "core/replication/";
+pub(super) const REPLICATION: &str = "core/replication/";
+/// Storage key of a random ID that a copy gets when it opens its links. A copy has the cluster ID of
+/// its original, so only this entry tells their snapshots apart.
+pub(crate) const COPY_ID: &str = "core/cluster/local/copy";
 
 impl Restored {
     const fn as_str(self) -> &'static str {
@@ -73,10 +76,10 @@ impl Archives {
                  cluster will revoke its leases, rotate its passwords and follow its schedules"
             );
         }
-        match needed.filter(|_| needed > traits.marker) {
-            Some(marker) => blocking(move || with_marker(&archive, marker)).await.map(Arc::new),
-            None => Ok(archive),
-        }
+        let Some(marker) = needed.filter(|_| needed > traits.marker) else { return Ok(archive) };
+        let mut edits = Edits::default();
+        edits.entries.insert(HOLD_MARKER.to_owned(), Some(Bytes::from(marker.as_str())));
+        blocking(move || edits.apply(&archive)).await.map(Arc::new)
     }
 }
 
@@ -93,16 +96,30 @@ fn traits(archive: &File) -> snapshot::Result<Traits> {
     Ok(traits)
 }
 
-/// Copies an archive that has a keyring, whose key follows that of the marker.
-fn with_marker(archive: &File, marker: Restored) -> snapshot::Result<File> {
-    let mut writer = Writer::new(snapshot::temporary_file()?, 0, 0)?;
-    let mut marker = Some(Bytes::from_static(marker.as_str().as_bytes()));
-    let summary = snapshot::read(archive, |key, value| {
-        if let Some(marker) = marker.take_if(|_| key.as_str() >= HOLD_MARKER) {
-            writer.add(HOLD_MARKER.to_owned(), marker)?;
-        }
-        if key == HOLD_MARKER { Ok(()) } else { writer.add(key, value) }
-    })?;
-    // The seal has checked the original, and nothing reads these checksums again.
-    writer.end()?.finish(&summary.sealed)
+/// Changes of the entries of an archive.
+#[derive(Clone, Default, PartialEq)]
+pub(super) struct Edits {
+    /// New values by their keys. `None` removes an entry.
+    pub(super) entries: BTreeMap<String, Option<Bytes>>,
+    pub(super) removed_prefixes: Vec<&'static str>,
+}
+
+impl Edits {
+    /// Returns a copy of an archive with these changes.
+    pub(super) fn apply(&self, archive: &File) -> snapshot::Result<File> {
+        let mut writer = Writer::new(snapshot::temporary_file()?, 0, 0)?;
+        let added = self.entries.iter().filter_map(|(key, it)| Some((key.clone(), it.clone()?)));
+        let mut added = added.peekable();
+        let summary = snapshot::read(archive, |key, value| {
+            while let Some((new_key, new_value)) = added.next_if(|(new_key, _)| *new_key <= key) {
+                writer.add(new_key, new_value)?;
+            }
+            let is_removed = self.entries.contains_key(&key)
+                || self.removed_prefixes.iter().any(|prefix| key.starts_with(prefix));
+            if is_removed { Ok(()) } else { writer.add(key, value) }
+        })?;
+        added.try_for_each(|(key, value)| writer.add(key, value))?;
+        // The seal has checked the original, and nothing reads these checksums again.
+        writer.end()?.finish(&summary.sealed)
+    }
 }

@@ -13,7 +13,7 @@ use logical::Result;
 use serde_json::Value;
 use tokio::time::timeout;
 
-use super::{Archives, blocking};
+use super::{Archives, blocking, kept::Kept};
 use crate::active::{Active, cluster_record};
 
 /// Maximum time for reading the present state. A slow storage must not prevent its restore.
@@ -26,12 +26,14 @@ const RECOVERY_VERIFIER: &str = "core/recovery-verifier";
 
 /// The credentials that the server rotates in other systems: the type of the mount, the storage key
 /// or folder, the API path, and the JSON pointer to a field that each rotation changes.
-const CREDENTIALS: [(&str, &str, &str, &str, Loss); 5] = [
+const CREDENTIALS: [(&str, &str, &str, &str, Loss); 7] = [
     ("database", "config/", "config/", "/sent_passwords/0", Loss::Root),
+    ("database", "config/", "config/", "/next_password", Loss::Root),
     ("database", "static-role/", "static-roles/", "/password", Loss::StaticRole),
     ("aws", "config/root", "config/root", "/access_key", Loss::Root),
     ("aws", "static-role/", "static-roles/", "/key/id", Loss::StaticRole),
     ("ldap", "config", "config", "/bindpass", Loss::Root),
+    ("ldap", "next-bindpass", "config", "", Loss::Root),
 ];
 
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
@@ -57,8 +59,15 @@ struct Entry {
 type Entries = BTreeMap<String, Entry>;
 
 impl Archives {
-    /// Returns a warning for each kind of loss, or none for the snapshot of another cluster.
-    pub(super) async fn losses(&self, active: &Active, archive: Arc<File>) -> Result<Vec<String>> {
+    /// Returns a warning for each kind of loss, or none for the snapshot of another cluster. If the
+    /// restore `proceeds` and may discard the only copy of a credential, saves a snapshot first.
+    pub(super) async fn losses(
+        &self,
+        active: &Active,
+        archive: Arc<File>,
+        proceeds: bool,
+    ) -> Result<Vec<String>> {
+        let mut warnings = Kept::find(active, &archive).await?.warnings;
         let mut entries = Entries::new();
         let reading = read_present(active, self.protection.is_auto(), &mut entries);
         let is_complete = timeout(READ_TIME_MAX, reading).await.is_ok();
@@ -71,7 +80,12 @@ impl Archives {
         for entry in lost.into_values() {
             paths.entry(entry.loss).or_default().push(entry.path);
         }
-        let mut warnings: Vec<_> = paths.iter().map(|(loss, it)| describe(*loss, it)).collect();
+        let is_final = |loss: &Loss| !matches!(loss, Loss::StaticRole | Loss::Lease);
+        if proceeds && (!is_complete || paths.keys().any(is_final)) {
+            // This sentence comes first, because a long warning header is cut off.
+            warnings.insert(0, self.save_before_restore(active).await);
+        }
+        warnings.extend(paths.iter().map(|(loss, it)| describe(*loss, it)));
         if !is_complete {
             warnings.push("The search for newer credentials and leases has timed out.".to_owned());
         }
@@ -189,8 +203,8 @@ fn describe(loss: Loss, paths: &[String]) -> String {
         Loss::RecoveryKeys => of_keys("recovery", " -target=recovery"),
         Loss::UnsealKeys => of_keys("unseal", ""),
         Loss::Root => format!(
-            "The snapshot lacks current root credentials ({list}). After rotate-root, no other \
-             copy exists. Reset them in the other system, and write them to these paths."
+            "The snapshot lacks current root credentials ({list}). After rotate-root, only the \
+             data from before the restore has them. Recover them, or reset them in the other system."
         ),
         Loss::StaticRole => format!(
             "The snapshot lacks current credentials of static roles ({list}). Rotate or create \

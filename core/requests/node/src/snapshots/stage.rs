@@ -55,11 +55,13 @@ pub(crate) fn is_staged(key: &str) -> bool {
 }
 
 impl Stage {
-    /// Copies an archive into the storage. Requests continue meanwhile.
+    /// Copies an archive into the storage. Requests continue meanwhile, unless the commit gate
+    /// `is_retired`.
     pub(crate) async fn upload(
         storage: &dyn Storage,
         active: &Active,
         archive: &Arc<File>,
+        is_retired: bool,
     ) -> Result<Self> {
         let limits = storage.capabilities();
         let part_bytes = PART_BYTES_MAX.min(limits.max_value_bytes).min(limits.max_batch_bytes / 2);
@@ -80,7 +82,10 @@ impl Stage {
             offset += part.len() as u64;
             let (transaction, key) = (active.begin(), stage.part(stage.parts));
             transaction.write_plain(Check::Absent(key.clone()), Write::Put(key, part.into()));
-            active.commit(transaction).await?;
+            match is_retired {
+                true => transaction.commit().await.map_err(translate)?,
+                false => active.commit(transaction).await?,
+            }
             stage.parts += 1;
         }
     }

@@ -1,0 +1,66 @@
+//! The role of a cluster after the restore of its own snapshot.
+//!
+//! The mode stays, so that a restore creates no second primary and revives no link. The positions in
+//! a role describe the data, so they follow the snapshot.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use logical::{Error, Result};
+
+use crate::{
+    Kind, Mode, Role, Unfinished, role,
+    state::{self, State},
+};
+
+/// Decrypted storage entries by their keys. The value of an unreadable entry is `None`.
+pub type PlainEntries = BTreeMap<String, Option<Bytes>>;
+
+impl Role {
+    /// Returns the storage key of a role.
+    pub const fn key(kind: Kind) -> &'static str {
+        role::key(kind)
+    }
+
+    /// Returns the storage folder with the position and the stage of a secondary.
+    pub fn receiver_folder(kind: Kind) -> &'static str {
+        state::folder(kind)
+    }
+
+    /// Returns the role among these entries. If it is unreadable, a position shows a secondary.
+    pub fn among(entries: &PlainEntries, kind: Kind) -> Self {
+        let Some(value) = entries.get(Self::key(kind)) else { return Self::default() };
+        let has_position = entries.contains_key(&state::state_key(kind));
+        let guess = || Self::new(if has_position { Mode::Secondary } else { Mode::Primary }, None);
+        value.as_ref().and_then(|value| serde_json::from_slice(value).ok()).unwrap_or_else(guess)
+    }
+
+    /// Returns the role with which a cluster continues in `mode` on the data of a snapshot. Fails if
+    /// a primary would serve incomplete data.
+    pub fn restored(snapshot: &PlainEntries, kind: Kind, mode: Mode) -> Result<Self> {
+        let saved = Self::among(snapshot, kind);
+        Ok(match (saved.mode, mode) {
+            _ if saved.mode == mode => Self { relays: false, ..saved },
+            (_, Mode::Secondary) => Self::new(mode, Some(Unfinished::Demotion)),
+            (Mode::Secondary, _) if !is_complete(snapshot, kind) => {
+                return Err(Error::invalid(format!(
+                    "this cluster saved the snapshot as a {kind} secondary in the middle of a copy, \
+                     and is no secondary now; choose another snapshot, or restore this one onto a \
+                     new cluster"
+                )));
+            }
+            (Mode::Secondary, Mode::Disabled) => Self::new(mode, Some(Unfinished::Departure)),
+            _ => Self::new(mode, None),
+        })
+    }
+}
+
+/// Reports whether the snapshot of a secondary has a state of its primary. An unreadable record
+/// prevents no restore.
+fn is_complete(snapshot: &PlainEntries, kind: Kind) -> bool {
+    let key = state::state_key(kind);
+    let Some(record) = snapshot.get(&key) else { return false };
+    let content = record.as_ref().and_then(|record| state::content(&key, record).ok());
+    let found = content.and_then(|content| serde_json::from_slice::<State>(&content).ok());
+    found.is_none_or(|it| it.position.is_some() && it.mark.is_none())
+}
