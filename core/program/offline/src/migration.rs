@@ -6,6 +6,7 @@
 //!
 //! Start with [`Migration`]. `open` opens both storages, `source` only reads, and `destination` has all
 //! writes. `transfer` copies and compares. `imported` does the same with the result of an import.
+//! `mark` closes the source to servers afterwards.
 
 use std::{fmt::Display, path::PathBuf, sync::Arc, time::Duration};
 
@@ -28,6 +29,7 @@ use self::{destination::Destination, source::Source};
 mod destination;
 #[cfg(feature = "import")]
 pub(crate) mod imported;
+mod mark;
 pub(crate) mod open;
 mod source;
 #[cfg(test)]

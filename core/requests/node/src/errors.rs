@@ -8,6 +8,7 @@ pub(crate) fn barrier_error(error: barrier::Error) -> Error {
         barrier::Error::AlreadyInitialized => Error::invalid("Vault is already initialized"),
         barrier::Error::NotInitialized => Error::invalid("Vault is not initialized"),
         barrier::Error::Foreign(_)
+        | barrier::Error::Migrated
         | barrier::Error::UnfinishedMigration
         | barrier::Error::UnfinishedImport => Error::invalid(error.to_string()),
         // The unseal keys were correct, because the seal could decrypt the root key. The error must

@@ -62,6 +62,12 @@ pub enum Error {
          replaces it"
     )]
     UnfinishedImport,
+    /// The store is the source of a finished migration, and an operator has marked it.
+    #[error(
+        "the data of this storage backend was migrated to another one; use the new storage stanza, \
+         or return to the old data with \"strongroom operator migrate -config=FILE -unmark-source\""
+    )]
+    Migrated,
     /// The root key does not decrypt the keyring. Either of them may be wrong.
     #[error(
         "the root key does not open the keyring: \"core/keyring\" is corrupt or of another store; \

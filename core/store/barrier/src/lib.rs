@@ -59,7 +59,7 @@ pub use crate::{
     error::{Corruption, Error, Result},
     exported::ExportedKeys,
     found::Found,
-    origin::{MIGRATION_MARKER, Origin},
+    origin::{MIGRATED, MIGRATION_MARKER, Origin},
     parsed::Parsed,
     point_in_time::PointInTime,
     reads::ReadSet,

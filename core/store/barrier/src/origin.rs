@@ -31,6 +31,9 @@ const OWN: &str = "core/mount-generation";
 /// verified.
 pub const MIGRATION_MARKER: &str = "core/migration-state";
 
+/// Value of the marker in a source that an operator has marked as migrated.
+pub const MIGRATED: &[u8] = br#"{"migrated":true}"#;
+
 /// The part of the marker that tells which command has written it.
 #[derive(Deserialize)]
 struct Marker {
@@ -64,15 +67,16 @@ impl Origin {
 impl Store {
     /// Fails with [`Error::Foreign`] if the storage contains data of Vault or OpenBao, and with
     /// [`Error::UnfinishedMigration`] or [`Error::UnfinishedImport`] if it contains an incomplete
-    /// copy. Writes nothing.
+    /// copy. Fails with [`Error::Migrated`] if the data has moved. Writes nothing.
     pub async fn check_origin(&self) -> Result<()> {
         let mut origin = Origin::default();
         for name in self.names(CORE).await? {
             let key = format!("{CORE}{name}");
             if key == MIGRATION_MARKER {
-                let marker = self.get(&key).await?.map(|it| serde_json::from_slice(&it.value));
-                return Err(match marker {
-                    Some(Ok(Marker { import: true })) => Error::UnfinishedImport,
+                let marker = self.get(&key).await?.map(|it| it.value).unwrap_or_default();
+                return Err(match serde_json::from_slice(&marker) {
+                    Ok(Marker { import: true }) => Error::UnfinishedImport,
+                    _ if marker == MIGRATED => Error::Migrated,
                     _ => Error::UnfinishedMigration,
                 });
             }

@@ -47,6 +47,35 @@ async fn folders_that_are_in_use_or_have_data_are_refused() {
 }
 
 #[tokio::test]
+async fn no_server_starts_on_a_marked_source() {
+    for label in ["file", "raft"] {
+        let folder = TempDir::new().unwrap();
+        let source = local(label, &folder.path().join("a"));
+        let copy = local("file", &folder.path().join("b"));
+        let (mut server, root, keys) =
+            TestServer::unsealed_with_listener(&source, &cluster_listener()).await;
+        assert!(server.stop().success());
+        let migration = Migration::new(&source, &copy);
+        assert!(migration.ends_with(2, &["-mark-source"]).contains("the destination is empty"));
+        migration.ends_with(1, &["-mark-source", "-reset"]);
+        migration.succeeds();
+        migration.ends_with(0, &["-mark-source"]);
+        server.launch();
+        assert_eq!(server.ended().code(), Some(1));
+        assert!(server.log().contains("was migrated to another one"), "{}", server.log_tail());
+        migration.is_refused("marked as migrated");
+        let back = Migration::new(&copy, &source);
+        assert!(back.ends_with(0, &["-reset"]).contains("has no incomplete copy"));
+
+        migration.ends_with(0, &["-unmark-source"]);
+        server.start_again().await;
+        server.unseal(&keys).await;
+        root.write("cubbyhole/a", &json!({"k": "v"})).await.unwrap();
+        assert!(migration.ends_with(2, &["-mark-source"]).contains("the source is in use"));
+    }
+}
+
+#[tokio::test]
 async fn raft_can_use_the_volume_of_the_storage_file() {
     let folder = TempDir::new().unwrap();
     let source = local("file", folder.path());

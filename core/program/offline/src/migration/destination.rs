@@ -5,7 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use barrier::MIGRATION_MARKER;
+use barrier::{MIGRATED, MIGRATION_MARKER};
 use bytes::Bytes;
 use plugin_api::{Capabilities, Check, ErrorKind, Storage, Version, Write};
 use serde::{Deserialize, Serialize};
@@ -115,6 +115,10 @@ impl Destination {
     pub(super) async fn load_marker(&mut self) -> Result<bool> {
         let stored = self.storage.get(op(), MIGRATION_MARKER).await;
         let Some(stored) = stored.map_err(|error| failed(READ, error))? else { return Ok(false) };
+        // The source of an earlier migration is no incomplete copy, so its data is never deleted.
+        if stored.value == MIGRATED {
+            return Ok(false);
+        }
         self.marker = serde_json::from_slice(&stored.value).unwrap_or_default();
         self.fence = Check::VersionIs(MIGRATION_MARKER.to_owned(), stored.version);
         Ok(true)
@@ -222,7 +226,8 @@ fn batches(writes: Vec<Write>, limits: &Capabilities) -> Vec<Vec<Write>> {
     batches
 }
 
-async fn apply(
+/// Applies a batch, and repeats it after a temporary error.
+pub(super) async fn apply(
     storage: Arc<dyn Storage>,
     checks: Vec<Check>,
     writes: Vec<Write>,

@@ -19,6 +19,9 @@ use storage::{Limits, Retry};
 use super::{PARALLEL_MAX, failed, op};
 use crate::checks::settings_without_creation;
 
+/// Address of a Raft source that is opened for a write. The next server announces the real one.
+const NO_ADDRESS: &str = "stopped.invalid:8201";
+
 /// Refuses stanzas with which no migration can succeed, or which would change the source.
 pub(super) fn check_stanzas(config: &MigrationConfig) -> Result {
     let MigrationConfig { source, destination, rest, .. } = config;
@@ -116,20 +119,37 @@ pub(super) async fn source(
     opened.map(with_layers).map_err(|error| Error::at(&stanza.location, explain(error)))
 }
 
+/// Opens the source as a server would. A Raft node opens no port.
+pub(super) async fn writable_source(
+    catalog: &Catalog,
+    config: &MigrationConfig,
+) -> Result<Arc<dyn Storage>> {
+    writable(catalog, &config.source, Some(NO_ADDRESS), "source").await
+}
+
 /// Opens the destination. A Raft node gets the `cluster_addr` of `config`, but opens no port.
 pub(super) async fn destination(
     catalog: &Catalog,
     stanza: &Stanza,
     config: &Config,
 ) -> Result<Arc<dyn Storage>> {
-    let address = config.cluster_addr.as_deref().filter(|_| stanza.label == "raft");
+    writable(catalog, stanza, config.cluster_addr.as_deref(), "destination").await
+}
+
+async fn writable(
+    catalog: &Catalog,
+    stanza: &Stanza,
+    cluster_addr: Option<&str>,
+    role: &str,
+) -> Result<Arc<dyn Storage>> {
+    let address = cluster_addr.filter(|_| stanza.label == "raft");
     let transport = address.map(|address| {
         Arc::new(PeerTransport::new(address.trim_start_matches("https://"))) as Arc<dyn Transport>
     });
     let opened = catalog.storage(&stanza.label, Settings::new(stanza.flat()), transport).await;
     let (storage, _lock) = opened.map_err(|error| match &error {
         plugin_host::Error::Open { source, .. } => {
-            Error::at(&stanza.location, format!("cannot open the destination: {source}"))
+            Error::at(&stanza.location, format!("cannot open the {role}: {source}"))
         }
         _ => no_provider(stanza, &error),
     })?;

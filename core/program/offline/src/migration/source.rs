@@ -85,6 +85,10 @@ impl Source {
             Err(barrier::Error::UnfinishedMigration) => {
                 "the source is the incomplete copy of another migration; finish that migration first"
             }
+            Err(barrier::Error::Migrated) => {
+                "the source is marked as migrated; to copy its old data again, run the command \
+                 with -unmark-source first"
+            }
             Err(barrier::Error::UnfinishedImport) => {
                 "the source is an incomplete import; run \"strongroom operator import\" again first"
             }
@@ -148,7 +152,7 @@ pub(super) fn is_left_out(key: &str) -> bool {
     LEFT_OUT.contains(&key)
 }
 
-async fn read(storage: &dyn Storage, key: &str) -> Result<Option<Bytes>> {
+pub(super) async fn read(storage: &dyn Storage, key: &str) -> Result<Option<Bytes>> {
     let entry = storage.get(op(), key).await.map_err(|error| failed("read the source", error))?;
     Ok(entry.map(|entry| entry.value))
 }

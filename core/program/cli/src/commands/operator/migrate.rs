@@ -15,10 +15,15 @@ use crate::{commands::server::log_flags, progress::Progress};
 const NEXT_STEPS: &str = "Next steps:\n  \
     1. Replace the storage stanza on every server, including standbys, before any of them starts.\n     \
     With the old stanza, a server still unseals the source: it serves outdated secrets, accepts\n     \
-    revoked tokens, and rotates the same passwords.\n  \
+    revoked tokens, and rotates the same passwords. To prevent that, run this command again\n     \
+    with -mark-source.\n  \
     2. Start the servers, and unseal them as before.\n  \
     3. Once they work, delete the data of the source, or remove the servers' access to it.\n     \
     If the destination is a subdirectory of the source, keep that subdirectory.";
+const MARKED: &str = "Success! The source is marked as migrated, so no server can use it.\n\
+    This run has copied nothing. To remove the marker, use -unmark-source.";
+const UNMARKED: &str = "Success! Servers can use the source. Stop those of the destination first.\n\
+    The source lacks all changes since the migration, including revocations.";
 
 const FLAGS: &[Flag] = &[
     Flag::new(
@@ -30,6 +35,16 @@ const FLAGS: &[Flag] = &[
         &["reset"],
         FlagType::Bool,
         "Delete the incomplete copy in the destination, and copy nothing. Other data is never deleted.",
+    ),
+    Flag::new(
+        &["mark-source"],
+        FlagType::Bool,
+        "After a migration, mark the source so that no server can use it, and copy nothing.",
+    ),
+    Flag::new(
+        &["unmark-source"],
+        FlagType::Bool,
+        "Remove the marker of -mark-source, and copy nothing.",
     ),
     Flag::new(
         &["start"],
@@ -51,7 +66,7 @@ pub(super) const COMMAND: Command = Command {
     summary: "Copy all data to another storage",
     usage: "[options]",
     about: "Copies the encrypted data of one storage to an empty one, and then compares both. It \
-            needs no keys and does not change the source. Stop all servers first, and run the \
+            needs no keys, and the copy does not change the source. Stop all servers first, and run the \
             command as the server's user.\n\nNo server can open the destination until the copy is \
             verified. After an interruption, run the same command again.",
     examples: &[
@@ -70,15 +85,23 @@ fn run(args: &Args) -> Outcome {
         file.ok_or_else(|| Failure::local("Must specify exactly one config path using -config"))?;
     let start = args.flags.text("start").filter(|key| !key.is_empty()).map(str::to_owned);
     let parallel = parallel(args)?;
+    let mut actions =
+        ["reset", "mark-source", "unmark-source"].into_iter().filter(|flag| args.flags.is(flag));
+    let action = actions.next();
+    if actions.next().is_some() {
+        return Err(Failure::local("Use only one of -reset, -mark-source and -unmark-source"));
+    }
     let migration = Migration::load(file, &log_flags(args)?)?;
     let progress = Progress::spinner("opening the storages");
     let show = |text: &str| progress.say(text);
-    let result = match args.flags.is("reset") {
-        true => migration.reset(parallel, &show).map(|had_copy| match had_copy {
+    let result = match action {
+        Some("mark-source") => migration.mark_source(true, &show).map(|()| MARKED.to_owned()),
+        Some("unmark-source") => migration.mark_source(false, &show).map(|()| UNMARKED.to_owned()),
+        Some(_) => migration.reset(parallel, &show).map(|had_copy| match had_copy {
             true => "Success! The incomplete copy was deleted.".to_owned(),
             false => "Success! The destination has no incomplete copy.".to_owned(),
         }),
-        false => migration.run(&CopyOptions { start, parallel }, &show).map(|entries| {
+        None => migration.run(&CopyOptions { start, parallel }, &show).map(|entries| {
             format!(
                 "Success! All of the keys have been migrated.\nVerified {entries} entries.\n\n\
                  {NEXT_STEPS}"
