@@ -63,7 +63,7 @@ impl Store {
         }
         *unfinished = UnfinishedWork::None;
         self.set_pending(None);
-        self.rollback.guard.store(None);
+        self.forget_commits();
         Ok(())
     }
 

@@ -95,6 +95,15 @@ impl Store {
         self.rollback.has_rollback.swap(false, Ordering::SeqCst)
     }
 
+    /// Forgets the claims and commits of a failed initialization. Its entries are deleted on purpose,
+    /// so the data of the next initialization is no rollback.
+    pub fn forget_commits(&self) {
+        self.rollback.guard.store(None);
+        *self.rollback.seen.lock() = None;
+        self.rollback.has_rollback.store(false, Ordering::SeqCst);
+        self.rollback.affects_log.store(false, Ordering::SeqCst);
+    }
+
     /// Stops the verification of commits until the next claim. Call this before entries are
     /// replaced without the barrier, as in the restore of a snapshot.
     pub fn expect_restore(&self) {

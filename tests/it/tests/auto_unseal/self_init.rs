@@ -1,6 +1,6 @@
 //! Tests of the `initialize` stanzas, on single servers and on clusters.
 
-use std::{fs, path::PathBuf, process::Command, time::Duration};
+use std::{fs, io::Write, path::PathBuf, process::Command, time::Duration};
 
 use client::{ApiRequest, Client};
 use serde_json::json;
@@ -199,6 +199,30 @@ async fn on_a_shared_storage_another_node_replaces_a_killed_one() {
         check_configured(node).await;
     }
     assert_eq!(initializations(&others), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_node_whose_initialization_was_replaced_reports_no_rollback() {
+    let (setup, consul) = (Setup::new().await, Consul::start());
+    let storage = format!("{}ha_lock_ttl = \"3s\"\n", consul.stanza());
+    setup.close_gate();
+    let first = setup.launch(&storage);
+    first.logged(AT_GATE).await;
+    // This returns once the server has opened the pipe.
+    let mut pipe = fs::File::create(setup.gate()).unwrap();
+    first.signal("STOP");
+    setup.set_gate("7");
+    let mut second = setup.launch(&storage);
+    second.logged(DONE).await;
+    assert!(second.stop().success());
+    pipe.write_all(b"7").unwrap();
+    drop(pipe);
+    first.signal("CONT");
+    // A node looks for a rollback before it becomes active.
+    first.active().await;
+    let health = first.client(None).send(&ApiRequest::get("sys/health")).await.unwrap();
+    assert!(!health.text.contains("storage-rollback"), "{}", health.text);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -186,6 +186,7 @@ impl Node {
                  storage if the server reports that it is initialized"
             );
         }
+        self.store.forget_commits();
         *self.pending_cleanup.lock().await = Some(cleanup);
     }
 

@@ -219,8 +219,7 @@ impl Node {
             self.undo_initialization(cleanup, lease).await;
         }
         match written {
-            // This process remembers its deleted writes, and would take the data of the other server
-            // for a rollback of the storage. So it stops.
+            // Without an HA lock, this server would take the storage away from the other one.
             Err(error) if error.public == SHARED => Ok(Err(SelfInitOutcome::Failed(SHARED.into()))),
             written => Ok(written?.map_err(SelfInitOutcome::Failed)),
         }
