@@ -17,6 +17,9 @@ use crate::{
 
 /// Maximum number of addresses that a search may find. A node tries one after the other.
 pub const ADDRESSES_MAX: usize = 256;
+/// End of the error of a search that has worked, but has found no node.
+pub const NO_NODE: &str = "found no running node; check the keys of auto_join, and the tags or \
+    labels of the nodes. A pod must be ready";
 /// Time limit of a search, including the login and all pages.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Time for which a result or an error is reused. The services limit the rate of requests, and a
@@ -109,10 +112,7 @@ impl Search {
         let peers = session.peers().await?;
         cache.session = Some((end, session));
         match peers.len() {
-            0 => Err(failed(
-                "found no running node; check the keys of auto_join, and the tags or labels of the \
-                 nodes. A pod must be ready",
-            )),
+            0 => Err(failed(NO_NODE)),
             1..=ADDRESSES_MAX => Ok(peers),
             _ => Err(failed(format!(
                 "found more than {ADDRESSES_MAX} addresses; use a tag or label that only the nodes \

@@ -9,10 +9,20 @@ use logical::{Code, Data, Error, Result};
 use node::{ClusterContact, JoinRequest, JoinSettings, JoinTarget};
 use plugin_api::{Candidate, async_trait};
 use serde_json::Value;
-use tokio::net::lookup_host;
+use tokio::{
+    net::{TcpStream, lookup_host},
+    time::timeout,
+};
+
+use crate::self_init::address_of;
 
 /// Time limit of a join request to another node.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// Time in which a server accepts a connection, and in which a load balancer without nodes closes it.
+const PROBE_TIME: Duration = Duration::from_secs(2);
+/// Parts of the client's errors for a connection that was refused, or closed without any response.
+const NO_RESPONSE: [&str; 5] =
+    ["connection refused", "connection reset", "connection closed", "handshake eof", "broken pipe"];
 
 /// JSON fields of a join request that have the same meaning as the key in a `retry_join` block. A
 /// request cannot name files of this server.
@@ -137,7 +147,13 @@ impl ClusterContact for Contact {
             JoinAddress::Search { scheme, port, .. } => {
                 let Some(search) = &self.search else { return Ok(Vec::new()) };
                 let found = search.addresses(*port).await;
-                let found = found.map_err(|error| Error::new(Code::Upstream, error.message))?;
+                let found = found.map_err(|error| {
+                    let is_empty = error.message.ends_with(discovery::NO_NODE);
+                    Error::new(
+                        if is_empty { Code::Upstream } else { Code::Internal },
+                        error.message,
+                    )
+                })?;
                 Ok(found.iter().map(|address| format!("{scheme}://{address}")).collect())
             }
         }
@@ -151,6 +167,14 @@ impl ClusterContact for Contact {
         let reply = self.client(node)?.send(&request).await.and_then(Reply::check);
         let reply = reply.map_err(|error| failed(node, &error))?;
         Ok(reply.data().cloned().unwrap_or_default())
+    }
+
+    async fn is_listening(&self, node: &str) -> bool {
+        let Some(address) = address_of(node) else { return false };
+        let connected = timeout(PROBE_TIME, TcpStream::connect((address.host, address.port))).await;
+        let Ok(Ok(stream)) = connected else { return false };
+        let mut byte = [0];
+        timeout(PROBE_TIME, stream.peek(&mut byte)).await.is_err()
     }
 }
 
@@ -170,7 +194,11 @@ fn failed(node: &str, error: &client::Error) -> Error {
         (Some(_), errors) => errors.join(", "),
         (None, _) => error.to_string(),
     };
-    let is_unavailable = error.status().is_some_and(|status| status == 503);
-    let code = if is_unavailable { Code::Sealed } else { Code::Upstream };
+    let code = match error.status().map(u16::from) {
+        Some(503) => Code::Sealed,
+        Some(502 | 504) => Code::NotFound,
+        None if NO_RESPONSE.iter().any(|part| reason.contains(part)) => Code::NotFound,
+        _ => Code::Upstream,
+    };
     Error::new(code, format!("{node}: {reason}"))
 }

@@ -10,6 +10,7 @@ mod values;
 use std::{future::pending, net::SocketAddr, time::Duration};
 
 use config::{Address, Bind, Config, FirstNode, InitStanza, JoinAddress};
+use logical::Code;
 use node::{FounderRule, Node, SelfInitOutcome};
 use tokio::{
     net::lookup_host,
@@ -25,6 +26,9 @@ const SEARCH_TIME: Duration = Duration::from_secs(10);
 const NOT_LISTED_FIRST: &str = "the first retry_join block does not have the host of this node's \
     cluster_addr and the port of its listener; if no node creates the cluster, set \
     initialize_first_node to the node_id of one node";
+const ALONE: &str = "this node has created a Raft cluster of its own, as does each node without \
+    retry_join and initialize_first_node; if it should join another node, stop it, delete its data, \
+    and set initialize_first_node to the node_id of that node";
 
 /// Reserves the initialization of a new server for the stanzas, even if they cannot run. Nobody
 /// watches such a server, so any client could otherwise take its root token.
@@ -74,12 +78,24 @@ fn leave_to_other_node(node: &Node, reason: &str) {
     tracing::info!("{status}");
 }
 
-/// Initializes the cluster if that is the task of this node. Returns only if a request has failed,
-/// so that the server must stop.
+/// Initializes the cluster if that is the task of this node, and then looks for a second cluster.
+/// Returns only if a request has failed, so that the server must stop.
 pub(crate) async fn run(node: &Node, config: &Config) -> Error {
-    let Ok(stanzas) = usable_stanzas(config, node) else { return pending().await };
+    if let Ok(stanzas) = usable_stanzas(config, node)
+        && let Err(error) = initialize(node, config, stanzas).await
+    {
+        return error;
+    }
+    if config.initialize.is_some() && first_join_address(config).is_some() {
+        node.watch_for_second_cluster().await;
+    }
+    pending().await
+}
+
+/// Repeats the attempts until the cluster is initialized, or until this node must only join.
+async fn initialize(node: &Node, config: &Config, stanzas: &[InitStanza]) -> Result<(), Error> {
     let (script, mut logged) = (Script::new(stanzas), String::new());
-    let started = Instant::now();
+    let mut started = Instant::now();
     while !node.is_initialized() {
         let rule = match founder_rule(config, node).await {
             Ok(FounderRule::Named) if started.elapsed() < SEARCH_TIME => FounderRule::Search,
@@ -102,7 +118,7 @@ pub(crate) async fn run(node: &Node, config: &Config) -> Error {
         };
         match attempt.await {
             Ok(SelfInitOutcome::Done) => {
-                tracing::info!("the server has initialized itself, and has revoked the root token");
+                report_success(config);
                 break;
             }
             Ok(SelfInitOutcome::NotNeeded) => {
@@ -110,17 +126,30 @@ pub(crate) async fn run(node: &Node, config: &Config) -> Error {
                 break;
             }
             Ok(SelfInitOutcome::Failed(message)) => {
-                return Error::new(format!(
+                return Err(Error::new(format!(
                     "self-initialization failed: {message}; correct the cause and start the server \
                      again"
-                ));
+                )));
             }
-            Err(error) => report_wait(node, &error, &mut logged),
+            Err(error) => {
+                if error.code == Code::PreconditionFailed {
+                    started = Instant::now();
+                }
+                report_wait(node, &error, &mut logged);
+            }
         }
         let [random] = crypto::random::bytes();
         sleep(RETRY_PAUSE + Duration::from_millis(4 * u64::from(random))).await;
     }
-    pending().await
+    Ok(())
+}
+
+fn report_success(config: &Config) {
+    let has_no_peers = config.raft.as_ref().is_some_and(|raft| raft.retry_join.is_empty());
+    if has_no_peers && config.initialize_first_node.is_none() {
+        tracing::warn!("{ALONE}");
+    }
+    tracing::info!("the server has initialized itself, and has revoked the root token");
 }
 
 /// Reports why an attempt must be repeated. Only the log has the cause, because the status needs no
@@ -147,7 +176,7 @@ fn first_url(config: &Config) -> Option<&str> {
 }
 
 /// Returns the host and the port of a node's URL.
-fn address_of(url: &str) -> Option<Address> {
+pub(crate) fn address_of(url: &str) -> Option<Address> {
     let (scheme, authority) = url.split_once("://")?;
     let default_port = if scheme == "https" { 443 } else { 80 };
     Address::parse(authority)

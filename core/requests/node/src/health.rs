@@ -141,7 +141,8 @@ impl Node {
         }
         if self.state.load().unsealed().is_some() {
             faults.extend((!self.protection.failures().is_empty()).then_some(Fault::SEAL));
-            faults.extend(Some(Fault::STORAGE_ROLLBACK).filter(|it| self.observed.has(*it)));
+            let observed = [Fault::STORAGE_ROLLBACK, Fault::SECOND_CLUSTER];
+            faults.extend(observed.into_iter().filter(|it| self.observed.has(*it)));
         }
         faults
     }

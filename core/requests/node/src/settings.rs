@@ -84,12 +84,18 @@ pub struct NodeSettings {
 #[async_trait]
 pub trait ClusterContact: Send + Sync {
     /// Returns the addresses of nodes that may belong to the cluster. This node may be one of them.
+    /// The error has the code `Internal` if a search has failed, so that nodes may exist.
     async fn nodes(&self) -> Result<Vec<String>>;
 
     /// Sends a request without a token to a node: a write if there is a body, otherwise a read.
     /// Returns the data of the response. Each request uses a new connection. The error has the code
-    /// `Sealed` if the node serves no requests at present.
+    /// `Sealed` if the node serves no requests at present, and `NotFound` if the address leads to no node.
     async fn send(&self, node: &str, path: &str, body: Option<Value>) -> Result<Value>;
+
+    /// Reports whether a server accepts a connection at this address, and keeps it open.
+    async fn is_listening(&self, _node: &str) -> bool {
+        false
+    }
 
     /// Returns the ticket of this node, if it has enrolled in the cluster. It then joins without the
     /// seal.

@@ -108,6 +108,10 @@ faults! {
         "this cluster has moved, and its new nodes refuse requests; run \"strongroom status\" on them";
     STORAGE = Problem "storage";
     SPLIT_BRAIN = Problem "split-brain";
+    SECOND_CLUSTER = Problem "second-cluster"
+        "retry_join leads to a node of another cluster, so clients may see different data; if a \
+         node has initialized itself by mistake, stop it, delete its data, and let it join; \
+         otherwise correct retry_join";
     STORAGE_ROLLBACK = Problem "storage-rollback"
         "the storage has returned to an earlier state, so writes are lost and revoked tokens may be \
          valid again; repeat the lost changes, then run \"strongroom write -force \

@@ -1,5 +1,7 @@
 //! Tests of the `initialize` stanzas, on single servers and on clusters.
 
+mod second_cluster;
+
 use std::{fs, io::Write, path::PathBuf, process::Command, time::Duration};
 
 use client::{ApiRequest, Client};
@@ -100,9 +102,12 @@ async fn check_unfinished(server: &TestServer) {
 /// Waits until the log and the status of a node give the reason why it is uninitialized.
 async fn check_status(server: &TestServer, reason: &str) {
     server.logged(reason).await;
-    let status = server.client(None).send(&ApiRequest::get("sys/seal-status")).await.unwrap();
-    let warnings = status.member("warnings").unwrap().to_string();
-    assert!(warnings.contains(reason), "{warnings}");
+    let has_reason = async |client: &Client| {
+        let status = client.send(&ApiRequest::get("sys/seal-status")).await;
+        status
+            .is_ok_and(|it| it.member("warnings").is_some_and(|it| it.to_string().contains(reason)))
+    };
+    server.until("show why it waits", has_reason).await;
 }
 
 fn initializations<'a>(nodes: impl IntoIterator<Item = &'a TestServer>) -> usize {
@@ -132,6 +137,7 @@ async fn a_failure_or_a_kill_leaves_nothing_and_the_next_start_completes() {
         server.restart().await;
         let admin = check_configured(&server).await;
         assert_eq!(initializations([&server]), 1);
+        assert_eq!(server.log().contains("a Raft cluster of its own"), storage == RAFT);
         let split = json!({"secret_shares": 1, "secret_threshold": 1});
         let created = admin.write("sys/rotate/recovery/init", &split).await.unwrap();
         assert_eq!(created.data().unwrap()["keys"].as_array().unwrap().len(), 1);
@@ -211,7 +217,7 @@ async fn a_node_whose_initialization_was_replaced_reports_no_rollback() {
     first.logged(AT_GATE).await;
     // This returns once the server has opened the pipe.
     let mut pipe = fs::File::create(setup.gate()).unwrap();
-    first.signal("STOP");
+    first.suspend().await;
     setup.set_gate("7");
     let mut second = setup.launch(&storage);
     second.logged(DONE).await;
@@ -341,11 +347,21 @@ async fn recovery_keys_must_reach_somebody() {
             response_name = "create", field_selector = ["data"] } }
     } }"#;
     let setup = Setup::new().await;
-    let mut lost = setup.launch_at(free_address(), FILE, create);
-    let kept = setup.launch_at(free_address(), FILE, &[STANZAS, create, store].join("\n"));
-    assert_eq!(lost.ended().code(), Some(1));
-    assert!(lost.log().contains("recovery keys that nobody would receive"), "{}", lost.log());
+    let launch = |stanzas: &[&str]| setup.launch_at(free_address(), FILE, &stanzas.join("\n"));
+    let encrypted = |backup: bool| {
+        let keys = json!(vec![include_str!("public_pgp_key.txt").trim(); 2]);
+        create.replace("data = {", &format!("data = {{ backup = {backup}, pgp_keys = {keys},"))
+    };
+    let (kept, saved) = (launch(&[STANZAS, create, store]), launch(&[STANZAS, &encrypted(true)]));
+    for mut lost in [launch(&[create]), launch(&[&encrypted(false)])] {
+        assert_eq!(lost.ended().code(), Some(1));
+        assert!(lost.log().contains("recovery keys that nobody would receive"), "{}", lost.log());
+    }
     kept.logged(DONE).await;
+    let admin = check_configured(&saved).await;
+    let backup = admin.read("sys/rotate/recovery/backup").await.unwrap().unwrap();
+    let holders = backup.data().unwrap()["keys"].as_object().unwrap();
+    assert_eq!(holders.values().next().unwrap().as_array().unwrap().len(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,18 +2,21 @@
 //!
 //! An address may also be another name of a member, a load balancer, or a removed member.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use serde::Deserialize;
-use sys::{HaNode, NodeConnection, NodeRole};
-use tokio::time::timeout;
+use sys::{Condition, Fault, HaNode, NodeConnection, NodeRole};
+use tokio::time::{sleep, timeout};
 
 use super::{findings::Findings, shared::TIMEOUT};
 use crate::{ClusterContact, Node, cluster::known_nodes::KnownNode};
 
 /// Maximum number of addresses that are tested.
 const ADDRESSES_MAX: usize = 64;
+/// First and longest pause between two searches for a second cluster.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// The fields of `sys/seal-status` that tell whether a node belongs to this cluster.
 #[derive(Deserialize)]
@@ -28,6 +31,44 @@ struct SealStatus {
 }
 
 impl Node {
+    /// Reports a condition while this node is active, and `retry_join` leads to another cluster.
+    /// Returns when this node is removed from its cluster.
+    pub fn watch_for_second_cluster(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let mut pause = PAUSE_MIN;
+            while !self.is_removed() {
+                let own_id = self.state.load().active().map(|active| active.cluster.id.clone());
+                let found = match &own_id {
+                    Some(id) => self.find_other_clusters(id).await,
+                    None => Vec::new(),
+                };
+                self.report("second cluster", found);
+                sleep(pause).await;
+                pause = if own_id.is_some() { PAUSE_MAX.min(pause * 2) } else { PAUSE_MIN };
+            }
+        })
+    }
+
+    /// Returns a condition for each address that leads to an unsealed node of another cluster. The
+    /// addresses of members count too, because a node that has lost its disk keeps its address.
+    async fn find_other_clusters(&self, own_id: &str) -> Vec<Condition> {
+        let (addresses, _) = self.join_addresses().await;
+        let count = self.settings.join.tries().max(addresses.len()).min(ADDRESSES_MAX);
+        let mut requests = Vec::new();
+        for (url, contact) in addresses.iter().cycle().take(count) {
+            requests.push(seal_status(contact.as_ref(), url));
+        }
+        let answers = join_all(requests).await;
+        let mut others = BTreeSet::new();
+        for ((url, _), answer) in addresses.iter().cycle().zip(answers) {
+            if answer.is_ok_and(|status| status.cluster_id.is_some_and(|id| id != own_id)) {
+                others.insert(url.as_str());
+            }
+        }
+        let fault = Fault::SECOND_CLUSTER;
+        others.into_iter().map(|url| fault.about(url, fault.public)).collect()
+    }
+
     /// Returns the configured nodes that are not `members`, and notes about other addresses.
     pub(super) async fn test_join_targets(
         &self,

@@ -22,7 +22,7 @@ pub enum FounderRule {
     ListedByAlias,
     /// The node only looks for an existing cluster, and creates none yet.
     Search,
-    /// Nodes that do not answer are ignored, because they may start only after this one is ready.
+    /// Addresses without a server are ignored, because their nodes may start only after this one is ready.
     Named,
 }
 
@@ -44,6 +44,8 @@ enum Found {
 
 /// Reports whether this node must create the cluster. An error says what the node waits for. The
 /// caller has set the flag `is_initializing`, by which the node recognizes its own answer.
+///
+/// The error has the code `PreconditionFailed` if a cluster may exist that this node cannot ask.
 pub(super) async fn is_founder(node: &Node, rule: FounderRule) -> Result<bool> {
     let join = &node.settings.join;
     let Some(first) = join.targets.first() else { return Ok(true) };
@@ -51,7 +53,7 @@ pub(super) async fn is_founder(node: &Node, rule: FounderRule) -> Result<bool> {
         return Ok(false);
     }
     let asked = join.targets.iter().map(|it| ask_all(node, it.contact.as_ref(), join.tries()));
-    let mut obstacle = None;
+    let (mut obstacle, mut doubt) = (None, None);
     for (index, answers) in join_all(asked).await.into_iter().enumerate() {
         for (address, found) in answers.unwrap_or_else(|error| vec![(String::new(), Err(error))]) {
             match (found, rule) {
@@ -65,10 +67,14 @@ pub(super) async fn is_founder(node: &Node, rule: FounderRule) -> Result<bool> {
                 (Ok(Found::ThisNode), FounderRule::ListedByAlias) if index > 0 => {
                     obstacle = Some(waiting(&address, "lists this node a second time"));
                 }
+                (Err(error), _) if error.code == Code::PreconditionFailed => doubt = Some(error),
                 (Err(error), _) if rule.is_inferred() => obstacle = Some(error),
                 _ => {}
             }
         }
+    }
+    if let Some(error) = doubt {
+        return Err(error);
     }
     match (obstacle, rule) {
         (Some(mut error), _) => {
@@ -86,13 +92,23 @@ async fn ask_all(
     contact: &dyn ClusterContact,
     tries: usize,
 ) -> Result<Vec<(String, Result<Found>)>> {
-    let addresses = timeout(STATUS_TIMEOUT, contact.nodes()).await;
-    let addresses = addresses.map_err(|_| waiting("the search for nodes", "does not end"))??;
+    let addresses = contact.nodes().await.map_err(|error| match error.code {
+        Code::Internal => in_doubt("the search of auto_join fails", error),
+        _ => error,
+    })?;
     let repeated = addresses.iter().cycle().take(addresses.len().saturating_mul(tries));
     let ask = |address: &String| {
         let address = address.clone();
         async move {
-            let found = ask(node, contact, &address).await;
+            let found = match ask(node, contact, &address).await {
+                // A node never answers `sys/init` with status 503, but an empty load balancer does.
+                Err(error) if matches!(error.code, Code::NotFound | Code::Sealed) => Err(error),
+                Err(error) => Err(match contact.is_listening(&address).await {
+                    true => in_doubt(&format!("a server at {address} gives no status"), error),
+                    false => error,
+                }),
+                Ok(found) => Ok(found),
+            };
             (address, found)
         }
     };
@@ -110,6 +126,14 @@ async fn ask(node: &Node, contact: &dyn ClusterContact, address: &str) -> Result
         Some(_) => Found::Initializing,
         None => Found::Empty,
     })
+}
+
+fn in_doubt(problem: &str, cause: Error) -> Error {
+    let text = format!(
+        "{problem}, so a cluster may exist; correct the cause that the log names, or remove this \
+         retry_join block"
+    );
+    Error { code: Code::PreconditionFailed, ..Error::unavailable(text, cause) }
 }
 
 fn waiting(subject: &str, problem: &str) -> Error {
