@@ -1,7 +1,6 @@
 //! Finds the paths that a policy rule does not cover, although its author probably expects it to.
 //!
-//! The patterns only suggest example paths, and the real access control list decides on them. Each
-//! policy is judged alone, because any token may combine it with others.
+//! The patterns only suggest example paths, and the real access control list decides on them.
 
 pub(crate) mod denials;
 pub(crate) mod mount_change;

@@ -215,6 +215,13 @@ impl Policies {
         Ok(names)
     }
 
+    /// Returns the names of at most `limit` stored policies, without that of wrapping tokens.
+    pub async fn first_names(&self, view: &dyn View, limit: usize) -> Result<Vec<String>> {
+        let mut names = Walk::new(view, FOLDER).take(limit).await?;
+        names.retain(|name| name != RESPONSE_WRAPPING);
+        Ok(names)
+    }
+
     async fn compile(
         &self,
         view: &dyn View,

@@ -79,6 +79,26 @@ async fn a_policy_write_shows_a_path_that_escapes_a_deny() {
 }
 
 #[tokio::test]
+async fn a_policy_write_shows_a_grant_of_another_policy_that_outranks_a_deny() {
+    let (server, root) = TestServer::dev().await;
+    assert_eq!(policy(&root, "no-db", "!kv/+/db !+/db !sys/*").await, "");
+    assert_eq!(policy(&root, "harmless", "kv/mail/db kv/web/* !kv/web/db").await, "");
+    let parts = [r#"policy "no-db" denies"#, r#"has the policy "shop""#, r#"allows "kv/shop/db""#];
+    assert_has(&policy(&root, "shop", "kv/shop/*").await, &parts);
+    assert_has(&policy(&root, "no-db", "!kv/+/db").await, &parts);
+
+    // The warning quotes no policy that the caller may not read.
+    let rules = r#"path "sys/policies/acl/*" { capabilities = ["list", "update"] }"#;
+    put(&root, "sys/policies/acl/author", json!({"policy": rules})).await;
+    let author = server.client(Some(&token(&root, "author").await));
+    assert_eq!(policy(&author, "shop", "kv/shop/*").await, "");
+
+    put(&root, "sys/namespaces/app", json!({})).await;
+    assert_eq!(policy(&root, "no-db", "!kv/+/db !kv/shop/db !sys/*").await, "");
+    assert_has(&policy(&root, "admin", "*").await, &[r#"allows "app/sys/example""#]);
+}
+
+#[tokio::test]
 async fn a_kv_upgrade_names_the_rules_that_stop_applying() {
     let (server, root) = TestServer::dev().await;
     let admin = token(&root, "root").await;

@@ -1,15 +1,18 @@
-//! Warns when a new policy allows a path that one of its `deny` rules seems to cover.
+//! Warns when a grant allows a path that a `deny` rule seems to cover.
+//!
+//! A new policy is judged alone, and then paired with each other one. No index shows which policies
+//! share a token, because a token collects them from its role, its entity and its groups.
 
-use std::time::Instant;
+use std::{sync::Arc, time::Instant};
 
 use logical::{PeekView, budget};
-use policy::{Acl, Rule};
+use policy::{Acl, Policy, Rule};
 use sdk::{Context, Result};
 
 use super::{TIME_MAX, compile, example, overlap};
 use crate::{
-    NamespaceRecord, Services, namespaces::root_only::check_path_in_namespace,
-    permissions::Permissions,
+    NamespaceRecord, Services, explain::policy_path,
+    namespaces::root_only::check_path_in_namespace, permissions::Permissions,
 };
 
 /// Maximum number of rules about which one response warns. The warnings must fit into a header.
@@ -20,31 +23,130 @@ const NAMESPACES_MAX: usize = 32;
 const PATTERN_BYTES_MAX: usize = 512;
 /// Maximum number of example paths for one denial. Each is compared with all exceptions.
 const EXAMPLES_MAX: usize = 128;
+/// Maximum number of policies that a write reads, and their total size.
+const OTHERS_MAX: usize = 256;
+const OTHERS_BYTES_MAX: usize = 1 << 20;
 /// The paths that each namespace has.
 const BUILT_IN: [&str; 3] = ["sys/", "auth/", "identity/"];
 
+/// A policy and its own access control list.
+type Compiled = (Arc<Policy>, Acl);
+
+/// The state of the search for paths that escape a denial.
+struct EscapeSearch {
+    start: Instant,
+    /// The descendant namespaces, once a comparison has needed them.
+    namespaces: Option<Vec<String>>,
+    warnings: Vec<String>,
+}
+
 /// Returns the warnings for a policy that the request has just written.
 pub(crate) async fn warnings(sys: &Services, cx: &Context<'_>, name: &str) -> Result<Vec<String>> {
-    let (start, mut warnings) = (Instant::now(), Vec::new());
+    let mut search = EscapeSearch { start: Instant::now(), namespaces: None, warnings: Vec::new() };
     let record = sys.policies.get(cx.view, name, cx.now).await?;
-    let compiled = record.filter(|it| it.text.contains("deny")).and_then(|it| compile(&it, cx.now));
-    let Some((policy, acl)) = compiled else { return Ok(warnings) };
-    let rules = || policy.rules.iter().filter(|it| it.path.len() <= PATTERN_BYTES_MAX);
-    let grants: Vec<_> = rules().filter(|it| it.capabilities.allows_any()).collect();
-    let denials: Vec<_> = rules().filter(|it| it.capabilities.denies()).collect();
-    let reaches_down =
-        grants.iter().any(|it| is_unanchored(it)) && denials.iter().any(|it| is_built_in(it));
-    let namespaces = if reaches_down { descendants(sys, cx).await? } else { Vec::new() };
-    for denial in denials {
-        if warnings.len() == WARNINGS_MAX || start.elapsed() > TIME_MAX {
-            break;
-        }
-        budget::spend(grants.len()).await;
-        warnings.extend(outranked(&acl, denial, &grants).or_else(|| {
-            namespaces.iter().find_map(|namespace| missed(&acl, denial, &grants, namespace))
-        }));
+    let Some(own) = record.and_then(|it| compile(&it, cx.now)) else { return Ok(Vec::new()) };
+    search.compare(sys, cx, &own, None).await?;
+    // An error leaves the warnings that were found before it.
+    let _ = search.compare_with_others(sys, cx, &own).await;
+    Ok(search.warnings)
+}
+
+impl EscapeSearch {
+    fn is_finished(&self) -> bool {
+        self.warnings.len() == WARNINGS_MAX || self.start.elapsed() > TIME_MAX
     }
-    Ok(warnings)
+
+    /// Pairs a policy with the others of its namespace that the caller may list and read.
+    async fn compare_with_others(
+        &mut self,
+        sys: &Services,
+        cx: &Context<'_>,
+        own: &Compiled,
+    ) -> Result<()> {
+        let permissions = Permissions::of_caller(sys, cx).await?;
+        let shows = permissions.require_list(&policy_path(""))?;
+        let (view, mut bytes) = (PeekView(cx.view), 0);
+        let has_denials = own.0.rules.iter().any(is_escapable);
+        for name in sys.policies.first_names(&view, OTHERS_MAX).await? {
+            if self.is_finished() || bytes > OTHERS_BYTES_MAX {
+                break;
+            }
+            let Ok(Some(record)) = sys.policies.get(&view, &name, cx.now).await else { continue };
+            bytes += record.text.len();
+            let is_paired = name != own.0.name
+                && (has_denials || record.text.contains("deny"))
+                && shows(&name)
+                && permissions.may_read(&policy_path(&name));
+            if is_paired && let Some(other) = compile(&record, cx.now) {
+                self.compare(sys, cx, own, Some(&other.0)).await?;
+                self.compare(sys, cx, &other, Some(&own.0)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares the denials of a policy with the grants of `other`, or else with its own grants.
+    async fn compare(
+        &mut self,
+        sys: &Services,
+        cx: &Context<'_>,
+        denying: &Compiled,
+        other: Option<&Arc<Policy>>,
+    ) -> Result<()> {
+        let (policy, alone) = denying;
+        budget::spend(policy.rules.len()).await;
+        let denials = rules(policy, is_escapable);
+        if denials.is_empty() {
+            return Ok(());
+        }
+        let grants = rules(other.unwrap_or(policy), is_grant);
+        let both = other.map(|other| Acl::at(&[Arc::clone(policy), Arc::clone(other)], cx.now));
+        let escapes = |path: &str| match &both {
+            Some(both) => allows(both, path) && !allows(alone, path),
+            None => allows(alone, path),
+        };
+        let reaches_down =
+            grants.iter().any(|it| is_unanchored(it)) && denials.iter().any(|it| is_built_in(it));
+        if reaches_down && self.namespaces.is_none() {
+            self.namespaces = Some(descendants(sys, cx).await?);
+        }
+        for denial in denials {
+            if self.is_finished() {
+                break;
+            }
+            budget::spend(grants.len()).await;
+            let escape = outranked(&escapes, denial, &grants).or_else(|| {
+                self.namespaces
+                    .iter()
+                    .flatten()
+                    .find_map(|it| missed(&escapes, denial, &grants, it))
+            });
+            let (line, pattern) = (denial.line, &denial.path);
+            self.warnings.extend(escape.map(|escape| match other {
+                None => format!("Line {line} denies {pattern:?}, but the policy allows {escape}"),
+                Some(other) => format!(
+                    "Line {line} of the policy {:?} denies {pattern:?}. If a token also has the \
+                     policy {:?}, that policy allows {escape}",
+                    policy.name, other.name
+                ),
+            }));
+        }
+        Ok(())
+    }
+}
+
+fn rules(policy: &Policy, is_wanted: fn(&Rule) -> bool) -> Vec<&Rule> {
+    policy.rules.iter().filter(|it| it.path.len() <= PATTERN_BYTES_MAX && is_wanted(it)).collect()
+}
+
+/// Reports whether a rule grants access outside the cubbyhole, which has only the token's own data.
+fn is_grant(rule: &Rule) -> bool {
+    rule.capabilities.allows_any() && !rule.path.starts_with("cubbyhole/")
+}
+
+/// Reports whether a rule is a denial that can miss a path. Without `+`, only exceptions outrank it.
+fn is_escapable(rule: &Rule) -> bool {
+    rule.capabilities.denies() && (rule.path.contains('+') || is_built_in(rule))
 }
 
 fn is_unanchored(rule: &Rule) -> bool {
@@ -59,39 +161,41 @@ fn allows(acl: &Acl, path: &str) -> bool {
     acl.capabilities(path) != ["deny"]
 }
 
-/// Returns a warning if a grant wins against a denial. A grant that lies wholly within the denied
-/// pattern is an intended exception.
-fn outranked(acl: &Acl, denial: &Rule, grants: &[&Rule]) -> Option<String> {
+/// Returns a path and the remedy if a grant wins against a denial. A grant that lies wholly within
+/// the denied pattern is an intended exception.
+fn outranked(escapes: &impl Fn(&str) -> bool, denial: &Rule, grants: &[&Rule]) -> Option<String> {
     let (exceptions, others): (Vec<_>, Vec<_>) = grants
         .iter()
         .filter_map(|grant| Some((&grant.path, overlap(&denial.path, &grant.path)?)))
         .partition(|(granted, common)| granted.as_str() == common.as_str());
     let path =
         others.iter().take(EXAMPLES_MAX).map(|(_, common)| example(common)).find(|path| {
-            allows(acl, path)
-                && exceptions.iter().all(|(granted, _)| overlap(granted, path).is_none())
+            escapes(path) && exceptions.iter().all(|(granted, _)| overlap(granted, path).is_none())
         })?;
     Some(format!(
-        "Line {} denies {:?}, but the policy allows {path:?}, because another pattern has \
-         priority. Deny that path without \"+\", or narrow the grant. \"strongroom policy explain \
-         -who {path}\" shows the rule.",
-        denial.line, denial.path
+        "{path:?}, because another pattern has priority. Deny that path without \"+\", or narrow \
+         the grant. \"strongroom policy explain -who {path}\" shows the rule."
     ))
 }
 
-/// Returns a warning if a denied path is allowed in a namespace by rules that do not name it.
-fn missed(acl: &Acl, denial: &Rule, grants: &[&Rule], namespace: &str) -> Option<String> {
+/// Returns a path and the remedy if rules allow a denied path in a namespace that they do not name.
+fn missed(
+    escapes: &impl Fn(&str) -> bool,
+    denial: &Rule,
+    grants: &[&Rule],
+    namespace: &str,
+) -> Option<String> {
     let own = example(&denial.path);
     let path = format!("{namespace}{own}");
-    let escapes = is_built_in(denial)
+    let is_missed = is_built_in(denial)
         && check_path_in_namespace(&own).is_ok()
-        && allows(acl, &path)
+        && escapes(&path)
         && grants.iter().all(|it| is_unanchored(it) || overlap(&it.path, &path).is_none());
-    let (line, pattern) = (denial.line, &denial.path);
-    escapes.then(|| {
+    let pattern = &denial.path;
+    is_missed.then(|| {
         format!(
-            "Line {line} denies {pattern:?}, but the policy allows {path:?} in a lower namespace. \
-             Add a deny for each namespace, such as \"{namespace}{pattern}\"."
+            "{path:?} in a lower namespace. Add a deny for each namespace, such as \
+             \"{namespace}{pattern}\"."
         )
     })
 }
