@@ -133,6 +133,7 @@ async fn a_failure_or_a_kill_leaves_nothing_and_the_next_start_completes() {
         setup.set_gate("7");
         server.kill_and_restart().await;
         check_configured(&server).await;
+        server.logged(DONE).await;
 
         server.restart().await;
         let admin = check_configured(&server).await;
@@ -204,6 +205,7 @@ async fn on_a_shared_storage_another_node_replaces_a_killed_one() {
     for node in &others {
         check_configured(node).await;
     }
+    testkit::poll::until_true(|| initializations(&others) > 0).await;
     assert_eq!(initializations(&others), 1);
 }
 
@@ -251,6 +253,7 @@ async fn only_the_first_node_of_retry_join_creates_a_raft_cluster() {
     for node in [&first, &second, &third] {
         check_configured(node).await;
     }
+    first.logged(DONE).await;
     assert_eq!((initializations([&first]), initializations([&second, &third])), (1, 0));
 
     // The first node returns without its data.
