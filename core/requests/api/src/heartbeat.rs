@@ -29,6 +29,8 @@ struct Heartbeat {
     #[serde(default)]
     sent_at: Option<Timestamp>,
     #[serde(default)]
+    data_format: u32,
+    #[serde(default)]
     conditions: Vec<Condition>,
 }
 
@@ -40,6 +42,7 @@ pub(crate) fn encode(node: HaNode) -> Bytes {
         version,
         settings,
         sent_at,
+        data_format,
         conditions,
         ..
     } = node;
@@ -50,6 +53,7 @@ pub(crate) fn encode(node: HaNode) -> Bytes {
         version,
         settings,
         sent_at,
+        data_format,
         conditions,
     })
 }
@@ -63,6 +67,7 @@ pub(crate) fn decode(body: &[u8]) -> Option<HaNode> {
         version,
         settings,
         sent_at,
+        data_format,
         conditions,
     } = heartbeat;
     let (active, last_echo) = (false, None);
@@ -75,6 +80,7 @@ pub(crate) fn decode(body: &[u8]) -> Option<HaNode> {
         version,
         settings,
         sent_at,
+        data_format,
         conditions,
     })
 }

@@ -17,7 +17,7 @@ pub(crate) mod outdated;
 pub(crate) mod performance;
 pub(crate) mod plugin_host;
 pub(crate) mod read_state;
-mod versions;
+pub(crate) mod versions;
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -42,6 +42,7 @@ use crate::{
         performance::Performance,
     },
     cluster::autopilot::MemberHealth,
+    data_format::DataFormat,
     errors::no_longer_active,
     health::active::ActiveHealth,
     metrics::Metrics,
@@ -71,6 +72,7 @@ pub(crate) struct Active {
     pub(crate) links: Arc<replication::link::LinkState>,
     /// Versions of the server that have been active, the oldest first.
     pub(crate) versions: Vec<sys::InstalledVersion>,
+    pub(crate) format: DataFormat,
     pub(crate) clock: Clock,
     pub(crate) barrier: Barrier,
     /// The time for which this node may answer requests from memory.
@@ -115,8 +117,7 @@ impl Active {
         let transaction = performance.for_loading(barrier.begin().with_claim(claim.clone()));
         let (view, now) = (TransactionView(&transaction), clock.now());
         let cluster = cluster_record::open(&view, settings, !roles.owns_shared_data()).await?;
-        let version = claim.as_ref().map(|_| settings.identity.version.as_str());
-        let versions = versions::open(&view, version, now).await?;
+        let versions = versions::open(&view, settings, claim.is_some(), now).await?;
         let view = served_view(&transaction, roles);
         let audit = Arc::new(Broker::new(clock.clone(), settings.audit_restrictions.clone()));
         load_audit(&audit, &view, declared_audit, claim.as_ref()).await?;
@@ -141,6 +142,7 @@ impl Active {
             links: Arc::default(),
             performance,
             versions,
+            format: DataFormat::default(),
             clock,
             barrier,
             leader_lease,
@@ -199,7 +201,7 @@ impl Active {
         }
         self.intents.add_on_commit(&transaction, awaited);
         match &self.claim {
-            Some(_) => Box::pin(self.gate.commit(transaction.commit())).await,
+            Some(_) => self.commit_in_format(transaction).await,
             None => Box::pin(self.claim_writable_storage()).await,
         }
     }

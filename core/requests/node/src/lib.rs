@@ -17,6 +17,7 @@
 //! | `node` | the [`Node`], its states and its status |
 //! | `cluster` | other nodes: joining, autopilot |
 //! | `probes` | trials of the plugins, audit devices and databases that the stored data needs |
+//! | `data_format` | the features that older releases would misread; each commit of `active` calls it |
 //! | `health` | the conditions from which all reports of health derive |
 //! | `links` | the connections to other clusters |
 //! | `roles` | the roles in replication: their changes, their transfers, their status |
@@ -41,6 +42,7 @@ mod storage_calls;
 mod active;
 mod background;
 mod cluster;
+mod data_format;
 mod health;
 mod lifecycle;
 mod links;

@@ -230,6 +230,10 @@ impl Host for ActiveHost {
         })
     }
 
+    fn oldest_reader(&self) -> Option<link::Reader> {
+        self.active.readers().into_iter().min_by_key(|reader| reader.format)
+    }
+
     fn outage(&self) -> Option<&'static str> {
         self.node.upgrade()?.outages().first().map(|fault| fault.code)
     }

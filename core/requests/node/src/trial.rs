@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// Fails unless a node can load each namespace with its mounts, policies and leases. Stores the
-/// default records that are missing, as the first activation would.
+/// data format and the missing default records, as the first activation would.
 pub async fn load_on_trial(barrier: &Barrier, settings: &NodeSettings) -> Result<()> {
     let transaction = barrier.begin().without_read_checks();
     let root = TransactionView(&transaction);
@@ -56,7 +56,7 @@ pub async fn load_on_trial(barrier: &Barrier, settings: &NodeSettings) -> Result
         let state = load(record.namespace(), Some(parent), &shared).await;
         loaded.insert(record.uuid.clone(), state.map_err(|it| in_namespace(it.with_cause()))?);
     }
-    Ok(())
+    crate::data_format::search::record_imported(barrier).await
 }
 
 async fn load(

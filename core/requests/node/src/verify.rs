@@ -118,6 +118,9 @@ async fn check(barrier: &Barrier, storage: &dyn Storage, key: &str) -> barrier::
         return barrier.refresh().await.map(|_| 0);
     }
     let Some(entry) = storage.get(op(), key).await? else { return Ok(0) };
+    if crate::active::versions::is_fence(key, &entry.value) {
+        return Ok(0);
+    }
     barrier.decrypt_entry(key, &entry.value).map(|value| value.len())
 }
 

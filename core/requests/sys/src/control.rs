@@ -148,6 +148,8 @@ pub struct HaNode {
     pub sent_at: Option<Timestamp>,
     /// Server version that the cluster node runs.
     pub version: String,
+    /// The newest data format that the node supports, or 0 if the node does not announce it.
+    pub data_format: u32,
     /// Settings that should be equal on all nodes, by name. `None` if the node does not report them.
     pub settings: Option<BTreeMap<String, String>>,
     /// The conditions of the node itself. Older versions send none.

@@ -12,6 +12,7 @@ mod announce;
 mod ask;
 mod channel;
 mod follow;
+mod formats;
 mod held;
 mod limits;
 mod manage;
@@ -41,8 +42,8 @@ pub use self::{
     accept::{answer_as_standby, answer_when_sealed},
     addresses::{ADDRESSES_MAX, parse_address},
     ask::Answer,
+    formats::{DATA_FORMAT, Reader, supported_format},
     manage::{IssuedToken, TokenRequest},
-    messages::DATA_FORMAT,
     readiness::Duties,
     register::Registration,
     relay::{RelayPermit, is_relay},
@@ -172,6 +173,11 @@ pub trait Host: Send + Sync {
     /// Returns the reason why this secondary could not serve its data, if there is one. The quick
     /// check is repeated all the time, and the thorough one precedes a planned switch.
     async fn obstacle(&self, _is_thorough: bool) -> Option<String> {
+        None
+    }
+
+    /// Returns the standby or secondary of this cluster that supports the lowest data format.
+    fn oldest_reader(&self) -> Option<Reader> {
         None
     }
 

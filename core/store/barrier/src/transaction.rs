@@ -311,6 +311,13 @@ impl Transaction {
         changes.into_iter().filter_map(|(key, is_put)| is_put.then_some(key)).collect()
     }
 
+    /// Returns the results of `select` for the keys and values that the commit would write. `select`
+    /// must not use the transaction.
+    pub fn filter_puts<T>(&self, select: impl Fn(&str, &[u8]) -> Option<T>) -> Vec<T> {
+        let state = self.state.lock();
+        state.writes.iter().filter_map(|(key, value)| select(key, value.as_deref()?)).collect()
+    }
+
     /// Reports whether the buffered writes only delete keys that do not exist. An unreadable key
     /// counts as existing. The commit does not check these reads.
     pub async fn changes_no_value(&self) -> bool {

@@ -180,6 +180,7 @@ impl Node {
             active,
             last_echo: None,
             sent_at: Some(self.clock.now()),
+            data_format: replication::link::DATA_FORMAT,
             version,
             settings: Some(self.comparable_settings()),
             conditions: self.own_conditions(),

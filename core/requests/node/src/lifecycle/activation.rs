@@ -65,6 +65,7 @@ impl Node {
             Active::start(barrier, claim, lease, &self.settings, &audit, control, clock).await?;
         let active = Arc::new(active);
         self.begin_hold(&active).await?;
+        Box::pin(active.load_format(&self.storage)).await?;
         active.namespaces.shared.active.get_or_init(|| Arc::downgrade(&active));
         crate::performance::start(&active).await?;
         roles::begin::complete(&active, &self.replication.links(&active)).await?;
@@ -128,6 +129,7 @@ impl Node {
             ),
             start(active, "the hold on work", with_node(node, hold::run)),
             start(active, "testing what has failed", with_node(node, health::active::run)),
+            start(active, "finding the data format", crate::data_format::search::run),
             start(active, "keyring maintenance", keyring::run),
             start(active, "updating the seals", with_node(node, seals::run)),
             start(active, "metrics of replication", with_node(node, replication_metrics::run)),

@@ -17,7 +17,10 @@ use super::{
     departures::{self, Removed},
     filtered,
 };
-use crate::active::{Active, gate::Invalidation};
+use crate::{
+    active::{Active, gate::Invalidation},
+    data_format::commit_received,
+};
 
 /// Folder of the role, the link and the position of the secondary.
 const OWN_RECORDS: &str = "core/replication/";
@@ -69,10 +72,7 @@ impl Target for Secondary {
     }
 
     async fn commit(&self, transaction: Transaction) -> barrier::Result<()> {
-        let committed = match &self.active {
-            Some(active) => active.gate.commit_untranslated(transaction).await,
-            None => transaction.commit().await,
-        };
+        let committed = commit_received(self.active.as_deref(), &self.log, transaction).await;
         committed.inspect_err(|error| self.give_up(error))
     }
 

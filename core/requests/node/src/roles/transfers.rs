@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use replication::{Error, Kind, Link, Progress, Receiver, Role, Sender, Source, Target, TookOver};
 use storage::Cache;
 
-use crate::{active::Active, performance};
+use crate::{active::Active, data_format::commit_received, performance};
 
 /// A private key that a secondary deletes to find out whether its storage accepts writes again.
 const PROBE: &str = "core/replication/dr/probe";
@@ -195,8 +195,7 @@ impl Target for DrTarget {
     }
 
     async fn commit(&self, transaction: Transaction) -> barrier::Result<()> {
-        let Some(active) = &self.active else { return transaction.commit().await };
-        active.gate.commit_untranslated(transaction).await
+        commit_received(self.active.as_deref(), &self.log, transaction).await
     }
 
     fn is_replicated(&self, _: &str, _: bool) -> bool {

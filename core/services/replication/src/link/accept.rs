@@ -179,7 +179,7 @@ impl Links {
             (Reply::TokenExpired, "its activation token has expired; create a new one".into())
         } else if is_demoted && member.token_expires.is_some() {
             return Some(Reply::Secondary(Vec::new()));
-        } else if greeting.data_format < identity.data_format {
+        } else if !self.state.formats.lock().admit(greeting) {
             let release = printable(release);
             let problem = format!("its release {release} cannot read this data; upgrade it");
             (Reply::OlderFormat(identity.release), problem)

@@ -253,7 +253,8 @@ impl Follower<'_> {
         (report.duties, report.supports_move) = (host.duties(), true);
         let (limits, report) = (host.log().map(CommitLog::entry_limits), Some(report.cleaned()));
         let api_address = host.identity().api_address;
-        let request = Heartbeat { addresses, api_address, limits, report };
+        let oldest_reader = host.oldest_reader();
+        let request = Heartbeat { addresses, api_address, limits, report, oldest_reader };
         let response =
             timeout(SILENCE_MAX, client.call(HEARTBEAT, messages::encode(&request))).await;
         let response = response.map_err(|_| self.lost(address, "it has stopped answering"))?;

@@ -5,15 +5,12 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::link::{
-    Identity, Kind,
+    Identity, Kind, Reader,
     addresses::{printable, usable},
     readiness::{Duties, Report},
     records::LinkSecret,
 };
 
-/// Version of the stored data. Increase it when a release stores replicated data that earlier
-/// releases cannot read. A primary refuses secondaries with a lower number.
-pub const DATA_FORMAT: u32 = 1;
 /// Version of these messages. A new optional field needs no new version.
 pub(super) const PROTOCOL: u32 = 1;
 /// Maximum length of one of these messages.
@@ -107,6 +104,8 @@ pub(super) struct Heartbeat {
     /// Older releases send neither the limits nor a report.
     pub(super) limits: Option<EntryLimits>,
     pub(super) report: Option<Report>,
+    /// The standby or secondary of this secondary that supports the lowest data format.
+    pub(super) oldest_reader: Option<Reader>,
 }
 
 /// The secret that replaces that of the activation token.

@@ -173,6 +173,7 @@ impl Session {
             Some(Standing::Secondary(_)) | None => return Err(demoted()),
         };
         self.heard.notify_one();
+        links.state.formats.lock().note_heartbeat(self.kind, id, heartbeat.oldest_reader.as_ref());
         let secondary = links.state.of(self.kind).secondary(id);
         *secondary.last_heartbeat.lock() = Some(links.host.now());
         secondary.report.send_replace(heartbeat.report.as_ref().map(|report| report.cleaned()));

@@ -19,8 +19,8 @@ use tokio::{
 };
 
 use crate::link::{
-    ConnectionState, Kind, PrimaryStatus, addresses::printable, messages::FORWARD,
-    readiness::Report,
+    ConnectionState, Kind, PrimaryStatus, addresses::printable, formats::Formats,
+    messages::FORWARD, readiness::Report,
 };
 
 /// Maximum number of greetings that wait for the worker. Further clients try again.
@@ -38,6 +38,7 @@ pub struct LinkState {
     pub(super) accepted: tokio::sync::Mutex<mpsc::Receiver<LinkRequest>>,
     /// Held while the limits of the secondaries are read and applied.
     pub(super) enforcing: tokio::sync::Mutex<()>,
+    pub(super) formats: Mutex<Formats>,
     dr: KindState,
     performance: KindState,
 }
@@ -92,8 +93,8 @@ pub(super) struct Connection {
 impl Default for LinkState {
     fn default() -> Self {
         let (requests, accepted) = mpsc::channel(REQUESTS_MAX);
-        let (enforcing, dr, performance) = Default::default();
-        Self { requests, accepted: accepted.into(), enforcing, dr, performance }
+        let (enforcing, formats, dr, performance) = Default::default();
+        Self { requests, accepted: accepted.into(), enforcing, formats, dr, performance }
     }
 }
 
@@ -155,6 +156,7 @@ impl LinkState {
         let state = self.of(kind);
         state.connections().iter().filter(|it| it.id == id).for_each(|it| it.close());
         state.secondaries.lock().remove(id);
+        self.formats.lock().forget(kind, id);
     }
 
     /// Closes the connections of all secondaries of a kind.

@@ -23,9 +23,7 @@ use parking_lot::Mutex;
 use plugin_api::Storage;
 use replication::{
     Kind, Link, Mode, Roles,
-    link::{
-        self, DATA_FORMAT, Host, Identity, LinkState, LinkStatus, Links, Stopped, TokenRequest,
-    },
+    link::{self, Host, Identity, LinkState, LinkStatus, Links, Stopped, TokenRequest},
 };
 use storage::Inmem;
 use tokio::{
@@ -99,7 +97,7 @@ impl Site {
             clock,
             number: watch::Sender::new(0),
             addresses: Mutex::new(vec![port.address.clone()]),
-            data_format: AtomicU32::new(DATA_FORMAT),
+            data_format: AtomicU32::new(1),
             lost_responses: AtomicUsize::new(0),
             calls: AtomicUsize::new(0),
             permits: Semaphore::new(0),
@@ -145,6 +143,7 @@ impl Site {
     pub(super) async fn restart(&mut self) {
         self.stop().await;
         let state = Arc::new(LinkState::default());
+        state.require_format(self.data.data_format.load(SeqCst));
         self.links = Links::new(Arc::new(Activation(self.data.clone(), self.roles)), state.clone());
         let links = self.links.clone();
         self.worker = Some(tokio::spawn(async move { links.run().await }));

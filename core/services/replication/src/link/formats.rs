@@ -1,0 +1,150 @@
+//! The data formats that secondaries can read, and the format that this cluster requires of them.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use crate::link::{Kind, LinkState, addresses::printable, messages::Greeting};
+
+/// The newest format of stored data that this release reads. The crate `node` lists the features of
+/// each format.
+pub const DATA_FORMAT: u32 = 3;
+
+/// Time without a heartbeat after which a secondary no longer blocks a new format. Its connection is
+/// closed by then.
+const ABSENCE: Duration = Duration::from_secs(30);
+
+/// A node or a cluster that gets the data of this cluster.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub struct Reader {
+    /// Name for messages, such as `the dr secondary east`.
+    pub name: String,
+    /// The newest data format that the reader supports.
+    pub format: u32,
+}
+
+/// One lock protects both fields, so no older secondary is admitted while the format rises.
+#[derive(Default)]
+pub(super) struct Formats {
+    required: u32,
+    secondaries: BTreeMap<(Kind, String), Announcement>,
+}
+
+struct Announcement {
+    heard: Instant,
+    /// Format of the secondary's active node.
+    format: u32,
+    /// The oldest standby or secondary of this secondary.
+    oldest_reader: Option<Reader>,
+}
+
+/// Returns the newest data format that a peer supports. The first builds of version 0.2 support
+/// format 2, but announce nothing or 1, as version 0.1 does.
+pub fn supported_format(announced: u32, version: &str) -> u32 {
+    announced.max(if version.contains("+strongroom.0.2.") { 2 } else { 1 })
+}
+
+impl LinkState {
+    /// Returns the oldest node of each secondary that was connected recently.
+    pub fn readers(&self) -> Vec<Reader> {
+        self.formats.lock().readers()
+    }
+
+    /// Requires a format of all secondaries. Returns the previous requirement, or fails with the
+    /// older secondaries that are present.
+    pub fn try_require_format(&self, format: u32) -> Result<u32, Vec<Reader>> {
+        let mut formats = self.formats.lock();
+        let mut older = formats.readers();
+        older.retain(|reader| reader.format < format);
+        if !older.is_empty() {
+            return Err(older);
+        }
+        let before = formats.required;
+        formats.required = before.max(format);
+        Ok(before)
+    }
+
+    /// Requires a format of all secondaries, and disconnects the older ones.
+    pub fn require_format(&self, format: u32) {
+        let mut formats = self.formats.lock();
+        formats.required = format;
+        let older: Vec<_> =
+            formats.secondaries.extract_if(.., |_, it| it.format < format).collect();
+        drop(formats);
+        for ((kind, id), _) in older {
+            self.forget(kind, &id);
+        }
+    }
+}
+
+impl Formats {
+    /// Reports whether a secondary supports the required format, and records its format if so.
+    pub(super) fn admit(&mut self, greeting: &Greeting) -> bool {
+        let format = supported_format(greeting.data_format, &greeting.release);
+        if format < self.required {
+            return false;
+        }
+        let key = (greeting.kind, greeting.id.clone());
+        let oldest_reader = self.secondaries.remove(&key).and_then(|it| it.oldest_reader);
+        self.secondaries.insert(key, Announcement { heard: Instant::now(), format, oldest_reader });
+        true
+    }
+
+    pub(super) fn note_heartbeat(&mut self, kind: Kind, id: &str, oldest: Option<&Reader>) {
+        if let Some(known) = self.secondaries.get_mut(&(kind, id.to_owned())) {
+            known.heard = Instant::now();
+            known.oldest_reader =
+                oldest.map(|it| Reader { name: printable(&it.name), format: it.format });
+        }
+    }
+
+    pub(super) fn forget(&mut self, kind: Kind, id: &str) {
+        self.secondaries.remove(&(kind, id.to_owned()));
+    }
+
+    fn readers(&self) -> Vec<Reader> {
+        let present = self.secondaries.iter().filter(|(_, it)| it.heard.elapsed() < ABSENCE);
+        let readers = present.map(|((kind, id), it)| {
+            let name = format!("the {kind} secondary {id}");
+            match it.oldest_reader.as_ref().filter(|oldest| oldest.format < it.format) {
+                Some(it) => Reader { name: format!("{} of {name}", it.name), format: it.format },
+                None => Reader { name, format: it.format },
+            }
+        });
+        readers.collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::link::Identity;
+
+    fn admit(state: &LinkState, version: &str, data_format: u32) -> bool {
+        let (cluster_id, cluster_name, api_address) = Default::default();
+        let release = format!("1.21.4+strongroom.{version}");
+        let identity = Identity { cluster_id, cluster_name, api_address, release, data_format };
+        state.formats.lock().admit(&Greeting::new(identity, Kind::Dr, "east", 0))
+    }
+
+    #[test]
+    fn an_older_secondary_blocks_a_format_until_it_is_gone() {
+        let state = LinkState::default();
+        assert!(admit(&state, "0.1.0", 1));
+        assert_eq!(state.try_require_format(2).unwrap_err()[0].name, "the dr secondary east");
+        state.formats.lock().secondaries.values_mut().for_each(|it| it.heard -= ABSENCE);
+        state.try_require_format(2).unwrap();
+        assert!(!admit(&state, "0.1.0", 1));
+        assert!(admit(&state, "0.2.0", 1));
+        assert!(state.try_require_format(3).is_err());
+
+        assert!(admit(&state, "0.2.0", 3));
+        let standby = Reader { name: "the standby b".to_owned(), format: 2 };
+        state.formats.lock().note_heartbeat(Kind::Dr, "east", Some(&standby));
+        let older = state.try_require_format(3).unwrap_err();
+        assert_eq!(older[0].name, "the standby b of the dr secondary east");
+        state.forget(Kind::Dr, "east");
+        state.try_require_format(3).unwrap();
+    }
+}
