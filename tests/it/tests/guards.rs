@@ -1,6 +1,7 @@
 //! Guards against actions that lose data or grant access by surprise.
 
 mod engines;
+mod fields;
 mod logins;
 mod paths;
 mod people;

@@ -14,6 +14,8 @@ use serde_json::{Value, value::RawValue};
 use crate::{Error, Result, View};
 
 mod paths;
+#[cfg(test)]
+mod tests;
 
 /// Initial capacity for a serialized value, in bytes. A buffer that grows is copied and wiped.
 const VALUE_BYTES: usize = 1024;
