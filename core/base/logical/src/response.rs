@@ -74,6 +74,8 @@ pub struct Response {
     pub is_pending: bool,
     /// Whether the handler has also used the parameters that its endpoint does not declare.
     pub uses_all_parameters: bool,
+    /// Whether a revocation or deletion has found nothing, and already warns of that.
+    pub is_unmatched: bool,
     /// Type of the mount that has answered. The pipeline sets it.
     pub mount_type: Option<Box<str>>,
     /// Action that the node takes after the request is committed and audited.

@@ -128,7 +128,7 @@ impl<T> Reply<T> {
     /// Creates the empty reply to a revocation that has found nothing. `kind` is a noun, such as
     /// "lease".
     pub fn unmatched(kind: &str) -> Self {
-        Self::none().with_notice(&format!(
+        Self::none().edit(|response| response.is_unmatched = true).with_notice(&format!(
             "No {kind} matched, so nothing was revoked. Check the namespace, the spelling, and \
              stray spaces or line breaks."
         ))

@@ -73,6 +73,8 @@ pub(crate) struct SentResponse {
     /// The status, media type and body of a raw response.
     raw: Option<(u16, String, Base64)>,
     headers: BTreeMap<String, String>,
+    #[serde(default)]
+    is_unmatched: bool,
 }
 
 impl SentRequest {
@@ -128,6 +130,7 @@ impl From<Response> for SentResponse {
             warnings: response.warnings,
             raw: response.raw.map(|raw| (raw.status, raw.content_type, Base64(raw.body.into()))),
             headers: response.headers,
+            is_unmatched: response.is_unmatched,
         }
     }
 }
@@ -147,6 +150,7 @@ impl From<SentResponse> for Response {
             warnings: sent.warnings,
             raw: sent.raw.map(raw),
             headers: sent.headers,
+            is_unmatched: sent.is_unmatched,
             ..Self::default()
         }
     }

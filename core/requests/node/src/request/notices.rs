@@ -23,11 +23,6 @@ const OF_NAMESPACE: &str = "With performance replication, the tokens and leases 
 const NOTHING_DELETED: &str =
     "No object matched, so nothing was deleted. Check the namespace and the spelling.";
 
-/// Reports whether a handler has already said that it has found nothing.
-fn is_unmatched(response: &Response) -> bool {
-    response.notice().is_some_and(|text| text.contains(" matched, so nothing was "))
-}
-
 /// Says what a revocation leaves on the other clusters of a performance replication.
 pub(super) fn warn_of_other_clusters(request: &Authorized<'_>, response: &mut Response) {
     // The secondary that has forwarded a request adds the warning itself.
@@ -40,8 +35,8 @@ pub(super) fn warn_of_other_clusters(request: &Authorized<'_>, response: &mut Re
         "remount" if request.operation.writes() => OF_MOUNT,
         _ if !endpoint.is_removal => return,
         "revoke-prefix" | "revoke-force" => ONLY_HERE,
-        _ if is_unmatched(response) && endpoint.writes == Writes::Local => ONLY_HERE,
-        _ if is_unmatched(response) => return,
+        _ if response.is_unmatched && endpoint.writes == Writes::Local => ONLY_HERE,
+        _ if response.is_unmatched => return,
         "mounts" | "auth" => OF_MOUNT,
         "namespaces" if response.data.is_some() => OF_NAMESPACE,
         _ => return,
@@ -69,7 +64,7 @@ pub(super) async fn delete(
     if grants_access
         && is_handled
         && response.is_empty()
-        && !is_unmatched(&response)
+        && !response.is_unmatched
         && transaction.changes_no_value().await
     {
         response.add_notice(NOTHING_DELETED);
