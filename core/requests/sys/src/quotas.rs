@@ -177,7 +177,7 @@ async fn write_rate(sys: &Services, cx: Context<'_>, input: RateQuota) -> Result
     } else {
         let is_shared = input.group_by == "none";
         let limit = RateLimit { rate, interval: interval.max(1), block_interval, is_shared };
-        return input.target.store(sys, cx.view, Limit::Rate(limit)).await;
+        return input.target.store(sys, &cx, Limit::Rate(limit)).await;
     };
     Err(Error::invalid(problem))
 }
@@ -197,5 +197,5 @@ async fn read_leases(sys: &Services, cx: Context<'_>, input: Name) -> Result<Rep
 async fn write_leases(sys: &Services, cx: Context<'_>, input: LeaseQuota) -> Result<Reply> {
     let max = u64::try_from(input.max_leases).ok().filter(|max| *max > 0);
     let max = max.ok_or_else(|| Error::invalid("'max_leases' must be a positive number"))?;
-    input.target.store(sys, cx.view, Limit::Leases(max)).await
+    input.target.store(sys, &cx, Limit::Leases(max)).await
 }

@@ -68,6 +68,34 @@ async fn only_an_authorized_request_for_quotas_passes_an_exceeded_rate_limit() {
 }
 
 #[tokio::test]
+async fn a_partial_write_of_a_quota_names_what_it_resets() {
+    let (_server, root) = TestServer::dev().await;
+    set(&root, "sys/namespaces/team", json!({})).await;
+    set(&root, "sys/auth/approle", json!({"type": "approle"})).await;
+    let slow = json!({"interval": "1m", "block_interval": "1m", "group_by": "none"});
+    for (kind, mut whole, mut partial, names) in [
+        ("rate-limit", slow, json!({}), "interval, block_interval, group_by"),
+        ("lease-count", json!({"path": "auth/approle", "role": "a"}), json!({}), "path, role"),
+        (
+            "lease-count",
+            json!({"path": "team", "inheritable": true}),
+            json!({"path": "team"}),
+            "inheritable",
+        ),
+    ] {
+        let limit = if kind == "rate-limit" { "rate" } else { "max_leases" };
+        (whole[limit], partial[limit]) = (json!(900), json!(800));
+        let path = format!("sys/quotas/{kind}/a");
+        for _ in 0..2 {
+            assert_eq!(set(&root, &path, whole.clone()).await, "");
+        }
+        let notice = set(&root, &path, partial.clone()).await;
+        assert!(notice.contains(&format!("were reset: {names}.")), "{notice}");
+        assert_eq!(set(&root, &path, partial).await, "");
+    }
+}
+
+#[tokio::test]
 async fn a_change_of_a_user_counts_the_tokens_that_stay_valid() {
     let (server, root) = TestServer::dev().await;
     set(&root, "sys/auth/userpass", json!({"type": "userpass"})).await;

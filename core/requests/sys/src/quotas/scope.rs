@@ -5,7 +5,7 @@ use std::sync::Arc;
 use logical::PeekView;
 use mount::{Mount, MountClass};
 use quota::{Kind, Limit, Quota, Record, Scope};
-use sdk::{Error, JsonSchema, Reply, Result, View};
+use sdk::{Context, Data, Error, JsonSchema, Reply, Result, View};
 use serde::{Deserialize, Serialize};
 
 use crate::{NamespaceRecord, Services, namespaces};
@@ -65,7 +65,7 @@ impl Target {
     pub(super) async fn store(
         &self,
         sys: &Services,
-        view: &dyn View,
+        cx: &Context<'_>,
         limit: Limit,
     ) -> Result<Reply> {
         check_text("name", &self.name, NAME_BYTES_MAX)?;
@@ -74,7 +74,7 @@ impl Target {
         sdk::check_name("the name of a quota", &self.name)?;
         let path = self.path.trim_matches('/');
         logical::path::check("path", path)?;
-        let (namespace, mounts, rest) = namespaces::resolve(sys, view, path).await?;
+        let (namespace, mounts, rest) = namespaces::resolve(sys, cx.view, path).await?;
         let (mount, suffix) = match mounts.resolve(rest) {
             Some((mount, suffix)) => (Some(mount), suffix),
             None if rest.is_empty() => (None, ""),
@@ -99,8 +99,11 @@ impl Target {
             suffix: suffix.to_owned(),
             role: self.role.clone(),
         };
-        sys.quotas.put(view, &self.name, &Record { scope, inheritable, limit }).await?;
-        Ok(Reply::none())
+        let record = Record { scope, inheritable, limit };
+        let old = sys.quotas.get(limit.kind(), &self.name);
+        let reset = old.and_then(|old| reset_restrictions(&old.record, &record, &cx.request.data));
+        sys.quotas.put(cx.view, &self.name, &record).await?;
+        Ok(reset.map_or_else(Reply::none, |text| Reply::none().with_notice(&text)))
     }
 
     fn check_role(&self, mount: Option<&Mount>, suffix: &str) -> Result<()> {
@@ -116,6 +119,24 @@ impl Target {
             None => format!("Mount path \"{path}\" is not a valid auth method, which 'role' needs"),
         }))
     }
+}
+
+/// Returns a warning if omitted parameters loosen a quota, or apply it to other requests.
+fn reset_restrictions(old: &Record, new: &Record, given: &Data) -> Option<String> {
+    let Scope { namespace_path, mount, role, .. } = &old.scope;
+    let mut set = vec![
+        ("path", !(namespace_path.is_empty() && mount.is_empty())),
+        ("role", !role.is_empty()),
+        ("inheritable", old.inheritable && !new.inheritable && new.scope.mount.is_empty()),
+    ];
+    if let Limit::Rate(limit) = old.limit {
+        set.extend([
+            ("interval", limit.interval > 1),
+            ("block_interval", limit.block_interval > 0),
+            ("group_by", limit.is_shared),
+        ]);
+    }
+    sdk::reset_warning(given, set)
 }
 
 fn check_text(field: &str, text: &str, bytes_max: usize) -> Result<()> {
