@@ -11,6 +11,7 @@ mod backend;
 pub mod budget;
 mod call;
 mod clock;
+mod confirmation;
 mod data;
 mod database;
 mod dependency;
@@ -52,6 +53,7 @@ pub use crate::{
     backend::{Backend, BackgroundCall, LeaseCall, LoginAttempt, LoginRenewal},
     call::{Call, Caller, MountInfo, TemplateValues, WriteTarget},
     clock::{AHEAD_MAX, Clock, is_ahead},
+    confirmation::{CAN_CONFIRM_HEADER, PREVIEW_HEADER},
     data::Data,
     database::{
         BUILT_IN_DATABASES, DatabaseHost, DatabasePlugin, DatabasePlugins, NewDatabaseUser,

@@ -82,6 +82,14 @@ impl Client {
         client
     }
 
+    /// Returns a client whose requests have an additional header.
+    #[must_use]
+    pub fn with_header(&self, name: &str, value: &str) -> Self {
+        let mut client = self.clone();
+        client.settings.headers.push((name.to_owned(), value.to_owned()));
+        client
+    }
+
     /// Returns a client that never retries, for callers that want to see the first error.
     #[must_use]
     pub fn without_retries(&self) -> Self {

@@ -20,7 +20,7 @@ use terminal::{
     show::{self, Secret},
 };
 
-use crate::token_file;
+use crate::{prompt, token_file};
 
 /// Beginnings of the paths of preparatory requests that need no rule in a policy.
 const WITHOUT_RULE: [&str; 3] =
@@ -193,6 +193,13 @@ impl Session {
         self.send_with(&self.client.with_wrap_ttl("").without_retries(), request)
     }
 
+    /// Works like [`send_once`](Self::send_once), for a request that only prepares a question. The
+    /// server rejects the request instead of spending a use of a limited token.
+    pub(crate) fn send_preview(&self, request: &ApiRequest) -> Result<Reply, client::Error> {
+        let client = self.client.with_header("X-Strongroom-Preview", "true");
+        self.send_with(&client.with_wrap_ttl("").without_retries(), request)
+    }
+
     fn send_with(&self, client: &Client, request: &ApiRequest) -> Result<Reply, client::Error> {
         let invalid = |failure: Failure| {
             client::Error::Settings(failure.text().unwrap_or_default().to_owned())
@@ -204,6 +211,30 @@ impl Session {
     pub(crate) fn request(&self, context: &str, request: &ApiRequest) -> Outcome<Reply> {
         let reply = self.send(request)?;
         reply.and_then(Reply::check).map_err(|error| Failure::request(context, &error))
+    }
+
+    /// Works like [`request`](Self::request). On a terminal, the server may demand a confirmation.
+    pub(crate) fn request_confirmed(
+        self,
+        args: &Args,
+        context: &str,
+        request: &ApiRequest,
+    ) -> Outcome<Reply> {
+        if !prompt::can_confirm(args) {
+            return self.request(context, request);
+        }
+        let client = self.client.clone();
+        let asking =
+            Self { client: client.with_header("X-Strongroom-Can-Confirm", "true"), ..self };
+        let result = asking.request(context, request);
+        let error = result.as_ref().err().and_then(Failure::text);
+        let Some((_, warning)) = error.and_then(|it| it.split_once("confirmation required: "))
+        else {
+            return result;
+        };
+        out::warning(&format!("WARNING! {}", warning.trim_end()));
+        prompt::confirm()?;
+        Self { client, ..asking }.request(context, request)
     }
 
     /// Sends a request whose response has no data, and prints the server's warnings.

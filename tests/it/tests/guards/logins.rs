@@ -8,6 +8,7 @@ use std::{
 use client::{ApiRequest, Client, Reply};
 use serde_json::{Value, json};
 
+use super::paths::run;
 use crate::support::{INMEM, TestServer, binary, create_token};
 
 async fn put(client: &Client, path: &str, body: Value) -> Reply {
@@ -143,6 +144,39 @@ async fn the_deletion_of_a_role_counts_only_its_own_tokens() {
     set(&root, "auth/token/roles/jobs", json!({"allowed_policies": "default"})).await;
     set(&root, "auth/token/create/jobs", json!({})).await;
     assert!(delete(&root, "auth/token/roles/jobs").await.notice().unwrap().contains("valid: 1."));
+}
+
+#[tokio::test]
+async fn an_mfa_rule_that_locks_the_caller_out_needs_a_confirmation_on_a_terminal() {
+    const TOTP: &str = "identity/mfa/method/totp";
+    const RULE: &str = "identity/mfa/login-enforcement/all";
+    let (server, root) = TestServer::dev().await;
+    let other = operator(&root, "*").await;
+    set(&root, "sys/auth/up", json!({"type": "userpass"})).await;
+    set(&root, "auth/up/users/ada", json!({"password": "a", "token_policies": "operator"})).await;
+    let login = put(&root, "auth/up/login/ada", json!({"password": "a"})).await;
+    let ada = login.member("auth").unwrap()["client_token"].as_str().unwrap();
+    let once = create_token(&server.client(Some(ada)), json!({"num_uses": 1})).await;
+    let method = put(&root, TOTP, json!({"issuer": "a"})).await;
+    let id = method.data().unwrap()["method_id"].as_str().unwrap();
+    let enforce = format!("write {RULE} mfa_method_ids={id} auth_method_types=userpass");
+    for (token, input, answer, asks, is_stored) in [
+        (ada, "", "no\n", true, false),
+        (ada, "</dev/null", "", false, true),
+        (once.as_str(), "", "no\n", false, true),
+        (other.as_str(), "", "no\n", false, true),
+        (ada, "", "yes\n", true, true),
+    ] {
+        delete(&root, RULE).await;
+        let shown = run(&server, token, &format!("{enforce} {input}"), answer);
+        assert!(shown.contains("MFA key: 1.") && shown.contains("to continue") == asks, "{shown}");
+        assert_eq!(root.read(RULE).await.unwrap().is_some(), is_stored, "{shown}");
+    }
+    let path = format!("{TOTP}/{id}");
+    set(&root, &path, json!({"issuer": "a", "enable_self_enrollment": true})).await;
+    assert!(run(&server, ada, &format!("write {path} issuer=a"), "no\n").contains("not confirmed"));
+    let method = root.read(&path).await.unwrap().unwrap();
+    assert_eq!(method.data().unwrap()["enable_self_enrollment"], true);
 }
 
 /// Runs `token revoke -self` on a terminal, types the answer, and returns the output.

@@ -8,7 +8,7 @@ use std::{
 use client::{ApiRequest, Client, Reply};
 use serde_json::{Value, json};
 
-use crate::support::{TestServer, binary};
+use crate::support::{TestServer, binary, create_token};
 
 async fn put(client: &Client, path: &str, body: Value) -> Reply {
     client.send(&ApiRequest::put(path, body)).await.unwrap().check().unwrap()
@@ -32,7 +32,7 @@ async fn token(root: &Client, policy: &str) -> String {
 }
 
 /// Runs a command line on a terminal, types an answer, and returns the output.
-fn run(server: &TestServer, token: &str, line: &str, answer: &str) -> String {
+pub(super) fn run(server: &TestServer, token: &str, line: &str, answer: &str) -> String {
     let mut script = Command::new("script");
     script.args(["-qec", &format!("\"$PROGRAM\" {line}"), "/dev/null"]);
     script.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("PROGRAM", binary());
@@ -116,6 +116,18 @@ async fn a_kv_upgrade_names_the_rules_that_stop_applying() {
     for mount in ["plain", "ready"] {
         let text = run(&server, &admin, &format!("kv enable-versioning {mount}"), "");
         assert!(text.contains("Success!") && !text.contains("WARNING"), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn a_preview_spends_no_use_of_a_token() {
+    let (server, root) = TestServer::dev().await;
+    put(&root, "sys/mounts/plain", json!({"type": "kv"})).await;
+    policy(&root, "p", "!plain/admin").await;
+    // A move also reads its status.
+    for (line, uses) in [("kv enable-versioning plain", 1), ("secrets move plain other", 2)] {
+        let limited = create_token(&root, json!({"num_uses": uses})).await;
+        assert_has(&run(&server, &limited, line, "no\n"), &["Deny rules", "Success!"]);
     }
 }
 

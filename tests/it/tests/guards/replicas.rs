@@ -91,6 +91,10 @@ async fn a_join_counts_the_leases_that_it_would_not_revoke() {
     shell.check(join, 1, &["deletes 4 lease(s) without revoking", REVOKE, in_team]);
     let login = "STRONGROOM_TOKEN=$(strongroom token create -policy=default -field=token)";
     shell.check(&format!("{login} {join}"), 1, &["could not count them"]);
+    let once = "STRONGROOM_TOKEN=once";
+    site.write("auth/token/create", json!({"id": "once", "num_uses": 1})).await;
+    shell.check(&format!("{once} {join}"), 1, &["could not count them"]);
+    shell.check(&format!("{once} strongroom token lookup"), 0, &[]);
     let script = "STRONGROOM_TOKEN=$(strongroom token create -use-limit=2 -field=token) \
                   strongroom operator replication join -yes s.AnotherToken";
     shell.check(script, 2, &["without revoking", "not an activation token"]);

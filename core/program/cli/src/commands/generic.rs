@@ -140,7 +140,8 @@ fn send_data(args: &Args, method: Method) -> Outcome {
         return Err(Failure::local("Must supply data or use -force"));
     }
     let request = ApiRequest::new(method, &path).body(Value::Object(data));
-    let reply = Session::open(args)?.request(&format!("Error writing data to {path}"), &request)?;
+    let context = format!("Error writing data to {path}");
+    let reply = Session::open(args)?.request_confirmed(args, &context, &request)?;
     print_write_reply(args, &path, &reply)
 }
 

@@ -297,8 +297,8 @@ pub(super) fn confirm_change(args: &Args, session: &Session, change: Value) -> O
     if !prompt::can_confirm(args) {
         return Ok(());
     }
-    // An older server has no preview. The change itself reports any other failure.
-    let reply = session.send_once(&ApiRequest::post("sys/policies/mount-change", change)).ok();
+    // An older server or a limited token gives no preview. The change reports any other failure.
+    let reply = session.send_preview(&ApiRequest::post("sys/policies/mount-change", change)).ok();
     let field = |name: &str| reply.as_ref().and_then(|reply| reply.data()?.get(name));
     if field("needs_confirmation") != Some(&Value::Bool(true)) {
         return Ok(());

@@ -43,7 +43,7 @@ pub(crate) struct SentRequest {
     namespace: String,
     path: String,
     data: Data,
-    headers: Vec<(String, String)>,
+    pub(crate) headers: Vec<(String, String)>,
     /// Policies may demand a wrapping TTL. Only the secondary wraps the response.
     wrap_ttl: Option<Duration>,
     address: SocketAddr,

@@ -121,7 +121,11 @@ async fn run(active: &Active, request: &Authorized<'_>, memo: &Memo) -> Result<R
         mount: request.target.mount.record.uuid.clone(),
         local_accessor: named.filter(|it| it.record.local).map(|it| it.record.accessor.clone()),
     };
-    let sent = SentRequest::new(routed.request, routed.withheld_headers);
+    let mut sent = SentRequest::new(routed.request, routed.withheld_headers);
+    // The primary does not know that the token may have no use left for a confirmation.
+    if request.identified.caller().is_some_and(|it| it.num_uses != 0) {
+        sent.headers.retain(|(name, _)| name != logical::CAN_CONFIRM_HEADER);
+    }
     let message = PrimaryCall::Request(Box::new(sent), Box::new(origin));
     let (mut response, has_arrived) = call(active, &message).await?;
     if !has_arrived {

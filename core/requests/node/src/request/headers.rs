@@ -3,10 +3,15 @@
 
 use std::sync::Arc;
 
-use logical::{IGNORED_HEADER, Request, Response, WARNING_HEADER};
+use logical::{
+    CAN_CONFIRM_HEADER, Error, IGNORED_HEADER, PREVIEW_HEADER, Request, Response, WARNING_HEADER,
+};
 use mount::{Mount, Scope};
 
-use crate::{active::namespaces::NamespaceState, request::stages::Received};
+use crate::{
+    active::namespaces::NamespaceState,
+    request::stages::{Identified, Received},
+};
 
 /// Headers that only the HTTP layer sets. A second value would corrupt the response.
 const RESERVED: [&str; 8] = [
@@ -33,9 +38,20 @@ pub(crate) fn withhold(namespace: Arc<NamespaceState>, mut request: Request) -> 
         Some((mount, _)) => mount.record.config.passthrough_request_headers.as_slice(),
         None => &[],
     };
+    let is_builtin = found.as_ref().is_some_and(|(mount, _)| mount.builtin);
+    let passes = |name: &str| has(named, name) || (is_builtin && name == CAN_CONFIRM_HEADER);
     let mut withheld_headers = std::mem::take(&mut request.headers);
-    request.headers = withheld_headers.extract_if(.., |(name, _)| has(named, name)).collect();
+    request.headers = withheld_headers.extract_if(.., |(name, _)| passes(name.as_str())).collect();
     Received { request, withheld_headers, namespace, remote: None }
+}
+
+/// Rejects a preview before it spends a use of its token. The error is that of an invalid token,
+/// because nobody may test a limited token without spending a use.
+pub(super) fn preview_refusal(identified: &Identified<'_>) -> Option<Error> {
+    let routed = &identified.routed;
+    let is_counted = identified.caller()?.num_uses != 0 && !routed.is_open();
+    let mut headers = routed.request.headers.iter().chain(routed.withheld_headers);
+    (is_counted && headers.any(|(name, _)| name == PREVIEW_HEADER)).then(Error::invalid_token)
 }
 
 /// Removes the headers from a response that the mount does not allow.

@@ -216,7 +216,8 @@ fn early_refusal(
 ) -> Option<Error> {
     let invalid = invalid.map(|error| external::conceal(identified, error));
     let invalid = invalid.or_else(|| Replica(active).refusal(identified));
-    invalid.or_else(|| super::damage::refusal(identified))
+    let invalid = invalid.or_else(|| super::damage::refusal(identified));
+    invalid.or_else(|| headers::preview_refusal(identified))
 }
 
 /// Returns a response with only the headers that its mount allows, or the error of a handler that

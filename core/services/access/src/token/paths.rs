@@ -25,9 +25,6 @@ use crate::{
 /// Time fields of a token lookup, which audit entries contain in clear text.
 const TIMES: &[&str] = &["expire_time", "issue_time", "last_renewal"];
 
-/// Header of a client that can ask its user. Unlike a parameter, it affects no policy or older server.
-const CAN_CONFIRM: &str = "x-strongroom-can-confirm";
-
 /// Backend of `auth/token`. Its view is the whole barrier.
 pub(crate) struct TokenBackend {
     pub(crate) tokens: Arc<Tokens>,
@@ -353,11 +350,8 @@ impl TokenBackend {
         children: Children,
     ) -> Result<Option<String>> {
         let warning = self.root_warning(call, &found.id, &found.entry, children).await;
-        if let Some(text) = &warning
-            && call.request.header(CAN_CONFIRM).is_some()
-            && self.find(call, Target::Own).await?.is_some_and(|own| own.entry.num_uses == 0)
-        {
-            return Err(logical::Error::invalid(format!("confirmation required: {text}")));
+        if let Some(text) = &warning {
+            call.confirm(text)?;
         }
         Ok(warning)
     }

@@ -35,7 +35,8 @@ impl TokenBackend {
         {
             let periodic = found.tokens.iter().filter(|(_, it)| !it.period.is_zero()).count();
             sentences.push(format!(
-                "Child tokens that end with this root token: {} ({periodic} periodic).",
+                "Child tokens that end with this root token: {} ({periodic} periodic). Only \
+                 \"strongroom token revoke -mode=orphan TOKEN\" keeps them.",
                 found.count()
             ));
         }

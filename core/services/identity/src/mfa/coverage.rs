@@ -14,30 +14,40 @@ use crate::{EntityAlias, IdentityBackend, Profile, entity::ENTITIES, store};
 /// Maximum number of the named entities that a check reads, and of the other entities.
 const CHECKED_MAX: usize = 256;
 
-/// Returns a warning if these enforcements lock users out. A failed read gives no warning.
+/// Returns a warning if these enforcements lock users out. A failed read gives no warning. Asks for
+/// a confirmation if the caller is one of these users.
 pub(super) async fn warning(
     backend: &IdentityBackend,
     cx: Context<'_>,
     lineage: &Lineage,
     mut enforcements: Vec<&Targets>,
-) -> Option<String> {
+) -> Result<Option<String>> {
     let enrols =
         |id: &String| lineage.method(id, 0).is_some_and(|it| it.settings.enable_self_enrollment);
     enforcements.retain(|it| !it.mfa_method_ids.iter().any(enrols));
-    let method = enforcements.first()?.mfa_method_ids.first()?;
-    let finding = Box::pin(find(backend, cx, &enforcements)).await.ok()??;
-    Some(format!(
+    let Some(method) = enforcements.first().and_then(|it| it.mfa_method_ids.first()) else {
+        return Ok(None);
+    };
+    let Ok(Some((finding, blocks_caller))) = Box::pin(find(backend, cx, &enforcements)).await
+    else {
+        return Ok(None);
+    };
+    let text = format!(
         "{finding} Run \"strongroom write identity/mfa/method/totp/admin-generate \
          method_id={method} entity_id=ID\" for each user, or set enable_self_enrollment on the method."
-    ))
+    );
+    if blocks_caller {
+        cx.confirm(&text)?;
+    }
+    Ok(Some(text))
 }
 
-/// Describes the users who cannot log in.
+/// Describes the users who cannot log in, and reports whether the caller is one of them.
 async fn find(
     backend: &IdentityBackend,
     cx: Context<'_>,
     enforcements: &[&Targets],
-) -> Result<Option<String>> {
+) -> Result<Option<(String, bool)>> {
     let view: &dyn View = &PeekView(cx.view);
     let own = backend.caller(cx).await?.map(|it| it.entity.id.clone());
     let page = view.list(ENTITIES, "", CHECKED_MAX).await?;
@@ -62,18 +72,20 @@ async fn find(
     if covered.is_empty() && !page.more {
         let text = "The enforcement covers no entity of this namespace yet. New users have no MFA \
                     key, so it will reject their logins.";
-        return Ok(Some(text.to_owned()));
+        return Ok(Some((text.to_owned(), false)));
     }
     let blocked = BTreeSet::from_iter(covered.into_iter().filter(|it| !it.1).map(|it| it.0));
     let own = own.filter(|id| blocked.contains(id));
+    let blocks_caller = own.is_some();
     let own = own.map(|id| format!(" This includes your own entity {id}, so keep your token."));
     Ok((!blocked.is_empty()).then(|| {
-        format!(
+        let text = format!(
             "Entities of this namespace whose logins are rejected for lack of an MFA key: {}{}.{}",
             if page.more { "at least " } else { "" },
             blocked.len(),
             own.unwrap_or_default(),
-        )
+        );
+        (text, blocks_caller)
     }))
 }
 

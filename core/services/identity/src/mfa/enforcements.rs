@@ -104,7 +104,7 @@ async fn write(backend: &IdentityBackend, cx: Context<'_>, input: Write) -> Resu
         )),
         None => Reply::none(),
     };
-    if let Some(text) = coverage::warning(backend, cx, &lineage, vec![&targets]).await {
+    if let Some(text) = coverage::warning(backend, cx, &lineage, vec![&targets]).await? {
         reply = reply.with_notice(&text);
     }
     rules.enforcements.insert(input.name, Enforcement { id, targets });

@@ -161,7 +161,7 @@ async fn write(backend: &IdentityBackend, cx: Context<'_>, input: Write) -> Resu
              keys in child namespaces are valid again.",
         ));
     }
-    let warning = if ends_enrolment { lockout(backend, cx, rules, &id).await } else { None };
+    let warning = if ends_enrolment { lockout(backend, cx, rules, &id).await? } else { None };
     let reply = Reply::found(given.is_empty().then_some(Created { method_id: id }))?;
     Ok(warning.iter().chain(&lifted).fold(reply, |reply, text| reply.with_notice(text)))
 }
@@ -172,10 +172,12 @@ async fn lockout(
     cx: Context<'_>,
     rules: Rules,
     id: &str,
-) -> Option<String> {
-    let mut lineage = backend.identities.lineage(cx.view).await.ok()?;
-    *lineage.0.first_mut()? = rules;
-    let mut using = Vec::from_iter(lineage.0.first()?.enforcements.values().map(|it| &it.targets));
+) -> Result<Option<String>> {
+    let Ok(mut lineage) = backend.identities.lineage(cx.view).await else { return Ok(None) };
+    let Some(own) = lineage.0.first_mut() else { return Ok(None) };
+    *own = rules;
+    let Some(own) = lineage.0.first() else { return Ok(None) };
+    let mut using = Vec::from_iter(own.enforcements.values().map(|it| &it.targets));
     using.retain(|it| it.mfa_method_ids.iter().any(|method| method == id));
     coverage::warning(backend, cx, &lineage, using).await
 }

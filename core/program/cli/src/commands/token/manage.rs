@@ -11,7 +11,7 @@ use terminal::{
     show::{self, Document},
 };
 
-use crate::{prompt, session::Session};
+use crate::session::Session;
 
 /// Token that a command works on.
 enum Target<'a> {
@@ -107,32 +107,10 @@ pub(super) fn revoke(args: &Args) -> Outcome {
         }
         (Some(_), other) => return Err(Failure::Local(format!("Invalid mode: {other}"))),
     };
-    send_revocation(args, &request).map_err(with_remedy)?;
+    let reply = Session::open(args)?.request_confirmed(args, "Error revoking token", &request);
+    show::Secret::of(&reply.map_err(with_remedy)?).iter().for_each(show::warnings);
     out::line("Success! Revoked token (if it existed)");
     Ok(())
-}
-
-/// Sends a revocation. On a terminal, the last root token or one with children needs a confirmation.
-fn send_revocation(args: &Args, request: &ApiRequest) -> Outcome {
-    const CONTEXT: &str = "Error revoking token";
-    let session = Session::open(args)?;
-    if !prompt::can_confirm(args) {
-        return session.change(CONTEXT, request);
-    }
-    let header = ("X-Strongroom-Can-Confirm".to_owned(), "true".to_owned());
-    let session = session.with_settings(|settings| settings.headers.push(header.clone()))?;
-    let Err(failure) = session.change(CONTEXT, request) else { return Ok(()) };
-    let found = failure.text().and_then(|text| text.split_once("confirmation required: "));
-    let Some(warning) = found.map(|(_, text)| text.trim_end().to_owned()) else {
-        return Err(failure);
-    };
-    out::warning(&format!("WARNING! {warning}"));
-    if warning.contains("Child tokens") {
-        out::note("To keep the child tokens, run \"strongroom token revoke -mode=orphan TOKEN\".");
-    }
-    prompt::confirm()?;
-    let session = session.with_settings(|settings| settings.headers.retain(|it| *it != header))?;
-    session.change(CONTEXT, request)
 }
 
 /// Adds the remedy to the error for a batch token. The API keeps the text that clients know.

@@ -22,8 +22,8 @@ struct Counter<'a> {
 
 /// Returns the warning for a cluster that joins, unless it certainly has no such leases.
 pub(super) fn warning(args: &Args, session: &Session) -> Option<String> {
-    // Without a question, nobody can act on a count. Its requests could use up the token or the
-    // rate limit that the join of a script needs.
+    // Without a question, nobody can act on a count. Its requests could use up the rate limit
+    // that the join of a script needs.
     if ["yes", "output-curl-string", "output-policy"].iter().any(|flag| args.flags.is(flag)) {
         return Some("It deletes any leases without revoking their credentials.".to_owned());
     }
@@ -70,7 +70,7 @@ impl Counter<'_> {
     fn list(&mut self, path: &str) -> Vec<String> {
         self.requests += 1;
         let reply = (self.requests <= REQUESTS_MAX)
-            .then(|| self.session.send_once(&ApiRequest::list(path)).and_then(Reply::found));
+            .then(|| self.session.send_preview(&ApiRequest::list(path)).and_then(Reply::found));
         let Some(Ok(reply)) = reply else {
             self.is_complete = false;
             return Vec::new();
