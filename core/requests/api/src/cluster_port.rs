@@ -268,6 +268,9 @@ async fn record_heartbeat(node: &Node, request: Request<Incoming>) -> HttpRespon
             let mut response = HttpResponse::no_content();
             response.headers.extend(heartbeat::outage_headers(&node.outages()));
             response
+                .headers
+                .extend([(heartbeat::PROBES, http::HeaderValue::from(node.probes_asked()))]);
+            response
         }
         None => HttpResponse::empty_error(StatusCode::BAD_REQUEST),
     }

@@ -1,13 +1,13 @@
 //! Format of the heartbeats that standbys send to the active node. Each one contains the addresses
-//! of the standby, its time, its conditions and some of its settings. The response names the outages
-//! of the active node.
+//! of the standby, its time, its conditions and its profile. The response names the outages of the
+//! active node, and its last request for probes.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use jiff::Timestamp;
-use node::{Condition, Fault, HaNode};
+use node::{Condition, Fault, HaNode, Profile};
 use serde::{Deserialize, Serialize};
 
 use crate::json_writer::line;
@@ -16,6 +16,8 @@ use crate::json_writer::line;
 pub(crate) const PATH: &str = "/heartbeat";
 /// Header of the response with the code of an outage. Older versions expect a response without a body.
 const OUTAGE: HeaderName = HeaderName::from_static("x-strongroom-outage");
+/// Header of the response with a number that changes when the standby must repeat its probes.
+pub(crate) const PROBES: HeaderName = HeaderName::from_static("x-strongroom-probes");
 
 #[derive(Deserialize, Serialize)]
 struct Heartbeat {
@@ -32,6 +34,8 @@ struct Heartbeat {
     data_format: u32,
     #[serde(default)]
     conditions: Vec<Condition>,
+    #[serde(default)]
+    profile: Option<Box<Profile>>,
 }
 
 pub(crate) fn encode(node: HaNode) -> Bytes {
@@ -41,6 +45,7 @@ pub(crate) fn encode(node: HaNode) -> Bytes {
         cluster_address,
         version,
         settings,
+        profile,
         sent_at,
         data_format,
         conditions,
@@ -52,6 +57,7 @@ pub(crate) fn encode(node: HaNode) -> Bytes {
         cluster_address,
         version,
         settings,
+        profile,
         sent_at,
         data_format,
         conditions,
@@ -66,6 +72,7 @@ pub(crate) fn decode(body: &[u8]) -> Option<HaNode> {
         cluster_address,
         version,
         settings,
+        profile,
         sent_at,
         data_format,
         conditions,
@@ -79,6 +86,7 @@ pub(crate) fn decode(body: &[u8]) -> Option<HaNode> {
         last_echo,
         version,
         settings,
+        profile: profile.map(|it| Box::new(it.bounded())),
         sent_at,
         data_format,
         conditions,
@@ -94,6 +102,11 @@ pub(crate) fn outage_headers(outages: &[Fault]) -> impl Iterator<Item = (HeaderN
 pub(crate) fn outages(headers: &HeaderMap) -> Vec<Fault> {
     let fault = |code: &HeaderValue| code.to_str().ok().and_then(Fault::of);
     headers.get_all(OUTAGE).iter().map(|code| fault(code).unwrap_or(Fault::ACTIVE_NODE)).collect()
+}
+
+/// Returns the number of the request for probes in the response to a heartbeat.
+pub(crate) fn probes_asked(headers: &HeaderMap) -> Option<u64> {
+    headers.get(PROBES)?.to_str().ok()?.parse().ok()
 }
 
 #[cfg(test)]

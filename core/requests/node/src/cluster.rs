@@ -1,7 +1,7 @@
 //! The work of a node with other nodes. The crate `::cluster` provides the connections.
 //!
-//! `leader` stores the addresses of the active node for the standbys. `differences` compares the
-//! settings of the nodes, and `connections` identifies this node to the others. `connectivity` tests all
+//! `leader` stores the addresses of the active node for the standbys. `connections` identifies
+//! this node to the others. `connectivity` tests all
 //! nodes, including those that `known_nodes` remembers.
 //!
 //! The other modules serve a clustered storage such as Raft. A new node uses `join`, the active node
@@ -15,7 +15,6 @@ mod admission;
 pub(crate) mod autopilot;
 pub(crate) mod connections;
 pub(crate) mod connectivity;
-mod differences;
 mod enrolled;
 pub(crate) mod join;
 pub(crate) mod known_nodes;

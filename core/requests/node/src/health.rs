@@ -44,13 +44,16 @@ pub(crate) const NO_RENEWAL: &str = "the cluster does not renew the certificate 
 pub(crate) async fn watch(node: Weak<Node>, unsealed: Arc<Unsealed>) {
     let seals = seals::watch(node.clone(), &unsealed.barrier);
     let rollback = rollback::watch(node.clone(), &unsealed.barrier);
+    let probes = crate::readiness::rounds::watch(node.clone());
     tokio::select! {
         biased;
         () = unsealed.wait_for_seal() => {}
+        () = probes => {}
         _ = futures_util::future::join(seals, rollback) => {}
     }
     if let Some(node) = node.upgrade() {
         node.protection.end_proofs();
+        node.rounds.forget();
     }
 }
 
@@ -172,7 +175,8 @@ impl Node {
 
     /// Returns all conditions that this node knows without asking another one.
     pub(crate) fn conditions(&self) -> Vec<Condition> {
-        [self.cluster_conditions(), self.own_conditions()].concat()
+        let standbys = self.state.load().active().map(|_| self.standby_conditions());
+        [self.cluster_conditions(), self.own_conditions(), standbys.unwrap_or_default()].concat()
     }
 
     /// Sets a gauge for each kind of condition, also if there is none of this kind.

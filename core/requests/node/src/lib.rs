@@ -19,6 +19,7 @@
 //! | `probes` | trials of the plugins, audit devices and databases that the stored data needs |
 //! | `data_format` | the features that older releases would misread; each commit of `active` calls it |
 //! | `health` | the conditions from which all reports of health derive |
+//! | `readiness` | whether another node could replace the active one |
 //! | `links` | the connections to other clusters |
 //! | `roles` | the roles in replication: their changes, their transfers, their status |
 //! | `snapshots` | archives of all data, automatic snapshots |
@@ -49,6 +50,7 @@ mod links;
 mod node;
 mod performance;
 mod probes;
+mod readiness;
 mod recovery;
 mod replication_metrics;
 mod request;
@@ -65,7 +67,7 @@ pub use audit::{DeclaredDevice, DeviceOptions, DeviceRestrictions};
 pub use ha::Lock;
 pub use mount::{LockoutDefaults, SystemTtls};
 pub use plugin_api::Progress;
-pub use replication::{Kind as ReplicationKind, Mode as ReplicationMode, Roles};
+pub use replication::{Kind as ReplicationKind, Mode as ReplicationMode, Roles, link::Profile};
 pub use snapshot::temporary_file;
 pub use sys::{
     CloudSettings, Condition, DamagedEntry, Fault, HaNode, LogControl, LogQuery, LogStream,

@@ -2,7 +2,7 @@
 
 use std::{
     net::SocketAddr,
-    sync::{Arc, OnceLock, Weak},
+    sync::{Arc, OnceLock, Weak, atomic::Ordering},
     time::Duration,
 };
 
@@ -25,7 +25,8 @@ use crate::{
     cluster::known_nodes,
     errors::no_longer_active,
     node::state::State,
-    roles::{pause::RequestLock, readiness, relay::RelayConnection},
+    readiness::proof,
+    roles::{pause::RequestLock, relay::RelayConnection},
 };
 
 /// Time limit for a standby's reply to another cluster. The standby reads the storage for it.
@@ -213,21 +214,18 @@ impl Host for ActiveHost {
         self.active.stream()?.log()
     }
 
-    fn duties(&self) -> link::Duties {
-        let node = self.node.upgrade();
-        node.map(|node| readiness::duties(&node, &self.active)).unwrap_or_default()
+    fn profile(&self) -> link::Profile {
+        self.node.upgrade().map(|node| node.cluster_profile()).unwrap_or_default()
     }
 
-    async fn obstacle(&self, is_thorough: bool) -> Option<String> {
-        let node = self.node.upgrade()?;
-        let failure = readiness::check(&node, &self.active, is_thorough).await.err();
-        failure.map(|error| error.with_cause()).or_else(|| {
-            // The progress of a copy has its own place in the status. An outage of the primary is no
-            // reason against replacing it.
-            let ignored = [sys::Fault::SECONDARY_INCOMPLETE, sys::Fault::NEW_CLUSTER];
-            let outage = node.outages().into_iter().find(|it| !ignored.contains(it));
-            outage.map(|fault| fault.public.to_owned())
-        })
+    fn probe_again(&self) {
+        self.active.health.is_probed.store(false, Ordering::SeqCst);
+    }
+
+    async fn prove(&self) -> Result<()> {
+        let node = self.node.upgrade().ok_or_else(no_longer_active)?;
+        let probes = Box::pin(node.await_readiness(&self.active, true));
+        futures_util::future::join(probes, Box::pin(proof::check(&node, &self.active))).await.1
     }
 
     fn oldest_reader(&self) -> Option<link::Reader> {

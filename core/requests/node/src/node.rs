@@ -39,6 +39,7 @@ use crate::{
     links::Replication,
     metrics,
     node::{cleanup::Cleanup, state::State},
+    readiness::rounds::Rounds,
     request::pipeline,
     settings::NodeSettings,
     snapshots::Archives,
@@ -111,6 +112,8 @@ pub struct Node {
     pub(crate) members: ArcSwap<Vec<Member>>,
     /// The conditions that the server reports, such as those of its certificates.
     pub(crate) observed: Observed,
+    /// The probes of the readiness check.
+    pub(crate) rounds: Rounds,
     /// The last results of the checks of the storage and of the active node.
     pub(crate) checks: parking_lot::Mutex<Checks>,
     /// The last result of [`Node::local_connectivity`].
@@ -176,6 +179,7 @@ impl Node {
             peers: parking_lot::Mutex::default(),
             members: ArcSwap::default(),
             observed: Observed::default(),
+            rounds: Rounds::default(),
             checks: parking_lot::Mutex::default(),
             local_connectivity: Mutex::default(),
             declared_audit: ArcSwap::from_pointee(settings.audit_devices.clone()),

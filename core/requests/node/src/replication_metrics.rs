@@ -20,11 +20,12 @@ use crate::{Node, active::Active, background::workers::StepResult, cluster::metr
 const INTERVAL: Duration = Duration::from_secs(2);
 /// The codes of the problems and warnings in the status, each with its kind of condition. Each
 /// always has a gauge.
-const PROBLEM_CODES: [(&str, Fault); 6] = [
+const PROBLEM_CODES: [(&str, Fault); 7] = [
     ("link", Fault::REPLICATION_LINK),
     ("data", Fault::REPLICATION),
     ("higher-epoch", Fault::REPLICATION),
     ("not-ready", Fault::SECONDARY_NOT_READY),
+    ("differs", Fault::SECONDARY_DIFFERS),
     ("no-snapshots", Fault::SECONDARY_DUTIES),
     ("no-audit", Fault::SECONDARY_DUTIES),
 ];

@@ -3,13 +3,12 @@
 //! A change of role is the commit of one request (`commands`), which ends the activation. The next
 //! activation finishes the change before it serves anything (`begin`). So no task ever sees two
 //! roles. `transfers` connects the sender and the receiver to an activation, `workers` has the
-//! background work, `readiness` checks a successor, and `status` describes all this. Requests
+//! background work, and `status` describes all this. Requests
 //! `pause` during a change. A cluster that has moved can `relay` them.
 
 pub(crate) mod begin;
 mod commands;
 pub(crate) mod pause;
-pub(crate) mod readiness;
 pub(crate) mod relay;
 mod status;
 pub(crate) mod transfers;

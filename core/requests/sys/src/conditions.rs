@@ -127,6 +127,7 @@ faults! {
     MEMBER = Problem "member";
     BACKUP = Problem "backup";
     REPLICATION = Problem "replication";
+    STANDBY_NOT_READY = Problem "standby-not-ready";
     SECONDARY_NOT_READY = Problem "secondary-not-ready";
     DISK_SPACE = Warning "disk-space";
     CERTIFICATE_EXPIRY = Warning "certificate-expiry";
@@ -140,6 +141,8 @@ faults! {
     IRREVOCABLE_LEASES = Warning "irrevocable-leases";
     HOLD = Warning "hold";
     REPLICATION_LINK = Warning "replication-link";
+    STANDBY_DIFFERS = Warning "standby-differs";
+    SECONDARY_DIFFERS = Warning "secondary-differs";
     SECONDARY_DUTIES = Warning "secondary-duties";
 }
 

@@ -1,10 +1,10 @@
 //! `sys/ha-status/connectivity` and `sys/ha-status/forget`: test the nodes of the cluster, and
 //! remove a node from the list of those that must respond.
 
-use sdk::{Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes, Writes};
+use sdk::{Context, Error, Flag, JsonSchema, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, NodeStatus, Services, events::log_now};
+use crate::{Condition, NodeStatus, Readiness, Services, events::log_now};
 
 /// Result of testing all nodes of a cluster.
 #[derive(Clone, Debug, Default, JsonSchema, Serialize)]
@@ -39,7 +39,9 @@ pub struct NodeConnection {
     pub node_id: Option<String>,
     /// Whether the node responds and is sealed. A witness is always sealed.
     pub sealed: bool,
-    /// One sentence for each setting in which the node differs from the active node.
+    /// Whether a standby would serve like the active node. Null for other nodes.
+    pub readiness: Option<Readiness>,
+    /// One sentence for each difference from the active node that is a problem.
     pub differences: Vec<String>,
     /// "active", "standby", "witness", "sealed", "joining", "outside" or "unknown".
     #[schemars(with = "String")]
@@ -90,6 +92,13 @@ struct NodeAddress {
     address: String,
 }
 
+#[derive(Deserialize, JsonSchema)]
+struct Test {
+    /// Whether all nodes first try their plugins, databases and audit devices again.
+    #[serde(default)]
+    fresh: bool,
+}
+
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("ha-status/connectivity", "Tests the connections to the nodes of the cluster.")
@@ -104,8 +113,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .writes(Writes::Local);
 }
 
-async fn test(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Connectivity>> {
-    Ok(Reply::new(&sys.control.test_connections().await?)?.audited(&["last_echo"], &[]))
+async fn test(sys: &Services, _: Context<'_>, input: Test) -> Result<Reply<Connectivity>> {
+    Ok(Reply::new(&sys.control.test_connections(input.fresh).await?)?.audited(&["last_echo"], &[]))
 }
 
 async fn forget(sys: &Services, cx: Context<'_>, input: NodeAddress) -> Result<Reply> {

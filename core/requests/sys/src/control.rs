@@ -20,7 +20,8 @@ pub trait Control: Send + Sync {
     fn nodes(&self) -> Vec<HaNode>;
 
     /// Tests each known node of the cluster.
-    async fn test_connections(&self) -> Result<Connectivity>;
+    /// With `is_fresh`, all nodes first repeat the probes of the readiness check.
+    async fn test_connections(&self, is_fresh: bool) -> Result<Connectivity>;
 
     /// Removes the node with this API or cluster address from the known nodes of a shared storage.
     async fn forget_node(&self, address: &str) -> Result<()>;
@@ -150,7 +151,9 @@ pub struct HaNode {
     pub version: String,
     /// The newest data format that the node supports, or 0 if the node does not announce it.
     pub data_format: u32,
-    /// Settings that should be equal on all nodes, by name. `None` if the node does not report them.
+    /// The profile of a standby for the readiness check. Older versions send none.
+    pub profile: Option<Box<::replication::link::Profile>>,
+    /// The settings of a standby that older versions compare, by name.
     pub settings: Option<BTreeMap<String, String>>,
     /// The conditions of the node itself. Older versions send none.
     pub conditions: Vec<crate::Condition>,

@@ -54,6 +54,7 @@ mod policies;
 mod public;
 mod quotas;
 mod raw;
+mod readiness;
 mod recover;
 mod recovery;
 mod rekey;
@@ -104,6 +105,7 @@ pub use crate::{
     path_filters::filter::{PathFilter, PathFilters, SHARED_FILTERS, is_built_in},
     peers::{ClusterState, PeerAccess},
     public::{PublicEndpoint, PublicHandler, is_public_path},
+    readiness::{Difference, Readiness, ReadinessState},
     recover::resume_recovery,
     recovery::{RecoveryToken, recovery_backend},
     replication::{

@@ -123,21 +123,30 @@ async fn run(
     Ok(Reply::none())
 }
 
-/// Returns what this secondary, or the secondary with this ID, would lack as the primary. A failure
+/// Warns of what this secondary, or the secondary with this ID, would lack as the primary. A failure
 /// of the check is a warning too, because it must not prevent a promotion.
-async fn shortcomings(sys: &Services, call: &Call<'_>, id: Option<&str>) -> Vec<String> {
+async fn with_differences(
+    sys: &Services,
+    call: &Call<'_>,
+    id: Option<&str>,
+    reply: Reply,
+) -> Reply {
     let details = match async { control(sys)?.status(kind(call)).await }.await {
         Ok(status) => status.details.unwrap_or_default(),
         Err(error) => {
-            return vec![format!(
-                "cannot check the audit devices and snapshot schedules of the new primary: \
-                 {error}; run \"strongroom operator replication status\" on it"
-            )];
+            return reply.with_warning(format!(
+                "cannot check the readiness of the new primary: {error}; run \"strongroom operator \
+                 replication status\" on it"
+            ));
         }
     };
     let obstacles = details.problems.into_iter().filter(|problem| problem.code == "not-ready");
     let all = obstacles.chain(details.warnings).filter(|it| it.secondary_id.as_deref() == id);
-    all.filter_map(|problem| problem.message).collect()
+    // Only the codes that have always done so give the response a body.
+    let (notices, warnings): (Vec<_>, Vec<_>) = all.partition(|it| it.code == "differs");
+    let reply = warnings.into_iter().filter_map(|it| it.message).fold(reply, Reply::with_warning);
+    let notices = notices.into_iter().filter_map(|it| it.message);
+    notices.fold(reply, |reply, text| reply.with_notice(&format!("{text}.")))
 }
 
 /// Returns a parameter without the white space that may surround a pasted text, unless it is empty.

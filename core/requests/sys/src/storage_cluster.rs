@@ -41,6 +41,8 @@ pub struct MemberState {
     pub is_witness: bool,
     /// Whether the member is active, or a standby that has recently sent a heartbeat.
     pub is_unsealed: bool,
+    /// Whether the member is a standby on which some requests would fail.
+    pub is_unready: bool,
 }
 
 /// A change of the membership of a node.
@@ -66,9 +68,12 @@ impl MemberChange {
 }
 
 /// Returns how many more voters can fail, whichever they are. The cluster needs a majority of its
-/// voters, and one of them must be unsealed.
+/// voters, and one of them must be unsealed. Any unsealed voter can become active, so each must be ready.
 pub fn failure_tolerance(members: &[MemberState]) -> usize {
     let voters = || members.iter().filter(|state| state.member.voter);
+    if voters().any(|state| state.is_unready) {
+        return 0;
+    }
     let healthy = || voters().filter(|state| state.healthy);
     let unsealed = healthy().filter(|state| state.is_unsealed && !state.is_witness).count();
     let majority = voters().count() / 2 + 1;

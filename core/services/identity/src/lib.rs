@@ -31,5 +31,6 @@ pub use crate::{
     group::{Group, GroupAlias, GroupType},
     identities::{AuthMount, Identities, Mounts, Profiles, SecondaryAccessor},
     link::Link,
+    oidc::config::default_issuer_user,
     profile::Profile,
 };

@@ -5,7 +5,7 @@
 //!
 //! `provider` uses the same keys and templates for logins to other applications.
 
-mod config;
+pub(crate) mod config;
 pub(crate) mod import;
 mod key_ring;
 mod keys;

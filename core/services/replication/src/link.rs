@@ -17,6 +17,7 @@ mod held;
 mod limits;
 mod manage;
 mod messages;
+mod profile;
 mod readiness;
 mod records;
 mod register;
@@ -44,7 +45,7 @@ pub use self::{
     ask::Answer,
     formats::{DATA_FORMAT, Reader, supported_format},
     manage::{IssuedToken, TokenRequest},
-    readiness::Duties,
+    profile::{Failure, Profile},
     register::Registration,
     relay::{RelayPermit, is_relay},
     state::LinkState,
@@ -165,15 +166,17 @@ pub trait Host: Send + Sync {
         None
     }
 
-    /// Returns the duties of this cluster that replication does not copy.
-    fn duties(&self) -> Duties {
-        Duties::default()
+    /// Returns the profile of this cluster, within the limits of [`Profile::bounded`].
+    fn profile(&self) -> Profile {
+        Profile::default()
     }
 
-    /// Returns the reason why this secondary could not serve its data, if there is one. The quick
-    /// check is repeated all the time, and the thorough one precedes a planned switch.
-    async fn obstacle(&self, _is_thorough: bool) -> Option<String> {
-        None
+    /// Makes this secondary repeat its probes soon, because its primary has done so.
+    fn probe_again(&self) {}
+
+    /// Repeats the probes of this secondary, and loads its data on trial, before a planned switch.
+    async fn prove(&self) -> Result<()> {
+        Ok(())
     }
 
     /// Returns the standby or secondary of this cluster that supports the lowest data format.

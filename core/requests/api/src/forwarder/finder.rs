@@ -32,11 +32,15 @@ pub(super) async fn run(forwarder: Arc<Forwarder>, node: Weak<Node>) {
         let target = finder.search(&node, forwarder.takeover_max).await;
         let is_urgent =
             matches!(target, Target::Unknown) && node.health_state() == HealthState::Standby;
+        let news = node.probe_news();
         drop(node);
         forwarder.publish(target);
         if !is_urgent {
             // A request that cannot be forwarded ends this pause.
-            let _ = timeout(HEARTBEAT_INTERVAL, forwarder.wake.notified()).await;
+            tokio::select! {
+                _ = timeout(HEARTBEAT_INTERVAL, forwarder.wake.notified()) => {}
+                () = news.notified() => {}
+            }
         }
         sleep(PAUSE).await;
     }

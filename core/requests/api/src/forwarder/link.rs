@@ -88,7 +88,10 @@ impl Link {
             }
         };
         match response.status() {
-            StatusCode::NO_CONTENT => Ok(heartbeat::outages(response.headers())),
+            StatusCode::NO_CONTENT => {
+                node.note_probes_asked(heartbeat::probes_asked(response.headers()).unwrap_or(0));
+                Ok(heartbeat::outages(response.headers()))
+            }
             StatusCode::MISDIRECTED_REQUEST => Err(format!(
                 "{address} leads to a node that is not the active one; check that the cluster_addr \
                  of each node is an address of this node alone"

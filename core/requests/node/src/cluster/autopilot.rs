@@ -24,7 +24,7 @@ use jiff::Timestamp;
 use logical::Result;
 use mount::TransactionView;
 use plugin_api::{Candidate, Member};
-use sys::{AutopilotConfig, Condition, MemberChange, MemberState};
+use sys::{AutopilotConfig, Condition, MemberChange, MemberState, ReadinessState};
 use tokio::time::sleep;
 
 use crate::{
@@ -94,7 +94,10 @@ impl Node {
             let version = node.map(|node| node.version.clone()).unwrap_or_default();
             let is_unsealed = member.leader || current.is_some();
             let is_witness = !member.leader && witnesses.contains(&member.node.id);
-            MemberState { member, healthy, since, version, is_witness, is_unsealed }
+            let is_unready = current.is_some_and(|it| {
+                !it.active && self.readiness_of(it).state == ReadinessState::NotReady
+            });
+            MemberState { member, healthy, since, version, is_witness, is_unsealed, is_unready }
         };
         let states: Vec<MemberState> = members.into_iter().map(state).collect();
         known.clone_from(&states);

@@ -43,13 +43,21 @@ pub struct LocalConnectivity {
 
 impl Node {
     /// Tests all nodes from this active node.
-    pub(crate) async fn test_connections(&self) -> Result<Connectivity> {
+    pub(crate) async fn test_connections(&self, is_fresh: bool) -> Result<Connectivity> {
         let active = self.state.load().active().cloned().ok_or_else(no_longer_active)?;
+        let is_late = !Box::pin(self.await_readiness(&active, is_fresh)).await;
+        let report = |mut nodes: Vec<NodeConnection>, notes: Vec<String>| {
+            if is_late && is_fresh {
+                let all = nodes.iter_mut().filter_map(|it| it.readiness.as_mut());
+                all.for_each(|it| it.mark_incomplete("some probes have not ended in time"));
+            }
+            verdict::of_active_node(nodes, self.cluster_conditions(), notes)
+        };
         let Some(clustered) = self.storage.clustered() else {
             let present = self.cluster_nodes().iter().map(KnownNode::from).collect();
             let known = known_nodes::remember(&active, present).await?;
             let nodes = self.test_shared(&known).await?;
-            return Ok(verdict::of_active_node(nodes, self.cluster_conditions(), Vec::new()));
+            return Ok(report(nodes, Vec::new()));
         };
         let mut nodes = self.test_members(clustered, true).await?;
         let described = nodes.iter().filter(|it| !it.node.api_address.is_empty());
@@ -69,7 +77,7 @@ impl Node {
         }
         let (outside, notes) = self.test_join_targets(&nodes, &known).await;
         nodes.extend(outside);
-        Ok(verdict::of_active_node(nodes, self.cluster_conditions(), notes))
+        Ok(report(nodes, notes))
     }
 
     /// Tests the nodes that this node can reach without an active node, and without its keys.

@@ -151,9 +151,7 @@ impl Node {
         let key = format!("{} {}", peer.hostname, peer.cluster_address);
         let peer = HaNode { last_echo: Some(self.clock.now()), ..peer };
         let before = self.peers.lock().insert(key, peer.clone());
-        if before.is_none_or(|before| before.settings != peer.settings) {
-            self.warn_of_differences(&peer);
-        }
+        self.warn_of_differences(&peer, before.as_ref());
     }
 
     /// Returns this node, and the standbys whose last heartbeat is recent.
@@ -173,6 +171,7 @@ impl Node {
     pub fn as_ha_node(&self, active: bool) -> HaNode {
         let NodeAddresses { hostname, version, api_addr, cluster_addr } =
             self.settings.identity.clone();
+        let profile = (!active).then(|| Box::new(self.profile()));
         HaNode {
             hostname,
             api_address: api_addr,
@@ -182,7 +181,8 @@ impl Node {
             sent_at: Some(self.clock.now()),
             data_format: replication::link::DATA_FORMAT,
             version,
-            settings: Some(self.comparable_settings()),
+            settings: profile.as_deref().map(|it| self.settings_for_older_releases(it)),
+            profile,
             conditions: self.own_conditions(),
         }
     }

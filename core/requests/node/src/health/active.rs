@@ -34,6 +34,8 @@ pub(crate) struct ActiveHealth {
     pub(crate) cannot_relay: AtomicBool,
     /// Whether this cluster has moved, and the last reply of its primary has named an outage.
     pub(crate) primary_has_outage: AtomicBool,
+    /// Whether the probes of the readiness check have begun after the last change of what they try.
+    pub(crate) is_probed: Arc<AtomicBool>,
     /// Why a shared storage has refused the last heartbeat.
     pub(crate) write_failure: Mutex<Option<String>>,
     /// Result of the last check for expiring issuers.

@@ -16,6 +16,7 @@ impl Node {
     /// and a standby loads its state again. After an error, all previous devices stay.
     pub fn configure_audit(&self, declared: Vec<DeclaredDevice>) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
+            self.rounds.outdate();
             let before = self.declared_audit.load_full();
             if *before == declared {
                 return Ok(());

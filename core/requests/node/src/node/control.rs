@@ -53,8 +53,8 @@ impl Control for NodeControl {
         self.node.upgrade().map(|node| node.cluster_nodes()).unwrap_or_default()
     }
 
-    async fn test_connections(&self) -> Result<Connectivity> {
-        self.node()?.test_connections().await
+    async fn test_connections(&self, is_fresh: bool) -> Result<Connectivity> {
+        self.node()?.test_connections(is_fresh).await
     }
 
     async fn forget_node(&self, address: &str) -> Result<()> {

@@ -13,8 +13,12 @@ use replication::{
 };
 use sys::{Handover, PathFilters, SnapshotSchedule};
 
-use super::{readiness::lacking, transfers::DrTarget};
-use crate::{active::Active, performance};
+use super::transfers::DrTarget;
+use crate::{
+    active::Active,
+    performance,
+    readiness::compare::{Candidate, compare},
+};
 
 /// What the roles demand of the log of commits.
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -183,7 +187,7 @@ pub(crate) async fn complete(active: &Active, links: &Links) -> Result<()> {
     // These steps must not keep a cluster with a damaged record or a full storage from serving.
     let (limits, filters) = (links.enforce_limits().await, share_filters(active).await);
     let schedules = take_schedules(active).await;
-    if let Err(error) = limits.and(filters).and(schedules).and(warn_of_duties(active, links).await)
+    if let Err(error) = limits.and(filters).and(schedules).and(warn_of_losses(active, links).await)
     {
         tracing::warn!(error = error.with_cause(), "cannot prepare the role as a primary");
     }
@@ -214,17 +218,18 @@ async fn share_filters(active: &Active) -> Result<()> {
     active.commit(transaction).await
 }
 
-/// Logs the duties of a former primary that this primary has not taken over.
-async fn warn_of_duties(active: &Active, links: &Links) -> Result<()> {
+/// Logs the protections of a former primary that this primary lacks.
+async fn warn_of_losses(active: &Active, links: &Links) -> Result<()> {
     for kind in Kind::ALL.into_iter().filter(|kind| active.roles.is_primary(*kind)) {
         let Some(mut status) = links.status(kind).await? else { continue };
-        if !status.primary_duties.schedules.is_empty() {
+        if !status.primary_profile.schedules.is_empty() {
             // The schedules of this activation do not run yet.
             let stored = SnapshotSchedule::read_all(&TransactionView(&active.begin())).await?;
-            status.duties.schedules = stored.into_keys().collect();
+            status.profile.schedules = stored.into_keys().collect();
         }
-        let warnings = lacking(&status.primary_duties, &status.duties, None);
-        for message in warnings.into_iter().filter_map(|warning| warning.message) {
+        let found =
+            compare(&status.primary_profile, &status.profile, Candidate::Promoted, "this cluster");
+        for message in found.differences.into_iter().map(|it| it.message) {
             tracing::warn!(%kind, "unlike its former primary, {message}");
         }
     }

@@ -1,6 +1,9 @@
 //! The commands of `sys/replication/`: which role permits them, and what they write.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use barrier::Transaction;
@@ -30,6 +33,8 @@ use crate::{
 
 /// Time for which a planned switch waits until the successor has the commits so far.
 const CATCH_UP_MAX: Duration = Duration::from_secs(10);
+/// Time for which a planned switch waits for the probes of this node.
+const PROBES_MAX: Duration = Duration::from_secs(12);
 /// Time for which a move waits for the successor while the requests are paused.
 const LAST_COMMITS_MAX: Duration = Duration::from_secs(2);
 
@@ -39,6 +44,7 @@ const NO_LINK: &str = "does not replicate at present; see the status, and try ag
 
 /// One command in the transaction of its request.
 pub(super) struct Command<'a> {
+    node: Weak<Node>,
     active: Arc<Active>,
     links: Links,
     requests: RequestLock,
@@ -118,7 +124,8 @@ impl<'a> Command<'a> {
             return Err(Error::unavailable(text, "the activation has ended"));
         }
         let (links, requests) = (node.replication.links(active), node.replication.requests.clone());
-        Ok(Self { active: Arc::clone(active), links, requests, transaction, kind, role })
+        let node = node.weak_self.clone();
+        Ok(Self { node, active: Arc::clone(active), links, requests, transaction, kind, role })
     }
 
     pub(super) async fn run(&self, command: ReplicationCommand<'_>) -> Result<()> {
@@ -258,6 +265,10 @@ impl<'a> Command<'a> {
             && performance::filter(&self.active, id).apply(&[], &mut []).await.map_err(failed)? != 0
         {
             return refuse("lacks data because of a path filter; delete the filter first");
+        }
+        // What fails on this node too is no difference, so its results must be as new as the proof.
+        if let Some(node) = self.node.upgrade() {
+            let _ = timeout(PROBES_MAX, Box::pin(node.run_round(true))).await;
         }
         let checks = async {
             self.catch_up(id, CATCH_UP_MAX).await?;

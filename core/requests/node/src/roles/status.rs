@@ -5,19 +5,23 @@ use futures_util::future::BoxFuture;
 use logical::Result;
 use replication::{
     Compared, ComparisonState, Kind, Mode, Phase, Status,
-    link::{self, LinkStatus, Links},
+    link::{self, Failure, LinkStatus, Links, Profile},
 };
 use sys::{
-    ComparisonStatus, CopyStatus, Following, RemoteCluster, ReplicationDetails, ReplicationLag,
-    ReplicationProblem, ReplicationStatus, SecondaryStatus,
+    ComparisonStatus, CopyStatus, Following, Readiness, ReadinessState, RemoteCluster,
+    ReplicationDetails, ReplicationLag, ReplicationProblem, ReplicationStatus, SecondaryStatus,
 };
 
 use super::{
     begin::failed,
-    readiness::lacking,
     transfers::{log_of, read_only},
 };
-use crate::{Replication, active::Active, errors::no_longer_active};
+use crate::{
+    Replication,
+    active::Active,
+    errors::no_longer_active,
+    readiness::compare::{Candidate, compare},
+};
 
 impl Replication {
     /// Returns the status of one kind of replication. Fails if this node is not active.
@@ -38,7 +42,7 @@ pub(super) async fn describe(
 ) -> Result<ReplicationStatus> {
     let mode = active.roles.of(kind);
     let linked = if mode == Mode::Disabled { None } else { links.status(kind).await? };
-    let Some(linked) = linked else {
+    let Some(mut linked) = linked else {
         return Ok(ReplicationStatus { mode: Mode::Disabled, details: None });
     };
     let position = log_of(active).map(CommitLog::position);
@@ -56,20 +60,12 @@ pub(super) async fn describe(
         ..ReplicationDetails::default()
     };
     details.problems.extend(problem("higher-epoch", None, linked.warning.as_ref()));
-    details.problems.extend(not_ready(None, linked.obstacle.as_ref()));
-    // The snapshot schedules move with a cluster.
-    let lacks = |primary, own, id, has_moved: bool| {
-        let mut warnings = lacking(primary, own, id);
-        warnings.retain(|it| !has_moved || it.code != "no-snapshots");
-        warnings
-    };
-    details.warnings = lacks(&linked.primary_duties, &linked.duties, None, active.roles.relays);
+    assume_moved_schedules(&mut linked, active.roles.relays);
+    let found = own_readiness(kind, mode, &linked);
+    add_differences(&mut details, None, &found, active.roles.relays);
+    details.readiness = (mode == Mode::Secondary).then_some(found);
     if mode == Mode::Primary || linked.is_demoted {
-        add_secondaries(&mut details, active, kind, &linked.secondaries);
-        for secondary in &linked.secondaries {
-            let warnings = |own| lacks(&linked.duties, own, Some(&secondary.id), secondary.relays);
-            details.warnings.extend(secondary.duties.iter().flat_map(warnings));
-        }
+        add_secondaries(&mut details, active, kind, &linked);
     }
     if mode == Mode::Secondary {
         add_primary(&mut details, active, kind, linked).await?;
@@ -81,9 +77,9 @@ fn add_secondaries(
     details: &mut ReplicationDetails,
     active: &Active,
     kind: Kind,
-    secondaries: &[link::SecondaryStatus],
+    linked: &LinkStatus,
 ) {
-    let mut described = Vec::new();
+    let (secondaries, mut described) = (&linked.secondaries, Vec::new());
     for secondary in secondaries {
         let mut data = Status::default();
         if !secondary.is_pending {
@@ -94,11 +90,13 @@ fn add_secondaries(
         let id = Some(&secondary.id);
         details.problems.extend(data_problem(id, &data));
         details.problems.extend(problem("link", id, secondary.problem.as_ref()));
-        details.problems.extend(not_ready(id, secondary.obstacle.as_ref()));
+        let readiness = readiness_of(kind, &linked.profile, secondary);
+        add_differences(details, id, &readiness, secondary.relays);
         described.push(SecondaryStatus {
             node_id: secondary.id.clone(),
             pending: secondary.is_pending,
             relays: secondary.relays,
+            readiness,
             comparison: data.comparison.map(comparison),
             state: state(data.phase),
             remote: RemoteCluster {
@@ -170,9 +168,71 @@ fn comparison(state: ComparisonState) -> ComparisonStatus {
     }
 }
 
-fn not_ready(secondary_id: Option<&String>, cause: Option<&String>) -> Option<ReplicationProblem> {
-    let message = format!("the secondary cannot serve with its configuration: {}", cause?);
-    problem("not-ready", secondary_id, Some(&message))
+const fn candidate(kind: Kind) -> Candidate {
+    match kind {
+        Kind::Dr => Candidate::Dr,
+        Kind::Performance => Candidate::Performance,
+    }
+}
+
+/// A cluster that has moved lacks no snapshot schedules, because a move back would bring them along.
+fn assume_moved_schedules(linked: &mut LinkStatus, has_moved: bool) {
+    if has_moved {
+        linked.primary_profile.schedules.clear();
+    }
+    let relays = linked.secondaries.iter_mut().filter(|it| it.relays);
+    for profile in relays.filter_map(|it| it.profile.as_mut()) {
+        profile.schedules.clone_from(&linked.profile.schedules);
+    }
+}
+
+/// Compares this cluster with its primary, or with its former primary.
+fn own_readiness(kind: Kind, mode: Mode, linked: &LinkStatus) -> Readiness {
+    let follows = mode == Mode::Secondary && !linked.is_demoted;
+    let kind = if follows { candidate(kind) } else { Candidate::Promoted };
+    let found = compare(&linked.primary_profile, &linked.profile, kind, "this cluster");
+    with_link(found, linked.primary.as_ref().is_some_and(|it| it.is_connected))
+}
+
+fn readiness_of(kind: Kind, own: &Profile, secondary: &link::SecondaryStatus) -> Readiness {
+    let who = format!("the secondary {}", secondary.id);
+    let found = match &secondary.profile {
+        Some(profile) => compare(own, profile, candidate(kind), &who),
+        None => Readiness {
+            state: ReadinessState::NotChecked,
+            reason: Some(format!("{who} runs an older release")),
+            differences: Vec::new(),
+        },
+    };
+    with_link(found, secondary.is_connected)
+}
+
+/// Marks a result as incomplete if the profile of the other cluster may be outdated.
+fn with_link(mut found: Readiness, is_connected: bool) -> Readiness {
+    if !is_connected {
+        found.mark_incomplete("the clusters are not connected");
+    }
+    found
+}
+
+/// Lists each difference as a problem or a warning.
+fn add_differences(
+    details: &mut ReplicationDetails,
+    secondary_id: Option<&String>,
+    found: &Readiness,
+    has_moved: bool,
+) {
+    for difference in &found.differences {
+        let (list, code) = match difference.kind.as_str() {
+            kind if Failure::prevents_switch(kind) => (&mut details.problems, "not-ready"),
+            "no-audit" => (&mut details.warnings, "no-audit"),
+            // The move has shown the other differences.
+            _ if has_moved => continue,
+            "no-snapshots" => (&mut details.warnings, "no-snapshots"),
+            _ => (&mut details.warnings, "differs"),
+        };
+        list.extend(problem(code, secondary_id, Some(&difference.message)));
+    }
 }
 
 fn data_problem(secondary_id: Option<&String>, data: &Status) -> Option<ReplicationProblem> {

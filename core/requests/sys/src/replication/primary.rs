@@ -8,7 +8,8 @@ use sdk::{Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, 
 use serde::{Deserialize, Serialize};
 
 use super::{
-    DR_COMMAND, PERFORMANCE_COMMAND, ReplicationCommand, control, given, kind, run, shortcomings,
+    DR_COMMAND, PERFORMANCE_COMMAND, ReplicationCommand, control, given, kind, run,
+    with_differences,
 };
 use crate::{Services, events::log_on_commit, rotate::transaction};
 
@@ -148,8 +149,7 @@ async fn demote(sys: &Services, cx: Context<'_>, input: Demote) -> Result<Reply>
     if successor.is_none() {
         return Ok(reply);
     }
-    let warnings = shortcomings(sys, &cx, successor).await;
-    Ok(warnings.into_iter().fold(reply, Reply::with_warning))
+    Ok(with_differences(sys, &cx, successor, reply).await)
 }
 
 async fn compare(sys: &Services, cx: Context<'_>, input: Secondary) -> Result<Reply> {

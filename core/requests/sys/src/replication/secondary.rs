@@ -8,7 +8,8 @@ use sdk::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    DR_COMMAND, PERFORMANCE_COMMAND, ReplicationCommand, control, given, kind, run, shortcomings,
+    DR_COMMAND, PERFORMANCE_COMMAND, ReplicationCommand, control, given, kind, run,
+    with_differences,
 };
 use crate::{Services, events::log_on_commit, rotate::transaction};
 
@@ -188,8 +189,7 @@ async fn promote(sys: &Services, cx: Context<'_>, input: Promote) -> Result<Repl
     let primary_cluster_addr = given(&input.primary_cluster_addr);
     let command = ReplicationCommand::Promote { primary_cluster_addr, force: input.force };
     let reply = run(sys, &cx, command, "this cluster was promoted, and is a primary now").await?;
-    let warnings = shortcomings(sys, &cx, None).await;
-    Ok(warnings.into_iter().fold(reply, Reply::with_warning))
+    Ok(with_differences(sys, &cx, None, reply).await)
 }
 
 async fn disable(sys: &Services, cx: Context<'_>, _: Authorization) -> Result<Reply> {

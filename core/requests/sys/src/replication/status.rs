@@ -8,7 +8,7 @@ use replication::{Kind, Mode};
 use sdk::{Context, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes};
 use serde::Serialize;
 
-use crate::{Services, replication::kind, values::Time};
+use crate::{Readiness, Services, replication::kind, values::Time};
 
 /// The status of one kind of replication.
 #[derive(Clone, Debug, JsonSchema, Serialize)]
@@ -52,9 +52,12 @@ pub struct ReplicationDetails {
     /// The fields that only a secondary has.
     #[serde(flatten)]
     pub following: Option<Following>,
+    /// Whether this secondary would serve like its primary.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub readiness: Option<Readiness>,
     /// Problems that an operator should know of.
     pub problems: Vec<ReplicationProblem>,
-    /// Duties of a primary that a secondary lacks, or that a promoted cluster has not taken over.
+    /// Differences of a secondary from its primary, and protections that a promoted cluster lacks.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<ReplicationProblem>,
 }
@@ -92,6 +95,8 @@ pub struct SecondaryStatus {
     /// Whether the secondary has moved, and relays the requests of its clients. Missing if false.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub relays: bool,
+    /// Whether the secondary would serve like this primary.
+    pub readiness: Readiness,
     /// The last comparison. Missing if none was requested on this node, or if it was interrupted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub comparison: Option<ComparisonStatus>,
@@ -158,7 +163,8 @@ pub struct ComparisonStatus {
 #[derive(Clone, Debug, JsonSchema, Serialize)]
 pub struct ReplicationProblem {
     /// "link" for the connection, "data" if an operator must act, "higher-epoch" for a second primary,
-    /// "not-ready" for a secondary that could not serve. A warning has "no-snapshots" or "no-audit".
+    /// "not-ready" for a secondary that could not serve. A warning has "no-snapshots", "no-audit"
+    /// or "differs".
     pub code: &'static str,
     /// ID of the secondary that the problem is about.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -212,6 +218,10 @@ async fn status(sys: &Services, cx: &Context<'_>, kind: Kind) -> Result<Replicat
     if let Some(details) = status.details.as_mut().filter(|_| cx.caller.is_none()) {
         let all = details.problems.iter_mut().chain(&mut details.warnings);
         all.for_each(|problem| problem.message = None);
+        let secondaries = details.secondaries.iter_mut().flatten().map(|it| &mut it.readiness);
+        for readiness in secondaries.chain(&mut details.readiness) {
+            (readiness.reason, readiness.differences) = (None, Vec::new());
+        }
     }
     Ok(status)
 }

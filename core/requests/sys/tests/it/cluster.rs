@@ -36,6 +36,7 @@ impl StorageCluster for TestNode {
             version: "2.0.0".to_owned(),
             is_witness: false,
             is_unsealed: true,
+            is_unready: false,
         };
         Ok(vec![
             member("n1", Duration::ZERO),

@@ -347,7 +347,7 @@ impl Control for TestNode {
         Vec::new()
     }
 
-    async fn test_connections(&self) -> Result<Connectivity> {
+    async fn test_connections(&self, _: bool) -> Result<Connectivity> {
         Ok(Connectivity::default())
     }
 

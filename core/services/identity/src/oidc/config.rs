@@ -2,12 +2,12 @@
 
 use jose::Algorithm;
 use logical::PeekView;
-use sdk::{Context, Error, Item, JsonSchema, Nothing, Reply, Result};
+use sdk::{Context, Error, Item, JsonSchema, Nothing, Reply, Result, View};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use url::Url;
 
-use super::{key_ring::ALGORITHMS, plain_json};
+use super::{key_ring::ALGORITHMS, plain_json, provider::providers, roles::ROLES};
 use crate::IdentityBackend;
 
 const CONFIG: Item<Config> = Item::new("oidc/config");
@@ -44,6 +44,15 @@ pub(super) fn warn_of_default(backend: &IdentityBackend, reply: Reply, path: &st
          after a failover. Run \"strongroom write identity/oidc/{path} issuer=https://HOST:PORT\" \
          with the address of the cluster."
     ))
+}
+
+/// Returns the path below `oidc/` of an object that lacks an `issuer`, although a role or client needs it.
+pub async fn default_issuer_user(view: &dyn View) -> Result<Option<String>> {
+    let has_roles = !ROLES.page(view, "", 1).await?.keys.is_empty();
+    if has_roles && CONFIG.get(view).await?.unwrap_or_default().issuer.is_empty() {
+        return Ok(Some("config".to_owned()));
+    }
+    providers::with_default_issuer(view).await
 }
 
 /// Returns the reply to the write of a role, which warns of the default issuer.

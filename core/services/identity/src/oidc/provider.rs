@@ -8,7 +8,7 @@ mod assignments;
 mod authorize;
 pub(crate) mod clients;
 mod exchange;
-mod providers;
+pub(super) mod providers;
 mod scopes;
 
 use logical::PeekView;

@@ -15,6 +15,7 @@ use crate::link::{
     Kind, Links,
     addresses::{is_id, printable},
     messages::{self, Greeting, PROTOCOL, Primary, Reply, Version},
+    readiness::Duties,
     records::{LinkSecret, Member, Records, Side},
     session::Session,
     state::Connection,
@@ -227,12 +228,14 @@ impl Links {
     /// Returns what this primary tells the secondary `id`.
     pub(super) async fn describe(&self, records: &Records, id: &str, is_demoted: bool) -> Primary {
         let (own, secondary) = (&records.own, self.state.of(records.kind).secondary(id));
+        let profile = Box::new(self.host.profile());
         Primary {
             has_filter: match records.kind {
                 Kind::Dr => None,
                 Kind::Performance => self.host.has_filter(id).await,
             },
-            duties: self.host.duties().cleaned(),
+            duties: Duties::of(&profile),
+            profile: Some(profile),
             proofs_asked: secondary.proofs_asked.load(Ordering::SeqCst),
             may_relay: records.members.get(id).is_some_and(|member| member.relays),
             outage: self.host.outage().map(str::to_owned),

@@ -180,6 +180,7 @@ impl Follower<'_> {
             own.learned.clone_from(&primary.addresses);
         }
         own.primary_duties.clone_from(&primary.duties);
+        own.primary_profile = primary.profile.as_deref().map(|it| Box::new(it.lasting()));
         if own == *known {
             return Ok(own);
         }
@@ -235,7 +236,7 @@ impl Follower<'_> {
         tokio::select! {
             stopped = data => stopped,
             stopped = heartbeats => stopped,
-            never = self.links.check_readiness(self.kind, &asked, &report) => match never {},
+            never = self.links.give_proofs(self.kind, &asked, &report) => match never {},
         }
     }
 
@@ -250,7 +251,7 @@ impl Follower<'_> {
     ) -> Result<u64, Stopped> {
         let host = &self.links.host;
         let addresses = self.links.own_addresses(own).await.unwrap_or_default();
-        (report.duties, report.supports_move) = (host.duties(), true);
+        self.links.complete_report(self.kind, &mut report);
         let (limits, report) = (host.log().map(CommitLog::entry_limits), Some(report.cleaned()));
         let api_address = host.identity().api_address;
         let oldest_reader = host.oldest_reader();
@@ -263,6 +264,8 @@ impl Follower<'_> {
         let primary = primary.filter(|primary| primary.epoch >= own.epoch);
         let primary = primary.ok_or_else(|| self.lost(address, "its response is invalid"))?;
         *own = self.store(own, address, &own.secret, &primary).await?;
+        let profile = primary.profile.map_or_else(|| primary.duties.to_profile(), |it| *it);
+        self.links.note_primary(self.kind, profile);
         let proofs_asked = primary.proofs_asked;
         let primary = Some(PrimaryStatus {
             id: primary.id,

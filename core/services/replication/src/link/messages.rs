@@ -5,7 +5,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::link::{
-    Identity, Kind, Reader,
+    Identity, Kind, Profile, Reader,
     addresses::{printable, usable},
     readiness::{Duties, Report},
     records::LinkSecret,
@@ -85,6 +85,8 @@ pub(super) struct Primary {
     pub(super) has_filter: Option<bool>,
     #[serde(default)]
     pub(super) duties: Duties,
+    /// Older releases send and read only `duties`.
+    pub(super) profile: Option<Box<Profile>>,
     /// Number of times that the primary has asked the client for a proof that it can serve.
     #[serde(default)]
     pub(super) proofs_asked: u64,
@@ -133,6 +135,7 @@ impl Primary {
             addresses: usable(&self.addresses),
             api_address: printable(&self.api_address),
             duties: self.duties.cleaned(),
+            profile: self.profile.as_deref().map(|it| Box::new(it.bounded())),
             outage: self.outage.as_deref().map(printable),
             ..self
         }

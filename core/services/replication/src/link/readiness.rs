@@ -1,4 +1,4 @@
-//! Whether a secondary could replace its primary: what it cannot load, and which duties it lacks.
+//! Whether a secondary could replace its primary: the exchange of profiles and proofs.
 //!
 //! The secondary sends a [`Report`] with each heartbeat. Only a secondary can call, so the primary
 //! asks for a proof in its response to a heartbeat.
@@ -8,32 +8,32 @@ use std::{convert::Infallible, sync::atomic::Ordering::SeqCst, time::Duration};
 use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, time::timeout};
 
-use crate::link::{Kind, Links, addresses::printable};
+use crate::link::{Failure, Kind, Links, Profile, addresses::printable};
 
-/// Time between two quick checks of a secondary.
-const CHECK_PERIOD: Duration = Duration::from_secs(5);
 /// Time for which a primary waits for the proof of its successor.
 const PROOF_MAX: Duration = Duration::from_secs(40);
 /// Maximum number of names of one kind of duty that a cluster sends and stores.
 const NAMES_MAX: usize = 8;
 
-/// The names of the duties that a cluster has, and that replication does not copy.
+/// The part of a profile that older releases exchange and store.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default)]
-pub struct Duties {
+pub(super) struct Duties {
     /// Schedules of automatic snapshots.
-    pub schedules: Vec<String>,
+    schedules: Vec<String>,
     /// Audit devices of the configuration file.
-    pub audit_devices: Vec<String>,
+    audit_devices: Vec<String>,
 }
 
 /// What a secondary says about its ability to take over.
 #[derive(Clone, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default)]
 pub(super) struct Report {
-    pub(super) duties: Duties,
-    /// The failure of the last quick check.
-    pub(super) obstacle: Option<String>,
+    /// Older releases send and read `duties` and `obstacle` instead.
+    profile: Option<Profile>,
+    duties: Duties,
+    /// The first failure that prevents a planned switch.
+    obstacle: Option<String>,
     /// Number of the last request for a proof that the secondary has carried out.
     proven: u64,
     /// The failure of that proof.
@@ -43,6 +43,24 @@ pub(super) struct Report {
 }
 
 impl Duties {
+    pub(super) fn of(profile: &Profile) -> Self {
+        let audit_devices = profile.audit_devices.keys().cloned().collect();
+        Self { schedules: profile.schedules.clone(), audit_devices }.cleaned()
+    }
+
+    pub(super) fn to_profile(&self) -> Profile {
+        Profile {
+            is_partial: true,
+            schedules: self.schedules.clone(),
+            audit_devices: self
+                .audit_devices
+                .iter()
+                .map(|it| (it.clone(), String::new()))
+                .collect(),
+            ..Profile::default()
+        }
+    }
+
     /// Limits the names, which are stored and shown.
     pub(super) fn cleaned(&self) -> Self {
         let clean = |all: &[String]| all.iter().take(NAMES_MAX).map(|it| printable(it)).collect();
@@ -51,9 +69,17 @@ impl Duties {
 }
 
 impl Report {
+    pub(super) fn to_profile(&self) -> Profile {
+        self.profile.clone().unwrap_or_else(|| Profile {
+            failures: self.obstacle.iter().map(|cause| Failure::new("outage", "", cause)).collect(),
+            ..self.duties.to_profile()
+        })
+    }
+
     /// Limits the texts, which are shown.
     pub(super) fn cleaned(&self) -> Self {
         Self {
+            profile: self.profile.as_ref().map(Profile::bounded),
             duties: self.duties.cleaned(),
             obstacle: self.obstacle.as_deref().map(printable),
             proven: self.proven,
@@ -87,30 +113,51 @@ impl Links {
         }
     }
 
-    /// Keeps the report of this secondary current. `asked` is the number of the primary's last
-    /// request for a proof. Never returns.
-    pub(super) async fn check_readiness(
+    /// Adds the current profile of this secondary to its report.
+    pub(super) fn complete_report(&self, kind: Kind, report: &mut Report) {
+        let profile = self.host.profile();
+        report.obstacle = self.obstacle(kind, &profile);
+        let state = self.state.of(kind);
+        if let Some(cause) = report.obstacle.as_ref().filter(|it| state.is_news("/ready", it)) {
+            tracing::warn!(%kind, "this secondary could not serve as a primary: {cause}");
+        }
+        (report.duties, report.supports_move) = (Duties::of(&profile), true);
+        report.profile = Some(profile);
+    }
+
+    fn obstacle(&self, kind: Kind, own: &Profile) -> Option<String> {
+        let primary = self.state.of(kind).primary_profile.lock().clone().unwrap_or_default();
+        let first = own.failures_beyond(&primary).find(|it| Failure::prevents_switch(&it.kind));
+        first.map(|failure| failure.sentence("the secondary"))
+    }
+
+    /// Keeps the profile from the primary's response to a heartbeat.
+    pub(super) fn note_primary(&self, kind: Kind, profile: Profile) {
+        let asked = profile.asked;
+        let before = self.state.of(kind).primary_profile.lock().replace(profile);
+        if before.is_none_or(|before| before.asked != asked) {
+            self.host.probe_again();
+        }
+    }
+
+    /// Gives the proofs of this secondary. `asked` is the number of the primary's last request for
+    /// one. Never returns.
+    pub(super) async fn give_proofs(
         &self,
         kind: Kind,
         asked: &watch::Sender<u64>,
         report: &watch::Sender<Report>,
     ) -> Infallible {
-        let (state, mut asked) = (self.state.of(kind), asked.subscribe());
+        let mut asked = asked.subscribe();
         loop {
-            let obstacle = self.host.obstacle(false).await;
-            if let Some(cause) = obstacle.as_ref().filter(|it| state.is_news("/ready", it)) {
-                tracing::warn!(%kind, "this secondary could not serve as a primary: {cause}");
+            let (number, proven) = (*asked.borrow_and_update(), report.borrow().proven);
+            if number > proven {
+                let failure = self.host.prove().await.err().map(|error| error.with_cause());
+                let refusal = failure.or_else(|| self.obstacle(kind, &self.host.profile()));
+                report.send_modify(|it| (it.proven, it.refusal) = (number, refusal));
             }
-            state.obstacle.lock().clone_from(&obstacle);
-            let (number, mut next) = (*asked.borrow_and_update(), report.borrow().clone());
-            next.obstacle = obstacle;
-            if number > next.proven {
-                (next.proven, next.refusal) = (number, self.host.obstacle(true).await);
-            }
-            if next != *report.borrow() {
-                report.send_replace(next);
-            }
-            let _ = timeout(CHECK_PERIOD, asked.changed()).await;
+            // The caller keeps the sender, so this cannot fail.
+            let _ = asked.changed().await;
         }
     }
 }

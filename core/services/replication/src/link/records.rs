@@ -16,7 +16,7 @@ use logical::{
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned};
 
-use crate::link::{Duties, Kind};
+use crate::link::{Kind, Profile, readiness::Duties};
 
 /// Version of all records in this file.
 const VERSION: u32 = 1;
@@ -63,6 +63,9 @@ pub(super) struct Own {
     /// The duties of the primary. After a promotion, these are those of the former primary.
     #[serde(default)]
     pub(super) primary_duties: Duties,
+    /// The profile of that primary, unless it runs an older release. A promotion warns by it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) primary_profile: Option<Box<Profile>>,
 }
 
 /// A cluster that may connect to the primary.
@@ -139,6 +142,7 @@ impl Own {
             learned: Vec::new(),
             successor: None,
             primary_duties: Duties::default(),
+            primary_profile: None,
         }
     }
 

@@ -19,7 +19,7 @@ use tokio::{
 };
 
 use crate::link::{
-    ConnectionState, Kind, PrimaryStatus, addresses::printable, formats::Formats,
+    ConnectionState, Kind, PrimaryStatus, Profile, addresses::printable, formats::Formats,
     messages::FORWARD, readiness::Report,
 };
 
@@ -49,8 +49,8 @@ pub(super) struct KindState {
     pub(super) upstream: watch::Sender<Upstream>,
     /// Changes when the secondary must read its record and connect again.
     pub(super) restart: watch::Sender<()>,
-    /// Why this secondary could not serve as a primary, as of its last check.
-    pub(super) obstacle: Mutex<Option<String>>,
+    /// The profile in the last response of the primary.
+    pub(super) primary_profile: Mutex<Option<Profile>>,
     connections: Mutex<Vec<Weak<Connection>>>,
     secondaries: Mutex<BTreeMap<String, Arc<Secondary>>>,
     /// Sentences that are in the log, each with the ID of its secondary, or else an empty one.

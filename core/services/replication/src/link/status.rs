@@ -5,7 +5,7 @@ use logical::Result;
 use mount::TransactionView;
 
 use crate::link::{
-    Duties, Kind, Links,
+    Kind, Links, Profile,
     records::{Member, Side},
 };
 
@@ -34,12 +34,10 @@ pub struct LinkStatus {
     pub problem: Option<String>,
     /// Says that another cluster is a primary too, with the remedy.
     pub warning: Option<String>,
-    /// Why this secondary could not serve as a primary.
-    pub obstacle: Option<String>,
-    /// The duties of this cluster.
-    pub duties: Duties,
-    /// The duties of the primary, or after a promotion those of the former primary.
-    pub primary_duties: Duties,
+    /// The profile of this cluster.
+    pub profile: Box<Profile>,
+    /// The last profile of the primary, or after a promotion that of the former primary.
+    pub primary_profile: Box<Profile>,
 }
 
 /// State of a secondary's connection to its primary.
@@ -92,10 +90,8 @@ pub struct SecondaryStatus {
     pub api_address: String,
     /// Time of its last heartbeat during this activation.
     pub last_heartbeat: Option<Timestamp>,
-    /// Why it could not serve as a primary.
-    pub obstacle: Option<String>,
-    /// Its duties, if it has named them during this activation.
-    pub duties: Option<Duties>,
+    /// Its last profile, if it has sent one during this activation.
+    pub profile: Option<Profile>,
     /// Why it has no connection, with the remedy.
     pub problem: Option<String>,
 }
@@ -120,6 +116,9 @@ impl Links {
         let listed = records.others().filter(|(_, member)| !member.is_expired(now));
         let listed = listed.filter(|_| own.side != Side::Secondary);
         let secondaries = listed.map(|(id, member)| self.secondary(kind, id, member)).collect();
+        let profile = Box::new(self.host.profile());
+        let received = state.primary_profile.lock().clone().map(Box::new);
+        let known = received.or_else(|| own.primary_profile.clone());
         let upstream = state.upstream.borrow();
         Ok(Some(LinkStatus {
             id: own.id.clone(),
@@ -136,9 +135,8 @@ impl Links {
             },
             problem: upstream.problem.clone(),
             warning: state.rival(),
-            obstacle: state.obstacle.lock().clone(),
-            duties: self.host.duties(),
-            primary_duties: own.primary_duties.clone(),
+            profile,
+            primary_profile: known.unwrap_or_else(|| Box::new(own.primary_duties.to_profile())),
         }))
     }
 
@@ -167,8 +165,7 @@ impl Links {
         let last_heartbeat = *secondary.last_heartbeat.lock();
         let report = secondary.report.borrow().clone();
         SecondaryStatus {
-            obstacle: report.as_ref().and_then(|report| report.obstacle.clone()),
-            duties: report.map(|report| report.duties),
+            profile: report.map(|report| report.to_profile()),
             id: id.to_owned(),
             is_pending,
             relays: member.relays,

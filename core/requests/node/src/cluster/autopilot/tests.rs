@@ -34,6 +34,7 @@ fn member(id: &str, role: &str, healthy: bool, age: i64) -> MemberState {
         version: String::new(),
         is_witness: false,
         is_unsealed: true,
+        is_unready: false,
     }
 }
 

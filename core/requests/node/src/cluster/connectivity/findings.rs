@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 use logical::duration;
-use sys::{Condition, HaNode, NodeConnection, Severity};
+use sys::{Condition, Fault, HaNode, NodeConnection, Severity};
 
 use crate::Node;
 
@@ -78,7 +78,7 @@ impl Findings for NodeConnection {
 }
 
 impl Node {
-    /// Checks that a standby reaches this active node, and that it has the same settings.
+    /// Checks that a standby reaches this active node, and that it could replace it.
     pub(super) fn check_heartbeat(&self, tested: &mut NodeConnection, heartbeat: Option<&HaNode>) {
         let Some(heartbeat) = heartbeat.filter(|it| self.has_fresh_heartbeat(it)) else {
             tested.wait(
@@ -87,9 +87,16 @@ impl Node {
             );
             return tested.mark_disconnected();
         };
-        tested.differences = self.differences(heartbeat);
-        for difference in tested.differences.clone() {
-            tested.fail(&format!("{difference}; give both nodes the same setting"));
+        let readiness = self.readiness_of(heartbeat);
+        for difference in &readiness.differences {
+            // The addresses of the nodes must differ, so the node itself has no problem.
+            if difference.kind == "issuer" {
+                tested.conditions.push(Fault::STANDBY_DIFFERS.because(&difference.message));
+            } else {
+                tested.fail(&difference.message);
+                tested.differences.push(difference.message.clone());
+            }
         }
+        tested.readiness = Some(readiness);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use sys::{Condition, Connectivity, Fault, NodeConnection, NodeRole, Severity};
+use sys::{Condition, Connectivity, Fault, NodeConnection, NodeRole, ReadinessState, Severity};
 
 use crate::cluster::witness;
 
@@ -20,6 +20,10 @@ pub(super) fn of_active_node(
     for tested in nodes.iter().filter(|it| !responds(it) && it.connection_error.is_some()) {
         notes.extend(removal(tested));
     }
+    notes.extend(nodes.iter().filter_map(|it| {
+        let (address, why) = (&it.node.api_address, it.readiness.as_ref()?.reason.as_ref()?);
+        Some(format!("the readiness of {address} is not fully checked: {why}"))
+    }));
     // The test of each member is newer than autopilot's last check, and names the cause.
     conditions.retain(|condition| !condition.is(Fault::MEMBER));
     let serious = || conditions.iter().filter(|it| it.severity > Severity::Warning);
@@ -105,6 +109,13 @@ fn survival(nodes: &[NodeConnection]) -> (usize, String) {
     let is_candidate = |it: &&NodeConnection| {
         it.voter != Some(false) && matches!(it.role, NodeRole::Active | NodeRole::Standby)
     };
+    let states = || nodes.iter().filter(is_candidate).filter_map(|it| it.readiness.as_ref());
+    let has = |state: ReadinessState| states().any(|it| it.state == state);
+    if has(ReadinessState::NotReady) {
+        let text = "A failover is not safe, because a standby that is not ready can become active. \
+                    Repair or stop that standby.";
+        return (0, text.to_owned());
+    }
     let standbys = working().filter(is_candidate).count().saturating_sub(1);
     let spare_voters = match voters {
         0 => usize::MAX,
@@ -127,5 +138,10 @@ fn survival(nodes: &[NodeConnection]) -> (usize, String) {
         1 => format!("The cluster survives the failure of any one node{condition}."),
         _ => format!("The cluster survives the failure of any {tolerance} nodes{condition}."),
     };
-    (tolerance, text)
+    let caveat = match tolerance {
+        1.. if has(ReadinessState::Differs) => " But a standby would serve with other settings.",
+        1.. if has(ReadinessState::NotChecked) => " But the readiness of a standby is not checked.",
+        _ => "",
+    };
+    (tolerance, text + caveat)
 }

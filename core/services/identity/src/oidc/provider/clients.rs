@@ -22,7 +22,7 @@ use crate::{
 
 const CLIENTS: Collection<Client> = Collection::new("oidc/client/");
 /// Index from the ID of a client to its name.
-const IDS: Collection<String> = Collection::new("oidc/client-id/");
+pub(super) const IDS: Collection<String> = Collection::new("oidc/client-id/");
 
 const CONFIDENTIAL: &str = "confidential";
 const PUBLIC: &str = "public";

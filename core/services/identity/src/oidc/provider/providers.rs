@@ -10,7 +10,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::{
-    Named, admits, normalize,
+    Named, admits,
+    clients::IDS,
+    normalize,
     scopes::{self, OPENID, SCOPES},
 };
 use crate::{
@@ -178,14 +180,25 @@ pub(super) async fn reply_for_client(
     if !backend.has_unstable_issuer() {
         return Reply::none();
     }
-    let mut usable = all(&PeekView(cx.view)).await.unwrap_or_default();
-    usable.retain(|(_, provider)| admits(&provider.allowed_client_ids, id));
-    match usable.first() {
-        Some((name, _)) if usable.iter().all(|(_, provider)| provider.issuer.is_empty()) => {
-            config::warn_of_default(backend, Reply::none(), &format!("provider/{name}"))
-        }
-        _ => Reply::none(),
+    let providers = all(&PeekView(cx.view)).await.unwrap_or_default();
+    match lacking_issuer(&providers, id) {
+        Some(path) => config::warn_of_default(backend, Reply::none(), &path),
+        None => Reply::none(),
     }
+}
+
+/// Returns the path of a provider with the default issuer on which some client depends.
+pub(in crate::oidc) async fn with_default_issuer(view: &dyn View) -> Result<Option<String>> {
+    let ids = IDS.page(view, "", 0).await?.keys;
+    let providers = if ids.is_empty() { Vec::new() } else { all(view).await? };
+    Ok(ids.iter().find_map(|id| lacking_issuer(&providers, id)))
+}
+
+/// Returns the path of a client's first provider, if none of its providers has an `issuer`.
+fn lacking_issuer(providers: &[(String, Provider)], id: &str) -> Option<String> {
+    let usable = || providers.iter().filter(|(_, it)| admits(&it.allowed_client_ids, id));
+    let (name, _) = usable().next()?;
+    usable().all(|(_, it)| it.issuer.is_empty()).then(|| format!("provider/{name}"))
 }
 
 async fn delete(_: &IdentityBackend, cx: Context<'_>, Named { name }: Named) -> Result<Reply> {

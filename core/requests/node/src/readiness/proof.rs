@@ -1,0 +1,69 @@
+//! The proof before a planned switch: the successor loads its data on trial.
+
+use std::{collections::HashMap, sync::Arc};
+
+use access::BatchKeys;
+use logical::{Error, Namespace, Result, View};
+use mount::{NamespaceView, TransactionView, translate};
+use sys::{NAMESPACE_RECORDS, NamespaceRecord, PathFilters};
+
+use crate::{
+    Node,
+    active::{
+        Active,
+        namespaces::{NamespaceState, SharedServices},
+    },
+};
+
+/// Writes to the audit devices that this secondary would have as the primary, proves a seal, and loads
+/// all namespaces and mounts. Stores nothing.
+pub(crate) async fn check(node: &Node, active: &Active) -> Result<()> {
+    let transaction = active.barrier.begin();
+    let root: &dyn View = &TransactionView(&transaction);
+    active.audit.try_devices(root, &node.declared_audit.load_full(), true).await?;
+    node.check_restart(&active.barrier).await?;
+    let shared = SharedServices {
+        batch_keys: Arc::new(BatchKeys::new(&active.cluster.id)),
+        quotas: Arc::new(quota::Quotas::load(root).await?),
+        ..active.namespaces.shared.clone()
+    };
+    shared.batch_keys.load(root).await?;
+    PathFilters::check(root).await?;
+    let mut records = Vec::new();
+    for uuid in root.list(NAMESPACE_RECORDS, "", 0).await?.keys {
+        records
+            .extend(NamespaceRecord::by_uuid(root, &uuid).await?.filter(|it| it.deleted.is_none()));
+    }
+    // The path of a parent is shorter than that of its child.
+    records.sort_by_key(|record| record.path.len());
+    let top = load(active, Namespace::root(), None, &shared).await?;
+    let mut loaded = HashMap::from([(String::new(), top)]);
+    for record in records {
+        let parent = loaded.get(&record.parent).cloned();
+        let named = |why| Error::invalid(format!("namespace {}: {why}", record.path));
+        let state = load(active, record.namespace(), parent, &shared).await;
+        loaded.insert(record.uuid.clone(), state.map_err(|it| named(it.with_cause()))?);
+    }
+    Ok(())
+}
+
+async fn load(
+    active: &Active,
+    namespace: Namespace,
+    parent: Option<Arc<NamespaceState>>,
+    shared: &SharedServices,
+) -> Result<Arc<NamespaceState>> {
+    let transaction = active.barrier.begin();
+    let view = NamespaceView::new(&transaction, namespace.storage_prefix());
+    let state = NamespaceState::open(namespace, parent, &view, shared, active.clock.now()).await?;
+    drop(view);
+    // A new namespace lacks default records, which a secondary must not store.
+    if transaction.has_writes() {
+        return Ok(Arc::new(state));
+    }
+    // The mount table takes effect with the commit.
+    transaction.commit().await.map_err(translate)?;
+    let checked = state.mounts.check_backends();
+    state.mounts.close();
+    checked.map(|()| Arc::new(state))
+}

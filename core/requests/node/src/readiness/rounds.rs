@@ -1,0 +1,280 @@
+//! Decides when a node runs its probes, and keeps their results.
+//!
+//! After a change of its mounts and on demand, the active node runs a deeper round, and asks its
+//! standbys and secondaries to follow.
+//! A server without standbys and replication runs no probes.
+
+use std::{
+    sync::{Arc, Weak, atomic::Ordering::SeqCst},
+    time::Duration,
+};
+
+use base64::{Engine, engine::general_purpose::STANDARD};
+use logical::{PeekView, budget};
+use parking_lot::Mutex;
+use replication::{
+    Kind, Phase,
+    link::{Failure, Profile},
+};
+use sys::HaNode;
+use tokio::{
+    sync::Notify,
+    time::{Instant, sleep, timeout},
+};
+
+use crate::{
+    Node,
+    active::Active,
+    probes::{Outcome, Probes, Verdict},
+};
+
+/// Time between two looks for a due round. A look uses only the memory.
+const TICK: Duration = Duration::from_millis(250);
+/// Time between two routine rounds.
+const PERIOD: Duration = Duration::from_secs(2);
+/// Time for which a caller waits for a fresh round on all nodes.
+const FRESH_MAX: Duration = Duration::from_secs(20);
+/// Time for which other callers wait for results that are on their way.
+const CURRENT_MAX: Duration = Duration::from_secs(4);
+/// Time between two looks for the results of the standbys.
+const POLL: Duration = Duration::from_millis(25);
+/// Amount by which a fresh round raises [`Profile::asked`]. A scan raises it by 1.
+const FRESH_STEP: u64 = 1 << 32;
+
+/// How much a round repeats.
+#[derive(Clone, Copy, Default, Eq, Ord, PartialEq, PartialOrd)]
+enum Depth {
+    /// The probes that are due.
+    Routine,
+    /// Also the search for new and changed probes.
+    #[default]
+    Scan,
+    /// All probes.
+    Fresh,
+}
+
+/// The probes of a node, and their results.
+#[derive(Default)]
+pub(crate) struct Rounds {
+    /// Locked during a round.
+    probes: tokio::sync::Mutex<Probes>,
+    progress: Mutex<Progress>,
+    has_news: Arc<Notify>,
+}
+
+#[derive(Default)]
+struct Progress {
+    /// The part of the profile that the rounds find out.
+    results: Profile,
+    /// The number in the last response to a heartbeat of this standby, or 0.
+    heard: u64,
+    /// Minimum depth of the next round. It completes a round that was cancelled or has failed.
+    owed: Depth,
+}
+
+impl Rounds {
+    pub(super) fn results(&self) -> Profile {
+        self.progress.lock().results.clone()
+    }
+
+    /// Drops the results, because the node is sealed or its data is being replaced.
+    pub(crate) fn forget(&self) {
+        *self.progress.lock() = Progress::default();
+        if let Ok(mut probes) = self.probes.try_lock() {
+            *probes = Probes::default();
+        }
+    }
+
+    /// Makes the next round notice a reloaded configuration.
+    pub(crate) fn outdate(&self) {
+        let owed = &mut self.progress.lock().owed;
+        *owed = Depth::Scan.max(*owed);
+    }
+
+    /// Returns the depth of a new round, and the request that it answers.
+    fn begin(&self, active: Option<&Active>, is_demanded: bool) -> (Depth, u64) {
+        let Progress { results, heard, owed } = &mut *self.progress.lock();
+        let is_outdated = active.is_some_and(|it| !it.health.is_probed.swap(true, SeqCst));
+        if is_outdated {
+            results.tried = None;
+        }
+        if active.is_some() {
+            if results.asked == 0 {
+                // The numbers of two nodes must differ, so they begin at random.
+                results.asked = 1 + (u64::from(u32::from_be_bytes(crypto::random::bytes())) << 20);
+            }
+            results.asked += if is_demanded { FRESH_STEP } else { u64::from(is_outdated) };
+        }
+        if is_demanded || *heard / FRESH_STEP != results.answered / FRESH_STEP {
+            *owed = Depth::Fresh;
+        } else if is_outdated || *heard != results.answered {
+            *owed = Depth::Scan.max(*owed);
+        }
+        (*owed, *heard)
+    }
+}
+
+/// Runs the rounds of an unsealed node.
+pub(crate) async fn watch(node: Weak<Node>) {
+    let mut last = Instant::now();
+    loop {
+        sleep(TICK).await;
+        let Some(node) = node.upgrade() else { return };
+        if node.is_round_due(last.elapsed() >= PERIOD) {
+            let start = Instant::now();
+            node.run_round(false).await;
+            drop(node);
+            last = Instant::now();
+            // A series of new mounts must not keep the node busy with probes.
+            sleep((start.elapsed() * 4).min(PERIOD)).await;
+        }
+    }
+}
+
+impl Node {
+    /// Returns the number with which this active node asks its standbys for a round, or 0.
+    pub fn probes_asked(&self) -> u64 {
+        self.rounds.progress.lock().results.asked
+    }
+
+    /// Records the number that the active node has sent to this standby.
+    pub fn note_probes_asked(&self, number: u64) {
+        self.rounds.progress.lock().heard = number;
+    }
+
+    /// Returns the signal for a new result of the probes, which a heartbeat should carry at once.
+    pub fn probe_news(&self) -> Arc<Notify> {
+        Arc::clone(&self.rounds.has_news)
+    }
+
+    fn has_candidates(&self, active: &Active) -> bool {
+        active.roles.is_enabled()
+            || self.peers.lock().values().any(|it| self.has_fresh_heartbeat(it))
+    }
+
+    fn is_round_due(&self, is_time: bool) -> bool {
+        if let Some(active) = self.state.load().active() {
+            return (is_time || !active.health.is_probed.load(SeqCst))
+                && self.has_candidates(active);
+        }
+        let progress = self.rounds.progress.lock();
+        progress.heard != 0 && (is_time || progress.heard != progress.results.answered)
+    }
+
+    /// Runs the probes of this node. With `is_demanded`, the round is a fresh one.
+    pub(crate) async fn run_round(&self, is_demanded: bool) {
+        let probes = self.rounds.probes.lock().await;
+        let state = self.state.load_full();
+        let Some(unsealed) = state.unsealed() else { return };
+        let active = state.active().map(|active| &**active);
+        if let Some(active) = active
+            && !has_data(active).await
+        {
+            return self.rounds.forget();
+        }
+        let (depth, answered) = self.rounds.begin(active, is_demanded);
+        if depth == Depth::Scan {
+            probes.outdate();
+        }
+        let before = self.rounds.results();
+        let outcomes = Box::pin(probes.run(self, &unsealed.barrier, depth == Depth::Fresh)).await;
+        let default_issuer = match active {
+            Some(active) if depth > Depth::Routine => Box::pin(default_issuer(active)).await,
+            _ => before.default_issuer.clone(),
+        };
+        let found = match &outcomes {
+            Ok(outcomes) => summarize(outcomes),
+            Err(error) => Profile {
+                untried: Some(format!("the node cannot read its mounts: {error}")),
+                ..Profile::default()
+            },
+        };
+        let results = Profile { default_issuer, asked: before.asked, answered, ..found }.bounded();
+        let (mut progress, is_new) = (self.rounds.progress.lock(), results != before);
+        progress.results = results;
+        if outcomes.is_ok() && progress.owed == depth {
+            progress.owed = Depth::Routine;
+        }
+        if is_new {
+            self.rounds.has_news.notify_one();
+        }
+    }
+
+    /// Waits for a while until this active node and its standbys have results for the current mounts.
+    /// With `is_fresh`, all of them repeat their probes. Returns `false` if some results are late.
+    pub(crate) async fn await_readiness(&self, active: &Active, is_fresh: bool) -> bool {
+        if !self.has_candidates(active) {
+            return true;
+        }
+        let waiting = async {
+            if is_fresh || self.profile().tried.is_none() {
+                Box::pin(self.run_round(is_fresh)).await;
+            }
+            let first = self.probes_asked();
+            let is_late = |standby: &HaNode| {
+                let own = self.rounds.results();
+                standby.profile.as_ref().is_some_and(|it| {
+                    (is_fresh || it.tried != own.tried)
+                        && !(first..=own.asked).contains(&it.answered)
+                })
+            };
+            while first != 0 && self.current_standbys().iter().any(is_late) {
+                sleep(POLL).await;
+            }
+        };
+        timeout(if is_fresh { FRESH_MAX } else { CURRENT_MAX }, waiting).await.is_ok()
+    }
+}
+
+/// Reports whether the data is complete, which it is not during the copy to a secondary.
+async fn has_data(active: &Active) -> bool {
+    for kind in Kind::ALL {
+        let Some(status) = active.replication.receiver(kind).map(|it| it.progress().status())
+        else {
+            continue;
+        };
+        let stored = replication::stored_position(&active.barrier, kind);
+        if status.phase == Phase::Copying
+            || (status.position.is_none() && !matches!(stored.await, Ok(Some(_))))
+        {
+            return false;
+        }
+    }
+    true
+}
+
+fn summarize(outcomes: &[Outcome]) -> Profile {
+    let (mut profile, mut tried) = (Profile::default(), Vec::new());
+    for Outcome { kind, subject, revision, verdict } in outcomes {
+        // The audit stanzas of two nodes may differ.
+        if *kind != "audit" || !revision.is_empty() {
+            tried.push(format!("{kind} {subject} {revision}"));
+        }
+        match verdict {
+            Verdict::Works => {}
+            Verdict::Fails(cause) => profile.failures.push(Failure::new(kind, subject, cause)),
+            Verdict::NotChecked(why) => profile.untried = Some(format!("{kind} {subject}: {why}")),
+        }
+    }
+    // Only the first failures fit into a heartbeat.
+    profile.failures.sort_by_key(|failure| !Failure::prevents_switch(&failure.kind));
+    profile.tried = Some(STANDARD.encode(crypto::sha256(tried.join("\n").as_bytes())));
+    profile
+}
+
+/// Returns the API path of an object whose tokens have the `api_addr` of this node as their issuer.
+async fn default_issuer(active: &Active) -> Option<String> {
+    for owner in active.namespaces.loaded() {
+        budget::spend(1).await;
+        let mount = owner.mounts.routes().all().iter().find(|it| it.path() == "identity/").cloned();
+        let Some(mount) = mount else { continue };
+        let transaction = active.begin();
+        let namespace_view = owner.view(&transaction);
+        let mount_view = mount.view(&namespace_view);
+        // A record that cannot be read issues no tokens on any node.
+        if let Ok(Some(path)) = identity::default_issuer_user(&PeekView(&mount_view)).await {
+            return Some(format!("{}identity/oidc/{path}", owner.namespace.path));
+        }
+    }
+    None
+}

@@ -1,0 +1,95 @@
+//! The readiness of the standbys, as the active node sees it.
+
+use std::collections::BTreeMap;
+
+use logical::duration;
+use replication::link::Profile;
+use sys::{Condition, Fault, HaNode, Readiness, ReadinessState};
+
+use super::compare::{Candidate, MISSING, compare, stanzas};
+use crate::Node;
+
+/// Maximum number of conditions about one standby.
+const CONDITIONS_MAX: usize = 8;
+
+impl Node {
+    /// Returns the standbys that have sent a heartbeat in the last seconds.
+    pub(super) fn current_standbys(&self) -> Vec<HaNode> {
+        self.peers.lock().values().filter(|it| self.has_fresh_heartbeat(it)).cloned().collect()
+    }
+
+    /// Compares a standby with this active node.
+    pub(crate) fn readiness_of(&self, standby: &HaNode) -> Readiness {
+        let (own, kind, who) = (self.profile(), Candidate::Standby, "the standby");
+        if let Some(profile) = &standby.profile {
+            return compare(&own, profile, kind, who);
+        }
+        let own = self.settings_for_older_releases(&own);
+        compare(&partial(&own), &partial(standby.settings.as_ref().unwrap_or(&own)), kind, who)
+    }
+
+    /// Returns a condition for each difference of a standby.
+    pub(crate) fn standby_conditions(&self) -> Vec<Condition> {
+        let mut all = Vec::new();
+        for standby in self.current_standbys() {
+            let Readiness { state, differences, .. } = self.readiness_of(&standby);
+            let fault = match state {
+                ReadinessState::NotReady => Fault::STANDBY_NOT_READY,
+                _ => Fault::STANDBY_DIFFERS,
+            };
+            let subject = format!("Standby {}", standby.api_address);
+            let shown = differences.iter().take(CONDITIONS_MAX);
+            all.extend(shown.map(|it| fault.about(subject.as_str(), &it.message)));
+        }
+        all
+    }
+
+    /// Logs the differences of a standby that its previous heartbeat did not show.
+    pub(crate) fn warn_of_differences(&self, standby: &HaNode, before: Option<&HaNode>) {
+        if before.is_some_and(|it| it.profile == standby.profile && it.settings == standby.settings)
+        {
+            return;
+        }
+        let known = before.map(|it| self.readiness_of(it).differences).unwrap_or_default();
+        for new in self.readiness_of(standby).differences {
+            if !known.iter().any(|it| it.kind == new.kind && it.subject == new.subject) {
+                let text = new.message;
+                tracing::warn!(
+                    standby = standby.api_address,
+                    "a failover would change the service: {text}"
+                );
+            }
+        }
+    }
+
+    /// Returns the settings that releases without profiles compare, in their spelling.
+    pub(crate) fn settings_for_older_releases(&self, own: &Profile) -> BTreeMap<String, String> {
+        let (settings, audit) = (&self.settings, &self.settings.audit_restrictions);
+        let keys = [
+            ("default_lease_ttl", duration::text(settings.ttls.default)),
+            ("max_lease_ttl", duration::text(settings.ttls.max)),
+            ("raw_storage_endpoint", settings.sys.raw.to_string()),
+            ("unsafe_allow_api_audit_creation", audit.allowed.to_string()),
+            ("unsafe_allow_api_audit_log_raw", audit.raw.to_string()),
+            ("audit_destinations", format!("{} entries", audit.destinations.len())),
+            ("audit_directory", if audit.folder.is_some() { "set" } else { MISSING }.to_owned()),
+        ];
+        keys.into_iter().map(|(key, value)| (key.to_owned(), value)).chain(stanzas(own)).collect()
+    }
+}
+
+/// Converts the settings in the heartbeat of an older release.
+pub(super) fn partial(settings: &BTreeMap<String, String>) -> Profile {
+    let mut profile = Profile { is_partial: true, ..Profile::default() };
+    for (key, value) in settings {
+        match key.trim_end_matches('"').split_once(" \"") {
+            Some(("seal", name)) => profile.auto_seals.push(name.to_owned()),
+            Some((_, name)) => {
+                let summary = value.trim_start_matches("set (").trim_end_matches(')');
+                profile.audit_devices.insert(name.to_owned(), summary.to_owned());
+            }
+            None => drop(profile.settings.insert(key.clone(), value.clone())),
+        }
+    }
+    profile.bounded()
+}
