@@ -1,19 +1,21 @@
 //! Tests of the guards of password rotations, snapshot schedules and restores.
 
-use std::{fs, process::Command};
+use std::{fs, path::Path, process::Command};
 
 use client::{ApiRequest, Client};
 use serde_json::{Value, json};
 use testkit::{
+    emulation::Emulation,
     mysql,
     objects::{BUCKET, Cloud, Service},
     postgresql,
 };
 
 use crate::{
+    aws_engine::{Caller, Moto, no_metadata},
     cluster::store::{Store, StoreKind},
     snapshots::{buckets::schedule, run},
-    support::{FILE, TestServer, binary, one_recovery_key},
+    support::{FILE, TestServer, binary, free_address, one_recovery_key},
 };
 
 /// Sends a write that must return 204, and returns its warning.
@@ -70,18 +72,68 @@ async fn a_rotation_spares_the_storage_backend_and_warns_of_other_connections() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_storage_backend_without_a_password_prevents_no_rotation() {
+async fn rotations_run_only_while_the_storage_backend_has_no_password() {
     let rules = "local all all trust\nhost data all all trust\nhost all all all scram-sha-256\n";
     let database = postgresql::Server::start_with(&[("pg_hba.conf", rules)], &[]).unwrap();
     database.sql("CREATE ROLE store SUPERUSER LOGIN PASSWORD 'first'").unwrap();
     database.sql("CREATE DATABASE data").unwrap();
     let url = format!("postgres://store@{}/data", database.address());
     let stanza = format!("storage \"postgresql\" {{\n connection_url = \"{url}\"\n}}\n");
-    let (_server, root, _keys) = TestServer::unsealed(&stanza).await;
+    let (mut server, root, keys) = TestServer::unsealed(&stanza).await;
     notice(&root, "sys/mounts/db", json!({"type": "database"})).await;
     connect(&root, "db/config/store", &database.address(), "store").await;
     assert_eq!(notice(&root, "db/rotate-root/store", json!({})).await, "");
     assert!(!database.accepts("store", "first"));
+
+    database.sql("CREATE ROLE app SUPERUSER LOGIN").unwrap();
+    let role = json!({"db_name": "store", "username": "app", "rotation_period": "1h"});
+    root.write("db/static-roles/app", &role).await.unwrap();
+    let reply = root.read("db/static-creds/app").await.unwrap().unwrap();
+    let password = reply.data().unwrap()["password"].as_str().unwrap();
+    let config = fs::read_to_string(server.config()).unwrap();
+    fs::write(server.config(), config.replace("store@", &format!("app:{password}@"))).unwrap();
+    server.restart().await;
+    server.unseal(&keys).await;
+    let root = server.client(Some(&keys.root_token));
+    root.write("db/static-roles/app", &json!({"rotation_period": 5})).await.unwrap();
+    server.logged("could not start again after a rotation").await;
+    assert!(database.accepts("app", password));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_rotation_spares_the_access_key_of_the_seal() {
+    let (kms, moto) =
+        (Emulation::start("tests/it/tests/import/command/kms.py", &[]), Moto::ideal());
+    let profiles = tempfile::NamedTempFile::new().unwrap();
+    let seal_as = |user: &str| {
+        let id = moto.keys(user).remove(0).0;
+        let profile = format!("[default]\naws_access_key_id = {id}\naws_secret_access_key = a\n");
+        fs::write(profiles.path(), profile).unwrap();
+    };
+    seal_as("server");
+    let config = format!(
+        "{FILE}\nseal \"awskms\" {{\n endpoint = \"http://{}\"\n region = \"eu-west-1\"\n \
+         shared_creds_filename = {:?}\n kms_key_id = \"alias/unseal\"\n}}\n",
+        kms.address(),
+        profiles.path()
+    );
+    let server = TestServer::launch_at(free_address(), &config, "", no_metadata());
+    server.ready().await;
+    let keys = server.client(None).init(&one_recovery_key()).await.unwrap();
+    server.active().await;
+    let root = Caller(server.client(Some(&keys.root_token)));
+    root.mount(&moto).await;
+    assert_protects_storage(&root.0, "aws/config/rotate-root", json!({})).await;
+
+    moto.control(json!({"add_key": "billing"}));
+    seal_as("billing");
+    let role = |user: &str| json!({"username": user, "rotation_period": "1h"});
+    assert_protects_storage(&root.0, "aws/static-roles/a", role("billing")).await;
+    root.write("aws/static-roles/a", role("reports")).await;
+    seal_as("reports");
+    assert_eq!(root.send("DELETE aws/static-roles/a", Value::Null).await.0, 400);
+    root.write("aws/config/rotate-root", json!({})).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -133,6 +185,11 @@ async fn restore(server: &TestServer, token: &str, flags: &str, answer: &str) ->
     (output.status.success(), String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
+/// Returns the snapshot that the server has saved before a restore with this output.
+fn saved_before(output: &str) -> Option<&Path> {
+    output.split_once("before the restore as \"")?.1.split('"').next().map(Path::new)
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restore_warns_of_replaced_recovery_keys() {
     let key = "ab".repeat(32);
@@ -153,6 +210,7 @@ async fn a_restore_warns_of_replaced_recovery_keys() {
     for (flags, proceeds) in [("", false), ("-non-interactive", true)] {
         let (is_done, text) = restore(&server, token, flags, "").await;
         assert!(is_done == proceeds && text.contains("recovery keys have changed"), "{text}");
+        assert_eq!(saved_before(&text).is_some_and(|it| fs::remove_file(it).is_ok()), proceeds);
     }
 }
 
@@ -176,14 +234,23 @@ async fn a_restore_asks_before_it_discards_credentials_and_leases() {
     change().await;
     run(&server, &keys.root_token, &["save"], &server.folder().join("a.snap"));
     let (is_done, text) = restore(&server, &keys.root_token, "", "").await;
-    assert!(is_done && !text.contains("lacks"), "{text}");
+    assert!(is_done && !text.contains("lacks") && saved_before(&text).is_none(), "{text}");
 
     change().await;
+    let daily = json!({"interval": "24h", "path_prefix": server.folder()});
+    root.write("sys/storage/raft/snapshot-auto/config/daily", &daily).await.unwrap();
+    let mut saved = None;
     for (answer, proceeds) in [("no\n", false), ("yes\n", true)] {
         let (is_done, text) = restore(&server, &keys.root_token, "", answer).await;
         assert_eq!(is_done, proceeds, "{text}");
         for path in ["config/a", "static-roles/app", ""] {
             assert!(text.contains(&format!("(at least 1: team/db/{path})")), "{text}");
         }
+        saved = saved_before(&text).map(Path::to_owned);
     }
+    let saved = saved.filter(|file| file.starts_with(server.folder())).unwrap();
+    root.without_retries().write("team/db/rotate-root/a", &json!({})).await.unwrap_err();
+    let recover = ["recover", "-namespace=team", "-mount=db", "-overwrite"];
+    run(&server, &keys.root_token, &recover, &saved);
+    root.read("team/db/creds/new").await.unwrap().unwrap();
 }

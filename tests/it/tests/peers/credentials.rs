@@ -209,3 +209,23 @@ async fn the_cluster_stores_no_secret_setting_and_a_limited_number_of_credential
     let created = enrollment::create_credential(&single).await;
     refused(created.map_err(|error| error.to_string()), "has no HA lock");
 }
+
+#[tokio::test]
+async fn a_restore_revives_no_credential_and_forgets_no_node() {
+    let cluster = Founder::on_raft(Machine::new("first"), "").await;
+    Machine::new("removed").enroll(&cluster.credential().await).await.unwrap();
+    let (spent, revoked) = (cluster.credential().await, cluster.credential().await);
+    let file = cluster.first.server.folder().join("a.snap").display().to_string();
+    cluster.run(&format!("operator snapshot save {file}")).unwrap();
+    cluster.run("operator rotate").unwrap();
+    Machine::new("newer").enroll(&spent).await.unwrap();
+    cluster.run(&format!("operator peer revoke {}", revoked.id())).unwrap();
+    cluster.run("delete sys/peers/nodes/removed").unwrap();
+    cluster.run("write sys/peers/config snapshot_folder=/changed").unwrap();
+
+    cluster.run(&format!("operator snapshot restore {file}")).unwrap();
+    refused(Machine::new("other").enroll(&spent).await, "has already used");
+    refused(Machine::new("other").enroll(&revoked).await, "was revoked");
+    assert_eq!(cluster.root.list("sys/peers/nodes").await.unwrap(), ["first", "newer"]);
+    assert!(cluster.run("read sys/peers/config").unwrap().contains("/changed"));
+}

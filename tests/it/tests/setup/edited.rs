@@ -42,10 +42,8 @@ fn a_node_gets_a_certificate_for_its_new_address() {
     assert_eq!(node.json(&[])["state"], "standby");
     assert_eq!(cluster.voters(), 3);
 
-    // The restore brings back the former address.
+    // The restore keeps the new address.
     cluster.run(&cluster.first, &["operator", "snapshot", "restore", &backup]);
-    let join = format!("-join={}", cluster.run(&cluster.first, &create));
-    assert_eq!(node.json(&[&join, &keys])["state"], "standby");
     let nodes = cluster.run(&cluster.first, &["operator", "peer", "list", "-nodes"]);
     assert!(nodes.contains(&node.address), "{nodes}");
 }
@@ -67,17 +65,17 @@ fn a_single_node_enrolls_again_although_the_cluster_has_its_former_address() {
         let attempt = || Some(cluster.attempt(node, arguments)).filter(|it| it.status.success());
         text(&eventually(&arguments.join(" "), attempt).stdout)
     };
-    let enroll = || {
-        let list = ["operator", "peer", "list", "-nodes"];
-        assert!(insist(&list).contains(&former));
+    let list = ["operator", "peer", "list", "-nodes"];
+    let enroll = |known: &str| {
+        assert!(insist(&list).contains(known));
         let create = ["operator", "peer", "create", "-field=peer_credential", "-node-id=only"];
         node.json(&[&format!("-join={}", insist(&create)), &cluster.unseal_flag()]);
         assert!(insist(&list).contains(&node.address));
     };
     insist(&["operator", "unseal", cluster.keys["keys"][0].as_str().unwrap()]);
-    enroll();
+    enroll(&former);
     cluster.run(node, &["operator", "snapshot", "restore", "backup.snap"]);
-    enroll();
+    enroll(&node.address);
 }
 
 #[test]
