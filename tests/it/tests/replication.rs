@@ -15,6 +15,7 @@ pub(crate) mod link;
 mod moving;
 mod network;
 mod performance;
+mod readiness;
 mod restores;
 pub(crate) mod shell;
 pub(crate) mod site;
