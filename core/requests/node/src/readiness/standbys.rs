@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use logical::duration;
-use replication::link::Profile;
-use sys::{Condition, Fault, HaNode, Readiness, ReadinessState};
+use replication::link::{Profile, supported_format};
+use sys::{Condition, Difference, Fault, HaNode, Readiness, ReadinessState};
 
 use super::compare::{Candidate, MISSING, compare, stanzas};
 use crate::Node;
@@ -20,6 +20,21 @@ impl Node {
 
     /// Compares a standby with this active node.
     pub(crate) fn readiness_of(&self, standby: &HaNode) -> Readiness {
+        let mut readiness = self.compare_profiles(standby);
+        let format = self.state.load().active().map_or(0, |active| active.format.get());
+        if supported_format(standby.data_format, &standby.version) < format {
+            readiness.state = ReadinessState::NotReady;
+            let message = format!(
+                "the standby cannot become active, because its release lacks data format {format}; \
+                 upgrade or stop it"
+            );
+            let (kind, subject) = ("outage".to_owned(), "data format".to_owned());
+            readiness.differences.insert(0, Difference { kind, subject, message });
+        }
+        readiness
+    }
+
+    fn compare_profiles(&self, standby: &HaNode) -> Readiness {
         let (own, kind, who) = (self.profile(), Candidate::Standby, "the standby");
         if let Some(profile) = &standby.profile {
             return compare(&own, profile, kind, who);

@@ -55,6 +55,7 @@ impl Archives {
     }
 
     /// Returns the archive with the marker that it needs. A copy stays one after a further restore.
+    /// Fails if a peer does not support the data format of the archive.
     pub(crate) async fn mark_copy(
         &self,
         active: &Active,
@@ -63,6 +64,9 @@ impl Archives {
     ) -> Result<Arc<File>> {
         let file = Arc::clone(&archive);
         let traits = blocking(move || traits(&file)).await?;
+        if let Some(format) = cluster_record::format_of(&active.barrier, &traits.cluster_record) {
+            active.check_readers("the data of this snapshot", format).await?;
+        }
         let is_own =
             cluster_record::is_of(&active.barrier, &traits.cluster_record, &active.cluster);
         let needed = match is_test_copy {
