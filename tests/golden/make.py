@@ -590,6 +590,34 @@ def revocation() -> None:
     Path("out/facts.json").write_text(json.dumps(server.facts, indent=1))
 
 
+def versions() -> None:
+    """Saves a store that has passed data formats 2 and 3, and a rotated static AWS role. It needs the Python that has moto."""
+    double = subprocess.Popen([sys.executable, TESTS / "it/tests/aws_engine/double.py"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    CLEANUP.callback(double.kill)
+    url = f"http://127.0.0.1:{int(double.stdout.readline())}"
+    [(key, secret)] = json.loads(http("POST", f"{url}/control", {}, {"Content-Type": "text/plain"})[1])["users"]["server"]["keys"].items()
+    server = Server('storage "file" { path = "out/data" }')
+    method = server.write("identity/mfa/method/totp", {"issuer": "Golden"})["data"]["method_id"]
+    server.write("identity/mfa/login-enforcement/all", {"mfa_method_ids": method, "auth_method_types": "userpass"})
+    for kind in ["ssh", "aws"]:
+        server.write(f"sys/mounts/{kind}", {"type": kind})
+    server.write("ssh/roles/backup", {"key_type": "ca", "allow_user_certificates": True, "enforce_default_critical_options": True,
+                                      "default_critical_options": {"force-command": "backup"}})
+    server.write("aws/config/root", {"access_key": key, "secret_key": secret, "iam_endpoint": url, "sts_endpoint": url})
+    server.write("aws/static-roles/reports", {"username": "reports", "rotation_period": 60})
+
+    def access_key() -> str:
+        return server.write("aws/static-creds/reports", method="GET")["data"]["access_key"]
+
+    server.facts["tokens"]["previous_key"] = first = access_key()
+    wait(lambda: access_key() != first)
+    server.write("aws/static-roles/reports", {"username": "reports", "rotation_period": "800000h"})
+    server.facts["cluster_id"] = server.write("sys/health", method="GET")["cluster_id"]
+    server.facts["history"] = server.write("sys/version-history", method="LIST")["data"]["key_info"]
+    server.stop()
+    Path("out/facts.json").write_text(json.dumps(server.facts, indent=1))
+
+
 def imported() -> None:
     """Saves the result of importing a snapshot of the program `vault`. Vault has issued all its tokens."""
     os.mkdir("raft")
@@ -623,7 +651,7 @@ PROGRAM, FOLDER = (Path(argument).resolve() for argument in sys.argv[1:3])
 FOLDER.mkdir(exist_ok=True)
 STORES = {make.__name__: make for make in [file, static, seals, raft, etcd, postgresql, mysql, dynamodb, logins, secondaries,
                                            moved, engines, plugins, programs, providers, mfa, rollback, recovery, revocation,
-                                           imported, vault]}
+                                           versions, imported, vault]}
 for store in sys.argv[3:]:
     with tempfile.TemporaryDirectory() as work, contextlib.chdir(work), contextlib.ExitStack() as CLEANUP:
         os.mkdir("out")

@@ -299,6 +299,7 @@ slow_programs() {
   release 7ac64174
   # The drill needs a release that has `operator setup` and replication.
   release 0404d27e engine-database
+  release 493be298
 }
 
 # Installs Keycloak from Maven Central.

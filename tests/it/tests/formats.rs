@@ -9,6 +9,7 @@ pub(crate) mod fixture;
 mod foreign;
 mod mfa;
 mod migrations;
+mod mixed;
 mod newer;
 mod plugins;
 mod providers;

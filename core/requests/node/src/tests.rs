@@ -20,6 +20,7 @@ mod cluster;
 mod conflicts;
 mod connection;
 mod damage;
+mod data_format;
 pub(crate) mod database;
 mod engines;
 pub(crate) mod identity;

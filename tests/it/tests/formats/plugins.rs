@@ -43,6 +43,7 @@ async fn the_seals_and_the_connection_of_external_plugins_open() {
     // The record of the second seal is an envelope of the server around one of the plugin.
     let server =
         TestServer::with_config(&format!("{SETTINGS}{stanzas}{}", fixture.texts("seals")[1])).await;
+    server.logged("the data format is now 2, because a connection").await;
     server.active().await;
     let root = server.client(Some(fixture.token("root")));
     std::fs::write(files.path().join(fixture.token("user")), "").unwrap();

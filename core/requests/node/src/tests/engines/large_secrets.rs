@@ -35,6 +35,7 @@ async fn a_large_secret_gets_further_versions() {
         let read = TestRequest::new(Operation::Read, "kv/data/a").with(json!({"version": version}));
         site.check(read, Ok(("/data", secret(letter)["data"].clone()))).await;
     }
+    assert_eq!(site.active().format.get(), 1);
 }
 
 /// Returns the largest size below `refused` with which a secret can be created.
@@ -79,6 +80,7 @@ async fn the_largest_secret_can_be_updated_and_deleted() {
         async |size| site.call(&format!("kv/data/{size}"), "", data(size, 1)).await.is_ok();
     let size = largest(64 << 10, creates).await;
     assert_whole_life(&site, &size.to_string(), |version| data(size, version)).await;
+    assert_eq!(site.active().format.get(), 3);
 }
 
 #[tokio::test]
@@ -98,6 +100,7 @@ async fn the_secret_with_the_longest_path_can_be_updated_and_deleted() {
         assert!(creates(size).await);
         assert_whole_life(&site, &path(size), data).await;
     }
+    assert_eq!(site.active().format.get(), 3);
 }
 
 #[tokio::test]
