@@ -2,12 +2,15 @@
 //! `operator setup` has made, while clients use them.
 //!
 //! `node.rs`, `site.rs`, `kms.rs` and `store.rs` run the servers, `clients.rs` the load, and `checks.rs`
-//! compares the health reports with what clients see. The other files contain the steps.
+//! compares the health reports with what clients see. `verdict.rs` asks whether a failover is safe, and
+//! `answers.rs` checks that it was. The other files contain the steps.
 //! `docs/internals/testing.md` lists the environment variables.
 
+mod answers;
 mod backups;
 mod checks;
 mod clients;
+mod drift;
 mod faults;
 mod keys;
 mod kms;
@@ -18,9 +21,11 @@ mod roles;
 mod rollback;
 mod site;
 mod store;
+mod verdict;
 
 use std::{
     env, fs,
+    panic::Location,
     path::{Path, PathBuf},
     thread,
     time::{Duration, Instant},
@@ -31,6 +36,7 @@ use tempfile::NamedTempFile;
 use testkit::postgresql;
 
 use self::{
+    answers::Answers,
     backups::Backup,
     clients::Clients,
     kms::Kms,
@@ -40,7 +46,11 @@ use crate::support::binary;
 
 /// Time for each awaited event. It is also the longest time for which a report may be wrong.
 const TIMEOUT: Duration = Duration::from_secs(60);
-const PAUSE: Duration = Duration::from_millis(150);
+/// The pause between two attempts grows with the wait, because many attempts start a process.
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// Length of a wait from which the drill prints its cause.
+const LONG_WAIT: Duration = Duration::from_secs(4);
 
 /// A procedure or a fault, with its name.
 type Step = (&'static str, fn(&mut Drill));
@@ -69,6 +79,8 @@ const STEPS: [Step; 22] = [
     ("pair-rollback", Drill::roll_back_pair),
     ("recover", Drill::recover_mounts),
 ];
+/// The steps that only the long drill has.
+const LONG_STEPS: [Step; 2] = [("drift", Drill::drift), ("move", Drill::move_and_return)];
 /// The steps that need a file system of their own.
 const STEPS_WITH_MOUNTS: [&str; 2] = ["full-disk", "power"];
 /// The steps that run before the upgrade. The earlier release fails in most of the others.
@@ -76,7 +88,7 @@ const STEPS_BEFORE_UPGRADE: [&str; 4] = ["rekey", "rotate", "switch", "kill"];
 
 #[test]
 fn a_short_drill() {
-    run(variable("DRILL_SEED").unwrap_or(1), variable("DRILL_STEPS").unwrap_or(4), None);
+    run(variable("DRILL_SEED").unwrap_or(1), variable("DRILL_STEPS").unwrap_or(4), None, false);
 }
 
 #[test]
@@ -84,7 +96,7 @@ fn a_short_drill() {
 fn a_long_drill() {
     let seed = variable("DRILL_SEED").unwrap_or_else(conformance::seed);
     let earlier = env::var_os("STRONGROOM_OLD_BIN").map(PathBuf::from);
-    run(seed, variable("DRILL_STEPS").unwrap_or(40), earlier);
+    run(seed, variable("DRILL_STEPS").unwrap_or(40), earlier, true);
 }
 
 fn variable(name: &str) -> Option<u64> {
@@ -92,9 +104,10 @@ fn variable(name: &str) -> Option<u64> {
 }
 
 /// Runs a drill. With an `earlier` program, the clusters begin with that one and are upgraded.
-fn run(seed: u64, steps: u64, earlier: Option<PathBuf>) {
+/// Only a drill that `is_long` runs an external plugin.
+fn run(seed: u64, steps: u64, earlier: Option<PathBuf>, is_long: bool) {
     let mut record = Record::new(seed);
-    let mut drill = Drill::start(seed, &earlier.unwrap_or_else(binary), &record.folder);
+    let mut drill = Drill::start(seed, &earlier.unwrap_or_else(binary), &record.folder, is_long);
     let (mut order, mut deck) = (Random::new(seed), Vec::new());
     for number in 1..=steps {
         let (name, step) = drill.draw(&mut order, &mut deck);
@@ -104,8 +117,9 @@ fn run(seed: u64, steps: u64, earlier: Option<PathBuf>) {
         record.steps.push(name);
         let start = Instant::now();
         step(&mut drill);
+        drill.provision();
         drill.check();
-        drill.check_unsealing(number == steps);
+        drill.check_next_failure(number == steps);
         println!("step {number}: {name} passed in {:.1?}", start.elapsed());
     }
     drill.clients.verify_all(&drill.sites[drill.primary].clients(&[]), &drill.database);
@@ -122,10 +136,13 @@ struct Drill {
     database: postgresql::Server,
     kms: Kms,
     random: Random,
+    /// How the permanent mounts must answer on each active node.
+    answers: Answers,
+    is_long: bool,
 }
 
 impl Drill {
-    fn start(seed: u64, program: &Path, logs: &Path) -> Self {
+    fn start(seed: u64, program: &Path, logs: &Path, is_long: bool) -> Self {
         let mut random = Random::new(!seed);
         let database = postgresql::Server::start().unwrap();
         let west = Site::west(program, logs, &mut random);
@@ -134,14 +151,17 @@ impl Drill {
         roles::link(&west, &mut east);
         let clients = Clients::start(west.clients(&[]), seed);
         let (sites, backups, kms) = ([west, east], [None, None], Kms::start());
-        let drill = Self { clients, sites, primary: WEST, backups, database, kms, random };
+        let (primary, answers) = (WEST, Answers::of(&sites[WEST]));
+        let mut drill =
+            Self { clients, sites, primary, backups, database, kms, random, answers, is_long };
+        drill.provision();
         drill.check();
         drill
     }
 
     /// Returns the next step. All steps of the deck run before one of them is repeated.
     fn draw(&self, random: &mut Random, deck: &mut Vec<Step>) -> Step {
-        if self.sites.iter().any(Site::needs_upgrade) {
+        if self.is_upgrading() {
             let name = random.choose(&STEPS_BEFORE_UPGRADE).unwrap();
             let step = *STEPS.iter().find(|step| step.0 == *name).unwrap();
             return if random.percent(50) { step } else { ("upgrade", Self::upgrade) };
@@ -149,13 +169,19 @@ impl Drill {
         if deck.is_empty() {
             let wanted = env::var("DRILL_ONLY").ok();
             let has_mounts = self.sites[WEST].nodes[0].disk.is_some();
-            deck.extend(STEPS.iter().filter(|(name, _)| {
+            let steps = STEPS.iter().chain(LONG_STEPS.iter().filter(|_| self.is_long));
+            deck.extend(steps.filter(|(name, _)| {
                 wanted.as_ref().is_none_or(|wanted| wanted.split(',').any(|it| it == *name))
                     && (has_mounts || !STEPS_WITH_MOUNTS.contains(name))
             }));
             assert!(!deck.is_empty(), "DRILL_ONLY names no step that can run here");
         }
         deck.swap_remove(random.below(deck.len()))
+    }
+
+    /// Reports whether a node may still run the earlier release.
+    fn is_upgrading(&self) -> bool {
+        self.sites.iter().any(|site| site.needs_upgrade() || site.is_mixed)
     }
 
     const fn secondary(&self) -> usize {
@@ -233,14 +259,31 @@ fn until<T>(attempt: impl FnMut() -> Result<T, String>) -> T {
 }
 
 /// Repeats an attempt until it succeeds. Returns the last error after the time limit.
+#[track_caller]
 fn within<T>(limit: Duration, mut attempt: impl FnMut() -> Result<T, String>) -> Result<T, String> {
-    let start = Instant::now();
-    loop {
+    let (start, mut cause) = (Instant::now(), String::new());
+    let value = loop {
         match attempt() {
-            Err(_) if start.elapsed() < limit => thread::sleep(PAUSE),
-            result => return result.map_err(|error| format!("after {limit:?}: {error}")),
+            Ok(value) => break value,
+            Err(error) if start.elapsed() < limit => cause = error.replace('\n', " "),
+            Err(error) => return Err(format!("after {limit:?}: {error}")),
         }
+        thread::sleep((start.elapsed() / 5).clamp(PAUSE_MIN, PAUSE_MAX));
+    };
+    if start.elapsed() > LONG_WAIT {
+        println!("  waited {:.0?} at {}: {cause:.300}", start.elapsed(), Location::caller());
     }
+    Ok(value)
+}
+
+/// Runs an action for all items at the same time.
+fn in_parallel<T: Sync>(items: &[T], action: impl Fn(&T) + Sync) {
+    let action = &action;
+    thread::scope(|scope| {
+        for item in items {
+            scope.spawn(move || action(item));
+        }
+    });
 }
 
 /// Replaces a file atomically, as an agent does. Only the owner can read the new file.

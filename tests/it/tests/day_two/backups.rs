@@ -86,6 +86,8 @@ impl Drill {
         }
         self.direct_clients();
         self.update_primary(is_total_loss);
+        // The cluster must also know the nodes that have enrolled since the backup.
+        site.renew_certificates(&format!("n{:x}.test", self.random.next_u64()));
         self.backups[self.primary] = Some(backup);
     }
 
@@ -103,11 +105,6 @@ impl Drill {
                 unsealed.collect::<Vec<_>>().into_iter().collect::<Result<(), _>>()?;
                 site.clients(&[]).iter().try_for_each(probe)
             });
-        }
-        for node in site.all() {
-            if site.nodes[node].enrolled > backup.begun {
-                site.enroll_again(node, &[&format!("-node-id={}", site.nodes[node].id)]);
-            }
         }
     }
 

@@ -15,11 +15,14 @@ use serde_json::{Value, json};
 
 use super::{
     Drill,
+    answers::Answers,
     clients::can_log_in,
+    in_parallel,
     node::{Node, call, outcome, string},
     require,
     site::{SCHEDULE, Site, WEST},
     until,
+    verdict::{Probes, is_about_auto_unseal},
 };
 
 /// Status of `sys/health` on a DR secondary.
@@ -28,9 +31,8 @@ const DR_SECONDARY: u16 = 472;
 const SNAPSHOT_AGE_MAX: Duration = Duration::from_secs(90);
 /// Chance of a site's cold restart after a step. With 100, no process would live for several steps.
 const RESTART_PERCENT: usize = 20;
-/// The warnings that the drill causes: its disks are small, a reload gets a broken seal, and a
-/// site of the earlier release has no audit log.
-const EXPECTED: [&str; 3] = ["disk-space", "reload", "secondary-duties"];
+/// The warnings that the drill causes: its disks are small, and a reload gets a broken seal.
+const EXPECTED: [&str; 2] = ["disk-space", "reload"];
 
 impl Drill {
     /// Checks that both sites are whole and say so, and that the clients have lost nothing.
@@ -44,28 +46,43 @@ impl Drill {
                 let (status, body) = node.health();
                 require(status == DR_SECONDARY, || format!("{} reports {status} {body}", node.id))?;
             }
-            west.attempt(&["operator", "connectivity", "-wait=0"])?;
+            // After the upgrade, `check_next_failure` asks for this report.
+            if self.is_upgrading() {
+                west.attempt(&["operator", "connectivity", "-wait=0"])?;
+            }
             self.sites.iter().try_for_each(Site::require_duties)?;
             primary.require_audit()?;
             primary.attempt(&["operator", "replication", "status"])
         });
         self.clients.verify(&primary.clients(&[]), &self.database);
         until(|| self.static_password());
+        self.check_answers();
     }
 
-    /// Checks that the sites, which [`Self::check`] has found healthy, do not depend on keys in memory.
-    pub(super) fn check_unsealing(&mut self, must_restart: bool) {
-        if self.sites.iter().any(Site::needs_upgrade) {
+    /// Checks that the active node of the primary answers as all its predecessors did.
+    pub(super) fn check_answers(&self) {
+        Answers::of(&self.sites[self.primary]).expect_as(&self.answers);
+    }
+
+    /// Checks that the sites, which [`Self::check`] has found healthy, report that a failover is safe,
+    /// and do not depend on keys in memory.
+    pub(super) fn check_next_failure(&mut self, must_restart: bool) {
+        if self.is_upgrading() {
             return;
         }
-        self.sites.iter().for_each(|site| site.require_usable_snapshot().unwrap());
         let is_chosen = |_: &&Site| must_restart || self.random.percent(RESTART_PERCENT);
         let chosen: Vec<&Site> = self.sites.iter().filter(is_chosen).collect();
         thread::scope(|scope| {
-            for site in &chosen {
-                scope.spawn(|| site.restart_cold());
+            for site in &self.sites {
+                scope.spawn(|| site.require_usable_snapshot().unwrap());
             }
+            self.await_safe_verdict(if chosen.is_empty() {
+                Probes::Routine
+            } else {
+                Probes::Fresh
+            });
         });
+        in_parallel(&chosen, |site| site.restart_cold());
         if !chosen.is_empty() {
             self.check();
         }
@@ -79,6 +96,7 @@ impl Drill {
         if primary.survives(excepted) {
             self.clients.progress();
             self.clients.verify(&primary.clients(excepted), &self.database);
+            self.check_answers();
         }
     }
 
@@ -163,14 +181,18 @@ impl Site {
             path.extension().is_some_and(|it| it == "snap") && is_newer(&path, SNAPSHOT_AGE_MAX)
         });
         require(is_saved, || format!("{} has no recent snapshot", self.name))?;
-        let conditions = self.conditions()?;
+        let report = self.connectivity()?;
+        let conditions = conditions(&report);
         let is_harmless = |it: &Value| {
             EXPECTED.iter().any(|code| it["code"] == *code)
                 || (self.is_mixed && it["code"] == "standby-reads")
+                || (it["code"] == "secondary-differs" && is_about_auto_unseal(&it.to_string()))
         };
         require(conditions.iter().all(is_harmless), || {
             format!("{} reports {conditions:?}", self.name)
-        })
+        })?;
+        let is_connected = report["connected"] != false || !self.has_ha_lock();
+        require(is_connected, || format!("{} reports {report}", self.name))
     }
 
     /// Requires that the active node logs a request, if its configuration has an audit log.
@@ -185,13 +207,11 @@ impl Site {
         })
     }
 
-    /// Returns the conditions of the cluster and of its nodes. The earlier release has none.
-    pub(super) fn conditions(&self) -> Result<Vec<Value>, String> {
+    /// Returns the report of `operator connectivity`, without the wait for new probes.
+    pub(super) fn connectivity(&self) -> Result<Value, String> {
         // The report waits for members that are behind, longer than a client of the drill does.
         let printed = self.attempt(&["read", "-format=json", "sys/ha-status/connectivity"])?;
-        let report = serde_json::from_str::<Value>(&printed).unwrap()["data"].take();
-        let owners = report["nodes"].as_array().into_iter().flatten().chain([&report]);
-        Ok(owners.filter_map(|it| it["conditions"].as_array()).flatten().cloned().collect())
+        Ok(serde_json::from_str::<Value>(&printed).unwrap()["data"].take())
     }
 
     /// Returns the status of DR replication.
@@ -204,6 +224,12 @@ impl Site {
         let client = self.nodes[self.find_active()?].client(&self.token);
         Ok(call(&client, &ApiRequest::get(path))?["data"].take())
     }
+}
+
+/// Returns the conditions of a cluster and of its nodes. The earlier release has none.
+pub(super) fn conditions(report: &Value) -> Vec<Value> {
+    let owners = report["nodes"].as_array().into_iter().flatten().chain([report]);
+    owners.filter_map(|it| it["conditions"].as_array()).flatten().cloned().collect()
 }
 
 /// Reports whether a response of `sys/health` names this problem.
@@ -264,10 +290,6 @@ fn compare_members(site: &Site, stalled: &[usize]) -> Result<(), String> {
     let head = index(&site.nodes[site.find_active()?], "raft_committed_index");
     let head = head.ok_or("the active node names no committed index")?;
     let state = site.get("sys/storage/raft/autopilot/state")?;
-    if !stalled.is_empty() {
-        let report = site.attempt(&["operator", "connectivity", "-wait=0"]);
-        require(report.is_err(), || format!("a member stores nothing, but: {report:?}"))?;
-    }
     for (number, node) in site.nodes.iter().enumerate() {
         let (applied, works) = (index(node, "raft_applied_index"), !stalled.contains(&number));
         let is_healthy = state["servers"][&node.id]["healthy"] == true;
@@ -276,5 +298,11 @@ fn compare_members(site: &Site, stalled: &[usize]) -> Result<(), String> {
         })?;
     }
     let tolerance = u64::from(stalled.is_empty());
-    require(state["failure_tolerance"] == tolerance, || format!("autopilot reports {state}"))
+    require(state["failure_tolerance"] == tolerance, || format!("autopilot reports {state}"))?;
+    // This command comes last, because it waits several seconds for a stalled member.
+    if !stalled.is_empty() {
+        let report = site.attempt(&["operator", "connectivity", "-wait=0"]);
+        require(report.is_err(), || format!("a member stores nothing, but: {report:?}"))?;
+    }
+    Ok(())
 }

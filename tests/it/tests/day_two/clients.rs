@@ -9,7 +9,7 @@ use std::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicBool, Ordering::SeqCst},
     },
-    thread,
+    thread::{self, Thread},
     time::{Duration, Instant},
 };
 
@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 use testkit::postgresql;
 
 use super::{
+    in_parallel,
     node::{call, send, string},
     require,
     site::Site,
@@ -78,7 +79,10 @@ struct Shared {
 }
 
 /// One client for each kind of item. They stop on drop.
-pub(super) struct Clients(Arc<Shared>);
+pub(super) struct Clients {
+    shared: Arc<Shared>,
+    threads: Vec<Thread>,
+}
 
 /// Creates the mounts and the database users that the clients need.
 pub(super) fn prepare(site: &Site, database: &postgresql::Server) {
@@ -101,6 +105,9 @@ pub(super) fn prepare(site: &Site, database: &postgresql::Server) {
         ("sys/auth/token/tune", json!({"max_lease_ttl": TTL})),
         ("database/config/shop", connection),
         ("database/roles/app", role),
+        ("kv/data/kept", json!({"data": {"is": "kept"}})),
+        ("probe/kept", json!({"is": "kept"})),
+        ("cubbyhole/kept", json!({"is": "kept"})),
     ] {
         until(|| call(&client, &ApiRequest::put(path, body.clone())));
     }
@@ -115,31 +122,34 @@ impl Clients {
         });
         let (targets, is_stopped) = (Mutex::new(targets), AtomicBool::new(false));
         let shared = Arc::new(Shared { books, targets, is_stopped });
+        let mut threads = Vec::new();
         // The pauses leave processor time for the servers of other tests.
         for (book, pause) in [250, 500, 1000].map(Duration::from_millis).into_iter().enumerate() {
             let shared = Arc::clone(&shared);
-            thread::spawn(move || {
+            let handle = thread::spawn(move || {
                 while !shared.is_stopped.load(SeqCst) {
                     let Ok(mut book) = shared.books[book].lock() else { return };
                     let target = book.random.choose(&shared.targets.lock().unwrap()).cloned();
                     target.inspect(|target| book.act(target));
                     drop(book);
-                    thread::sleep(pause);
+                    thread::park_timeout(pause);
                 }
             });
+            threads.push(handle.thread().clone());
         }
-        Self(shared)
+        Self { shared, threads }
     }
 
     /// Sends all later requests to these nodes.
     pub(super) fn direct(&self, targets: Vec<Client>) {
-        *self.0.targets.lock().unwrap() = targets;
+        *self.shared.targets.lock().unwrap() = targets;
     }
 
     /// Waits until each client has got another acknowledgement.
     pub(super) fn progress(&self) {
-        let before = self.0.books.each_ref().map(|book| book.lock().unwrap().successes);
-        for (book, before) in self.0.books.iter().zip(before) {
+        let before = self.shared.books.each_ref().map(|book| book.lock().unwrap().successes);
+        self.threads.iter().for_each(Thread::unpark);
+        for (book, before) in self.shared.books.iter().zip(before) {
             until(|| {
                 let Book { kind, successes, last_error, .. } = &*book.lock().unwrap();
                 require(*successes > before, || format!("no {kind:?} is written: {last_error}"))
@@ -149,24 +159,22 @@ impl Clients {
 
     /// Records that a procedure may have lost the commits since this time.
     pub(super) fn may_have_lost(&self, since: Instant) {
-        self.0.books.iter().for_each(|book| book.lock().unwrap().may_have_lost(since));
+        self.shared.books.iter().for_each(|book| book.lock().unwrap().may_have_lost(since));
     }
 
     /// Records that the KV mount, and nothing else, returns to its state at this time.
     pub(super) fn may_have_lost_secrets(&self, since: Instant) {
-        self.0.books[ItemKind::Secret as usize].lock().unwrap().may_have_lost(since);
+        self.shared.books[ItemKind::Secret as usize].lock().unwrap().may_have_lost(since);
     }
 
     /// Checks the items that have changed since the last check, and some others.
     pub(super) fn verify(&self, nodes: &[Client], database: &postgresql::Server) {
-        for book in &self.0.books {
-            book.lock().unwrap().verify(nodes, database);
-        }
+        in_parallel(&self.shared.books, |book| book.lock().unwrap().verify(nodes, database));
     }
 
     pub(super) fn verify_all(&self, nodes: &[Client], database: &postgresql::Server) {
-        self.0.is_stopped.store(true, SeqCst);
-        for book in &self.0.books {
+        self.shared.is_stopped.store(true, SeqCst);
+        for book in &self.shared.books {
             let mut book = book.lock().unwrap_or_else(PoisonError::into_inner);
             book.items.iter_mut().for_each(|item| item.is_verified = false);
             book.verify(nodes, database);
@@ -177,7 +185,7 @@ impl Clients {
 
 impl Drop for Clients {
     fn drop(&mut self) {
-        self.0.is_stopped.store(true, SeqCst);
+        self.shared.is_stopped.store(true, SeqCst);
     }
 }
 

@@ -5,17 +5,20 @@ use std::{
     os::unix::fs::FileExt,
     path::Path,
     process::Command,
+    thread,
 };
 
 use client::{ApiRequest, Client, ClientSettings};
 
 use super::{
     Drill,
+    checks::conditions,
     clients::TTL,
     node::{Node, outcome, send},
     require,
     site::{EAST, WEST},
     until,
+    verdict::Probes,
 };
 use crate::{
     cluster::clock::{adjustable_clock, set_clock_error, shows_error},
@@ -86,11 +89,16 @@ impl Drill {
                 require(report.is_err(), || format!("east has no space, but: {report:?}"))
             });
         }
-        self.check_during_fault(site, &[node]);
-        until(|| {
-            let conditions = self.sites[site].conditions()?;
+        let faulty = &self.sites[site];
+        let require_condition = || {
+            let conditions = conditions(&faulty.connectivity()?);
             let is_named = conditions.iter().any(|it| it["code"] == "storage");
             require(is_named, || format!("no condition names the full disk: {conditions:?}"))
+        };
+        // Both reports wait for the stalled member.
+        thread::scope(|scope| {
+            scope.spawn(|| until(require_condition));
+            self.check_during_fault(site, &[node]);
         });
         filler.remove();
     }
@@ -179,12 +187,15 @@ impl Drill {
         for node in &mut self.sites[index].nodes {
             node.machine.variables = adjustable_clock(node.machine.home());
         }
-        self.sites[index].restart(&all);
+        self.sites[index].restart_cold();
         let victims = if jump == FAR_AHEAD { all.clone() } else { self.victims(index) };
         println!("  by {} hours", jump / HOUR);
         let site = &self.sites[index];
         // A node that still asks for its certificate would get one that the clients refuse.
         site.renew_certificates("before.test");
+        // A plugin does not get the wrong clock of its server, so it must start before the jump.
+        self.await_safe_verdict(Probes::Routine);
+        self.check_answers();
         victims.iter().for_each(|node| set_clock(&site.nodes[*node], jump));
         self.check_during_fault(index, &[]);
         let primary = &self.sites[self.primary];

@@ -8,7 +8,7 @@ use std::{
     process::{Command, Output},
     sync::{LazyLock, OnceLock},
     thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use client::{ApiRequest, Client, ClientSettings, Token};
@@ -67,8 +67,6 @@ pub(super) struct Node {
     /// The file system of the storage, if the user may mount one. The logs lie elsewhere.
     pub(super) disk: Option<Disk>,
     pub(super) id: String,
-    /// When `operator setup` has last enrolled the node.
-    pub(super) enrolled: Instant,
     /// Whether the program has the commands and flags that the release `0404d27e` lacks.
     pub(super) is_recent: bool,
     logs: PathBuf,
@@ -79,9 +77,9 @@ pub(super) struct Node {
 impl Node {
     /// Returns a machine without a server.
     pub(super) fn new(id: String, program: &Path, logs: &Path) -> Self {
-        let (machine, disk, enrolled) = (Machine::new(), Disk::ext4(DISK_SIZE), Instant::now());
+        let (machine, disk) = (Machine::new(), Disk::ext4(DISK_SIZE));
         let (logs, client) = (logs.to_owned(), OnceLock::new());
-        let mut node = Self { machine, disk, id, enrolled, is_recent: false, logs, client };
+        let mut node = Self { machine, disk, id, is_recent: false, logs, client };
         node.install(program);
         if let Some(disk) = &node.disk {
             fs::create_dir(disk.path().join("data")).unwrap();
@@ -121,7 +119,7 @@ impl Node {
         self.machine.dir.join("strongroom.hcl")
     }
 
-    fn edit_config(&self, edit: impl FnOnce(String) -> String) {
+    pub(super) fn edit_config(&self, edit: impl FnOnce(String) -> String) {
         fs::write(self.config(), edit(fs::read_to_string(self.config()).unwrap())).unwrap();
     }
 

@@ -1,14 +1,17 @@
 //! The steps of `docs/clusters/replication.md`: a planned switch, and a promotion after a disaster.
+//! Also the move of `docs/storage/move.md`.
 
 use std::{mem, time::Instant};
 
 use super::{
     Drill,
+    answers::Answers,
     clients::{OFTEN, STATIC_ROLE, TTL},
     node::string,
     require,
-    site::Site,
+    site::{SCHEDULE, Site},
     until,
+    verdict::is_about_auto_unseal,
 };
 
 const POLICY: &str =
@@ -32,6 +35,7 @@ impl Drill {
         println!("  from {} to {}", old.name, new.name);
         let nodes = old.nodes.iter().chain(&new.nodes);
         self.clients.direct(nodes.map(|node| node.client(&old.token)).collect());
+        let before = Answers::of(old);
         let successor = string(&until(|| old.replication())["secondaries"][0]["node_id"]);
         let demote = ["operator", "replication", "demote", "-yes", &format!("-to={successor}")];
         // The primary refuses a successor that is connecting again.
@@ -40,6 +44,34 @@ impl Drill {
             other => other,
         });
         self.swap_roles();
+        Answers::of(&self.sites[self.primary]).expect_as(&before);
+    }
+
+    /// Moves to the secondary while the clients stay at the old nodes. A switch back ends the relay.
+    pub(super) fn move_and_return(&mut self) {
+        let (old, new) = (&self.sites[self.primary], &self.sites[self.secondary()]);
+        println!("  {} moves to {}", old.name, new.name);
+        let (relays, target) = (old.clients(&[]), &new.nodes[0].machine);
+        let address = format!("-to=https://{}", target.address);
+        let authority = format!("-to-ca-cert={}", target.dir.join("ca.pem").display());
+        let result = old.json(&["operator", "move", "-yes", &address, &authority]);
+        let mut warnings = result["warnings"].as_array().unwrap().iter();
+        assert!(warnings.all(|it| is_about_auto_unseal(&string(it))), "{result}");
+        self.swap_roles();
+        self.check_answers();
+        for relay in &relays {
+            until(|| Answers::read(relay, &self.sites[self.primary])).expect_as(&self.answers);
+        }
+        self.clients.progress();
+        self.clients.verify(&relays, &self.database);
+
+        self.catch_up();
+        self.switch();
+        // The schedule of the old site has replaced that of the new one.
+        for site in &self.sites {
+            site.insist(&["delete", SCHEDULE]);
+            site.schedule_snapshots();
+        }
     }
 
     /// Kills the primary, promotes the secondary, and brings the former primary back.

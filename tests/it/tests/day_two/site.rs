@@ -1,9 +1,6 @@
 //! A cluster of the drill: its set-up, its keys, and the commands of its operator.
 
-use std::{
-    path::{Path, PathBuf},
-    time::Instant,
-};
+use std::path::{Path, PathBuf};
 
 use client::Client;
 use conformance::Random;
@@ -12,6 +9,7 @@ use tempfile::TempDir;
 use testkit::postgresql;
 
 use super::{
+    in_parallel,
     keys::AutoSeal,
     node::{Node, outcome, string},
     store::Store,
@@ -103,7 +101,7 @@ impl Site {
 
     /// Sets up the first node with further flags.
     fn found(&mut self, flags: &[&str]) {
-        let mut node = self.new_machine();
+        let node = self.new_machine();
         let id = format!("-node-id={}", node.id);
         let seal = self.seal.iter().flat_map(AutoSeal::flags).collect::<Vec<_>>();
         let mut flags = [&["-first", &id], flags].concat();
@@ -118,8 +116,11 @@ impl Site {
             flags.extend(key.iter().chain([&token]).map(String::as_str));
             node.machine.json(&flags);
         }
-        node.enrolled = Instant::now();
         self.nodes.push(node);
+        self.schedule_snapshots();
+    }
+
+    pub(super) fn schedule_snapshots(&self) {
         let folder = format!("path_prefix={}", self.snapshots.path().display());
         self.insist(&["write", SCHEDULE, "interval=1m", &folder]);
     }
@@ -139,24 +140,22 @@ impl Site {
         let seal = self.seal.as_ref().map_or(json!({"kind": "shamir"}), AutoSeal::shared);
         let settings = self.nodes[0].file("shared.json", &json!({ "seal": seal }).to_string());
         self.insist(&["write", "sys/peers/config", &format!("@{settings}")]);
-        let mut node = self.new_machine();
+        let node = self.new_machine();
         let mut flags = vec![self.join_flag(&[]), format!("-node-id={}", node.id)];
         flags.extend(self.key_flag(&node));
         flags.extend(self.seal.as_ref().map(AutoSeal::secret_flag));
         flags.extend(self.store.as_ref().map(Store::flag));
         node.machine.json(&flags.iter().map(String::as_str).collect::<Vec<_>>());
-        node.enrolled = Instant::now();
         self.nodes.push(node);
     }
 
     /// Enrolls a node that keeps its configuration. `flags` are those of `operator peer create`.
-    pub(super) fn enroll_again(&mut self, node: usize, flags: &[&str]) {
+    pub(super) fn enroll_again(&self, node: usize, flags: &[&str]) {
         let (join, key) = (self.join_flag(flags), self.key_flag(&self.nodes[node]));
-        let node = &mut self.nodes[node];
+        let node = &self.nodes[node];
         let mut setup = node.machine.wizard(&["-join-timeout=60s", &join]);
         setup.args(key);
         outcome(setup).unwrap_or_else(|error| panic!("{} does not enroll again: {error}", node.id));
-        node.enrolled = Instant::now();
     }
 
     fn join_flag(&self, flags: &[&str]) -> String {
@@ -166,6 +165,11 @@ impl Site {
 
     fn key_flag(&self, node: &Node) -> Option<String> {
         self.seal.is_none().then(|| format!("-unseal-keys-file={}", node.file("key", &self.key)))
+    }
+
+    /// Reports whether the storage backend has an HA lock, which `operator connectivity` requires.
+    pub(super) fn has_ha_lock(&self) -> bool {
+        self.nodes.len() > 1 || self.store.is_some()
     }
 
     pub(super) fn needs_upgrade(&self) -> bool {
@@ -205,13 +209,17 @@ impl Site {
 
     /// Runs a command against the active node.
     pub(super) fn attempt(&self, arguments: &[&str]) -> Result<String, String> {
-        outcome(self.nodes[self.find_active()?].command(&self.token, arguments))
+        self.attempt_on(self.find_active()?, arguments)
+    }
+
+    pub(super) fn attempt_on(&self, node: usize, arguments: &[&str]) -> Result<String, String> {
+        outcome(self.nodes[node].command(&self.token, arguments))
     }
 
     /// Runs a command that must succeed at the first attempt, and returns its output.
     #[track_caller]
     pub(super) fn run(&self, arguments: &[&str]) -> String {
-        match outcome(self.nodes[self.active()].command(&self.token, arguments)) {
+        match self.attempt_on(self.active(), arguments) {
             Ok(printed) => printed,
             Err(error) => panic!("on {}: {error}", self.name),
         }
@@ -239,7 +247,7 @@ impl Site {
     /// Starts nodes with further flags, and unseals them.
     pub(super) fn start(&self, nodes: &[usize], flags: &[&str]) {
         nodes.iter().for_each(|node| self.nodes[*node].launch(flags));
-        nodes.iter().for_each(|node| self.unseal(*node));
+        in_parallel(nodes, |node| self.unseal(*node));
     }
 
     pub(super) fn unseal(&self, node: usize) {
