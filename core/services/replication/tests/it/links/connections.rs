@@ -28,6 +28,28 @@ async fn a_revocation_closes_only_its_link() {
 }
 
 #[tokio::test]
+async fn the_remaining_members_keep_the_fields_of_a_newer_release() {
+    const KEY: &str = "core/replication/local/dr/members";
+    let a = Site::primary("a", Dr).await;
+    for id in ["b", "c"] {
+        a.token(Dr, id).await;
+    }
+    let read = async || {
+        let value = a.change(async |_, view| view.get(KEY).await).await.unwrap().unwrap();
+        serde_json::from_slice::<serde_json::Value>(&value).unwrap()
+    };
+    let mut record = read().await;
+    for id in ["b", "c"] {
+        record["content"][id]["later"] = id.into();
+    }
+    a.change(async |_, view| view.put(KEY, record.to_string().into())).await.unwrap();
+    a.change(async |links, view| links.revoke(view, Dr, "b").await).await.unwrap();
+    let record = read().await;
+    assert!(record["content"].get("b").is_none());
+    assert_eq!(record["content"]["c"]["later"], "c");
+}
+
+#[tokio::test]
 async fn a_new_token_replaces_the_previous_link_of_its_cluster() {
     let a = Site::primary("a", Dr).await;
     let (mut b, _c) = (a.add("b", Dr).await, a.add("c", Dr).await);
