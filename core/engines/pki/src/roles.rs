@@ -84,7 +84,7 @@ async fn write(_: &Pki, cx: Context<'_>, mut input: Write) -> Result<Reply<Role>
     sdk::check_name("a role name", &input.name)?;
     validation::read_policy_list(&cx.request.data, &mut input.changes)?;
     // A write must be able to replace a corrupt role.
-    let before = ROLES.get(&logical::PeekView(cx.view), &input.name).await.ok().flatten();
+    let before = ROLES.get(cx.view, &input.name).await.ok().flatten();
     save(cx, &input.name, input.changes.apply(None)?, before.map(|it| json!(it))).await
 }
 

@@ -133,7 +133,7 @@ async fn write(_: &Ssh, cx: Context<'_>, mut input: Write) -> Result<Reply> {
         }
     }
     // A write must be able to replace a corrupt role.
-    let before = ROLES.get(&PeekView(cx.view), &input.role).await.ok().flatten();
+    let before = ROLES.get(cx.view, &input.role).await.ok().flatten();
     ROLES.put(cx.view, &input.role, &input.fields)?;
     let (other_fields, why) = match input.fields.is_ca() {
         true if has_default_port => (json!({}), ""),

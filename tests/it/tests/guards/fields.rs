@@ -24,6 +24,8 @@ PUT identity/oidc/key/signing {"algorithm":"ES256"}
 PUT transit/keys/orders {}
 PUT pki/root/generate/internal {"common_name":"a","key_type":"ec","issuer_name":"stale"}
 PUT pki/roles/web {"allowed_domains":"stale"}
+PUT sys/mounts/ssh {"type":"ssh"}
+PUT ssh/roles/otp {"key_type":"otp","default_user":"stale"}
 PUT kv/data/db {"data":{"stale":"a"}}
 PUT kv/metadata/app {"custom_metadata":{"stale":"a"}}
 PUT sys/namespaces/team {"custom_metadata":{"stale":"a"}}
@@ -50,6 +52,8 @@ sys/expire/id/auth/token/ | | PUT auth/token/renew {"token":"t","increment":"3h"
 /keys/orders | /versions/1 | PUT transit/keys/orders/rotate {}
 "default_issuer" | /issuers/0 /keys/0 /urls | PATCH pki/issuer/default {"issuer_name":"new"}
 /role/web | | PATCH pki/roles/web {"allowed_domains":"new"}
+/role/web | | PUT pki/roles/web {}
+/roles/otp | | PUT ssh/roles/otp {"key_type":"otp","default_user":"new"}
 /keys/db | /versions/1 /authors/0 !/data | PUT kv/data/db {"data":{"new":"a"}}
 /keys/db | /versions/2 | PUT kv/destroy/db {"versions":[2]}
 /keys/app | | PATCH kv/metadata/app {"custom_metadata":{"stale":null}}

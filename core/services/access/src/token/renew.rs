@@ -54,6 +54,9 @@ impl Tokens {
         }
         let entry = TokenEntry { expires, renewed: Some(now), ..entry };
         self.replace(view, id, &entry)?;
+        // The token has all known fields of its lease, but only the stored lease has those of a newer
+        // release. The renewal replaces a damaged lease.
+        logical::Error::unless_damaged(view.get(&format!("{}{lease_id}", crate::LEASES)).await)?;
         self.leases.update(view, &lease_id, &lease, &lease.prolonged(ttl, now))?;
         Ok(RenewedToken { entry, ttl, warnings })
     }
