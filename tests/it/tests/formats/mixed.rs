@@ -108,7 +108,7 @@ async fn features_from_before_the_upgrade_raise_the_format() {
 
 #[tokio::test]
 async fn a_store_of_format_3_opens() {
-    let fixture = Fixture::new("XXXXXXXX/versions.tar.gz");
+    let fixture = Fixture::new("87b57190/versions.tar.gz");
     let server = TestServer::with_config(&format!("{SETTINGS}{}", fixture.file_stanza())).await;
     fixture.unseal(&server).await;
     let root = Api::of(server.client(Some(fixture.token("root"))));
