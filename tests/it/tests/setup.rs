@@ -54,7 +54,7 @@ fn a_second_run_changes_nothing_and_starts_a_stopped_server() {
         &["-first", &format!("-address={}", free_address())],
         "-address: this node is already set up",
     );
-    first.refuses(&[&cluster.join_flag()], "as the first node");
+    assert_eq!(first.json(&[&cluster.join_flag()])["state"], "active");
     assert_eq!((first.pid(), first.files()), (pid, files.clone()));
     let token = cluster.keys["root_token"].as_str().unwrap();
     for (path, (content, _)) in &files {

@@ -158,10 +158,8 @@ fn other_role(
 ) -> Outcome<Option<Difference>> {
     let enrolled = wizard.layout.enrollment()?.map(|enrollment| enrollment.cluster_id);
     let (others, fact): (&[&Question], _) = match record.plan.role {
-        // A first node that has lost its enrollment needs a credential for a new one.
-        Role::First if rejoins || record.is_finished && enrolled.is_none() => {
-            (&[JOIN_ADDRESS, WITNESS], FIRST_NODE)
-        }
+        // A finished first node may enroll again, like any member.
+        Role::First if record.is_finished => (&[JOIN_ADDRESS, WITNESS], FIRST_NODE),
         Role::First => (&[JOIN, JOIN_ADDRESS, WITNESS], FIRST_NODE),
         Role::Member => (&[FIRST, WITNESS], "as a node that has joined a cluster"),
         Role::Witness => (&[FIRST, JOIN_ADDRESS], "as a witness"),
