@@ -182,6 +182,10 @@ impl Site {
         });
         require(is_saved, || format!("{} has no recent snapshot", self.name))?;
         let report = self.connectivity()?;
+        let address = format!("https://{}", self.nodes[0].machine.address);
+        let listed = report["nodes"].as_array().into_iter().flatten();
+        let count = listed.filter(|it| it["api_address"] == address).count();
+        assert!(count < 2 || self.needs_upgrade(), "a node is its own standby: {report}");
         let conditions = conditions(&report);
         let is_harmless = |it: &Value| {
             EXPECTED.iter().any(|code| it["code"] == *code)

@@ -148,6 +148,14 @@ impl Node {
 
     /// Adds a standby to the list of nodes after its heartbeat, or updates its entry.
     pub fn record_heartbeat(&self, peer: HaNode) {
+        // After a restart, the stored leader record leads a node to its own address. Its last
+        // heartbeat as a standby can arrive when it is active already.
+        let own = &self.settings.identity;
+        if (&peer.hostname, &peer.api_address, &peer.cluster_address)
+            == (&own.hostname, &own.api_addr, &own.cluster_addr)
+        {
+            return;
+        }
         let key = format!("{} {}", peer.hostname, peer.cluster_address);
         let peer = HaNode { last_echo: Some(self.clock.now()), ..peer };
         let before = self.peers.lock().insert(key, peer.clone());
