@@ -138,7 +138,8 @@ impl Probes {
         }
         let mut outcomes = Vec::new();
         for entry in state.entries.values_mut() {
-            if let (Some(deadline), Verdict::NotChecked(_)) = (deadline, &entry.outcome.verdict)
+            if let Some(deadline) = deadline
+                && (is_fresh || matches!(entry.outcome.verdict, Verdict::NotChecked(_)))
                 && let Ok(Some(ended)) = timeout_at(deadline, entry.task.join_next()).await
             {
                 entry.finish(ended.ok());
@@ -155,12 +156,10 @@ impl Probes {
             let (kind, inputs) = (key.0, Some((fingerprint, now / period_seconds)));
             let entry = state.entries.entry(key).or_insert_with(|| Entry::new(kind));
             entry.poll();
-            // A slow probe would never finish if each demand started it again.
-            let is_demanded = is_fresh && entry.task.is_empty();
-            if is_demanded || entry.started_with.is_some_and(|it| it.0 != fingerprint) {
+            if entry.started_with.is_some_and(|it| it.0 != fingerprint) {
                 *entry = Entry::new(kind);
             } else if is_fresh {
-                entry.outcome.verdict = Verdict::running();
+                entry.demand();
             }
             (entry.outcome.subject, entry.outcome.revision) = (printable(&subject), revision);
             let retries = entry.retry.is_some_and(|it| it.0 <= Instant::now());
@@ -186,6 +185,18 @@ impl Entry {
         let (subject, revision) = (String::new(), String::new());
         let outcome = Outcome { kind, subject, revision, verdict: Verdict::running() };
         Self { outcome, started_with: None, task: JoinSet::new(), retry: None }
+    }
+
+    /// Asks for a new result. A failure counts until then, because a probe that hangs ends only after
+    /// the caller has stopped waiting.
+    fn demand(&mut self) {
+        if !matches!(self.outcome.verdict, Verdict::Fails(_)) {
+            self.outcome.verdict = Verdict::running();
+        }
+        // A slow probe would never finish if each demand started it again.
+        if self.task.is_empty() {
+            (self.started_with, self.retry) = (None, None);
+        }
     }
 
     fn poll(&mut self) {
@@ -224,4 +235,20 @@ impl Verdict {
 
 fn printable(text: &str) -> String {
     text.chars().take(TEXT_CHARS_MAX).map(|it| if it.is_control() { ' ' } else { it }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Entry, Verdict};
+
+    #[test]
+    fn a_demand_outdates_a_success_and_keeps_a_failure() {
+        let failure = Verdict::Fails("no answer".to_owned());
+        for (before, after) in [(Verdict::Works, Verdict::running()), (failure.clone(), failure)] {
+            let mut entry = Entry { started_with: Some((1, 1)), ..Entry::new("plugin") };
+            entry.finish(Some(before));
+            entry.demand();
+            assert_eq!((entry.outcome.verdict, entry.started_with), (after, None));
+        }
+    }
 }
