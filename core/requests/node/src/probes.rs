@@ -8,7 +8,7 @@ mod scan;
 mod view;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -25,7 +25,7 @@ use tokio::{
     time::{Instant, timeout, timeout_at},
 };
 
-use crate::Node;
+use crate::{Node, active::Active};
 
 /// Time for which a call waits for its probes. Slower ones continue.
 const WAIT_MAX: Duration = Duration::from_secs(10);
@@ -169,6 +169,26 @@ impl Probes {
                 entry.started_with = inputs;
             }
         }
+    }
+}
+
+/// Counts the plugins that run on the active node as working. A process outlives the loss of its file,
+/// but a successor must start a new one.
+pub(crate) fn accept_running_plugins(active: &Active, outcomes: &mut [Outcome]) {
+    if !outcomes.iter().any(|it| it.kind == "plugin" && matches!(it.verdict, Verdict::Fails(_))) {
+        return;
+    }
+    let mut running = BTreeSet::new();
+    for owner in active.namespaces.loaded() {
+        let (routes, is_root) = (owner.mounts.routes(), owner.namespace.is_root());
+        for state in routes.all().iter().flat_map(|mount| mount.backend.plugin_states()) {
+            if state.processes > 0 && state.problem.is_none() {
+                running.insert(scan::plugin_revision(&state.plugin, is_root));
+            }
+        }
+    }
+    for outcome in outcomes.iter_mut().filter(|it| running.contains(&it.revision)) {
+        outcome.verdict = Verdict::Works;
     }
 }
 

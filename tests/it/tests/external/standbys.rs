@@ -6,7 +6,7 @@ use client::{ApiRequest, Client};
 use serde_json::json;
 use testkit::poll::retry_async;
 
-use super::{PROBE, program, stanza};
+use super::{PROBE, mount, process_of, program, stanza};
 use crate::cluster::{nodes::Cluster, raft::RaftSettings};
 
 /// Waits until the standby has a state, and its readiness contains a text.
@@ -59,4 +59,22 @@ async fn a_standby_starts_the_plugins_of_all_namespaces_and_tries_its_audit_devi
         fs::create_dir(path("own/log")).map_err(|it| it.to_string())
     });
     until_reported(root, "not-ready", "own/log").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_running_plugin_whose_file_all_nodes_have_lost_is_a_problem_of_voters() {
+    let folder = tempfile::tempdir().unwrap();
+    let (original, copy) = (program(PROBE).0, folder.path().join("copy"));
+    fs::copy(&original, &copy).unwrap();
+    let stanzas = stanza("secret", "probe", PROBE, "");
+    let stanzas = stanzas.replace(original.to_str().unwrap(), copy.to_str().unwrap());
+    let settings = RaftSettings { stanzas: &stanzas, ..RaftSettings::steady(2) };
+    let cluster = Cluster::start_raft_with(&settings).await;
+    let active = cluster.active().await;
+    let root = &cluster[active].root;
+    mount(root, "probe").await;
+    let process = process_of(root, "probe").await;
+    fs::remove_file(copy).unwrap();
+    until_reported(root, "not-ready", "probe of the mount probe/").await;
+    assert_eq!(process_of(root, "probe").await, process);
 }

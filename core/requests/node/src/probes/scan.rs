@@ -193,7 +193,7 @@ impl Scan<'_> {
         is_in_root: bool,
     ) -> Result<()> {
         let name = format!("{} {}", plugin.name, plugin.version);
-        let key = ("plugin", digest(&format!("{} {name} {is_in_root}", plugin.kind.name())));
+        let key = ("plugin", plugin_revision(&plugin, is_in_root));
         if !self.takes(&key, PROBES_MAX) {
             return Ok(());
         }
@@ -258,6 +258,11 @@ impl Scan<'_> {
         let revision = key.1.clone();
         self.found.insert(key, Probe { subject, revision, fingerprint, period_seconds, check });
     }
+}
+
+/// Returns the revision of the probe that covers a plugin in the root namespace, or in the others.
+pub(super) fn plugin_revision(plugin: &PluginId, is_in_root: bool) -> String {
+    digest(&format!("{} {} {} {is_in_root}", plugin.kind.name(), plugin.name, plugin.version))
 }
 
 /// Looks a plugin up as its mount would. Also returns the fingerprint of its program.

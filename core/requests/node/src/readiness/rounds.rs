@@ -25,7 +25,7 @@ use tokio::{
 use crate::{
     Node,
     active::Active,
-    probes::{Outcome, Probes, Verdict},
+    probes::{Outcome, Probes, Verdict, accept_running_plugins},
 };
 
 /// Time between two looks for a due round. A look uses only the memory.
@@ -177,7 +177,13 @@ impl Node {
             probes.outdate();
         }
         let before = self.rounds.results();
-        let outcomes = Box::pin(probes.run(self, &unsealed.barrier, depth == Depth::Fresh)).await;
+        let mut outcomes =
+            Box::pin(probes.run(self, &unsealed.barrier, depth == Depth::Fresh)).await;
+        if let (Some(active), Ok(outcomes)) = (active, &mut outcomes)
+            && active.roles.owns_shared_data()
+        {
+            accept_running_plugins(active, outcomes);
+        }
         let default_issuer = match active {
             Some(active) if depth > Depth::Routine => Box::pin(default_issuer(active)).await,
             _ => before.default_issuer.clone(),
