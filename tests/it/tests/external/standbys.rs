@@ -69,7 +69,7 @@ async fn a_running_plugin_whose_file_all_nodes_have_lost_is_a_problem_of_voters(
     let stanzas = stanza("secret", "probe", PROBE, "");
     let stanzas = stanzas.replace(original.to_str().unwrap(), copy.to_str().unwrap());
     let settings = RaftSettings { stanzas: &stanzas, ..RaftSettings::steady(2) };
-    let cluster = Cluster::start_raft_with(&settings).await;
+    let mut cluster = Cluster::start_raft_with(&settings).await;
     let active = cluster.active().await;
     let root = &cluster[active].root;
     mount(root, "probe").await;
@@ -77,4 +77,20 @@ async fn a_running_plugin_whose_file_all_nodes_have_lost_is_a_problem_of_voters(
     fs::remove_file(copy).unwrap();
     until_reported(root, "not-ready", "probe of the mount probe/").await;
     assert_eq!(process_of(root, "probe").await, process);
+
+    // The probes of a non-voter and a minor setting cause only warnings.
+    let standby = 1 - active;
+    cluster.change_member("demote", standby).await;
+    let server = &cluster[standby].server;
+    let config = fs::read_to_string(server.config()).unwrap();
+    fs::write(server.config(), config + "\nenable_response_header_hostname = true\n").unwrap();
+    cluster.kill(standby);
+    cluster.restart(standby).await;
+    let request = ApiRequest::get("sys/ha-status/connectivity");
+    let texts = ["\"connected\":true", "standby-differs", "header_hostname", "the mount probe/"];
+    retry_async(async || {
+        let text = cluster[active].root.send(&request).await.map_err(|it| it.to_string())?.text;
+        if texts.iter().all(|it| text.contains(it)) { Ok(()) } else { Err(text) }
+    })
+    .await;
 }

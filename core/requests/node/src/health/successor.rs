@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use audit::Broker;
-use sys::{Condition, Fault, HaNode};
+use sys::{Condition, Fault};
 use tokio::time::Instant;
 
 use crate::{Node, active::served_view, node::state::State};
@@ -65,15 +65,10 @@ impl Node {
 
     /// Steps down if a standby could serve, unless this node has done so recently.
     pub(super) fn make_way(&self) {
-        let members = self.members.load();
-        let is_voter = |standby: &HaNode| {
-            let address = standby.cluster_address.trim_start_matches("https://");
-            members.is_empty() || members.iter().any(|it| it.voter && it.node.address == address)
-        };
         let is_unfit = |it: &Condition| it.disables_node() || it.is(Fault::AUDIT_DEVICE);
         let has_successor = self.cluster_nodes().iter().any(|standby| {
             self.has_fresh_heartbeat(standby)
-                && is_voter(standby)
+                && self.may_become_active(standby)
                 && !standby.conditions.iter().any(is_unfit)
         });
         if has_successor {

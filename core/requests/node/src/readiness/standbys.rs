@@ -18,6 +18,13 @@ impl Node {
         self.peers.lock().values().filter(|it| self.has_fresh_heartbeat(it)).cloned().collect()
     }
 
+    /// Reports whether a standby is a voter, or the storage backend has no voters.
+    pub(crate) fn may_become_active(&self, standby: &HaNode) -> bool {
+        let members = self.members.load();
+        let address = standby.cluster_address.trim_start_matches("https://");
+        members.is_empty() || members.iter().any(|it| it.voter && it.node.address == address)
+    }
+
     /// Compares a standby with this active node.
     pub(crate) fn readiness_of(&self, standby: &HaNode) -> Readiness {
         let mut readiness = self.compare_profiles(standby);
@@ -49,7 +56,9 @@ impl Node {
         for standby in self.current_standbys() {
             let Readiness { state, differences, .. } = self.readiness_of(&standby);
             let fault = match state {
-                ReadinessState::NotReady => Fault::STANDBY_NOT_READY,
+                ReadinessState::NotReady if self.may_become_active(&standby) => {
+                    Fault::STANDBY_NOT_READY
+                }
                 _ => Fault::STANDBY_DIFFERS,
             };
             let subject = format!("Standby {}", standby.api_address);

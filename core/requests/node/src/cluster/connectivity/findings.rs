@@ -6,7 +6,7 @@ use jiff::SignedDuration;
 use logical::duration;
 use sys::{Condition, Fault, HaNode, NodeConnection, Severity};
 
-use crate::Node;
+use crate::{Node, Profile};
 
 /// Largest difference of two clocks that is not a problem. The round trip is added to it.
 const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(5);
@@ -88,9 +88,18 @@ impl Node {
             return tested.mark_disconnected();
         };
         let readiness = self.readiness_of(heartbeat);
+        let essential = self.settings_for_older_releases(&Profile::default());
         for difference in &readiness.differences {
-            // The addresses of the nodes must differ, so the node itself has no problem.
-            if difference.kind == "issuer" {
+            let is_warning = match difference.kind.as_str() {
+                // The addresses of the nodes must differ, so the node itself has no problem.
+                "issuer" => true,
+                // Scripts change the other settings node by node, and run this test in between.
+                "setting" => !essential.contains_key(&difference.subject),
+                "seal" | "audit-stanza" | "outage" => false,
+                // A non-voter cannot become active, so it needs no plugins and databases.
+                _ => tested.voter == Some(false),
+            };
+            if is_warning {
                 tested.conditions.push(Fault::STANDBY_DIFFERS.because(&difference.message));
             } else {
                 tested.fail(&difference.message);
