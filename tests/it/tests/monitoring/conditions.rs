@@ -31,8 +31,11 @@ async fn reports(server: &TestServer, status: u16, problems: &[&str]) {
 fn set_audit_broken(server: &TestServer, is_broken: bool) {
     let folder = server.folder().join("logs");
     if is_broken {
-        fs::remove_dir_all(&folder).unwrap();
-        symlink("/dev/null", &folder).unwrap();
+        // A probe may create the folder again between these two calls.
+        testkit::poll::retry(|| {
+            let _ = fs::remove_dir_all(&folder);
+            symlink("/dev/null", &folder).map_err(|it| it.to_string())
+        });
     } else {
         fs::remove_file(&folder).unwrap();
     }

@@ -87,15 +87,18 @@ async fn a_relay_reports_an_outage_of_the_new_cluster() {
     };
     assert!(!has_outage().await);
 
-    fs::remove_dir_all(&logs).unwrap();
-    fs::write(&logs, "").unwrap();
+    // A probe may create the folder again between these two calls.
+    testkit::poll::retry(|| {
+        let _ = fs::remove_dir_all(&logs);
+        fs::write(&logs, "").map_err(|it| it.to_string())
+    });
     let start = Instant::now();
     while !has_outage().await {
         read_config(&old, ORIGIN);
         old.pause(start, "the old cluster reports no outage").await;
     }
     fs::remove_file(&logs).unwrap();
-    fs::create_dir(&logs).unwrap();
+    fs::create_dir_all(&logs).unwrap();
     while has_outage().await {
         old.pause(start, "the outage does not end").await;
     }
