@@ -51,7 +51,7 @@ impl File {
     /// milliseconds.
     pub fn gzip(&self) -> Option<&[u8]> {
         let compress = || {
-            let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+            let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
             encoder.write_all(&self.content).and_then(|()| encoder.finish()).ok()
         };
         self.gzip.get_or_init(compress).as_deref()
