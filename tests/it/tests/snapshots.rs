@@ -23,7 +23,12 @@ const FILE: &str = "storage \"file\" {\n path = \"{folder}/data\"\n}\n";
 const RAFT: &str = "storage \"raft\" {\n path = \"{folder}/data\"\n}\n";
 
 /// Returns `operator snapshot` with these arguments, for a server.
-fn command(server: &TestServer, token: &str, arguments: &[&str], file: &Path) -> Command {
+pub(crate) fn command(
+    server: &TestServer,
+    token: &str,
+    arguments: &[&str],
+    file: &Path,
+) -> Command {
     let mut command = Command::new(binary());
     command.env_clear().env("HOME", server.folder()).env("STRONGROOM_ADDR", server.url());
     command.env("STRONGROOM_TOKEN", token).args(["operator", "snapshot"]).args(arguments).arg(file);

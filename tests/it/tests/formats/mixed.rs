@@ -106,6 +106,40 @@ async fn features_from_before_the_upgrade_raise_the_format() {
     }
 }
 
+/// Starts a server on a store that an earlier release has written.
+async fn upgraded(fixture: &Fixture) -> (TestServer, Api) {
+    let config = format!("raw_storage_endpoint = true\n{}", fixture.file_stanza());
+    let server = TestServer::with_config(&config).await;
+    fixture.unseal(&server).await;
+    let root = Api::of(server.client(Some(fixture.token("root"))));
+    (server, root)
+}
+
+async fn has_format_3(root: &Api) -> bool {
+    root.read("sys/raw/core/cluster/local/info").await.to_string().contains("a newer release")
+}
+
+#[tokio::test]
+async fn only_a_recovery_that_finds_data_raises_the_format() {
+    let fixture = Fixture::new("c139d89b/mfa.tar.gz");
+    let (server, root) = upgraded(&fixture).await;
+    let (token, file) = (fixture.token("root"), fixture.path("b.snap"));
+    root.mount("app", "kv").await;
+    root.write("app/a", json!({"b": "c"})).await;
+    crate::snapshots::run(&server, token, &["save"], &file);
+    for (flags, expected, raises) in [
+        (["-kv=app/a", "-overwrite=false"], "exists, so nothing was changed", false),
+        (["-kv=app/b", "-overwrite"], "has no secret", false),
+        (["-kv=app/a", "-overwrite"], "Overwriting discards", true),
+    ] {
+        let arguments = ["recover", flags[0], flags[1]];
+        let output = crate::snapshots::command(&server, token, &arguments, &file).output().unwrap();
+        let text = String::from_utf8_lossy(&output.stderr);
+        assert!(text.contains(expected), "{text}");
+        assert_eq!(has_format_3(&root).await, raises, "{text}");
+    }
+}
+
 #[tokio::test]
 async fn a_store_of_format_3_opens() {
     let fixture = Fixture::new("87b57190/versions.tar.gz");

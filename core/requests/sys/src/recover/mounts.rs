@@ -70,7 +70,7 @@ async fn stage(recovery: &Recovery<'_>, path: &str) -> Result<Staged> {
             record.plugin_uuid = record.uuid.clone();
         }
     }
-    let mut stage = Stage::create(recovery, &record).await?;
+    let mut stage = Stage::create(recovery, &record)?;
     copy(&source, &record, &mut stage).await?;
     let record = MountRecord { uuid: stage.uuid.clone(), former_paths: Vec::new(), ..record };
     Ok(Staged { record, _stage: stage })

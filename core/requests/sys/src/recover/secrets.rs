@@ -99,7 +99,7 @@ async fn stage(recovery: &Recovery<'_>, target: Location) -> Result<Staged> {
             live.path
         )));
     }
-    let stage = Stage::create(recovery, live).await?;
+    let stage = Stage::create(recovery, live)?;
     let rules = recovery.permissions.acl.resultant();
     let mut staged = Staged { target, stage, output: Output::default(), rules };
     let (prefix, mut entries) = (data_prefix(MountClass::Secret, &saved.uuid), source.entries());

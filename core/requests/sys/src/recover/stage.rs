@@ -24,13 +24,15 @@ pub(super) struct Stage {
     batch: Option<Transaction>,
     writes: usize,
     bytes: usize,
+    /// Whether the staging mount is committed. That raises the data format, so it waits for an entry.
+    is_stored: bool,
 }
 
 impl Stage {
     /// Creates a staging mount for data of the mount `target`.
-    pub(super) async fn create(recovery: &Recovery<'_>, target: &MountRecord) -> Result<Self> {
+    pub(super) fn create(recovery: &Recovery<'_>, target: &MountRecord) -> Result<Self> {
         let (host, record) = (recovery.host(target.local)?, target.staging());
-        let mut stage = Self {
+        let stage = Self {
             batch: (!recovery.input.dry_run).then(|| host.begin()),
             host,
             uuid: record.uuid.clone(),
@@ -38,12 +40,12 @@ impl Stage {
             namespace_prefix: recovery.sys.namespace.storage_prefix(),
             writes: 0,
             bytes: 0,
+            is_stored: false,
         };
         stage.host.pause_tasks(&stage.prefix, true);
         if let Some(batch) = &stage.batch {
             staging::create(&stage.view(batch), &record)?;
         }
-        stage.flush().await?;
         Ok(stage)
     }
 
@@ -61,7 +63,7 @@ impl Stage {
                 || self.bytes + bytes > BATCH_BYTES_MAX
                 || bytes > batch.value_room()
         };
-        if self.batch.as_ref().is_some_and(is_full) {
+        if !self.is_stored || self.batch.as_ref().is_some_and(is_full) {
             self.flush().await?;
         }
         if let Some(batch) = &self.batch {
@@ -81,7 +83,7 @@ impl Stage {
     pub(super) async fn flush(&mut self) -> Result<()> {
         let Some(batch) = &mut self.batch else { return Ok(()) };
         let batch = std::mem::replace(batch, self.host.begin());
-        (self.writes, self.bytes) = (0, 0);
+        (self.writes, self.bytes, self.is_stored) = (0, 0, true);
         let text = "nothing was recovered";
         self.host.commit(batch).await.map_err(|error| match error.code {
             // Only the fate of staged data is unknown. A conflict must not repeat the handler,
