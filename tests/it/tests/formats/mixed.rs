@@ -141,6 +141,14 @@ async fn only_a_recovery_that_finds_data_raises_the_format() {
 }
 
 #[tokio::test]
+async fn an_upgrade_does_not_lock_out_the_build_that_has_recovered_a_mount() {
+    let fixture = Fixture::new("0c5e29fc/recovery.tar.gz");
+    let (_server, root) = upgraded(&fixture).await;
+    assert!(root.read("sys/hold").await.to_string().contains("db/ was recovered"));
+    assert!(!has_format_3(&root).await);
+}
+
+#[tokio::test]
 async fn a_store_of_format_3_opens() {
     let fixture = Fixture::new("87b57190/versions.tar.gz");
     let server = TestServer::with_config(&format!("{SETTINGS}{}", fixture.file_stanza())).await;

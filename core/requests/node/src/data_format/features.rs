@@ -102,9 +102,10 @@ impl EngineFeature {
     }
 }
 
-/// Returns the newest feature that the record of a mount uses.
-pub(super) fn of_mount(record: &MountRecord) -> Option<&'static Feature> {
-    let used = MOUNT_FEATURES.iter().filter(|it| (it.is_used)(record));
+/// Returns the newest feature that the record of a mount uses, up to the format `newest`.
+pub(super) fn of_mount(record: &MountRecord, newest: u32) -> Option<&'static Feature> {
+    let used =
+        MOUNT_FEATURES.iter().filter(|it| it.feature.format <= newest && (it.is_used)(record));
     used.map(|it| &it.feature).max_by_key(|it| it.format)
 }
 
@@ -113,7 +114,7 @@ pub(super) fn uses(transaction: &Transaction, format: u32) -> Vec<Use> {
     transaction.filter_puts(|key, value| {
         if keys::mount_record(key).is_some() {
             let record: MountRecord = serde_json::from_slice(value).ok()?;
-            return of_mount(&record).filter(|it| it.format > format).map(Use::Mount);
+            return of_mount(&record, u32::MAX).filter(|it| it.format > format).map(Use::Mount);
         }
         let (namespace, inner) = Namespace::split_key(key);
         let (uuid, path) = inner.strip_prefix(MountClass::Secret.data())?.split_once('/')?;

@@ -13,7 +13,8 @@ use crate::{
     background::workers::StepResult,
 };
 
-/// The newest format that a release has written without recording it.
+/// The newest format that the search adopts. Some builds recover mounts without recording format 3.
+/// That format would lock them out in the middle of their rolling upgrade.
 pub(super) const UNRECORDED_MAX: u32 = 2;
 
 /// Searches the root namespace, whose mounts are in memory, before the node serves requests.
@@ -73,7 +74,7 @@ async fn in_storage(barrier: &Barrier, with_root: bool) -> Result<Option<&'stati
 }
 
 async fn in_mount(view: &dyn View, record: &MountRecord) -> Result<Option<&'static Feature>> {
-    if let Some(feature) = features::of_mount(record) {
+    if let Some(feature) = features::of_mount(record, UNRECORDED_MAX) {
         return Ok(Some(feature));
     }
     for known in &ENGINE_FEATURES {
