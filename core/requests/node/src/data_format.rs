@@ -41,6 +41,8 @@ const POLL_PERIOD: Duration = Duration::from_millis(100);
 #[derive(Default)]
 pub(crate) struct DataFormat {
     stored: Arc<AtomicU32>,
+    /// The newest format that the first release of this cluster supports.
+    of_creator: AtomicU32,
     /// Held while a commit raises the format.
     raising: tokio::sync::Mutex<()>,
     /// Start of the activation, and the storage backend, which may know further nodes.
@@ -51,6 +53,19 @@ impl DataFormat {
     pub(crate) fn get(&self) -> u32 {
         self.stored.load(Ordering::SeqCst)
     }
+
+    /// Returns a warning if the format has risen above `before`, and if that may lock out a release
+    /// that has served this cluster.
+    pub(crate) fn warning_since(&self, before: u32) -> Option<String> {
+        let format = self.get();
+        (format > before && format > self.of_creator.load(Ordering::SeqCst)).then(|| {
+            format!(
+                "The first use of a newer feature has raised the data format to {format}. To roll \
+                 back to a release without this format, first run \"strongroom operator snapshot \
+                 restore\" with an earlier snapshot."
+            )
+        })
+    }
 }
 
 impl Active {
@@ -58,6 +73,8 @@ impl Active {
     pub(crate) async fn load_format(&self, storage: &Arc<dyn Storage>) -> Result<()> {
         let format = cluster_record::stored_format(&self.barrier).await?;
         self.format.stored.store(format, Ordering::SeqCst);
+        let of_creator = cluster_record::creator_format(&self.barrier).await?;
+        self.format.of_creator.store(of_creator, Ordering::SeqCst);
         self.format.start.get_or_init(|| (Instant::now(), Arc::clone(storage)));
         self.links.require_format(format);
         if self.claim.is_none() {

@@ -137,6 +137,7 @@ async fn only_a_recovery_that_finds_data_raises_the_format() {
         let text = String::from_utf8_lossy(&output.stderr);
         assert!(text.contains(expected), "{text}");
         assert_eq!(has_format_3(&root).await, raises, "{text}");
+        assert_eq!(text.contains("raised the data format"), raises, "{text}");
     }
 }
 
@@ -146,6 +147,21 @@ async fn an_upgrade_does_not_lock_out_the_build_that_has_recovered_a_mount() {
     let (_server, root) = upgraded(&fixture).await;
     assert!(root.read("sys/hold").await.to_string().contains("db/ was recovered"));
     assert!(!has_format_3(&root).await);
+}
+
+#[tokio::test]
+async fn only_the_first_use_in_an_upgraded_cluster_warns() {
+    let fixture = Fixture::new("c139d89b/mfa.tar.gz");
+    let (_server, old) = upgraded(&fixture).await;
+    let (_other, new, _) = TestServer::unsealed(crate::support::INMEM).await;
+    for (root, is_upgraded) in [(old, true), (Api::of(new), false)] {
+        root.mount("ssh", "ssh").await;
+        for warns in [is_upgraded, false] {
+            let reply = root.call(&format!("POST {ROLE}"), role()).await;
+            assert_eq!(reply.status, 204, "{}", reply.text);
+            assert_eq!(reply.notice().is_some_and(|it| it.contains("data format to 3")), warns);
+        }
+    }
 }
 
 #[tokio::test]

@@ -27,6 +27,9 @@ struct ClusterRecord {
     id: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     data_format: Option<u32>,
+    /// The newest format of the release that has created or imported the cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    creator_format: Option<u32>,
 }
 
 /// Reads the cluster name and ID. Returns `None` if no node was active yet.
@@ -62,7 +65,8 @@ pub(crate) async fn open(
         Some((record, _)) => record,
         None => {
             let name = settings.cluster_name.clone().unwrap_or_else(generated);
-            ClusterRecord { name, id: crypto::random::uuid(), data_format: None }
+            let creator_format = Some(DATA_FORMAT);
+            ClusterRecord { name, id: crypto::random::uuid(), data_format: None, creator_format }
         }
     };
     record.write(view, is_secondary)?;
@@ -73,6 +77,20 @@ pub(crate) async fn open(
 pub(crate) async fn stored_format(barrier: &Barrier) -> Result<u32> {
     let stored = barrier.get(CLUSTER).await.map_err(translate)?;
     stored.map_or(Ok(FIRST_FORMAT), |value| Ok(parse(&value)?.0.format()))
+}
+
+/// Reads the newest format that the first release of this cluster is known to support.
+pub(crate) async fn creator_format(barrier: &Barrier) -> Result<u32> {
+    let stored = barrier.get(CLUSTER).await.map_err(translate)?;
+    let record = stored.map(|value| parse(&value)).transpose()?;
+    Ok(record.and_then(|(record, _)| record.creator_format).unwrap_or(FIRST_FORMAT))
+}
+
+/// Records that this release has created the cluster.
+pub(crate) async fn mark_created(view: &dyn View) -> Result<()> {
+    let Some(value) = view.get(CLUSTER).await? else { return Ok(()) };
+    let (record, is_secondary) = parse(&value)?;
+    ClusterRecord { creator_format: Some(DATA_FORMAT), ..record }.write(view, is_secondary)
 }
 
 /// Returns the data format in an encrypted record, if the barrier can decrypt it.

@@ -44,9 +44,11 @@ pub(crate) async fn run(active: Arc<Active>) -> Result<StepResult> {
 
 /// Records the format of imported data, before any server opens it.
 pub(crate) async fn record_imported(barrier: &Barrier) -> Result<()> {
-    let Some(feature) = in_storage(barrier, true).await? else { return Ok(()) };
     let transaction = barrier.begin();
-    cluster_record::raise_format(&transaction, feature.format).await?;
+    cluster_record::mark_created(&TransactionView(&transaction)).await?;
+    if let Some(feature) = in_storage(barrier, true).await? {
+        cluster_record::raise_format(&transaction, feature.format).await?;
+    }
     transaction.commit().await.map_err(translate)
 }
 

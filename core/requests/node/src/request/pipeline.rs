@@ -64,7 +64,7 @@ pub(super) async fn serve_from(
     let _in_flight = active.metrics.begin();
     // Policies, audit devices and the engine each process all data of the request.
     budget::spend(budget::of_data(&request.data)).await;
-    let (mut audited, mut committed) = (None, false);
+    let (mut audited, mut committed, format) = (None, false, active.format.get());
     let result = run_with_retries(active, &received, &mut audited, &mut committed).await;
     let mut result = if committed { result } else { active.confirm(result).await };
     if let (Some(audited), Ok(first)) = (&audited, &mut result)
@@ -78,6 +78,11 @@ pub(super) async fn serve_from(
     {
         let done = Box::pin(revocation::finish(active, &received.namespace, memo, response)).await;
         result = done.and(result);
+    }
+    if committed
+        && let (Ok(response), Some(text)) = (&mut result, active.format.warning_since(format))
+    {
+        response.add_notice(&text);
     }
     let result = Replica(active).complete(audited.as_ref(), result, &mut committed).await;
     match audited {
