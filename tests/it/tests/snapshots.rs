@@ -104,6 +104,7 @@ async fn a_test_copy_saves_no_automatic_snapshots_until_its_release() {
     assert!(String::from_utf8(refused.unwrap().stderr).unwrap().contains("needs -force"));
     run(&lab, &own.root_token, &["restore", "-force", "-test-copy"], &file);
     lab.unseal(&keys).await;
+    lab.logged("the data format is now 2, because a held copy").await;
     let hold = |verb| {
         let mut command = Command::new(binary());
         command.env_clear().env("HOME", lab.folder()).env("STRONGROOM_ADDR", lab.url());
