@@ -18,6 +18,7 @@ use crate::{
 pub(crate) mod compiled;
 mod foreign;
 pub(crate) mod record;
+mod sample;
 
 /// Storage folder that holds each policy under its name.
 const FOLDER: &str = "sys/policy/";
@@ -212,13 +213,6 @@ impl Policies {
         names.retain(|name| name != RESPONSE_WRAPPING);
         names.sort();
         names.push(ROOT.to_owned());
-        Ok(names)
-    }
-
-    /// Returns the names of at most `limit` stored policies, without that of wrapping tokens.
-    pub async fn first_names(&self, view: &dyn View, limit: usize) -> Result<Vec<String>> {
-        let mut names = Walk::new(view, FOLDER).take(limit).await?;
-        names.retain(|name| name != RESPONSE_WRAPPING);
         Ok(names)
     }
 

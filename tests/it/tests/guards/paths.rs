@@ -99,6 +99,20 @@ async fn a_policy_write_shows_a_grant_of_another_policy_that_outranks_a_deny() {
 }
 
 #[tokio::test]
+async fn a_grant_is_compared_with_the_current_denies_that_concern_other_policies() {
+    let (_server, root) = TestServer::dev().await;
+    assert_eq!(policy(&root, "audit", "kv/* !kv/+/db").await, "");
+    assert_eq!(policy(&root, "shop", "kv/shop/*").await, "");
+    assert_has(&policy(&root, "audit", "kv/* !kv/+/db").await, &["kv/shop/db"]);
+    for _ in 0..2 {
+        policy(&root, "audit", "!kv/+/db").await;
+        assert_has(&policy(&root, "shop", "kv/shop/*").await, &["kv/shop/db"]);
+        root.send(&ApiRequest::delete("sys/policies/acl/audit")).await.unwrap().check().unwrap();
+        assert_eq!(policy(&root, "shop", "kv/shop/*").await, "");
+    }
+}
+
+#[tokio::test]
 async fn a_kv_upgrade_names_the_rules_that_stop_applying() {
     let (server, root) = TestServer::dev().await;
     let admin = token(&root, "root").await;

@@ -1,10 +1,13 @@
 //! Warns when a grant allows a path that a `deny` rule seems to cover.
 //!
 //! A new policy is judged alone, and then paired with each other one. No index shows which policies
-//! share a token, because a token collects them from its role, its entity and its groups.
+//! share a token, because a token collects them from its role, its entity and its groups. So a
+//! new grant is compared only with the denials that are evidently meant for other policies.
 
 use std::{sync::Arc, time::Instant};
 
+use access::PolicyRecord;
+use jiff::Timestamp;
 use logical::{PeekView, budget};
 use policy::{Acl, Policy, Rule};
 use sdk::{Context, Result};
@@ -23,9 +26,8 @@ const NAMESPACES_MAX: usize = 32;
 const PATTERN_BYTES_MAX: usize = 512;
 /// Maximum number of example paths for one denial. Each is compared with all exceptions.
 const EXAMPLES_MAX: usize = 128;
-/// Maximum number of policies that a write reads, and their total size.
-const OTHERS_MAX: usize = 256;
-const OTHERS_BYTES_MAX: usize = 1 << 20;
+/// Maximum number of other policies that a write compiles, because their patterns overlap.
+const PAIRS_MAX: usize = 16;
 /// The paths that each namespace has.
 const BUILT_IN: [&str; 3] = ["sys/", "auth/", "identity/"];
 
@@ -35,6 +37,8 @@ type Compiled = (Arc<Policy>, Acl);
 /// The state of the search for paths that escape a denial.
 struct EscapeSearch {
     start: Instant,
+    /// Name of the policy that the request has written.
+    written: String,
     /// The descendant namespaces, once a comparison has needed them.
     namespaces: Option<Vec<String>>,
     warnings: Vec<String>,
@@ -42,7 +46,12 @@ struct EscapeSearch {
 
 /// Returns the warnings for a policy that the request has just written.
 pub(crate) async fn warnings(sys: &Services, cx: &Context<'_>, name: &str) -> Result<Vec<String>> {
-    let mut search = EscapeSearch { start: Instant::now(), namespaces: None, warnings: Vec::new() };
+    let mut search = EscapeSearch {
+        start: Instant::now(),
+        written: name.to_owned(),
+        namespaces: None,
+        warnings: Vec::new(),
+    };
     let record = sys.policies.get(cx.view, name, cx.now).await?;
     let Some(own) = record.and_then(|it| compile(&it, cx.now)) else { return Ok(Vec::new()) };
     search.compare(sys, cx, &own, None).await?;
@@ -65,24 +74,53 @@ impl EscapeSearch {
     ) -> Result<()> {
         let permissions = Permissions::of_caller(sys, cx).await?;
         let shows = permissions.require_list(&policy_path(""))?;
-        let (view, mut bytes) = (PeekView(cx.view), 0);
-        let has_denials = own.0.rules.iter().any(is_escapable);
-        for name in sys.policies.first_names(&view, OTHERS_MAX).await? {
-            if self.is_finished() || bytes > OTHERS_BYTES_MAX {
+        let (view, deadline, mut pairs) = (PeekView(cx.view), self.start + TIME_MAX / 2, 0);
+        for sampled in sys.policies.sample(&view, &own.0.name, cx.now, deadline, parse).await? {
+            if self.is_finished() || pairs == PAIRS_MAX {
                 break;
             }
-            let Ok(Some(record)) = sys.policies.get(&view, &name, cx.now).await else { continue };
-            bytes += record.text.len();
-            let is_paired = name != own.0.name
-                && (has_denials || record.text.contains("deny"))
-                && shows(&name)
-                && permissions.may_read(&policy_path(&name));
-            if is_paired && let Some(other) = compile(&record, cx.now) {
+            let name = &sampled.name;
+            let is_paired = (self.may_escape(&own.0, &sampled).await
+                || self.may_escape(&sampled, &own.0).await)
+                && shows(name)
+                && permissions.may_read(&policy_path(name));
+            if !is_paired {
+                continue;
+            }
+            pairs += 1;
+            let record = sys.policies.get(&view, name, cx.now).await?;
+            if let Some(other) = record.and_then(|it| compile(&it, cx.now)) {
                 self.compare(sys, cx, own, Some(&other.0)).await?;
                 self.compare(sys, cx, &other, Some(&own.0)).await?;
             }
         }
         Ok(())
+    }
+
+    /// Reports whether the patterns of two policies justify a comparison.
+    async fn may_escape(&self, denying: &Policy, granting: &Policy) -> bool {
+        budget::spend(denying.rules.len() / 16).await;
+        for denial in rules(denying, is_escapable) {
+            if self.is_finished() {
+                break;
+            }
+            budget::spend(granting.rules.len()).await;
+            let may_win = rules(granting, is_grant)
+                .iter()
+                .any(|it| crosses(it, denial) || (is_unanchored(it) && is_built_in(denial)));
+            if may_win && self.concerns_others(denying, denial) {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Reports whether a denial is compared with the grants of other policies. A stored denial that
+    /// narrows a grant of its own policy gives no sign that a token combines the two policies.
+    fn concerns_others(&self, policy: &Policy, denial: &Rule) -> bool {
+        policy.name == self.written
+            || policy.name == "default"
+            || !rules(policy, is_grant).iter().any(|it| crosses(it, denial))
     }
 
     /// Compares the denials of a policy with the grants of `other`, or else with its own grants.
@@ -115,6 +153,9 @@ impl EscapeSearch {
                 break;
             }
             budget::spend(grants.len()).await;
+            if !self.concerns_others(policy, denial) {
+                continue;
+            }
             let escape = outranked(&escapes, denial, &grants).or_else(|| {
                 self.namespaces
                     .iter()
@@ -133,6 +174,15 @@ impl EscapeSearch {
         }
         Ok(())
     }
+}
+
+fn parse(record: &PolicyRecord, now: Timestamp) -> Option<Arc<Policy>> {
+    compile(record, now).map(|(policy, _)| policy)
+}
+
+/// Reports whether a grant matches paths both inside and outside a denied pattern.
+fn crosses(grant: &Rule, denial: &Rule) -> bool {
+    overlap(&denial.path, &grant.path).is_some_and(|common| common != grant.path)
 }
 
 fn rules(policy: &Policy, is_wanted: fn(&Rule) -> bool) -> Vec<&Rule> {

@@ -10,8 +10,10 @@ use std::{
 
 use identity::Profile;
 use jiff::Timestamp;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use policy::{Acl, Policy, TemplateOptions, TemplatesTooLarge};
+
+use super::sample::Sample;
 
 /// Maximum number of cached policies. A full cache is emptied.
 const POLICIES_MAX: usize = 4096;
@@ -66,6 +68,7 @@ pub(crate) struct PolicyCache {
     /// Generation of the policy cache, which grows with each change of a policy.
     generation: AtomicU64,
     state: RwLock<State>,
+    pub(super) sample: Mutex<Sample>,
 }
 
 #[derive(Debug, Default)]
@@ -195,6 +198,7 @@ impl PolicyCache {
 
     /// Removes a changed policy and all access control lists from the cache.
     pub(crate) fn forget(&self, name: &str) {
+        self.sample.lock().outdate(name);
         let mut state = self.state.write();
         self.generation.fetch_add(1, Ordering::AcqRel);
         state.policies.remove(name);
