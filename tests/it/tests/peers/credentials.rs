@@ -229,3 +229,14 @@ async fn a_restore_revives_no_credential_and_forgets_no_node() {
     assert_eq!(cluster.root.list("sys/peers/nodes").await.unwrap(), ["first", "newer"]);
     assert!(cluster.run("read sys/peers/config").unwrap().contains("/changed"));
 }
+
+#[tokio::test]
+async fn a_restore_repairs_a_malformed_record_of_the_peers() {
+    let cluster = Founder::on_raft(Machine::new("first"), "\nraw_storage_endpoint = true\n").await;
+    let file = cluster.first.server.folder().join("a.snap").display().to_string();
+    cluster.run(&format!("operator snapshot save {file}")).unwrap();
+    cluster.run("write sys/raw/core/peers/config value=malformed").unwrap();
+    cluster.run("read sys/peers/config").unwrap_err();
+    cluster.run(&format!("operator snapshot restore {file}")).unwrap();
+    cluster.run("read sys/peers/config").unwrap();
+}

@@ -65,6 +65,20 @@ async fn a_revoked_secondary_stays_out_and_a_newer_one_keeps_its_link() {
 }
 
 #[tokio::test]
+async fn a_restore_repairs_the_lost_link_of_a_primary() {
+    let mut west = Site::start("west", Storage::File).await;
+    west.activation_token(DR, "east").await;
+    let snapshot = save(&west).await;
+    assert!(west[0].server.stop().success());
+    let link = west[0].server.folder().join("data/core/replication/private/dr/_link");
+    std::fs::remove_file(link).unwrap();
+    west[0].server.start_again().await;
+    west[0].server.unseal(&west.keys).await;
+    assert!(restore(&west, &snapshot).await.contains("replaces corrupt records"));
+    assert_eq!(west.status(DR).await["known_secondaries"], json!(["east"]));
+}
+
+#[tokio::test]
 async fn a_restore_undoes_no_switch() {
     let (mut west, mut east) =
         tokio::join!(Site::start("west", Storage::Raft), Site::start("east", Storage::File));

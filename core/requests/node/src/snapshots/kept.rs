@@ -14,6 +14,7 @@ use mount::{
     translate,
 };
 use replication::{Kind, Mode, PlainEntries, Role};
+use serde::de::IgnoredAny;
 
 use super::{
     blocking,
@@ -37,7 +38,7 @@ pub(crate) struct Kept {
     edits: Edits,
     /// An entry whose encryption key both the snapshot and the cluster have.
     sample: Bytes,
-    /// Sentences about roles that have changed since the snapshot.
+    /// Sentences about roles that have changed since the snapshot, and about corrupt entries.
     pub(super) warnings: Vec<String>,
 }
 
@@ -63,6 +64,8 @@ impl Kept {
         kept.keep_roles(active, &saved, &mut present).await?;
         let has_new_role = !kept.warnings.is_empty();
         let keeps_links = has_new_role || !is_of_original(active, &saved, &present);
+        mark_corrupt(active, &saved, &mut present);
+        kept.warnings.extend(describe_corrupt(&saved, &present));
         for key in saved.keys().chain(present.keys()) {
             let value = match (present.get(key), on_restore(key)) {
                 _ if key.starts_with(REPLICATION) && !keeps_links => continue,
@@ -146,6 +149,34 @@ fn is_of_original(active: &Active, saved: &PlainEntries, present: &PlainEntries)
     let ids = [saved.get(COPY_ID), present.get(COPY_ID)];
     let [then, now] = ids;
     active.hold().closes_links() || (then != now && !ids.contains(&Some(&None)))
+}
+
+/// Marks the present entries as unreadable that are no longer JSON, and the lost link of a primary.
+fn mark_corrupt(active: &Active, saved: &PlainEntries, present: &mut PlainEntries) {
+    let is_json = |value: &Bytes| serde_json::from_slice::<IgnoredAny>(value).is_ok();
+    let is_own_link = |key: &str, kind: Kind| {
+        key.ends_with(&format!("/{kind}/link"))
+            && active.roles.is_primary(kind)
+            && Role::among(saved, kind).mode == Mode::Primary
+    };
+    for (key, old) in saved {
+        let is_corrupt = match present.get(key) {
+            Some(new) => old.as_ref().is_some_and(is_json) && !new.as_ref().is_some_and(is_json),
+            None => Kind::ALL.into_iter().any(|kind| is_own_link(key, kind)),
+        };
+        if is_corrupt {
+            present.insert(key.clone(), None);
+        }
+    }
+}
+
+/// Returns a warning if the snapshot replaces unreadable entries, which may undo revocations.
+fn describe_corrupt(saved: &PlainEntries, present: &PlainEntries) -> Option<String> {
+    let key = saved.keys().find(|key| matches!(present.get(*key), Some(None)))?;
+    Some(format!(
+        "The snapshot replaces corrupt records of nodes or replication, such as {key:?}. Repeat \
+         later revocations of nodes and secondaries, and later changes of path filters."
+    ))
 }
 
 fn read_saved(archive: &File, barrier: &Barrier) -> snapshot::Result<Saved> {
