@@ -35,13 +35,16 @@ pub(crate) async fn of_mount(view: &dyn View, mount: &MountInfo) -> Result<Vec<D
             }));
         }
         let Some((hosts, settings)) = destination(&connection) else { continue };
+        // The node limits the checks of the kind `mysql`, because each one is a rejected login.
+        let is_mysql = !connection.is_external()
+            && matches!(connection.plugin(), Ok(Plugin::Mysql | Plugin::MysqlLegacy));
         let permission = connection.check_socket(mount);
         let check = Box::pin(async move {
             permission?;
             Box::pin(reach_any(&connection, &hosts)).await
         });
         all.push(Dependency::Resource {
-            kind: "database",
+            kind: if is_mysql { "mysql" } else { "database" },
             path: format!("config/{name}"),
             settings,
             check,

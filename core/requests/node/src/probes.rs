@@ -38,6 +38,10 @@ const PAUSE_MIN: Duration = Duration::from_secs(4);
 const PAUSE_MAX: Duration = Duration::from_secs(30 * 60);
 /// Pause after a scan for each of its storage calls, so that many namespaces cause little load.
 const PAUSE_PER_READ: Duration = Duration::from_millis(100);
+/// Time for which a demand accepts the last start of a plugin. The fingerprint covers its files.
+const PLUGIN_REUSE_TIME: Duration = Duration::from_secs(5 * 60);
+/// Maximum number of rejected MySQL logins on demand in one period. More could get the node banned.
+const LOGINS_MAX: u32 = 3;
 const TEXT_CHARS_MAX: usize = 400;
 
 /// The result of one probe.
@@ -96,6 +100,9 @@ struct Entry {
     task: JoinSet<Verdict>,
     /// Time of the next attempt after a failure, and the pause before it.
     retry: Option<(Instant, Duration)>,
+    finished: Instant,
+    /// Number of MySQL logins that demands have caused in this period.
+    logins: u32,
 }
 
 // === impl Probes ===
@@ -158,8 +165,11 @@ impl Probes {
             entry.poll();
             if entry.started_with.is_some_and(|it| it.0 != fingerprint) {
                 *entry = Entry::new(kind);
-            } else if is_fresh {
-                entry.demand();
+            } else if entry.started_with != inputs {
+                entry.logins = 0;
+            }
+            if is_fresh {
+                entry.demand(kind);
             }
             (entry.outcome.subject, entry.outcome.revision) = (printable(&subject), revision);
             let retries = entry.retry.is_some_and(|it| it.0 <= Instant::now());
@@ -203,15 +213,33 @@ async fn run_limited(check: BoxFuture<'static, Verdict>, permits: Arc<Semaphore>
 impl Entry {
     fn new(kind: &'static str) -> Self {
         let (subject, revision) = (String::new(), String::new());
+        let kind = if kind == "mysql" { "database" } else { kind };
         let outcome = Outcome { kind, subject, revision, verdict: Verdict::running() };
-        Self { outcome, started_with: None, task: JoinSet::new(), retry: None }
+        Self {
+            outcome,
+            started_with: None,
+            task: JoinSet::new(),
+            retry: None,
+            finished: Instant::now(),
+            logins: 0,
+        }
     }
 
     /// Asks for a new result. A failure counts until then, because a probe that hangs ends only after
     /// the caller has stopped waiting.
-    fn demand(&mut self) {
-        if !matches!(self.outcome.verdict, Verdict::Fails(_)) {
-            self.outcome.verdict = Verdict::running();
+    fn demand(&mut self, kind: &str) {
+        match (kind, &self.outcome.verdict) {
+            (_, Verdict::Fails(_)) => {}
+            ("plugin", Verdict::Works) if self.finished.elapsed() < PLUGIN_REUSE_TIME => return,
+            ("mysql", _) if self.logins >= LOGINS_MAX => {
+                let reason = "more test logins could get the node banned; try again in 10 minutes";
+                self.outcome.verdict = Verdict::NotChecked(reason.to_owned());
+                return;
+            }
+            _ => {
+                self.logins += u32::from(kind == "mysql" && self.outcome.verdict == Verdict::Works);
+                self.outcome.verdict = Verdict::running();
+            }
         }
         // A slow probe would never finish if each demand started it again.
         if self.task.is_empty() {
@@ -229,6 +257,7 @@ impl Entry {
     fn finish(&mut self, verdict: Option<Verdict>) {
         let crashed = || Verdict::Fails("the check has crashed; see the server log".to_owned());
         self.outcome.verdict = verdict.unwrap_or_else(crashed);
+        self.finished = Instant::now();
         let pause = self.retry.map_or(PAUSE_MIN, |it| (it.1 * 2).min(PAUSE_MAX));
         let has_failed = matches!(self.outcome.verdict, Verdict::Fails(_));
         self.retry = has_failed.then(|| (Instant::now() + pause, pause));
@@ -259,15 +288,38 @@ fn printable(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Entry, Verdict};
+    use super::{Entry, LOGINS_MAX, PLUGIN_REUSE_TIME, Verdict};
+
+    /// Reports whether a demand repeats a probe that has just succeeded.
+    fn repeats(entry: &mut Entry, kind: &str) -> bool {
+        entry.started_with = Some((1, 1));
+        entry.finish(Some(Verdict::Works));
+        entry.demand(kind);
+        entry.started_with.is_none()
+    }
+
+    #[test]
+    fn frequent_demands_cause_few_logins_and_plugin_starts() {
+        let mut entry = Entry::new("mysql");
+        assert!((0..LOGINS_MAX).all(|_| repeats(&mut entry, "mysql")));
+        assert!(!repeats(&mut entry, "mysql"));
+        assert!(matches!(entry.outcome.verdict, Verdict::NotChecked(_)));
+
+        let mut entry = Entry::new("plugin");
+        assert!(!repeats(&mut entry, "plugin"));
+        assert_eq!(entry.outcome.verdict, Verdict::Works);
+        entry.finished -= PLUGIN_REUSE_TIME;
+        entry.demand("plugin");
+        assert_eq!(entry.started_with, None);
+    }
 
     #[test]
     fn a_demand_outdates_a_success_and_keeps_a_failure() {
         let failure = Verdict::Fails("no answer".to_owned());
         for (before, after) in [(Verdict::Works, Verdict::running()), (failure.clone(), failure)] {
-            let mut entry = Entry { started_with: Some((1, 1)), ..Entry::new("plugin") };
+            let mut entry = Entry { started_with: Some((1, 1)), ..Entry::new("ldap") };
             entry.finish(Some(before));
-            entry.demand();
+            entry.demand("ldap");
             assert_eq!((entry.outcome.verdict, entry.started_with), (after, None));
         }
     }

@@ -76,8 +76,11 @@ fn run(args: &Args) -> Outcome {
     }
     let start = Instant::now();
     let progress = Progress::spinner("Testing the nodes");
+    let mut is_first = true;
     let report = loop {
-        let report = test(args, &session)?;
+        // The nodes repeat their probes only once, because these contact other systems.
+        let report = test(args, &session, is_first)?;
+        is_first = false;
         if !report.is_pending() || start.elapsed() >= wait {
             break report;
         }
@@ -90,8 +93,9 @@ fn run(args: &Args) -> Outcome {
 }
 
 /// Requests one report. A node that reaches no active node sends its report with an error.
-fn test(args: &Args, session: &Session) -> Outcome<Report> {
-    let request = ApiRequest::get("sys/ha-status/connectivity").query("fresh", "true");
+fn test(args: &Args, session: &Session, is_fresh: bool) -> Outcome<Report> {
+    let request = ApiRequest::get("sys/ha-status/connectivity")
+        .query("fresh", if is_fresh { "true" } else { "false" });
     let is_printed = args.flags.is("output-curl-string") || args.flags.is("output-policy");
     let reply = if is_printed { session.send(&request)? } else { session.send_once(&request) };
     let failed = |error: client::Error| Failure::request(CONTEXT, &error);
