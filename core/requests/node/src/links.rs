@@ -225,7 +225,8 @@ impl Host for ActiveHost {
     async fn prove(&self) -> Result<()> {
         let node = self.node.upgrade().ok_or_else(no_longer_active)?;
         let probes = Box::pin(node.await_readiness(&self.active, true));
-        futures_util::future::join(probes, Box::pin(proof::check(&node, &self.active))).await.1
+        futures_util::future::join(probes, Box::pin(proof::check(&node, &self.active))).await.1?;
+        node.rounds.check_plugins_started()
     }
 
     fn oldest_reader(&self) -> Option<link::Reader> {

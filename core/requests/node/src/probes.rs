@@ -271,7 +271,7 @@ impl Verdict {
         result.map_or_else(|it: Error| Self::Fails(printable(&it.to_string())), |()| Self::Works)
     }
 
-    fn running() -> Self {
+    pub(crate) fn running() -> Self {
         Self::NotChecked("the check is still running".to_owned())
     }
 

@@ -7,7 +7,13 @@ use serde_json::json;
 use testkit::poll::retry_async;
 
 use super::{PROBE, mount, process_of, program, stanza};
-use crate::cluster::{nodes::Cluster, raft::RaftSettings};
+use crate::{
+    cluster::{nodes::Cluster, raft::RaftSettings},
+    replication::{
+        link::DR,
+        site::{SiteSettings, Storage},
+    },
+};
 
 /// Waits until the standby has a state, and its readiness contains a text.
 async fn until_reported(root: &Client, state: &str, text: &str) {
@@ -93,4 +99,23 @@ async fn a_running_plugin_whose_file_all_nodes_have_lost_is_a_problem_of_voters(
         if texts.iter().all(|it| text.contains(it)) { Ok(()) } else { Err(text) }
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_switch_is_rejected_while_a_plugin_hangs_on_the_successor() {
+    let site = |name, file: &str, lines: &str| {
+        let stanzas = stanza("secret", "probe", file, lines);
+        SiteSettings { stanzas, ..SiteSettings::new(name, Storage::File) }.start()
+    };
+    let (west, mut east) =
+        tokio::join!(site("west", PROBE, ""), site("east", "sleep", "args = [\"60\"]"));
+    east.join(DR, &west).await;
+    west.until(DR, "be ready", |it| it["secondaries"][0]["readiness"]["state"] == "ready").await;
+    let root = west.client().await;
+    mount(&root, "probe").await;
+    let demote = ApiRequest::put("sys/replication/dr/primary/demote", json!({"successor": "east"}));
+    let reply = root.send(&demote).await.unwrap();
+    assert_eq!(reply.status, 400);
+    assert!(reply.text.contains("probe of the mount probe/"), "{}", reply.text);
 }

@@ -10,7 +10,7 @@ use std::{
 };
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use logical::{PeekView, budget};
+use logical::{Error, PeekView, Result, budget};
 use parking_lot::Mutex;
 use replication::{
     Kind, Phase,
@@ -70,11 +70,21 @@ struct Progress {
     heard: u64,
     /// Minimum depth of the next round. It completes a round that was cancelled or has failed.
     owed: Depth,
+    /// The subject of a plugin probe that has no result yet.
+    starting_plugin: Option<String>,
 }
 
 impl Rounds {
     pub(super) fn results(&self) -> Profile {
         self.progress.lock().results.clone()
+    }
+
+    /// Fails while the probe of a plugin has no result, because the plugin may hang.
+    pub(crate) fn check_plugins_started(&self) -> Result<()> {
+        let Some(subject) = self.progress.lock().starting_plugin.clone() else { return Ok(()) };
+        Err(Error::invalid(format!(
+            "the plugin {subject} is still starting; try again in a minute"
+        )))
     }
 
     /// Drops the results, because the node is sealed or its data is being replaced.
@@ -93,7 +103,7 @@ impl Rounds {
 
     /// Returns the depth of a new round, and the request that it answers.
     fn begin(&self, active: Option<&Active>, is_demanded: bool) -> (Depth, u64) {
-        let Progress { results, heard, owed } = &mut *self.progress.lock();
+        let Progress { results, heard, owed, .. } = &mut *self.progress.lock();
         let is_outdated = active.is_some_and(|it| !it.health.is_probed.swap(true, SeqCst));
         if is_outdated {
             results.tried = None;
@@ -198,6 +208,9 @@ impl Node {
         let results = Profile { default_issuer, asked: before.asked, answered, ..found }.bounded();
         let (mut progress, is_new) = (self.rounds.progress.lock(), results != before);
         progress.results = results;
+        let mut plugins = outcomes.iter().flatten().filter(|it| it.kind == "plugin");
+        progress.starting_plugin =
+            plugins.find(|it| it.verdict == Verdict::running()).map(|it| it.subject.clone());
         if outcomes.is_ok() && progress.owed == depth {
             progress.owed = Depth::Routine;
         }
