@@ -1,6 +1,6 @@
 //! Tests of the probes with which a standby finds out what it lacks.
 
-use std::fs;
+use std::{fs, net::TcpListener};
 
 use client::{ApiRequest, Client};
 use serde_json::json;
@@ -118,4 +118,32 @@ async fn a_switch_is_rejected_while_a_plugin_hangs_on_the_successor() {
     let reply = root.send(&demote).await.unwrap();
     assert_eq!(reply.status, 400);
     assert!(reply.text.contains("probe of the mount probe/"), "{}", reply.text);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_outage_that_a_standby_notices_first_is_no_difference() {
+    let mut cluster = Cluster::start_raft_with(&RaftSettings::steady(2)).await;
+    let active = cluster.active().await;
+    let standby = 1 - active;
+    cluster.change_member("demote", standby).await;
+    let (root, directory) = (&cluster[active].root, TcpListener::bind("127.0.0.1:0").unwrap());
+    let url = format!("ldap://{}", directory.local_addr().unwrap());
+    root.write("sys/auth/ldap", &json!({"type": "ldap"})).await.unwrap();
+    root.write("auth/ldap/config", &json!({"url": url, "userdn": "dc=a"})).await.unwrap();
+    until_reported(root, "ready", "").await;
+    drop(directory);
+
+    // The setting distinguishes the heartbeats after the restart.
+    let server = &cluster[standby].server;
+    let config = fs::read_to_string(server.config()).unwrap();
+    fs::write(server.config(), config + "\nenable_response_header_hostname = true\n").unwrap();
+    cluster.kill(standby);
+    cluster.restart(standby).await;
+    let request = ApiRequest::get("sys/ha-status/connectivity");
+    retry_async(async || {
+        let text = cluster[active].root.send(&request).await.map_err(|it| it.to_string())?.text;
+        let is_checked = text.contains("\"state\":\"differs\"") && !text.contains("\"reason\"");
+        if is_checked { Ok(()) } else { Err(text) }
+    })
+    .await;
 }

@@ -5,6 +5,7 @@
 //! A server without standbys and replication runs no probes.
 
 use std::{
+    collections::BTreeSet,
     sync::{Arc, Weak, atomic::Ordering::SeqCst},
     time::Duration,
 };
@@ -72,6 +73,8 @@ struct Progress {
     owed: Depth,
     /// The subject of a plugin probe that has no result yet.
     starting_plugin: Option<String>,
+    /// The servers that only a standby fails to reach: its address, and the subject of the probe.
+    disputed: BTreeSet<(String, String)>,
 }
 
 impl Rounds {
@@ -171,6 +174,24 @@ impl Node {
         progress.heard != 0 && (is_time || progress.heard != progress.results.answered)
     }
 
+    /// Reports whether a standby newly fails to reach a server that this active node has reached.
+    /// One of the two results may be older than the start or the end of an outage.
+    fn has_new_dispute(&self) -> bool {
+        let (own, mut disputed) = (self.rounds.results(), BTreeSet::new());
+        for standby in self.current_standbys() {
+            let Some(profile) = &standby.profile else { continue };
+            for failure in profile.failures_beyond(&own) {
+                if matches!(failure.kind.as_str(), "database" | "ldap") {
+                    disputed.insert((standby.cluster_address.clone(), failure.subject.clone()));
+                }
+            }
+        }
+        let known = &mut self.rounds.progress.lock().disputed;
+        let is_new = !disputed.is_subset(known);
+        *known = disputed;
+        is_new
+    }
+
     /// Runs the probes of this node. With `is_demanded`, the round is a fresh one.
     pub(crate) async fn run_round(&self, is_demanded: bool) {
         let probes = self.rounds.probes.lock().await;
@@ -182,7 +203,8 @@ impl Node {
         {
             return self.rounds.forget();
         }
-        let (depth, answered) = self.rounds.begin(active, is_demanded);
+        let is_disputed = active.is_some() && self.has_new_dispute();
+        let (depth, answered) = self.rounds.begin(active, is_demanded || is_disputed);
         if depth == Depth::Scan {
             probes.outdate();
         }
