@@ -90,7 +90,7 @@ fn add_secondaries(
         let id = Some(&secondary.id);
         details.problems.extend(data_problem(id, &data));
         details.problems.extend(problem("link", id, secondary.problem.as_ref()));
-        let readiness = readiness_of(kind, &linked.profile, secondary);
+        let readiness = with_data(readiness_of(kind, &linked.profile, secondary), &data);
         add_differences(details, id, &readiness, secondary.relays);
         described.push(SecondaryStatus {
             node_id: secondary.id.clone(),
@@ -126,6 +126,7 @@ async fn add_primary(
     let stored = replication::stored_position(&active.barrier, kind).await.map_err(failed)?;
     let position = data.position.or(stored);
     details.problems.extend(data_problem(None, &data));
+    details.readiness = details.readiness.take().map(|found| with_data(found, &data));
     details.problems.extend(problem("link", None, linked.problem.as_ref()));
     (details.state, details.merkle_root) = (state(data.phase), hash(position));
     let address = linked.primary.as_ref().map(|primary| &primary.cluster_address);
@@ -215,6 +216,14 @@ fn with_link(mut found: Readiness, is_connected: bool) -> Readiness {
     found
 }
 
+/// Marks a result as incomplete if the data of the secondary may be outdated.
+fn with_data(mut found: Readiness, data: &Status) -> Readiness {
+    if data.problem.is_some() && found.reason.is_none() {
+        found.mark_incomplete("the secondary receives no data; see the problems of the link");
+    }
+    found
+}
+
 /// Lists each difference as a problem or a warning.
 fn add_differences(
     details: &mut ReplicationDetails,
@@ -265,4 +274,19 @@ const fn connection(is_connected: bool) -> &'static str {
 fn hash(position: Option<Position>) -> String {
     let digest = position.map(|position| crypto::sha256(position.to_string().as_bytes()));
     digest.iter().flatten().take(20).map(|byte| format!("{byte:02x}")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Readiness, ReadinessState, Status, with_data};
+
+    #[test]
+    fn a_secondary_that_receives_no_data_is_not_reported_as_ready() {
+        let ready =
+            Readiness { state: ReadinessState::Ready, reason: None, differences: Vec::new() };
+        let mut data = Status::default();
+        assert_eq!(with_data(ready.clone(), &data).state, ReadinessState::Ready);
+        data.problem = Some("the storage is full".to_owned());
+        assert_eq!(with_data(ready, &data).state, ReadinessState::NotChecked);
+    }
 }
