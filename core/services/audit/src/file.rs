@@ -12,6 +12,7 @@ use std::{
     io::{self, Write},
     os::unix::fs::{DirBuilderExt, FileTypeExt, MetadataExt, OpenOptionsExt, PermissionsExt},
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use async_trait::async_trait;
@@ -31,6 +32,8 @@ const READ_AND_WRITE: u32 = 0o666;
 const SPARE_BYTES_MAX: usize = 1 << 20;
 /// Size in bytes from which a write to a regular file blocks for a millisecond or more.
 const LARGE_BYTES: usize = 1 << 20;
+/// Time that a probe gives logrotate to create the next file. Its `create` expects that none exists.
+const ROTATION_TIME: Duration = Duration::from_millis(250);
 
 /// Audit device that appends entries to a file or a standard stream.
 pub struct FileDevice {
@@ -105,6 +108,25 @@ impl Location {
     pub(crate) fn is_pipe(&self) -> bool {
         let Self::Anywhere(path) = self else { return false };
         fs::metadata(path).is_ok_and(|metadata| metadata.file_type().is_fifo())
+    }
+
+    /// Checks that the audit file can be opened, and keeps the mode of an existing file. Blocks.
+    pub(crate) fn probe(&self, mode: Option<u32>) -> io::Result<()> {
+        let path = match self {
+            Self::Anywhere(path) if !self.is_pipe() => path.clone(),
+            Self::ConfinedPath(it) => it.folder.join(&it.path),
+            _ => return Ok(()),
+        };
+        if !path.exists() && path.parent().is_some_and(Path::is_dir) {
+            std::thread::sleep(ROTATION_TIME);
+        }
+        let mode = match fs::metadata(path) {
+            Ok(found) if found.uid() == rustix::process::geteuid().as_raw() => None,
+            // The device would fail if it may not set the mode of another user's file.
+            Ok(found) => mode.and(Some(found.mode() & 0o7777)),
+            Err(_) => mode,
+        };
+        self.open(mode).map(drop)
     }
 
     /// Opens the audit file or the stream.

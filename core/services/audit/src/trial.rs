@@ -36,9 +36,20 @@ impl DeviceTrial {
 
     /// Opens the file of the device, or connects to its receiver. Writes no entry.
     pub async fn reach(self) -> Result<()> {
+        if self.record.kind == "file" {
+            let probed = tokio::task::spawn_blocking(move || self.probe_file()).await;
+            return probed.map_err(Error::internal)?;
+        }
         let opened = tokio::task::spawn_blocking(move || self.open()).await;
         let Some(device) = opened.map_err(Error::internal)?? else { return Ok(()) };
         device.reach().await.map_err(|error| Error::invalid(format!("{error}; check the receiver")))
+    }
+
+    fn probe_file(&self) -> Result<()> {
+        let (location, mode) = self.record.destination(self.limits.as_ref())?;
+        location
+            .probe(mode)
+            .map_err(|it| Error::invalid(format!("{it}; check the path and its permissions")))
     }
 
     /// Returns `None` for a pipe, because closing it would end the program that reads it.

@@ -132,3 +132,14 @@ async fn a_full_pipe_does_not_block_other_tasks() {
     drop(reader);
     write.await.unwrap().unwrap_err();
 }
+
+#[test]
+fn a_probe_sets_the_mode_only_of_a_new_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("audit.log");
+    for mode in [0o640, MODE] {
+        Location::Anywhere(path.clone()).probe(Some(mode)).unwrap();
+        assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, 0o640);
+    }
+    Location::Anywhere(path.join("below")).probe(None).unwrap_err();
+}
