@@ -112,8 +112,9 @@ async fn save(
         && sdk::is_omitted(&cx.request.data, "not_after_bound")
     {
         warnings.push(format!(
-            "max_ttl does not limit a request with not_after. To limit it, run \"strongroom patch \
-             {}roles/{name} not_after_bound=ttl-limited\".",
+            "max_ttl does not limit a request with not_after. To limit it, run \"strongroom \
+             patch{} {}roles/{name} not_after_bound=ttl-limited\".",
+            namespace_flag(&cx),
             cx.mount.path
         ));
     }
@@ -134,6 +135,14 @@ async fn save(
     Ok(warnings.into_iter().fold(Reply::new(&role)?, Reply::with_warning))
 }
 
+/// Returns the flag, after a space, with which a suggested command reaches the request's namespace.
+pub(crate) fn namespace_flag(cx: &Context<'_>) -> String {
+    match &*cx.request.namespace.path {
+        "" => String::new(),
+        path => format!(" -namespace={path}"),
+    }
+}
+
 /// Names the restrictions that a write has reset.
 fn reset_warning(cx: &Context<'_>, before: &Value, after: &Value) -> Option<String> {
     let changed = |name: &str| before.get(name) != after.get(name);
@@ -141,7 +150,9 @@ fn reset_warning(cx: &Context<'_>, before: &Value, after: &Value) -> Option<Stri
     let names = RESTRICTIONS.iter().filter(|&&name| name != "key_bits" || !changed("key_type"));
     let text = sdk::reset_warning(&cx.request.data, names.map(|&name| (name, changed(name))))?;
     Some(format!(
-        "{text} \"strongroom patch {}{}\" keeps all other fields.",
-        cx.mount.path, cx.path
+        "{text} \"strongroom patch{} {}{}\" keeps all other fields.",
+        namespace_flag(cx),
+        cx.mount.path,
+        cx.path
     ))
 }

@@ -39,8 +39,8 @@ pub(crate) struct Merged {
 impl Merged {
     /// Describes how the merge changes the access of users. The caller of a merge may have no right
     /// to read entities, so policies are only counted unless `names_policies` is set.
-    pub(crate) fn warnings(&self, names_policies: bool) -> Vec<String> {
-        let command = format!("strongroom write identity/entity/id/{}", self.to.id);
+    pub(crate) fn warnings(&self, names_policies: bool, namespace_flag: &str) -> Vec<String> {
+        let command = format!("strongroom write{namespace_flag} identity/entity/id/{}", self.to.id);
         let mut warnings = Vec::new();
         if self.to.disabled {
             warnings.push(format!(

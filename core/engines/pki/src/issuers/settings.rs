@@ -272,7 +272,8 @@ async fn update(
     if resets_usage && after.usage.iter().any(|it| !before.usage.contains(it)) {
         reply = reply.with_warning(format!(
             "This write omitted usage, so the issuer has all usages again. Restrict it with \
-             \"strongroom patch {folder}{} usage=...\", which keeps all other settings.",
+             \"strongroom patch{} {folder}{} usage=...\", which keeps all other settings.",
+            crate::roles::namespace_flag(&cx),
             before.id
         ));
     }

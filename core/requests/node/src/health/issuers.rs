@@ -36,6 +36,9 @@ async fn find(active: &Active) -> Vec<Condition> {
             // The periodic maintenance reads the same entry, and logs a failure.
             for message in check(call).await.unwrap_or_default() {
                 let subject = format!("Mount {}{}", owner.namespace.path, mount.path());
+                // An engine does not know its namespace outside a request.
+                let command = format!("strongroom patch {}", owner.namespace.path);
+                let message = message.replace("strongroom patch ", &command);
                 found.push(Fault::ISSUER_EXPIRY.about(subject, message));
             }
             found.truncate(CONDITIONS_MAX);

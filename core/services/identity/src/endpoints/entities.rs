@@ -235,7 +235,10 @@ async fn merge(backend: &IdentityBackend, cx: Context<'_>, mut input: Merge) -> 
         return Ok(reply(cx.memo.get(&MergeWarnings).unwrap_or_default()));
     }
     // The whole merge is checked before its first commit.
-    let warnings = input.plan(&PeekView(cx.view), usize::MAX).await?.warnings(cx.grant.is_root());
+    let warnings = input
+        .plan(&PeekView(cx.view), usize::MAX)
+        .await?
+        .warnings(cx.grant.is_root(), &crate::backend::namespace_flag(&cx));
     if input.from_entity_ids.len() <= merges_max(cx.view) {
         backend.identities.merge(cx.view, &input, cx.now).await?;
         return Ok(reply(warnings));

@@ -32,8 +32,9 @@ pub(super) async fn warning(
     else {
         return Ok(None);
     };
+    let flag = crate::backend::namespace_flag(&cx);
     let text = format!(
-        "{finding} Run \"strongroom write identity/mfa/method/totp/admin-generate \
+        "{finding} Run \"strongroom write{flag} identity/mfa/method/totp/admin-generate \
          method_id={method} entity_id=ID\" for each user, or set enable_self_enrollment on the method."
     );
     if blocks_caller {

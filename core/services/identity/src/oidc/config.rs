@@ -35,14 +35,20 @@ pub(super) async fn issuer(backend: &IdentityBackend, cx: Context<'_>) -> Result
 
 /// Adds a warning for an object without `issuer` if a failover would change the default. `path` is
 /// the path of the object below `oidc/`.
-pub(super) fn warn_of_default(backend: &IdentityBackend, reply: Reply, path: &str) -> Reply {
+pub(super) fn warn_of_default(
+    backend: &IdentityBackend,
+    cx: Context<'_>,
+    reply: Reply,
+    path: &str,
+) -> Reply {
     if !backend.has_unstable_issuer() {
         return reply;
     }
     reply.with_notice(&format!(
         "The issuer is the api_addr of the active node, so applications will reject new tokens \
-         after a failover. Run \"strongroom write identity/oidc/{path} issuer=https://HOST:PORT\" \
-         with the address of the cluster."
+         after a failover. Run \"strongroom write{} identity/oidc/{path} \
+         issuer=https://HOST:PORT\" with the address of the cluster.",
+        crate::backend::namespace_flag(&cx)
     ))
 }
 
@@ -59,7 +65,7 @@ pub async fn default_issuer_user(view: &dyn View) -> Result<Option<String>> {
 pub(super) async fn reply_for_role(backend: &IdentityBackend, cx: Context<'_>) -> Reply {
     let config = CONFIG.get(&PeekView(cx.view)).await;
     match config.is_ok_and(|it| it.unwrap_or_default().issuer.is_empty()) {
-        true => warn_of_default(backend, Reply::none(), "config"),
+        true => warn_of_default(backend, cx, Reply::none(), "config"),
         false => Reply::none(),
     }
 }
@@ -80,7 +86,7 @@ pub(super) async fn write(
     let Some(issuer) = input.issuer else { return Ok(Reply::none()) };
     if issuer.is_empty() {
         CONFIG.delete(cx.view)?;
-        return Ok(warn_of_default(backend, Reply::none(), "config"));
+        return Ok(warn_of_default(backend, cx, Reply::none(), "config"));
     }
     check_issuer(&issuer)?;
     CONFIG.put(cx.view, &Config { issuer })?;

@@ -166,7 +166,7 @@ async fn write(
         )),
     };
     Ok(match provider.issuer.is_empty() && !provider.allowed_client_ids.is_empty() {
-        true => config::warn_of_default(backend, reply, &format!("provider/{name}")),
+        true => config::warn_of_default(backend, cx, reply, &format!("provider/{name}")),
         false => reply,
     })
 }
@@ -182,7 +182,7 @@ pub(super) async fn reply_for_client(
     }
     let providers = all(&PeekView(cx.view)).await.unwrap_or_default();
     match lacking_issuer(&providers, id) {
-        Some(path) => config::warn_of_default(backend, Reply::none(), &path),
+        Some(path) => config::warn_of_default(backend, cx, Reply::none(), &path),
         None => Reply::none(),
     }
 }
