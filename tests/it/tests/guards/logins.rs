@@ -269,3 +269,17 @@ async fn a_suggested_command_names_its_namespace() {
     let said = set(&root, "team/identity/entity/merge", merge).await;
     assert!(said.contains("write -namespace=team/ identity/entity/id/"), "{said}");
 }
+
+#[tokio::test]
+async fn an_administrator_learns_what_ends_with_a_root_token() {
+    let (_server, root) = TestServer::dev().await;
+    let admin = root.with_token(client::Token::parse(&operator(&root, "auth/token/*").await));
+    for (extra, warns) in [("read", false), ("sudo", true)] {
+        let policy = format!(r#"path "auth/*" {{ capabilities = ["update", "list", "{extra}"] }}"#);
+        set(&root, "sys/policies/acl/operator", json!({"policy": policy})).await;
+        let token = create_token(&root, json!({})).await;
+        create_token(&root.with_token(client::Token::parse(&token)), json!({"period": "1h"})).await;
+        let said = set(&admin, "auth/token/revoke", json!({"token": token})).await;
+        assert_eq!(said.contains("(1 periodic)"), warns, "{said}");
+    }
+}

@@ -11,8 +11,8 @@ use crate::{
 };
 
 impl TokenBackend {
-    /// Returns the warning for the revocation of a root token. Only a root token gets one, because
-    /// it describes other tokens and policies. A failed search must not prevent the revocation.
+    /// Returns the warning for the revocation of a root token. It describes other tokens, so the
+    /// caller must be allowed to list them. A failed search must not prevent the revocation.
     pub(super) async fn root_warning(
         &self,
         call: &Call<'_>,
@@ -20,7 +20,8 @@ impl TokenBackend {
         entry: &TokenEntry,
         children: Children,
     ) -> Option<String> {
-        if !(is_root(entry) && call.grant.is_root()) {
+        if !(is_root(entry) && (call.grant.is_root() || Box::pin(self.may_list_tokens(call)).await))
+        {
             return None;
         }
         let (mut sentences, keeps_children) = (Vec::new(), children == Children::Orphan);
@@ -41,6 +42,14 @@ impl TokenBackend {
             ));
         }
         (!sentences.is_empty()).then(|| sentences.join(" "))
+    }
+
+    async fn may_list_tokens(&self, call: &Call<'_>) -> bool {
+        let Some(caller) = call.caller else { return false };
+        self.policies.acl_of_caller(call.view, caller, call.now).await.is_ok_and(|acl| {
+            let granted = acl.capabilities("auth/token/accessors/");
+            granted.contains(&"list") && granted.contains(&"sudo")
+        })
     }
 
     /// Returns a warning unless a root token without a TTL remains, or a policy can generate one.
