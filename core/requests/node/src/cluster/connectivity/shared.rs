@@ -26,7 +26,8 @@ const NO_ADDRESS: &str = "the node accepts no connections of other nodes; remove
 impl Node {
     /// Tests this active node, its standbys, and the `known` nodes that send no heartbeats.
     pub(super) async fn test_shared(&self, known: &[KnownNode]) -> Result<Vec<NodeConnection>> {
-        let secret = self.cluster_secret().await?;
+        // Data that was migrated from a storage with an HA lock still has the secret.
+        let secret = self.cluster_secret().await?.filter(|_| self.has_ha());
         let mut nodes = self.cluster_nodes();
         for KnownNode { hostname, api_address, cluster_address } in known.iter().cloned() {
             if !nodes.iter().any(|node| node.cluster_address == cluster_address) {
