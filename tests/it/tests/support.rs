@@ -434,6 +434,8 @@ fn serve_with(program: &Path, config: &Path) -> Command {
 fn spawn(mut command: Command, folder: &Path, variables: &[(&str, String)]) -> Child {
     let log = fs::OpenOptions::new().create(true).append(true).open(folder.join("log")).unwrap();
     command.env_clear().env("HOME", folder).env("PATH", std::env::var_os("PATH").unwrap());
+    // The snapshot from before a restore would otherwise stay in /var/tmp.
+    command.env("STATE_DIRECTORY", folder);
     command.envs(variables.iter().cloned());
     command.stdin(Stdio::null()).stdout(log.try_clone().unwrap()).stderr(log);
     command.spawn().unwrap()

@@ -158,8 +158,9 @@ async fn import_into(
         return Err(interrupted());
     }
     let kept = Kept::find(active, archive).await.map_err(not_restored)?;
-    let archive = kept.apply(&active.barrier, archive).await.map_err(not_restored)?;
-    match clustered.import(transfer_op(), Box::new(ArchiveEntries::read(archive))).await {
+    let edits = kept.encrypt(&active.barrier).map_err(not_restored)?;
+    let entries = ArchiveEntries::edited(Arc::clone(archive), edits);
+    match clustered.import(transfer_op(), Box::new(entries)).await {
         Ok(()) => Ok(()),
         Err(error) if error.maybe_applied => Err(unconfirmed(error)),
         Err(error) => {

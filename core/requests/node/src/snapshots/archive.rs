@@ -10,7 +10,7 @@ use plugin_api::{Capabilities, EntryStream, ErrorKind, Storage};
 use snapshot::Summary;
 use tokio::{sync::mpsc, task::spawn_blocking};
 
-use super::{Archives, Batch, KEYRING, PARALLEL, archive_error, blocking, stage};
+use super::{Archives, Batch, KEYRING, PARALLEL, archive_error, blocking, copy::Edits, stage};
 use crate::{
     HEARTBEAT_KEY,
     active::{ACTIVATION, Active},
@@ -158,8 +158,13 @@ pub(crate) struct ArchiveEntries {
 impl ArchiveEntries {
     /// Starts a thread that reads the archive. The thread ends when the result is dropped.
     pub(crate) fn read(archive: Arc<File>) -> Self {
+        Self::edited(archive, Edits::default())
+    }
+
+    /// Works like [`read`](Self::read), and changes the entries on the way.
+    pub(crate) fn edited(archive: Arc<File>, edits: Edits) -> Self {
         let (sender, batches) = mpsc::channel(1);
-        spawn_blocking(move || send_entries(&archive, &sender));
+        spawn_blocking(move || send_entries(&archive, &edits, &sender));
         Self { batches }
     }
 }
@@ -175,9 +180,9 @@ impl EntryStream for ArchiveEntries {
 
 /// Reads a snapshot archive and sends its storage entries to a channel, followed by an empty batch
 /// or an error.
-fn send_entries(archive: &File, batches: &mpsc::Sender<plugin_api::Result<Batch>>) {
+fn send_entries(archive: &File, edits: &Edits, batches: &mpsc::Sender<plugin_api::Result<Batch>>) {
     let (mut batch, mut bytes) = (Batch::new(), 0);
-    let read = snapshot::read(archive, |key, value| {
+    let read = edits.read(archive, |key, value| {
         if is_skipped(&key) {
             return Ok(());
         }

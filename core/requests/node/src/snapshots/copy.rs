@@ -102,7 +102,7 @@ fn traits(archive: &File) -> snapshot::Result<Traits> {
 
 /// Changes of the entries of an archive.
 #[derive(Clone, Default, PartialEq)]
-pub(super) struct Edits {
+pub(crate) struct Edits {
     /// New values by their keys. `None` removes an entry.
     pub(super) entries: BTreeMap<String, Option<Bytes>>,
     pub(super) removed_prefixes: Vec<&'static str>,
@@ -112,18 +112,28 @@ impl Edits {
     /// Returns a copy of an archive with these changes.
     pub(super) fn apply(&self, archive: &File) -> snapshot::Result<File> {
         let mut writer = Writer::new(snapshot::temporary_file()?, 0, 0)?;
+        let summary = self.read(archive, |key, value| writer.add(key, value))?;
+        // The seal has checked the original, and nothing reads these checksums again.
+        writer.end()?.finish(&summary.sealed)
+    }
+
+    /// Passes the entries of an archive with these changes to `add`, in the order of their keys.
+    pub(super) fn read(
+        &self,
+        archive: &File,
+        mut add: impl FnMut(String, Bytes) -> snapshot::Result<()>,
+    ) -> snapshot::Result<snapshot::Summary> {
         let added = self.entries.iter().filter_map(|(key, it)| Some((key.clone(), it.clone()?)));
         let mut added = added.peekable();
         let summary = snapshot::read(archive, |key, value| {
             while let Some((new_key, new_value)) = added.next_if(|(new_key, _)| *new_key <= key) {
-                writer.add(new_key, new_value)?;
+                add(new_key, new_value)?;
             }
             let is_removed = self.entries.contains_key(&key)
                 || self.removed_prefixes.iter().any(|prefix| key.starts_with(prefix));
-            if is_removed { Ok(()) } else { writer.add(key, value) }
+            if is_removed { Ok(()) } else { add(key, value) }
         })?;
-        added.try_for_each(|(key, value)| writer.add(key, value))?;
-        // The seal has checked the original, and nothing reads these checksums again.
-        writer.end()?.finish(&summary.sealed)
+        added.try_for_each(|(key, value)| add(key, value))?;
+        Ok(summary)
     }
 }

@@ -1,6 +1,6 @@
 //! Keeps the present facts about other machines when a cluster restores its own snapshot.
 //!
-//! `mount::keys` declares which entries these are. They are written into a copy of the archive, so
+//! `mount::keys` declares which entries these are. They are merged with those of the archive, so
 //! they arrive with the data, also after a crash.
 
 use std::{fs::File, sync::Arc};
@@ -84,15 +84,24 @@ impl Kept {
         Ok(kept)
     }
 
-    /// Returns the archive with the kept entries.
-    pub(crate) async fn apply(&self, barrier: &Barrier, archive: &Arc<File>) -> Result<Arc<File>> {
-        let (mut edits, archive) = (self.edits.clone(), Arc::clone(archive));
-        if edits.entries.is_empty() {
-            return Ok(archive);
+    /// Returns the changes of the archive, with encrypted values.
+    pub(crate) fn encrypt(&self, barrier: &Barrier) -> Result<Edits> {
+        if self.edits.entries.is_empty() {
+            return Ok(Edits::default());
         }
+        let mut edits = self.edits.clone();
         for (key, value) in &mut edits.entries {
             let Some(value) = value else { continue };
             *value = barrier.encrypt_entry_like(key, value, &self.sample).map_err(translate)?;
+        }
+        Ok(edits)
+    }
+
+    /// Returns the archive with the kept entries.
+    pub(crate) async fn apply(&self, barrier: &Barrier, archive: &Arc<File>) -> Result<Arc<File>> {
+        let (edits, archive) = (self.encrypt(barrier)?, Arc::clone(archive));
+        if edits.entries.is_empty() {
+            return Ok(archive);
         }
         blocking(move || edits.apply(&archive)).await.map(Arc::new).map_err(|error| {
             let text = format!(

@@ -12,21 +12,28 @@ use crate::active::Active;
 
 /// Time limit for each of the two destinations. Clients wait 60 s for the restore by default.
 const SAVE_TIME_MAX: Duration = Duration::from_secs(20);
+/// Number of snapshots that a cluster keeps in a destination.
+const FILES_MAX: u64 = 10;
 
 impl Archives {
     /// Saves a snapshot, and returns a sentence about the outcome. A failure prevents no restore.
     pub(super) async fn save_before_restore(&self, active: &Active) -> String {
         let mut failures = Vec::new();
         for destination in destinations(active).await {
-            // With its own prefix, the file neither replaces another one nor is deleted by a schedule.
-            let id = u32::from_be_bytes(crypto::random::bytes());
-            let file_prefix = format!("before-restore-{id:08x}");
-            let schedule = SnapshotSchedule { file_prefix, local_max_space: 0, ..destination };
+            // With this prefix, neither a schedule nor an unrelated cluster deletes the file.
+            let id: String = active.cluster.id.chars().filter(char::is_ascii_hexdigit).collect();
+            let file_prefix = format!("before-restore-{id:.8}");
+            let schedule = SnapshotSchedule {
+                file_prefix,
+                retain: FILES_MAX,
+                local_max_space: 0,
+                ..destination
+            };
             match self.save_in_time(active, &schedule).await {
                 Ok(SavedSnapshot { url, .. }) => {
                     return format!(
                         "The active node has saved the data from before the restore as {url:?}. \
-                         Keep this snapshot: \"strongroom operator snapshot recover\" or a further \
+                         Copy this snapshot: \"strongroom operator snapshot recover\" or a further \
                          restore brings the discarded credentials back."
                     );
                 }
