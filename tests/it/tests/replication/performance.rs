@@ -48,7 +48,14 @@ async fn standbys_and_secondaries_say_that_a_revocation_has_found_nothing() {
     west.write("sys/auth/approle", json!({"type": "approle"})).await;
     west.write("auth/approle/role/a", json!({})).await;
     south.join(PERFORMANCE, &west).await;
+    west.write("sys/auth/staff", json!({"type": "userpass"})).await;
     retried(&south, "", "ready").await;
+    // The first write creates the user.
+    for (site, count) in [(&west, 0), (&west, 1), (&south, 1)] {
+        let head = format!("PUT /v1/auth/staff/users/a HTTP/1.1\r\nX-Vault-Token: {}", site.token);
+        let reply = raw(&site[0].server, &head, r#"{"password": "a"}"#).await;
+        assert_eq!(reply.text.matches("tokens on other clusters").count(), count, "{reply:?}");
+    }
     for (site, number) in [(&west, 0), (&west, 1), (&south, 0)] {
         for (line, body) in [
             ("PUT /v1/auth/approle/role/a/secret-id/destroy", r#"{"secret_id": "a"}"#),

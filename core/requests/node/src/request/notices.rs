@@ -6,11 +6,18 @@ use mount::MountClass;
 
 use crate::{
     active::Active,
-    request::{execute::execute, placement::system_path, replica::Replica, stages::Authorized},
+    request::{
+        execute::execute, live_tokens::Change, placement::system_path, replica::Replica,
+        stages::Authorized,
+    },
 };
 
 const ONLY_HERE: &str = "With performance replication, each cluster has its own tokens and leases. \
     Those of other clusters stay valid, so repeat this revocation on each cluster.";
+
+const OF_LOGINS: &str = "With performance replication, tokens on other clusters are not counted, \
+    and stay valid. To revoke them, run \"strongroom lease revoke -prefix\" on each cluster, with \
+    the path of the login.";
 
 const OF_MOUNT: &str = "With performance replication, each cluster that shares this mount revokes \
     its own tokens and leases when it gets the change. This request does not wait for the leases \
@@ -33,6 +40,7 @@ pub(super) fn warn_of_other_clusters(request: &Authorized<'_>, response: &mut Re
     let first = path.strip_prefix("leases/").unwrap_or(path).split('/').next().unwrap_or_default();
     let text = match first {
         "remount" if request.operation.writes() => OF_MOUNT,
+        _ if !response.is_unmatched && Change::of(request).is_some() => OF_LOGINS,
         _ if !endpoint.is_removal => return,
         "revoke-prefix" | "revoke-force" => ONLY_HERE,
         _ if response.is_unmatched && endpoint.writes == Writes::Local => ONLY_HERE,
