@@ -4,7 +4,9 @@ use std::time::Instant;
 
 use serde_json::json;
 use tempfile::TempDir;
+use testkit::postgresql;
 
+use super::restore::connect;
 use crate::replication::{
     link::DR,
     shell::Shell,
@@ -76,6 +78,58 @@ async fn a_promotion_after_the_loss_of_the_primary_holds_nothing() {
     assert_eq!(hold.data().unwrap()["reasons"], json!([]));
     let reply = east.write("sys/leases/revoke-prefix/ssh", json!({"sync": true})).await;
     assert!(!reply.notice().is_some_and(|text| text.contains("hold")), "{reply:?}");
+}
+
+/// Returns a primary with a connection and a static role below `db/`, and its DR secondary.
+async fn pair_with(database: &postgresql::Server) -> (Site, Site) {
+    for user in ["admin", "app", "other"] {
+        database.sql(&format!("CREATE ROLE {user} SUPERUSER LOGIN PASSWORD 'first'")).unwrap();
+    }
+    let (west, mut east) =
+        tokio::join!(Site::start("west", Storage::File), Site::start("east", Storage::File));
+    west.write("sys/mounts/db", json!({"type": "database"})).await;
+    connect(&west.client().await, "db/config/a", &database.address(), "admin").await;
+    let role = json!({"db_name": "a", "username": "app", "rotation_period": "1h"});
+    west.write("db/static-roles/app", role).await;
+    east.join(DR, &west).await;
+    (west, east)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_promoted_secondary_rejects_rotations_while_its_primary_runs() {
+    let database = postgresql::Server::start().unwrap();
+    let (_west, east) = pair_with(&database).await;
+    east.promote(DR).await;
+    until_held(&east, true).await;
+    let client = east.client().await;
+    let role = json!({"db_name": "a", "username": "other", "rotation_period": "1h"});
+    for (path, body) in [
+        ("db/rotate-root/a", json!({})),
+        ("db/rotate-role/app", json!({})),
+        ("db/static-roles/other", role),
+    ] {
+        let error = client.write(path, &body).await.unwrap_err().to_string();
+        assert!(error.contains("demote west first"), "{path}: {error}");
+    }
+    assert!(database.accepts("admin", "first") && database.accepts("other", "first"));
+    let create = "CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}'";
+    east.write("db/roles/new", json!({"db_name": "a", "creation_statements": [create]})).await;
+    client.read("db/creds/new").await.unwrap().unwrap();
+
+    east.write("sys/hold/release", json!({})).await;
+    let reply = east.write("db/rotate-root/a", json!({})).await;
+    assert!(reply.text.contains("the cluster west is not connected"), "{reply:?}");
+    assert!(!database.accepts("admin", "first"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rotation_works_right_after_an_emergency_promotion() {
+    let database = postgresql::Server::start().unwrap();
+    let (mut west, east) = pair_with(&database).await;
+    west.kill_all();
+    east.promote(DR).await;
+    east.write("db/rotate-root/a", json!({})).await;
+    assert!(!database.accepts("admin", "first"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -31,7 +31,7 @@ async fn assert_protects_storage(root: &Client, path: &str, body: Value) {
     assert!(reply.text.contains("storage backend"), "{path}: {}", reply.text);
 }
 
-async fn connect(root: &Client, path: &str, address: &str, user: &str) {
+pub(super) async fn connect(root: &Client, path: &str, address: &str, user: &str) {
     let url = "postgresql://{{username}}:{{password}}@HOST/postgres".replace("HOST", address);
     let connection = json!({
         "plugin_name": "postgresql-database-plugin", "connection_url": url, "allowed_roles": "*",
@@ -69,6 +69,23 @@ async fn a_rotation_spares_the_storage_backend_and_warns_of_other_connections() 
     let warning = notice(&root, "db/rotate-root/shared", json!({})).await;
     assert!(warning.contains("at least 1") && !warning.contains("team"), "{warning}");
     assert!(database.accepts("store", "first") && !database.accepts("shared", "first"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_rotation_of_a_shared_user_needs_a_confirmation_on_a_terminal() {
+    let database = postgresql::Server::start().unwrap();
+    database.sql("CREATE ROLE shared SUPERUSER LOGIN PASSWORD 'first'").unwrap();
+    let (server, root, keys) = TestServer::unsealed(FILE).await;
+    notice(&root, "sys/mounts/db", json!({"type": "database"})).await;
+    for path in ["db/config/a", "db/config/b"] {
+        connect(&root, path, &database.address(), "shared").await;
+    }
+    for (answer, is_kept) in [("no\n", true), ("yes\n", false)] {
+        let shown =
+            super::paths::run(&server, &keys.root_token, "write -f db/rotate-root/a", answer);
+        assert!(shown.contains("at least 1") && shown.contains("to continue"), "{shown}");
+        assert_eq!(database.accepts("shared", "first"), is_kept, "{shown}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

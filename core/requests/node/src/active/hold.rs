@@ -2,13 +2,17 @@
 //!
 //! The reasons are set before the activation serves requests. Afterwards a hold can only end.
 
+use std::time::Duration;
+
 use logical::{Error, Result};
 use mount::Mount;
-use tokio::sync::watch;
+use tokio::{sync::watch, time::timeout};
 
 pub(crate) mod recovered;
 
 const RELEASE: &str = "\"strongroom operator hold release\"";
+/// Time for which a rotation right after a promotion waits for the answer of the former primary.
+const ANSWER_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// What the restore of a snapshot has made of a cluster. A later variant holds more.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -38,7 +42,7 @@ pub(crate) struct Reasons {
     pub(crate) restored: Option<Restored>,
     /// Whether the server was started with `-hold`.
     pub(crate) has_flag: bool,
-    /// This holds only background work, because the promotion may be a drill.
+    /// Clients still get new credentials, because the promotion may be a drill.
     pub(crate) succession: Option<Succession>,
 }
 
@@ -117,6 +121,23 @@ impl Hold {
         }
         let (path, reasons) = (mount.path(), reasons.sentences().join("; "));
         Err(Error::invalid(format!("the mount {path} would change another system, but {reasons}")))
+    }
+
+    /// Fails if the former primary still runs, and so uses the credentials that this mount stores.
+    pub(crate) async fn check_rotation(&self, mount: &Mount) -> Result<()> {
+        if !changes_other_systems(mount) {
+            return Ok(());
+        }
+        let answered = self.until(|reasons| reasons.succession != Some(Succession::JustPromoted));
+        // A silent former primary counts as lost.
+        let _ = timeout(ANSWER_WAIT_MAX, answered).await.is_ok();
+        let succession = self.0.borrow().succession.clone();
+        let Some(Succession::NotDemoted(id)) = succession else { return Ok(()) };
+        Err(Error::invalid(format!(
+            "the former primary {id} is still a primary, and this request would change a \
+             credential without its knowledge; send the request to {id}, or demote {id} first; \
+             if {id} is gone, run {RELEASE}"
+        )))
     }
 
     /// Waits until background work may change other systems.

@@ -70,14 +70,14 @@ fn is_shared(active: &Active, mount: &Mount) -> bool {
     is_primary && !mount.record.local && !mount.backend.has_internal_intents()
 }
 
-/// Returns a warning for each DR secondary that is not connected.
+/// Returns a warning for each DR secondary or former primary that is not connected.
 async fn warnings(active: &Active) -> Result<Vec<String>> {
     let connected = active.links.connected(Kind::Dr);
     let ids = replication::link::secondary_ids(&TransactionView(&active.begin()), Kind::Dr).await?;
     let warning = |id| {
         format!(
-            "the DR secondary {id} is not connected, so it does not know of this change of another \
-             system, such as a new password; let it catch up before you promote it"
+            "the cluster {id} is not connected, so it does not know of this change of another \
+             system, such as a new password; let it catch up before it serves clients"
         )
     };
     Ok(ids.iter().filter(|id| !connected.contains(id)).map(warning).collect())

@@ -57,7 +57,8 @@ pub(crate) async fn execute(
         Box::pin(identified.namespace().access.tokens.attach_cubbyhole(view, caller)).await?;
     }
     if response.awaited_intent.is_some() {
-        Box::pin(super::rotation::check(active, authorized, &mount_view, &mut response)).await?;
+        Box::pin(super::rotation::check(active, authorized, &mount_view, memo, &mut response))
+            .await?;
         Box::pin(dr_wait::warn_client(active, &target.mount, view, &mut response)).await?;
     }
     if response.is_pending {

@@ -38,8 +38,10 @@ pub(crate) fn withhold(namespace: Arc<NamespaceState>, mut request: Request) -> 
         Some((mount, _)) => mount.record.config.passthrough_request_headers.as_slice(),
         None => &[],
     };
-    let is_builtin = found.as_ref().is_some_and(|(mount, _)| mount.builtin);
-    let passes = |name: &str| has(named, name) || (is_builtin && name == CAN_CONFIRM_HEADER);
+    let may_ask = found
+        .as_ref()
+        .is_some_and(|(mount, _)| mount.builtin || super::rotation::is_guarded(mount));
+    let passes = |name: &str| has(named, name) || (may_ask && name == CAN_CONFIRM_HEADER);
     let mut withheld_headers = std::mem::take(&mut request.headers);
     request.headers = withheld_headers.extract_if(.., |(name, _)| passes(name.as_str())).collect();
     Received { request, withheld_headers, namespace, remote: None }

@@ -1,7 +1,7 @@
 //! Checks the rotation of a credential against the storage backend, the seals and all other mounts.
 
 use async_trait::async_trait;
-use logical::{Operation, PeekView, Response, Result, View};
+use logical::{Memo, Operation, PeekView, Response, Result, View};
 use mount::{Mount, MountClass};
 
 use crate::{active::Active, request::stages::Authorized};
@@ -20,7 +20,7 @@ pub trait RotationGuard: Send + Sync {
     ) -> Result<Vec<String>>;
 }
 
-fn is_guarded(mount: &Mount) -> bool {
+pub(super) fn is_guarded(mount: &Mount) -> bool {
     matches!(mount.record.kind.as_str(), "aws" | "database")
         && mount.class == MountClass::Secret
         && !mount.record.is_external
@@ -49,8 +49,13 @@ pub(super) async fn check(
     active: &Active,
     request: &Authorized<'_>,
     mount_view: &dyn View,
+    memo: &Memo,
     response: &mut Response,
 ) -> Result<()> {
+    // A task with a lease creates a new credential, which no other cluster uses.
+    if response.lease.is_none() {
+        active.hold().check_rotation(&request.target.mount).await?;
+    }
     let (guard, own) = (&active.namespaces.shared.settings.rotation_guard, &request.target.mount);
     let (Some(guard), Some(task)) = (guard, &response.awaited_intent) else { return Ok(()) };
     if !is_guarded(own) || request.operation == Operation::Read {
@@ -71,6 +76,11 @@ pub(super) async fn check(
     let all: Vec<_> = views.iter().map(|(path, view)| (path.as_str(), view as &dyn View)).collect();
     let path = format!("{}{}", request.identified.namespace().namespace.path, own.path());
     let warnings = guard.check(&own.record.kind, task, (path.as_str(), mount_view), &all).await?;
+    if !warnings.is_empty() {
+        let Authorized { identified, target, operation, grant } = request;
+        let text = format!("If you change this password, the result is: {}", warnings.join(" "));
+        identified.call(target, *operation, mount_view, grant, memo).confirm(&text)?;
+    }
     for warning in warnings {
         response.add_notice(&warning);
     }

@@ -62,6 +62,6 @@ async fn a_client_is_warned_of_a_shared_task_while_a_secondary_is_away() {
     east.kill().await;
     until("the link has ended", async || west.active().links.connected(Kind::Dr).is_empty()).await;
     let warnings = west.send(shared()).await.unwrap().warnings;
-    assert!(warnings.concat().contains("the DR secondary east is not connected"), "{warnings:?}");
+    assert!(warnings.concat().contains("the cluster east is not connected"), "{warnings:?}");
     assert!(west.send(create_user()).await.unwrap().warnings.is_empty());
 }
