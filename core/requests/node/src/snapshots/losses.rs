@@ -9,7 +9,8 @@ use std::{
 
 use barrier::Barrier;
 use bytes::Bytes;
-use logical::Result;
+use logical::{Parse, Result};
+use mount::{MountClass, MountRecord, mount::data_prefix};
 use serde_json::Value;
 use tokio::time::timeout;
 
@@ -57,6 +58,8 @@ struct Entry {
 
 /// Entries by their storage keys.
 type Entries = BTreeMap<String, Entry>;
+/// Data prefixes of the present mounts, by the storage prefix of the namespace and the accessor.
+type Prefixes = BTreeMap<(String, String), String>;
 
 impl Archives {
     /// Returns a warning for each kind of loss, or none for the snapshot of another cluster. If the
@@ -71,8 +74,9 @@ impl Archives {
         let mut entries = Entries::new();
         let reading = read_present(active, self.protection.is_auto(), &mut entries);
         let is_complete = timeout(READ_TIME_MAX, reading).await.is_ok();
-        let barrier = active.barrier.clone();
-        let (record, lost) = blocking(move || subtract(&archive, &barrier, entries)).await?;
+        let (barrier, prefixes) = (active.barrier.clone(), data_prefixes(active));
+        let (record, lost) =
+            blocking(move || subtract(&archive, &barrier, &prefixes, entries)).await?;
         if !cluster_record::is_of(&active.barrier, &record, &active.cluster) {
             return Ok(Vec::new());
         }
@@ -117,9 +121,7 @@ async fn read_present(active: &Active, is_auto: bool, entries: &mut Entries) {
                 }
             }
             let creates_users = matches!(mount.record.kind.as_str(), "aws" | "database");
-            if mount.class == mount::MountClass::Secret
-                && (creates_users || mount.record.is_external)
-            {
+            if mount.class == MountClass::Secret && (creates_users || mount.record.is_external) {
                 lease_folders.push((format!("{prefix}{}{}", access::LEASES, mount.path()), path));
             }
         }
@@ -169,17 +171,54 @@ fn digest(value: &[u8], field: &str) -> Option<Vec<u8>> {
     digest(text.as_bytes(), "")
 }
 
+fn data_prefixes(active: &Active) -> Prefixes {
+    let mut prefixes = Prefixes::new();
+    for state in active.namespaces.loaded() {
+        for mount in state.mounts.routes().all() {
+            let id = (state.namespace.storage_prefix(), mount.record.accessor.clone());
+            prefixes.insert(id, mount.data_prefix().to_owned());
+        }
+    }
+    prefixes
+}
+
+/// Returns the saved and the present data prefix, if an entry of an archive is the record of a mount
+/// for which they differ. The recovery of a mount changes its prefix, and keeps its accessor.
+fn changed_prefix(
+    barrier: &Barrier,
+    prefixes: &Prefixes,
+    key: &str,
+    stored: &[u8],
+) -> Option<(String, String)> {
+    let (namespace, uuid) = key.split_once(MountClass::Secret.records())?;
+    let record = MountRecord::parse(key, barrier.decrypt_entry(key, stored).ok()?).ok()?;
+    let present = prefixes.get(&(namespace.to_owned(), record.accessor))?;
+    let saved = data_prefix(MountClass::Secret, uuid);
+    (saved != *present).then(|| (format!("{namespace}{saved}"), format!("{namespace}{present}")))
+}
+
 /// Returns the cluster record of an archive, and the entries that it lacks or has with other values.
 fn subtract(
     archive: &File,
     barrier: &Barrier,
+    prefixes: &Prefixes,
     mut entries: Entries,
 ) -> snapshot::Result<(Bytes, Entries)> {
     let mut record = Bytes::new();
+    let mut changed = Vec::<(String, String)>::new();
     snapshot::read(archive, |key, value| {
+        // The keys are sorted, so the record of a secrets mount precedes its data.
+        changed.extend(changed_prefix(barrier, prefixes, &key, &value));
+        let renamed = changed.iter().find_map(|(old, new)| {
+            key.strip_prefix(old.as_str()).map(|rest| format!("{new}{rest}"))
+        });
+        let present = renamed.as_ref().unwrap_or(&key);
         let saved = |field: &str| digest(&barrier.decrypt_entry(&key, &value).ok()?, field);
-        if entries.get(&key).is_some_and(|it| it.digest.is_none() || it.digest == saved(it.field)) {
-            entries.remove(&key);
+        if entries
+            .get(present)
+            .is_some_and(|it| it.digest.is_none() || it.digest == saved(it.field))
+        {
+            entries.remove(present);
         } else if key == cluster_record::CLUSTER {
             record = value;
         }
