@@ -271,3 +271,32 @@ async fn a_restore_asks_before_it_discards_credentials_and_leases() {
     run(&server, &keys.root_token, &recover, &saved);
     root.read("team/db/creds/new").await.unwrap().unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_recovered_root_credential_revokes_older_leases_and_is_no_loss() {
+    let database = postgresql::Server::start().unwrap();
+    database.sql("CREATE ROLE admin SUPERUSER LOGIN PASSWORD 'first'").unwrap();
+    let (server, root, keys) = TestServer::unsealed(FILE).await;
+    let (token, file) = (&keys.root_token, server.folder().join("a.snap"));
+    root.write("sys/namespaces/team", &json!({})).await.unwrap();
+    notice(&root, "team/sys/mounts/db", json!({"type": "database"})).await;
+    connect(&root, "team/db/config/a", &database.address(), "admin").await;
+    let role = json!({"db_name": "a", "creation_statements": r#"CREATE ROLE "{{name}}""#});
+    root.write("team/db/roles/new", &role).await.unwrap();
+    let reply = root.read("team/db/creds/new").await.unwrap().unwrap();
+    let user = reply.data().unwrap()["username"].as_str().unwrap();
+    let query = format!("SELECT count(*) FROM pg_roles WHERE rolname = '{user}'");
+    run(&server, token, &["save"], &file);
+    notice(&root, "team/db/rotate-root/a", json!({})).await;
+    let (_, text) = restore(&server, token, "-non-interactive", "").await;
+    fs::copy(saved_before(&text).unwrap(), &file).unwrap();
+    assert_eq!(database.sql(&query).unwrap(), "1");
+
+    run(&server, token, &["recover", "-namespace=team", "-mount=db", "-overwrite"], &file);
+    testkit::poll::until("the user is dropped", async || database.sql(&query).unwrap() == "0")
+        .await;
+    root.write("team/sys/leases/revoke-prefix/db", &json!({"sync": true})).await.unwrap();
+
+    let (is_done, text) = restore(&server, token, "-non-interactive", "").await;
+    assert!(is_done && !text.contains("lacks"), "{text}");
+}

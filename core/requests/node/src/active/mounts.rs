@@ -9,7 +9,9 @@ use access::{Lease, MountLookup, TokenRenewal, TtlLimits};
 use async_trait::async_trait;
 use identity::AuthMount;
 use jiff::Timestamp;
-use logical::{Data, Error, LeaseCall, LeaseTerms, LoginRenewal, LoginTerms, Result, View, Writes};
+use logical::{
+    Code, Data, Error, LeaseCall, LeaseTerms, LoginRenewal, LoginTerms, Result, View, Writes,
+};
 use mount::{Mount, MountClass, MountTable};
 
 use crate::{active::hold::Hold, background::leases::call_in_time};
@@ -25,6 +27,29 @@ impl NodeMounts {
     /// Returns the mount that handles a path, and the rest of the path.
     fn find<'p>(&self, path: &'p str) -> Option<(Arc<Mount>, &'p str)> {
         self.mounts.upgrade()?.resolve(path)
+    }
+
+    /// Lets the backend of this mount revoke a lease.
+    async fn revoke_in(
+        &self,
+        mount: &Mount,
+        view: &dyn View,
+        lease: &Lease,
+        internal: &Data,
+        now: Timestamp,
+    ) -> Result<()> {
+        self.hold.check(mount)?;
+        let path = lease.path.strip_prefix(mount.path()).unwrap_or(&lease.path);
+        let mount_view = mount.view_for(view, Writes::Local);
+        let call = LeaseCall {
+            path,
+            internal,
+            mount: &mount.info,
+            view: &mount_view,
+            issued: lease.issued,
+            now,
+        };
+        call_in_time(mount, mount.backend.revoke(call)).await
     }
 }
 
@@ -121,18 +146,19 @@ impl MountLookup for NodeMounts {
             },
         };
         let Some(mount) = mount else { return mounts.check_undamaged() };
-        self.hold.check(&mount)?;
-        let path = lease.path.strip_prefix(mount.path()).unwrap_or(&lease.path);
-        let mount_view = mount.view_for(view, Writes::Local);
-        let call = LeaseCall {
-            path,
-            internal,
-            mount: &mount.info,
-            view: &mount_view,
-            issued: lease.issued,
-            now,
+        let first = match self.revoke_in(&mount, view, lease, internal, now).await {
+            Err(error) if error.code == Code::Upstream && !mount.record.is_external => error,
+            other => return other,
         };
-        call_in_time(&mount, mount.backend.revoke(call)).await
+        // Nobody can correct the root credential of a removed mount, so its recovered copy tries too.
+        let recovered = mounts.by_accessor(&mount.record.accessor);
+        let Some(recovered) = recovered.filter(|it| it.record.uuid != mount.record.uuid) else {
+            return Err(first);
+        };
+        self.revoke_in(&recovered, view, lease, internal, now).await.map_err(|error| {
+            let text = format!("{first}; the recovered mount fails too: {error}");
+            Error { public: text.into(), ..error }
+        })
     }
 }
 
