@@ -118,6 +118,19 @@ impl Session {
         request: &ApiRequest,
         work: impl Future<Output = Infallible>,
     ) -> Outcome<Result<Reply, client::Error>> {
+        let reply = self.send_quietly(request, work)?;
+        if let Some(notice) = reply.as_ref().ok().and_then(Reply::notice) {
+            out::warning(&format!("WARNING! {notice}"));
+        }
+        Ok(reply)
+    }
+
+    /// Works like [`send_during`](Self::send_during), but prints no warning of the server.
+    pub(crate) fn send_quietly(
+        &self,
+        request: &ApiRequest,
+        work: impl Future<Output = Infallible>,
+    ) -> Outcome<Result<Reply, client::Error>> {
         let request = &cleaned(request)?;
         // With a stray space, a deletion or revocation finds nothing and still succeeds.
         if request.method != Method::GET && request.path.ends_with(char::is_whitespace) {
@@ -130,9 +143,6 @@ impl Session {
                 never = work => match never {},
             }
         });
-        if let Some(notice) = reply.as_ref().ok().and_then(Reply::notice) {
-            out::warning(&format!("WARNING! {notice}"));
-        }
         Ok(reply)
     }
 

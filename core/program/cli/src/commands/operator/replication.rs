@@ -76,6 +76,8 @@ struct Cluster {
     session: Session,
     /// The status at the start of the command.
     before: Replication,
+    /// The warnings that the command has printed before its change.
+    shown: Vec<String>,
 }
 
 impl Cluster {
@@ -84,7 +86,7 @@ impl Cluster {
         let session = session(args)?;
         let reply = session.send_preparatory(&ApiRequest::get(state::PATH));
         let before = Replication::parse(reply).map_err(Failure::Remote)?;
-        Ok(Self { session, before })
+        Ok(Self { session, before, shown: Vec::new() })
     }
 
     fn address(&self) -> &str {
@@ -114,10 +116,11 @@ impl Cluster {
         }
     }
 
-    /// Sends a request to a path below `sys/replication/<kind>/`, and prints its warnings.
+    /// Sends a request to a path below `sys/replication/<kind>/`, and prints its new warnings.
     fn change(&self, context: &str, kind: Kind, path: &str, body: Value) -> Outcome<Reply> {
         let request = ApiRequest::put(format!("sys/replication/{}/{path}", kind.name()), body);
-        let reply = self.session.send(&request)?.and_then(Reply::check).map_err(|error| {
+        let reply = self.session.send_quietly(&request, std::future::pending())?;
+        let reply = reply.and_then(Reply::check).map_err(|error| {
             let is_denied = error.status() == Some(StatusCode::FORBIDDEN);
             if is_denied && self.before.is_dr_secondary() {
                 let advice = "Give the operation token with -dr-token.";
@@ -125,7 +128,16 @@ impl Cluster {
             }
             Failure::request(context, &error)
         })?;
-        Secret::of(&reply).iter().for_each(show::warnings);
+        let secret = Secret::of(&reply);
+        for text in secret.iter().flat_map(Secret::warnings).chain(reply.notice()) {
+            // A notice joins several warnings, each with a full stop.
+            let rest = self.shown.iter().fold(text.to_owned(), |rest, shown| {
+                rest.replace(&format!("{shown}."), "").replace(shown.as_str(), "")
+            });
+            if !rest.trim().is_empty() {
+                out::warning(&format!("WARNING! {}", rest.trim()));
+            }
+        }
         Ok(reply)
     }
 

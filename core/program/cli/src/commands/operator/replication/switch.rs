@@ -80,9 +80,9 @@ pub(super) const DEMOTE: Command = Command {
 };
 
 fn promote(args: &Args) -> Outcome {
-    let cluster = Cluster::open(args)?;
+    let mut cluster = Cluster::open(args)?;
     let kind = cluster.kind_with_role(args, Mode::Secondary)?;
-    print_differences(cluster.before.of(kind), None);
+    print_differences(&mut cluster, kind, None);
     confirm(args, &risk_of_promotion(cluster.address(), kind, cluster.before.of(kind)))?;
     let body = json!({
         "primary_cluster_addr": args.flags.text("primary-cluster-addr"),
@@ -107,8 +107,14 @@ fn promote(args: &Args) -> Outcome {
 }
 
 /// Prints what would change for clients, while the operator can still decline.
-fn print_differences(state: &State, successor: Option<&str>) {
-    report::differences(state, successor, false).iter().for_each(|line| out::warning(line));
+fn print_differences(cluster: &mut Cluster, kind: Kind, successor: Option<&str>) {
+    for line in report::differences(cluster.before.of(kind), successor, false) {
+        let message = line.split_once(": ").map_or(line.as_str(), |(_, rest)| rest).to_owned();
+        if !cluster.shown.contains(&message) {
+            out::warning(&line);
+            cluster.shown.push(message);
+        }
+    }
 }
 
 fn risk_of_promotion(address: &str, kind: Kind, state: &State) -> String {
@@ -144,19 +150,19 @@ fn cluster_address(args: &Args, cluster: &Cluster) -> String {
 }
 
 fn demote(args: &Args) -> Outcome {
-    let (time, cluster) = (wait_time(args, WAIT)?, Cluster::open(args)?);
+    let (time, mut cluster) = (wait_time(args, WAIT)?, Cluster::open(args)?);
     match args.flags.text("to").map(pasted::clean) {
         Some("") => Err(Failure::local("-to is empty. Give the ID of a secondary.")),
-        Some(successor) => switch(args, &cluster, successor, time),
+        Some(successor) => switch(args, &mut cluster, successor, time),
         None => demote_alone(args, &cluster),
     }
 }
 
-fn switch(args: &Args, cluster: &Cluster, successor: &str, time: Duration) -> Outcome {
+fn switch(args: &Args, cluster: &mut Cluster, successor: &str, time: Duration) -> Outcome {
     let lack = format!("has no secondary {successor:?}");
     let kind = cluster.kind(args, &lack, |state| state.has_secondary(successor))?;
     let effect = effect_of_demotion(cluster, kind);
-    print_differences(cluster.before.of(kind), Some(successor));
+    print_differences(cluster, kind, Some(successor));
     confirm(args, &format!("{effect}\n{successor:?} becomes the primary."))?;
     cluster.change("Error demoting", kind, "primary/demote", json!({ "successor": successor }))?;
     let state = cluster.wait(kind, time, State::follows)?;
