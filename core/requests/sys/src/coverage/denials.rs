@@ -4,7 +4,7 @@
 //! share a token, because a token collects them from its role, its entity and its groups. So a
 //! new grant is compared only with the denials that are evidently meant for other policies.
 
-use std::{sync::Arc, time::Instant};
+use std::{collections::BTreeSet, sync::Arc, time::Instant};
 
 use access::PolicyRecord;
 use jiff::Timestamp;
@@ -41,6 +41,8 @@ struct EscapeSearch {
     written: String,
     /// The descendant namespaces, once a comparison has needed them.
     namespaces: Option<Vec<String>>,
+    /// The denials that are known to miss a namespace. One remedy covers all granting policies.
+    reported: BTreeSet<String>,
     warnings: Vec<String>,
 }
 
@@ -50,6 +52,7 @@ pub(crate) async fn warnings(sys: &Services, cx: &Context<'_>, name: &str) -> Re
         start: Instant::now(),
         written: name.to_owned(),
         namespaces: None,
+        reported: BTreeSet::new(),
         warnings: Vec::new(),
     };
     let record = sys.policies.get(cx.view, name, cx.now).await?;
@@ -63,6 +66,11 @@ pub(crate) async fn warnings(sys: &Services, cx: &Context<'_>, name: &str) -> Re
 impl EscapeSearch {
     fn is_finished(&self) -> bool {
         self.warnings.len() == WARNINGS_MAX || self.start.elapsed() > TIME_MAX
+    }
+
+    /// Records that a denial misses a namespace. Returns false if that is already known.
+    fn report_once(&mut self, policy: &Policy, denial: &Rule) -> bool {
+        self.reported.insert(format!("{:?} {}", policy.name, denial.path))
     }
 
     /// Pairs a policy with the others of its namespace that the caller may list and read.
@@ -156,11 +164,10 @@ impl EscapeSearch {
             if !self.concerns_others(policy, denial) {
                 continue;
             }
-            let escape = outranked(&escapes, denial, &grants).or_else(|| {
-                self.namespaces
-                    .iter()
-                    .flatten()
-                    .find_map(|it| missed(&escapes, denial, &grants, it))
+            let escape = outranked(&escapes, denial, &grants, &sys.namespace.path).or_else(|| {
+                let mut namespaces = self.namespaces.iter().flatten();
+                let found = namespaces.find_map(|it| missed(&escapes, denial, &grants, it))?;
+                self.report_once(policy, denial).then_some(found)
             });
             let (line, pattern) = (denial.line, &denial.path);
             self.warnings.extend(escape.map(|escape| match other {
@@ -213,7 +220,12 @@ fn allows(acl: &Acl, path: &str) -> bool {
 
 /// Returns a path and the remedy if a grant wins against a denial. A grant that lies wholly within
 /// the denied pattern is an intended exception.
-fn outranked(escapes: &impl Fn(&str) -> bool, denial: &Rule, grants: &[&Rule]) -> Option<String> {
+fn outranked(
+    escapes: &impl Fn(&str) -> bool,
+    denial: &Rule,
+    grants: &[&Rule],
+    namespace: &str,
+) -> Option<String> {
     let (exceptions, others): (Vec<_>, Vec<_>) = grants
         .iter()
         .filter_map(|grant| Some((&grant.path, overlap(&denial.path, &grant.path)?)))
@@ -222,9 +234,10 @@ fn outranked(escapes: &impl Fn(&str) -> bool, denial: &Rule, grants: &[&Rule]) -
         others.iter().take(EXAMPLES_MAX).map(|(_, common)| example(common)).find(|path| {
             escapes(path) && exceptions.iter().all(|(granted, _)| overlap(granted, path).is_none())
         })?;
+    let flag = if namespace.is_empty() { "" } else { " -namespace=" };
     Some(format!(
         "{path:?}, because another pattern has priority. Deny that path without \"+\", or narrow \
-         the grant. \"strongroom policy explain -who {path}\" shows the rule."
+         the grant. \"strongroom policy explain{flag}{namespace} -who {path}\" shows the rule."
     ))
 }
 
