@@ -19,6 +19,16 @@ pub trait Control: Send + Sync {
     /// Returns the known nodes of the cluster.
     fn nodes(&self) -> Vec<HaNode>;
 
+    /// Reports whether the readiness check has failed for a standby other than a non-voter.
+    fn has_unready_standby(&self) -> bool {
+        false
+    }
+
+    /// Reports whether the cluster is a performance primary or secondary.
+    fn has_performance_replication(&self) -> bool {
+        false
+    }
+
     /// Tests each known node of the cluster.
     /// With `is_fresh`, all nodes first repeat the probes of the readiness check.
     async fn test_connections(&self, is_fresh: bool) -> Result<Connectivity>;

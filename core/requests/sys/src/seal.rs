@@ -53,8 +53,15 @@ async fn seal(_: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
     Ok(request(NodeAction::Seal))
 }
 
-async fn step_down(_: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
-    Ok(request(NodeAction::StepDown))
+async fn step_down(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
+    let reply = request(NodeAction::StepDown);
+    if !sys.control.has_unready_standby() {
+        return Ok(reply);
+    }
+    Ok(reply.with_notice(
+        "A standby is not ready, so requests may fail after this step-down. Run \"strongroom \
+         operator connectivity\" before you stop this node.",
+    ))
 }
 
 /// Returns a response that asks the node to seal itself or step down after the commit. A node that

@@ -65,6 +65,18 @@ async fn a_standby_starts_the_plugins_of_all_namespaces_and_tries_its_audit_devi
         fs::create_dir(path("own/log")).map_err(|it| it.to_string())
     });
     until_reported(root, "not-ready", "own/log").await;
+
+    let metrics = ApiRequest::get("sys/metrics").query("format", "prometheus");
+    retry_async(async || {
+        let text = root.send(&metrics).await.map_err(|it| it.to_string())?.text;
+        let is_known =
+            text.lines().any(|it| it.contains("standby-not-ready") && !it.ends_with(" 0"));
+        if is_known { Ok(()) } else { Err(text) }
+    })
+    .await;
+    let reply = root.send(&ApiRequest::put("sys/step-down", json!({}))).await.unwrap();
+    assert_eq!(reply.status, 204);
+    assert!(reply.notice().unwrap().contains("A standby is not ready"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -96,6 +96,14 @@ async fn a_policy_write_shows_a_grant_of_another_policy_that_outranks_a_deny() {
     put(&root, "sys/namespaces/app", json!({})).await;
     assert_eq!(policy(&root, "no-db", "!kv/+/db !kv/shop/db !sys/*").await, "");
     assert_has(&policy(&root, "admin", "*").await, &[r#"allows "app/sys/example""#]);
+    policy(&root, "second-admin", "*").await;
+    let text = policy(&root, "no-db", "!sys/*").await;
+    assert_eq!(text.matches("in a lower namespace").count(), 1, "{text}");
+
+    let rules = r#"path "kv/+/db" { capabilities = ["deny"] }
+        path "kv/shop/*" { capabilities = ["read"] }"#;
+    let reply = put(&root, "app/sys/policies/acl/p", json!({"policy": rules})).await;
+    assert_has(reply.notice().unwrap(), &["explain -namespace=app/ -who kv/shop/db"]);
 }
 
 #[tokio::test]
@@ -125,6 +133,9 @@ async fn a_kv_upgrade_names_the_rules_that_stop_applying() {
     for line in ["kv enable-versioning plain", "secrets tune -version=2 plain"] {
         assert_has(&run(&server, &admin, line, "no\n"), &[denial, "Nothing was changed"]);
     }
+    policy(&root, "tuner", "sys/mounts/*").await;
+    let text = run(&server, &token(&root, "tuner").await, "kv enable-versioning plain", "no\n");
+    assert_has(&text, &["Not all policies", "Nothing was changed"]);
     let text = run(&server, &admin, "kv enable-versioning plain </dev/null", "");
     assert_has(&text, &[denial, "plain/data/app/*", "Success!"]);
     for mount in ["plain", "ready"] {
@@ -163,6 +174,7 @@ async fn a_move_names_rules_and_leases_only_to_those_who_may_read_them() {
         let reply = server.client(Some(&token(&root, name).await)).send(&preview).await.unwrap();
         assert!(reply.status == status && reply.text.contains(text), "{}", reply.text);
         assert!(!reply.text.contains("hidden") && !reply.text.contains("revokes"));
+        assert_eq!(reply.text.contains("may not list them"), status == 200);
     }
     let denial = r#"1 (policy "hidden", line 2, misses "auth/new/users/*")"#;
     for (answer, result) in [("no\n", "Nothing was changed"), ("yes\n", "Success!")] {

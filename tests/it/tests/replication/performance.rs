@@ -50,6 +50,11 @@ async fn standbys_and_secondaries_say_that_a_revocation_has_found_nothing() {
     south.join(PERFORMANCE, &west).await;
     west.write("sys/auth/staff", json!({"type": "userpass"})).await;
     retried(&south, "", "ready").await;
+    for (from, to, asks) in [("auth/staff", "auth/new", true), ("kv", "new", false)] {
+        let reply = west.write("sys/policies/mount-change", json!({"from": from, "to": to})).await;
+        assert_eq!(reply.data().unwrap()["needs_confirmation"], asks, "{}", reply.text);
+        assert_eq!(reply.text.contains("on the other clusters"), asks);
+    }
     // The first write creates the user.
     for (site, count) in [(&west, 0), (&west, 1), (&south, 1)] {
         let head = format!("PUT /v1/auth/staff/users/a HTTP/1.1\r\nX-Vault-Token: {}", site.token);

@@ -8,6 +8,7 @@ use testkit::poll::retry_async;
 
 use super::{
     link::DR,
+    shell::Shell,
     site::{Site, SiteSettings, Storage},
 };
 
@@ -42,7 +43,8 @@ async fn a_standby_that_would_fail_ends_the_failure_tolerance_and_its_primary_kn
         fs::create_dir(&file).map_err(|it| it.to_string())
     });
     let (client, cause) = (east.client().await, "the audit device main/ fails on the standby");
-    until_shown(&client, &test, &[cause, "\"failure_tolerance\":0", "is not safe"]).await;
+    until_shown(&client, &test, &[cause, "\"failure_tolerance\":0", "a standby is not ready"])
+        .await;
     until_shown(&client, &autopilot, &["\"failure_tolerance\":0"]).await;
     until_shown(&client, &metrics, &["code=\"standby-not-ready\",severity=\"problem\"} 1"]).await;
 
@@ -98,4 +100,17 @@ async fn an_emergency_promotion_warns_by_the_stored_profile_of_the_primary() {
     east.until(DR, "miss only the emergency seal", has_one).await;
     east.write("sys/seals/emergency", shares).await;
     east.until(DR, "end its warning", |it| it["warnings"].is_null()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_promotion_prints_each_difference_once() {
+    let stanzas = "default_lease_ttl = \"2h\"\n".to_owned();
+    let east = SiteSettings { stanzas, ..SiteSettings::new("east", Storage::File) };
+    let (west, mut east) = tokio::join!(Site::start("west", Storage::File), east.start());
+    east.join(DR, &west).await;
+    east.until(DR, "know the difference", |it| has(&it["readiness"], &["setting"])).await;
+    let line = format!("replication promote -yes -dr-token={}", east.operation_token().await);
+    let folder = tempfile::tempdir().unwrap();
+    let shown = Shell::new(&east, folder.path()).check(&line, 0, &[]).err;
+    assert_eq!(shown.matches("default_lease_ttl is 2h").count(), 1, "{shown}");
 }

@@ -292,7 +292,7 @@ fn document(mount: &Map<String, Value>) -> Document {
     document
 }
 
-/// Asks on a terminal before a move or a KV upgrade that lifts a deny rule or revokes leases.
+/// Asks on a terminal before a move or a KV upgrade that may lift a deny rule or revoke leases.
 pub(super) fn confirm_change(args: &Args, session: &Session, change: Value) -> Outcome {
     if !prompt::can_confirm(args) {
         return Ok(());

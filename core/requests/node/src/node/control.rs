@@ -6,9 +6,10 @@ use async_trait::async_trait;
 use logical::{Code, Data, Error, Namespace, Raw, Result, View};
 use mount::MountTable;
 use plugin_api::{Candidate, NodeIdentity, Storage};
+use replication::Mode;
 use serde_json::Value;
 use sys::{
-    Connectivity, Control, HaNode, InstalledVersion, LogControl, MetricsFormat, PeerAccess,
+    Connectivity, Control, Fault, HaNode, InstalledVersion, LogControl, MetricsFormat, PeerAccess,
     SealAccess, Snapshots, StorageCluster,
 };
 
@@ -51,6 +52,15 @@ impl NodeControl {
 impl Control for NodeControl {
     fn nodes(&self) -> Vec<HaNode> {
         self.node.upgrade().map(|node| node.cluster_nodes()).unwrap_or_default()
+    }
+
+    fn has_unready_standby(&self) -> bool {
+        let conditions = self.node.upgrade().map(|node| node.standby_conditions());
+        conditions.iter().flatten().any(|it| it.is(Fault::STANDBY_NOT_READY))
+    }
+
+    fn has_performance_replication(&self) -> bool {
+        self.active().is_ok_and(|(_, active)| active.roles.performance != Mode::Disabled)
     }
 
     async fn test_connections(&self, is_fresh: bool) -> Result<Connectivity> {

@@ -30,6 +30,12 @@ const INCOMPLETE: &str = "Not all policies were checked, because this token may 
     they are too many or too large. Their rules for the old paths, including deny rules, stop \
     applying.";
 
+const UNCOUNTED: &str = "All leases or tokens of this mount end with the move. They were not \
+    counted, because this token may not list them.";
+
+const ELSEWHERE: &str = "With performance replication, the move also revokes the leases or tokens \
+    of this mount on the other clusters. They were not counted.";
+
 #[derive(Deserialize, JsonSchema)]
 struct Input {
     /// Present path of the mount. The path of an auth method begins with `auth/`.
@@ -45,7 +51,7 @@ struct Input {
 pub(crate) struct Impact {
     /// The consequences of the change, as sentences.
     pub(crate) consequences: Vec<String>,
-    /// Whether a deny rule stops applying, or leases are revoked.
+    /// Whether a deny rule stops applying, leases are revoked, or the check cannot rule that out.
     needs_confirmation: bool,
 }
 
@@ -87,7 +93,12 @@ async fn preview(sys: &Services, cx: Context<'_>, input: Input) -> Result<Reply<
         let options = parameter("options", json!({"version": "2"}));
         permissions.require(Operation::Update, &format!("sys/mounts/{from}tune"), &options)?;
     }
-    Reply::new(&change.impact(sys, &cx).await)
+    let mut impact = change.impact(sys, &cx).await;
+    if let Some(text) = change.uncounted_leases(sys, &permissions)? {
+        impact.consequences.push(text.to_owned());
+        impact.needs_confirmation = true;
+    }
+    Reply::new(&impact)
 }
 
 impl Change<'_> {
@@ -95,7 +106,7 @@ impl Change<'_> {
     pub(crate) async fn impact(self, sys: &Services, cx: &Context<'_>) -> Impact {
         Box::pin(self.check(sys, cx)).await.unwrap_or_else(|_| Impact {
             consequences: vec![INCOMPLETE.to_owned()],
-            needs_confirmation: false,
+            needs_confirmation: true,
         })
     }
 
@@ -114,9 +125,7 @@ impl Change<'_> {
         consequences.extend(denials.describe("Deny rules", "Other rules may allow these paths."));
         consequences.extend(grants.describe("Grants", "Clients lose this access."));
         consequences.extend((!is_complete).then(|| INCOMPLETE.to_owned()));
-        let folder = format!("sys/leases/lookup/{}", self.from);
-        let shows_leases = self.to.is_some() && permissions.require_list(&folder).is_ok();
-        let leases = match shows_leases {
+        let leases = match self.to.is_some() && self.shows_leases(&permissions) {
             true => sys.leases.count_up_to(cx.view, self.from, LEASES_MAX).await?,
             false => 0,
         };
@@ -131,7 +140,27 @@ impl Change<'_> {
                  new path."
             ));
         }
-        Ok(Impact { consequences, needs_confirmation: denials.count + leases > 0 })
+        Ok(Impact { consequences, needs_confirmation: denials.count + leases > 0 || !is_complete })
+    }
+
+    fn shows_leases(self, permissions: &Permissions) -> bool {
+        permissions.require_list(&format!("sys/leases/lookup/{}", self.from)).is_ok()
+    }
+
+    /// Returns a warning if a move may revoke leases that the preview cannot count.
+    fn uncounted_leases(
+        self,
+        sys: &Services,
+        permissions: &Permissions,
+    ) -> Result<Option<&'static str>> {
+        let mount = sys.mounts()?.at(self.from);
+        let Some(mount) = mount.filter(|it| self.to.is_some() && it.record.kind != "kv") else {
+            return Ok(None);
+        };
+        if !mount.record.local && sys.control.has_performance_replication() {
+            return Ok(Some(ELSEWHERE));
+        }
+        Ok((!self.shows_leases(permissions)).then_some(UNCOUNTED))
     }
 
     /// Returns the denials and the grants that stop applying, and whether all policies were checked.

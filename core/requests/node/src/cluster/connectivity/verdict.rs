@@ -112,8 +112,7 @@ fn survival(nodes: &[NodeConnection]) -> (usize, String) {
     let states = || nodes.iter().filter(is_candidate).filter_map(|it| it.readiness.as_ref());
     let has = |state: ReadinessState| states().any(|it| it.state == state);
     if has(ReadinessState::NotReady) {
-        let text = "A failover is not safe, because a standby that is not ready can become active. \
-                    Repair or stop that standby.";
+        let text = "A failover is not safe, because a standby is not ready. Repair or stop it.";
         return (0, text.to_owned());
     }
     let standbys = working().filter(is_candidate).count().saturating_sub(1);
