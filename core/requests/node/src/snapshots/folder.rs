@@ -9,7 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use logical::{Code, Error, Result, is_ahead};
 use sys::{SavedSnapshot, SnapshotSchedule};
 use tokio::fs::{self, File, OpenOptions};
@@ -28,6 +28,16 @@ pub(super) async fn newest(schedule: &SnapshotSchedule, now: Timestamp) -> Optio
     // If the folder cannot be read, the next attempt reports the error.
     let file = saved_files(schedule, now).await.ok()?.pop()?;
     Some(SavedSnapshot { url: file.path.display().to_string(), time: file.time })
+}
+
+/// Counts the snapshots in the folder of a schedule that are younger than `age`.
+pub(super) async fn count_recent(
+    schedule: &SnapshotSchedule,
+    now: Timestamp,
+    age: SignedDuration,
+) -> Result<u64> {
+    let files = saved_files(schedule, now).await.map_err(|error| failure(schedule, &error))?;
+    Ok(files.iter().map(|file| u64::from(now.duration_since(file.time) < age)).sum())
 }
 
 /// Writes and deletes a test file in the folder of a schedule.
@@ -138,7 +148,19 @@ impl Archives {
 
 #[cfg(test)]
 mod tests {
-    use super::{SnapshotSchedule, is_temporary, saved_files};
+    use super::{SignedDuration, SnapshotSchedule, count_recent, is_temporary, saved_files};
+
+    #[tokio::test]
+    async fn only_younger_files_count_as_recent() {
+        let (folder, now) = (tempfile::tempdir().unwrap(), jiff::Timestamp::now());
+        let path_prefix = folder.path().display().to_string();
+        let schedule = SnapshotSchedule { path_prefix, ..SnapshotSchedule::default() };
+        for hours in [0, 1, 3] {
+            let name = schedule.file_name(now - SignedDuration::from_hours(hours));
+            std::fs::write(folder.path().join(name), "").unwrap();
+        }
+        assert_eq!(count_recent(&schedule, now, SignedDuration::from_hours(2)).await.unwrap(), 2);
+    }
 
     #[test]
     fn only_the_folders_that_systemd_deletes_are_temporary() {

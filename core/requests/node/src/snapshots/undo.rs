@@ -2,18 +2,22 @@
 
 use std::{path::Path, time::Duration};
 
+use jiff::SignedDuration;
 use logical::{Error, Result};
 use mount::TransactionView;
 use sys::{SavedSnapshot, SnapshotSchedule};
 use tokio::{fs, time::timeout};
 
-use super::Archives;
+use super::{Archives, folder::count_recent};
 use crate::active::Active;
 
 /// Time limit for each of the two destinations. Clients wait 60 s for the restore by default.
 const SAVE_TIME_MAX: Duration = Duration::from_secs(20);
-/// Number of snapshots that a cluster keeps in a destination.
-const FILES_MAX: u64 = 10;
+/// Number of snapshots that a cluster keeps in a directory, besides the recent ones.
+const OLD_FILES_MAX: u64 = 10;
+/// Age below which a file is neither deleted nor counted. Each retry of a failing restore saves a
+/// file, which must not displace the only copy of an older credential.
+const RECENT: SignedDuration = SignedDuration::from_hours(7 * 24);
 
 impl Archives {
     /// Saves a snapshot, and returns a sentence about the outcome. A failure prevents no restore.
@@ -23,12 +27,7 @@ impl Archives {
             // With this prefix, neither a schedule nor an unrelated cluster deletes the file.
             let id: String = active.cluster.id.chars().filter(char::is_ascii_hexdigit).collect();
             let file_prefix = format!("before-restore-{id:.8}");
-            let schedule = SnapshotSchedule {
-                file_prefix,
-                retain: FILES_MAX,
-                local_max_space: 0,
-                ..destination
-            };
+            let schedule = SnapshotSchedule { file_prefix, local_max_space: 0, ..destination };
             match self.save_in_time(active, &schedule).await {
                 Ok(SavedSnapshot { url, .. }) => {
                     return format!(
@@ -46,7 +45,11 @@ impl Archives {
     async fn save_in_time(&self, active: &Active, to: &SnapshotSchedule) -> Result<SavedSnapshot> {
         let saving = async {
             if to.is_local() {
-                return self.save_in_folder(active, to).await;
+                let recent = count_recent(to, active.clock.now(), RECENT).await?;
+                // The new file counts toward `retain` too.
+                let schedule =
+                    SnapshotSchedule { retain: OLD_FILES_MAX + recent + 1, ..to.clone() };
+                return self.save_in_folder(active, &schedule).await;
             }
             let bucket = self.open_bucket(to).await?;
             self.save_in_bucket(active, to, bucket.as_ref()).await
