@@ -73,12 +73,13 @@ async fn a_request_of_an_earlier_activation_writes_nothing() {
 
 /// Replaces the audit file of a server by a pipe that is full. Returns the pipe.
 async fn block_audit(server: &TestServer) -> File {
-    let path = server.folder().join("audit.log");
-    fs::remove_file(&path).unwrap();
+    let path = server.folder().join("audit.pipe");
     assert!(Command::new("mkfifo").arg(&path).status().unwrap().success());
     // The server can open the pipe only if another process reads from it.
     let mut options = File::options();
     let mut pipe = options.read(true).write(true).custom_flags(NONBLOCKING).open(&path).unwrap();
+    // A probe would create a missing audit file again, so the pipe replaces the file in one step.
+    fs::rename(&path, server.folder().join("audit.log")).unwrap();
     server.reload().await;
     while pipe.write_all(&[b'\n'; PIPE_CHUNK]).is_ok() {}
     pipe

@@ -86,6 +86,8 @@ async fn a_forwarded_write_in_a_namespace_raises_the_format_of_all_clusters() {
     let body = enforcement(&west, "team/").await;
     south.join(PERFORMANCE, &west).await;
     east.join(DR, &west).await;
+    // The second role has interrupted the link that forwards the writes.
+    south.catch_up(PERFORMANCE, &west).await;
     assert!(!west.log().contains("data format"), "{}", west.log());
     for (path, body, format) in [(ENFORCEMENT, body, 2), (ROLE, role(), 3)] {
         south.write(&format!("team/{path}"), body).await;
