@@ -168,7 +168,7 @@ async fn only_the_first_use_in_an_upgraded_cluster_warns() {
 
 #[tokio::test]
 async fn a_store_of_format_3_opens() {
-    let fixture = Fixture::new("87b57190/versions.tar.gz");
+    let fixture = Fixture::new("31098c43/versions.tar.gz");
     let server = TestServer::with_config(&format!("{SETTINGS}{}", fixture.file_stanza())).await;
     fixture.unseal(&server).await;
     let root = Api::of(server.client(Some(fixture.token("root"))));
