@@ -18,7 +18,8 @@ pub struct Capabilities {
     pub max_batch_bytes: usize,
     /// [`apply`](crate::Storage::apply) evaluates checks atomically with the writes.
     pub checks: bool,
-    /// [`changes`](crate::Storage::changes) reports writes of other nodes.
+    /// [`changes`](crate::Storage::changes) reports writes of other nodes. The server does not use
+    /// this capability.
     pub changes: bool,
     /// Maximum length of a storage key, in bytes.
     pub max_key_bytes: usize,

@@ -21,6 +21,7 @@ pub mod manifest;
 #[cfg(all(feature = "native", not(target_family = "wasm")))]
 pub mod native;
 pub mod op;
+pub mod properties;
 pub mod provider;
 pub mod seal;
 pub mod secret;
@@ -45,7 +46,8 @@ pub use crate::{
     ha_lock::HaLock,
     manifest::Manifest,
     op::Op,
-    provider::{Opened, Provider},
+    properties::{Placement, Properties},
+    provider::{Existing, Opened, Provider},
     seal::{Blob, Seal, SealStatus},
     secret::Secret,
     settings::{EnvironmentLookup, Settings},

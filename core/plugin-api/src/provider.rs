@@ -4,9 +4,15 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 
-use crate::{HaLock, Result, Seal, Settings, Storage, Transport};
+use crate::{
+    Capabilities, Error, ErrorKind, HaLock, Placement, Properties, Result, Seal, Settings, Storage,
+    Transport,
+};
 
 /// A storage, HA lock or seal implementation that a stanza of the configuration selects.
+///
+/// Plugin files export only [`open`](Self::open). The methods with defaults take effect if the
+/// provider is linked into the binary.
 #[async_trait]
 pub trait Provider: Send + Sync {
     /// Returns the label of the provider's stanza, for example `file` for `storage "file" { … }`.
@@ -20,7 +26,7 @@ pub trait Provider: Send + Sync {
     async fn open(&self, settings: Settings) -> Result<Opened>;
 
     /// Opens a storage whose nodes replicate the data among themselves. It reaches the other nodes
-    /// through `transport`. Only bundled providers can offer this; the others keep the default.
+    /// through `transport`. The server calls this for the placement [`Placement::Clustered`].
     async fn open_clustered(
         &self,
         settings: Settings,
@@ -29,6 +35,43 @@ pub trait Provider: Send + Sync {
         drop(transport);
         self.open(settings).await
     }
+
+    /// Returns what the server must know about a storage backend before it opens the backend.
+    fn properties(&self) -> Properties {
+        Properties::default()
+    }
+
+    /// Checks the settings and the local files of a storage backend, which a server may be using.
+    /// Changes nothing, and takes no lock.
+    ///
+    /// Returns the capabilities that the open backend would have. With the default `None`,
+    /// `operator diagnose` calls [`open_existing`](Self::open_existing) instead.
+    fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {
+        drop(settings);
+        Ok(None)
+    }
+
+    /// Opens a storage backend or an HA lock for a check, or as the source of a migration. It should
+    /// create and repair nothing. The caller only reads the storage, but may acquire a lock.
+    ///
+    /// The default calls [`open`](Self::open), or returns `unsupported` for a clustered backend.
+    async fn open_existing(&self, settings: Settings) -> Result<Existing> {
+        if self.properties().placement == Placement::Clustered {
+            let problem = "only a server can open this storage backend; ask its author to \
+                           implement Provider::open_existing";
+            return Err(Error::new(ErrorKind::Unsupported, problem));
+        }
+        self.open(settings).await.map(Existing::Open)
+    }
+}
+
+/// The result of [`Provider::open_existing`].
+pub enum Existing {
+    /// The instance is open.
+    Open(Opened),
+    /// The service responds, but [`Provider::open`] has not created the tables yet. The storage
+    /// backend will have these capabilities.
+    NoTables(Capabilities),
 }
 
 /// An open instance of a provider, with the contracts that it implements.

@@ -69,6 +69,11 @@ impl Settings {
         self
     }
 
+    /// Adds or replaces a setting.
+    pub fn set(&mut self, name: &str, value: &str) {
+        self.values.insert(name.to_owned(), value.to_owned());
+    }
+
     /// Removes a provider setting and returns its value.
     pub fn take(&mut self, name: &str) -> Option<String> {
         let value = self.values.remove(name);

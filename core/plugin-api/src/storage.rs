@@ -41,11 +41,14 @@ pub trait Storage: Send + Sync {
     /// missing key succeeds.
     ///
     /// The server passes no more writes and checks than [`Capabilities`] allow. So a storage
-    /// without atomic batches gets exactly one write.
+    /// without atomic batches gets exactly one write. Otherwise, one call may contain the batches
+    /// of several requests (group commit), and may check or write a key more than once.
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>>;
 
     /// Returns the keys that other nodes have changed since `cursor`, or from now on if `cursor` is
     /// `None`. Waits up to `wait` for a change. A cursor remains valid after a restart.
+    ///
+    /// The server does not call this method, so a provider can keep the default.
     async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
         let _ = (op, cursor, wait);
         Err(Error::unsupported("changes"))

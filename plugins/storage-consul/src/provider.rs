@@ -2,7 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use plugin_api::{EnvironmentLookup, Op, Opened, Provider, Result, Settings, Storage, async_trait};
+use plugin_api::{
+    EnvironmentLookup, Op, Opened, Properties, Provider, Result, Settings, Storage, async_trait,
+};
 use record_lock::RecordLock;
 
 use crate::{agent::Agent, config::Config, lock::LockRecords, storage::ConsulStorage};
@@ -28,6 +30,10 @@ impl ConsulProvider {
 impl Provider for ConsulProvider {
     fn name(&self) -> &str {
         "consul"
+    }
+
+    fn properties(&self) -> Properties {
+        Properties::default().with_lock_by_default()
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {

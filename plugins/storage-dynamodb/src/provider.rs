@@ -2,10 +2,16 @@
 
 use std::sync::Arc;
 
-use plugin_api::{EnvironmentLookup, Opened, Provider, Result, Settings, async_trait};
+use plugin_api::{EnvironmentLookup, Existing, Opened, Provider, Result, Settings, async_trait};
 use record_lock::RecordLock;
 
-use crate::{client::Client, config::Config, lock::LockRecords, storage::DynamodbStorage, table};
+use crate::{
+    client::Client,
+    config::Config,
+    lock::LockRecords,
+    storage::{CAPABILITIES, DynamodbStorage},
+    table,
+};
 
 /// Maximum number of concurrent requests of the HA lock.
 const LOCK_REQUESTS_MAX: usize = 8;
@@ -26,6 +32,17 @@ impl DynamodbProvider {
 impl Provider for DynamodbProvider {
     fn name(&self) -> &str {
         "dynamodb"
+    }
+
+    async fn open_existing(&self, mut settings: Settings) -> Result<Existing> {
+        let creates = settings.take_bool("skip_create_table")? != Some(true);
+        settings.set("skip_create_table", "true");
+        match self.open(settings).await {
+            Err(error) if creates && error.message.starts_with(crate::table::NO_TABLES) => {
+                Ok(Existing::NoTables(CAPABILITIES))
+            }
+            opened => opened.map(Existing::Open),
+        }
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {

@@ -15,6 +15,9 @@ use crate::{
     writer::verify,
 };
 
+/// First words of the error for tables that `skip_create_table` leaves missing.
+pub(crate) const NO_TABLES: &str = "tables are missing";
+
 /// Time limit of one request.
 const REQUEST_TIME: Duration = Duration::from_secs(15);
 /// Time for which `open` waits until DynamoDB has created the table.
@@ -85,10 +88,9 @@ async fn describe_when_ready(client: &Client, config: &Config) -> Result<Value> 
                 is_created = true;
                 continue;
             }
-            // The offline commands look for the first words, as for the SQL databases.
             Err(_) => {
                 return Err(invalid(format!(
-                    "tables are missing in DynamoDB, and \"skip_create_table\" is set; create the \
+                    "{NO_TABLES} in DynamoDB, and \"skip_create_table\" is set; create the \
                      table {name} in the region {} with {KEY_ADVICE}",
                     config.region
                 )));

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use plugin_api::{
-    Capabilities, Check, Entry, ErrorKind, Op, Opened, Page, Provider, Result, Settings, Storage,
-    Version, Write, key,
+    Capabilities, Check, Entry, Error, ErrorKind, Existing, Op, Opened, Page, Placement,
+    Properties, Provider, Result, Settings, Storage, Version, Write, key,
 };
 
 use crate::{
-    FileConfig,
+    FileConfig, StoppedFolder,
     engine::{Engine, KEY_BYTES_MAX},
 };
 
@@ -40,6 +40,32 @@ pub struct FileStorage {
 impl Provider for FileProvider {
     fn name(&self) -> &str {
         "file"
+    }
+
+    fn properties(&self) -> Properties {
+        // The engine merges concurrent batches itself.
+        Properties::new(Placement::Local).with_directory("path").without_group_commit()
+    }
+
+    /// Fails if Vault or OpenBao have initialized the folder.
+    fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {
+        let folder = FileConfig::from_settings(settings)?.path;
+        let has = |name: &str| folder.join(name).exists();
+        let has_foreign_files = has("core/_mounts") && !has("core/_mount-generation");
+        if has_foreign_files || (has("vault.db") && !has("core/_keyring")) {
+            let problem = format!(
+                "{} contains data of Vault or OpenBao, which this storage cannot open; set path to \
+                 an empty folder, and move the data there with \"strongroom operator import\"",
+                folder.display()
+            );
+            return Err(Error::new(ErrorKind::ConfigInvalid, problem));
+        }
+        Ok(Some(CAPABILITIES))
+    }
+
+    async fn open_existing(&self, settings: Settings) -> Result<Existing> {
+        let folder = StoppedFolder::open(&FileConfig::from_settings(settings)?.path)?;
+        Ok(Existing::Open(Opened { storage: Some(Arc::new(folder)), ..Opened::default() }))
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {

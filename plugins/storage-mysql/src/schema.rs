@@ -10,6 +10,9 @@ use crate::{
     sql::take_text,
 };
 
+/// First words of the error for tables that `skip_create_table` leaves missing.
+pub(crate) const NO_TABLES: &str = "tables are missing";
+
 /// A column: its name, its type as `SHOW COLUMNS` prints it, and the rest of its definition.
 type Column = (&'static str, &'static str, &'static str);
 
@@ -71,7 +74,7 @@ impl Job for Schema {
         let script = format!("CREATE DATABASE IF NOT EXISTS {};\n{tables}", self.database);
         if !self.creates_tables {
             return Err(invalid(format!(
-                "tables are missing in the database, and \"skip_create_table\" is set; create them \
+                "{NO_TABLES} in the database, and \"skip_create_table\" is set; create them \
                  with these statements:\n{script};"
             )));
         }

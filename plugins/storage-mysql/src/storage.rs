@@ -11,8 +11,8 @@ use std::{
 
 use async_trait::async_trait;
 use plugin_api::{
-    Capabilities, Check, Entry, Error, HaLock, Op, Opened, Page, Provider, Result, Settings,
-    Storage, Version, Write, key,
+    Capabilities, Check, Entry, Error, Existing, HaLock, Op, Opened, Page, Provider, Result,
+    Settings, Storage, Version, Write, key,
 };
 
 use crate::{
@@ -66,6 +66,17 @@ struct Get(String);
 impl Provider for MysqlProvider {
     fn name(&self) -> &str {
         "mysql"
+    }
+
+    async fn open_existing(&self, mut settings: Settings) -> Result<Existing> {
+        let creates = settings.take_bool("skip_create_table")? != Some(true);
+        settings.set("skip_create_table", "true");
+        match self.open(settings).await {
+            Err(error) if creates && error.message.starts_with(crate::schema::NO_TABLES) => {
+                Ok(Existing::NoTables(CAPABILITIES))
+            }
+            opened => opened.map(Existing::Open),
+        }
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {

@@ -14,6 +14,9 @@ use crate::{
     query::{Query, Tables},
 };
 
+/// First words of the error for tables that `skip_create_table` leaves missing.
+pub(crate) const NO_TABLES: &str = "tables are missing";
+
 /// Maximum time for looking at the PostgreSQL tables.
 const INSPECT_TIME: Duration = Duration::from_secs(10);
 /// Default name of the table of entries in Vault, quoted for SQL.
@@ -49,7 +52,7 @@ pub(crate) async fn open(connection: &Connection, config: &Config) -> Result<Sch
         let script = script(&found, config, &missing);
         if !config.creates_tables {
             return Err(invalid(format!(
-                "tables are missing in the database, and \"skip_create_table\" is set; create them \
+                "{NO_TABLES} in the database, and \"skip_create_table\" is set; create them \
                  with these statements:\n{script}"
             )));
         }

@@ -8,8 +8,8 @@ use std::sync::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use plugin_api::{
-    Capabilities, Check, Entry, EnvironmentLookup, Error, ErrorKind, HaLock, Op, Opened, Page,
-    Provider, Result, Settings, Storage, Version, Write, key,
+    Capabilities, Check, Entry, EnvironmentLookup, Error, ErrorKind, Existing, HaLock, Op, Opened,
+    Page, Provider, Result, Settings, Storage, Version, Write, key,
 };
 use tokio_postgres::{Row, types::FromSqlOwned};
 
@@ -81,6 +81,17 @@ impl PostgresqlProvider {
 impl Provider for PostgresqlProvider {
     fn name(&self) -> &str {
         "postgresql"
+    }
+
+    async fn open_existing(&self, mut settings: Settings) -> Result<Existing> {
+        let creates = settings.take_bool("skip_create_table")? != Some(true);
+        settings.set("skip_create_table", "true");
+        match self.open(settings).await {
+            Err(error) if creates && error.message.starts_with(crate::schema::NO_TABLES) => {
+                Ok(Existing::NoTables(CAPABILITIES))
+            }
+            opened => opened.map(Existing::Open),
+        }
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {

@@ -2,9 +2,19 @@
 
 use std::sync::Arc;
 
-use plugin_api::{Error, ErrorKind, Opened, Provider, Result, Settings, Transport, async_trait};
+use plugin_api::{
+    Capabilities, Error, ErrorKind, Existing, Opened, Placement, Properties, Provider, Result,
+    Settings, Transport, async_trait,
+};
 
-use crate::{lock::RaftLock, node::Node, settings::RaftSettings, storage::RaftStorage};
+use crate::{
+    folder::NodeFolder,
+    lock::RaftLock,
+    node::Node,
+    settings::RaftSettings,
+    stopped::open_stopped,
+    storage::{RaftStorage, capabilities},
+};
 
 /// Provider of the `raft` storage. It needs a transport, so only a server can open it.
 pub struct RaftProvider;
@@ -13,6 +23,21 @@ pub struct RaftProvider;
 impl Provider for RaftProvider {
     fn name(&self) -> &str {
         "raft"
+    }
+
+    fn properties(&self) -> Properties {
+        Properties::new(Placement::Clustered).with_directory("path").with_subdirectory("raft")
+    }
+
+    fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {
+        let settings = RaftSettings::read(settings)?;
+        NodeFolder::inspect(&settings.path, settings.node_id.as_deref())?;
+        Ok(Some(capabilities(&settings)))
+    }
+
+    async fn open_existing(&self, settings: Settings) -> Result<Existing> {
+        let storage = Some(open_stopped(settings).await?);
+        Ok(Existing::Open(Opened { storage, ..Opened::default() }))
     }
 
     async fn open(&self, _: Settings) -> Result<Opened> {

@@ -7,15 +7,18 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use plugin_api::{Opened, Provider, Result, Settings, Transport, async_trait};
+use plugin_api::{
+    Capabilities, Existing, Opened, Placement, Properties, Provider, Result, Settings, Transport,
+    async_trait,
+};
 
 use super::Catalog;
 use crate::ProviderKind;
 
 /// Keys of the stanzas `storage` and `ha_storage` that the server reads itself.
 const STORAGE_KEYS: &[&str] = &["cluster_addr", "disable_clustering", "redirect_addr"];
-/// Keys of the stanza `storage "raft"` that the server reads itself.
-const RAFT_KEYS: &[&str] =
+/// Keys of the stanza of a clustered storage that the server reads itself.
+const CLUSTERED_KEYS: &[&str] =
     &["cluster_addr", "redirect_addr", "retry_join", "retry_join_as_non_voter"];
 /// Keys of the stanza `seal` that the server reads itself.
 const SEAL_KEYS: &[&str] = &[
@@ -58,9 +61,9 @@ struct Tolerant {
 
 impl Tolerant {
     fn prepare(&self, settings: Settings) -> Settings {
-        let server_keys = match (self.kind, self.name()) {
+        let server_keys = match (self.kind, self.properties().placement) {
             (ProviderKind::Seal, _) => SEAL_KEYS,
-            (_, "raft") => RAFT_KEYS,
+            (_, Placement::Clustered) => CLUSTERED_KEYS,
             _ => STORAGE_KEYS,
         };
         let stanza = format!("{} \"{}\"", self.kind, self.name());
@@ -89,5 +92,17 @@ impl Provider for Tolerant {
         transport: Arc<dyn Transport>,
     ) -> Result<Opened> {
         self.inner.open_clustered(self.prepare(settings), transport).await
+    }
+
+    fn properties(&self) -> Properties {
+        self.inner.properties()
+    }
+
+    fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {
+        self.inner.inspect(self.prepare(settings))
+    }
+
+    async fn open_existing(&self, settings: Settings) -> Result<Existing> {
+        self.inner.open_existing(self.prepare(settings)).await
     }
 }
