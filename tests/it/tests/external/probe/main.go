@@ -50,12 +50,13 @@ func open(ctx context.Context, config *logical.BackendConfig) (logical.Backend, 
 		Help:           "A plugin for tests.",
 		BackendType:    logical.TypeLogical,
 		RunningVersion: os.Getenv("PROBE_VERSION"),
-		PathsSpecial:   &logical.Paths{Root: []string{"admin"}, Unauthenticated: []string{"login"}},
+		PathsSpecial:   &logical.Paths{Root: []string{"admin"}, Unauthenticated: []string{"login", "open/*"}},
 		Paths: []*framework.Path{
 			keys, path("creds", p.issue), path("echo", p.echo), path("admin", p.echo), path("login", p.login),
 			path("answer/(?P<name>.+)", p.answer), path("fault/(?P<name>.+)", p.fault), path("try/(?P<name>.+)", try),
+			path("(open/)?script/?", script), path("(open/)?mirror", mirror), checked(),
 		},
-		Secrets:   []*framework.Secret{{Type: "user", Renew: p.renew, Revoke: p.revoke}},
+		Secrets:   []*framework.Secret{{Type: "user", Renew: p.renew, Revoke: p.revoke}, {Type: "mirror", Renew: mirror, Revoke: mirror}},
 		AuthRenew: p.renewLogin,
 		WALRollback: func(_ context.Context, _ *logical.Request, _ string, file any) error {
 			return os.Remove(file.(string))
@@ -182,6 +183,10 @@ func (p *probe) login(_ context.Context, _ *logical.Request, fields *framework.F
 func (p *probe) renewLogin(ctx context.Context, r *logical.Request, _ *framework.FieldData) (*logical.Response, error) {
 	if entry, err := r.Storage.Get(ctx, fmt.Sprint("keys/blocked/", r.Auth.InternalData["name"])); entry != nil || err != nil {
 		return logical.ErrorResponse("blocked"), err
+	}
+	if r.Auth.InternalData["mirror"] == true {
+		response, _ := mirror(ctx, r, nil)
+		return response, record(ctx, r)
 	}
 	// Every second renewal takes the user out of the group.
 	r.Auth.GroupAliases = nil
