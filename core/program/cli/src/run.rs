@@ -1,5 +1,6 @@
 //! Finds the command of a command line, runs it, and returns the exit code.
 
+use server::Catalog;
 use terminal::{
     command::{Command, Group},
     flags::{FlagType, FlagValues},
@@ -22,9 +23,9 @@ enum Lookup<'a> {
 }
 
 /// Runs a command line and returns the exit code.
-pub(crate) fn run(words: &[String]) -> u8 {
+pub(crate) fn run(words: &[String], providers: &Catalog) -> u8 {
     match words.first().map(String::as_str) {
-        Some("-v" | "-version" | "--version") => return run(&["version".to_owned()]),
+        Some("-v" | "-version" | "--version") => return run(&["version".to_owned()], providers),
         Some("-h" | "-help" | "--help" | "help") if words.len() == 1 => {
             out::line(&help::top());
             return 0;
@@ -35,7 +36,7 @@ pub(crate) fn run(words: &[String]) -> u8 {
         Some("help") => {
             let mut words = words.get(1..).unwrap_or_default().to_vec();
             words.push("-h".to_owned());
-            return run(&words);
+            return run(&words, providers);
         }
         _ => {}
     }
@@ -46,7 +47,7 @@ pub(crate) fn run(words: &[String]) -> u8 {
                 out::line(&help::command(command));
                 return 0;
             }
-            execute(command, &rest)
+            execute(command, &rest, providers)
         }
         Lookup::Group(group, rest) if rest.first().is_some_and(|word| is_help(word)) => {
             out::line(&help::group(group));
@@ -108,8 +109,8 @@ fn warn_of_empty_limits(command: &Command, flags: &FlagValues) {
     }
 }
 
-fn execute(command: &Command, words: &[String]) -> u8 {
-    let outcome = match command.parse(words) {
+fn execute(command: &Command, words: &[String], providers: &Catalog) -> u8 {
+    let outcome = match command.parse(words, providers) {
         Err(failure) if command.name == diagnose::COMMAND.name => {
             Err(diagnose::wrong_usage(failure))
         }

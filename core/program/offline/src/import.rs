@@ -107,7 +107,7 @@ impl Import {
         let mut specs = plugins::specs(&config)?;
         // The cache of compiled plugins may be in the folder of the destination.
         specs.iter_mut().for_each(|spec| spec.code_cache = None);
-        let mut catalog = plugins::catalog(&config)?;
+        let mut catalog = plugins::catalog(&options.providers, &config)?;
         catalog.load(&specs).map_err(|error| Error::new(error.to_string()))?;
         Ok(Self { source, old_config, config, catalog, _log: log })
     }

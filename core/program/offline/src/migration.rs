@@ -20,7 +20,6 @@ use server::{
     lifecycle::block_on,
     logging::Log,
     plugins,
-    providers::bundled_providers,
 };
 use tokio::time::Instant;
 
@@ -89,7 +88,7 @@ impl Migration {
             tracing::warn!("{warning}");
         }
         open::check_stanzas(&config)?;
-        let mut catalog = bundled_providers().tolerating_unknown_settings();
+        let mut catalog = options.providers.clone().tolerating_unknown_settings();
         let specs = plugins::specs(&config.rest)?;
         catalog.load(&specs).map_err(|error| Error::new(error.to_string()))?;
         Ok(Self { config, catalog, log })

@@ -1,4 +1,7 @@
 //! The memory allocator of every program that links this crate.
+//!
+//! It is not in `main.rs`, so that a binary with providers of its own cannot leave it out. A second
+//! global allocator is a compile error.
 
 use mimalloc::MiMalloc;
 use zeroizing_alloc::ZeroAlloc;

@@ -5,10 +5,13 @@ mod settings;
 
 use std::path::Path;
 
-use plugin_host::ProviderKind;
+use plugin_host::{Catalog, ProviderKind};
 
 pub use self::settings::{KEY_VAULT_CERTIFICATE_SETTINGS, SettingInfo};
-use crate::providers::bundled_providers;
+
+/// Description of a provider that was added through [`Providers`](crate::Providers).
+const ADDED: &str = "A custom provider of this binary.";
+const NO_SETTINGS: &[SettingInfo] = &[];
 
 /// A storage, HA lock or seal that this machine has.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -29,21 +32,29 @@ pub struct ProviderInfo {
 
 /// Returns the bundled providers that keep their data, the Shamir seal, and the plugins in a folder.
 /// Runs no code of a plugin. Leaves out a plugin whose name is taken.
-pub fn available_providers(plugin_directory: Option<&Path>) -> Vec<ProviderInfo> {
-    let catalog = bundled_providers();
+pub fn available_providers(
+    catalog: &Catalog,
+    plugin_directory: Option<&Path>,
+) -> Vec<ProviderInfo> {
     let is_present = |kind, name: &str| {
         (kind, name) == (ProviderKind::Seal, seal::SHAMIR) || catalog.find(kind, name).is_ok()
     };
     let mut all = Vec::new();
     for kind in [ProviderKind::Storage, ProviderKind::HaLock, ProviderKind::Seal] {
         let present = settings::BUNDLED.iter().filter(|(name, ..)| is_present(kind, name));
-        all.extend(present.map(|&(name, description, settings)| ProviderInfo {
-            kind,
-            name: name.to_owned(),
-            description: description.to_owned(),
-            settings,
-            has_lock: name == "raft" || is_present(ProviderKind::HaLock, name),
-            plugin_stanza: None,
+        let labels = catalog.labels(kind);
+        let is_added = |name: &&String| !crate::providers::is_reserved(name);
+        let added = labels.iter().filter(is_added).map(|name| (name.as_str(), ADDED, NO_SETTINGS));
+        let described: Vec<(&str, &str, &'static [SettingInfo])> = present.copied().collect();
+        all.extend(described.into_iter().chain(added).map(|(name, description, settings)| {
+            ProviderInfo {
+                kind,
+                name: name.to_owned(),
+                description: description.to_owned(),
+                settings,
+                has_lock: name == "raft" || is_present(ProviderKind::HaLock, name),
+                plugin_stanza: None,
+            }
         }));
     }
     for plugin in plugin_directory.map(plugin_files::find).unwrap_or_default() {

@@ -50,7 +50,7 @@ mod web_ui;
 
 pub use external::{LAUNCHER, launch};
 pub use node::VerifyReport;
-pub use plugin_host::ProviderKind;
+pub use plugin_host::{Catalog, ProviderKind};
 
 pub use crate::{
     available::{
@@ -66,5 +66,5 @@ pub use crate::{
     error::{Error, Result},
     lifecycle::run,
     options::{DevKv, DevOptions, DevTls, ServerOptions},
-    providers::bundled_providers,
+    providers::Providers,
 };

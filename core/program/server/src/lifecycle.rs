@@ -77,7 +77,8 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
     let shared = listeners::shared_state(&config, open_files);
     key_vault::download_all(&config).await?;
     let listeners = listeners::bind(&config, &shared, generated.as_ref().map(|_| DEV_FLAG)).await?;
-    let (plugins, peers) = (plugins::load(&config)?, listeners::peer_transport(&config)?);
+    let plugins = plugins::load(&options.providers, &config)?;
+    let peers = listeners::peer_transport(&config)?;
     let (programs, mut cluster_ports) = (plugins::external(&config)?, Vec::new());
     if peers.is_some() {
         // A clustered storage needs its other nodes to open.

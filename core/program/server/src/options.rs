@@ -3,11 +3,14 @@
 use std::path::PathBuf;
 
 use config::{LogFileSettings, LogFormat, LogLevel};
+use plugin_host::Catalog;
 
 /// Options for starting a server with [`run`](crate::run).
 pub struct ServerOptions {
     /// The commit from which the program was built.
     pub commit: &'static str,
+    /// The providers that are linked into the program.
+    pub providers: Catalog,
     /// Configuration files, and folders of them. If there are none, `STRONGROOM_CONFIG_PATH` names
     /// one.
     pub config: Vec<PathBuf>,

@@ -14,7 +14,7 @@ pub use peering::{Credential, CredentialError, NewNode, Provider, SharedSettings
 use plugin_api::async_trait;
 use seal::Protection;
 
-use crate::{Error, Result, plugins, seals};
+use crate::{Catalog, Error, Result, plugins, seals};
 
 /// The means by which a new node proves that it may join a cluster.
 pub enum Admission<'a> {
@@ -26,6 +26,8 @@ pub enum Admission<'a> {
         addresses: &'a [String],
         /// A configuration with the seal and its plugin. Its other parts do not matter.
         config: &'a Config,
+        /// The providers that are linked into the program.
+        providers: &'a Catalog,
         /// Authority that must have issued the cluster's certificates, in PEM.
         ca_pem: Option<&'a str>,
     },
@@ -39,8 +41,8 @@ impl Admission<'_> {
     ) -> Result<T> {
         Ok(match *self {
             Self::Credential(credential) => work(Proof::Credential(credential)).await?,
-            Self::Seal { addresses, config, ca_pem } => {
-                let plugins = plugins::load(config)?;
+            Self::Seal { addresses, config, providers, ca_pem } => {
+                let plugins = plugins::load(providers, config)?;
                 let solver = Seals(Protection::new(seals::open(&plugins, config).await?));
                 if solver.0.providers().is_empty() {
                     return Err(Error::new(

@@ -10,14 +10,14 @@ use plugin_host::{Catalog, Change, PluginSpec, ProviderKind, ReloadRequest, Runt
 
 use crate::{
     error::{Error, Result},
-    providers::{bundled_providers, provider_name},
+    providers::provider_name,
     seals,
 };
 
 /// Loads the plugins of all `plugin` stanzas, but opens none of them. Fails if one cannot be
 /// loaded.
-pub(crate) fn load(config: &Config) -> Result<Arc<Runtime>> {
-    let mut catalog = catalog(config)?;
+pub(crate) fn load(providers: &Catalog, config: &Config) -> Result<Arc<Runtime>> {
+    let mut catalog = catalog(providers, config)?;
     let specs = specs(config)?;
     catalog.load(&specs).map_err(|error| Error::new(error.to_string()))?;
     for (spec, loaded) in catalog.loaded() {
@@ -41,8 +41,8 @@ pub(crate) fn load(config: &Config) -> Result<Arc<Runtime>> {
 }
 
 /// Returns the bundled providers and the KMS plugins, but no native or WASM plugin yet.
-pub fn catalog(config: &Config) -> Result<Catalog> {
-    let mut catalog = bundled_providers().tolerating_unknown_settings();
+pub fn catalog(providers: &Catalog, config: &Config) -> Result<Catalog> {
+    let mut catalog = providers.clone().tolerating_unknown_settings();
     catalog.add_programs(kms(config)?);
     Ok(catalog)
 }

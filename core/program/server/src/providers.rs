@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use config::Stanza;
 use plugin_api::{EnvironmentLookup, Provider};
-use plugin_host::{Catalog, ProviderKind};
+use plugin_host::ProviderKind;
 
+pub use self::linked::Providers;
 use crate::error::Error;
 
+mod linked;
 #[cfg(test)]
 mod tests;
 
@@ -37,13 +39,9 @@ const OPTIONAL: [(ProviderKind, &str); 20] = [
 
 type Bundled = (ProviderKind, Arc<dyn Provider>);
 
-/// Returns a catalog of all bundled providers. A storage that has an HA lock occurs twice, so that
-/// an `ha_storage` stanza can use its lock.
-pub fn bundled_providers() -> Catalog {
-    providers_in(Arc::new(|name: &str| std::env::var(name).ok()))
-}
-
-fn providers_in(environment: EnvironmentLookup) -> Catalog {
+/// Returns all bundled providers. A storage that has an HA lock occurs twice, so that an
+/// `ha_storage` stanza can use its lock.
+fn providers_in(environment: EnvironmentLookup) -> Vec<Bundled> {
     let mut all: Vec<Bundled> = vec![
         (ProviderKind::Storage, Arc::new(storage::InmemProvider)),
         (ProviderKind::Storage, Arc::new(storage_file::FileProvider)),
@@ -88,7 +86,7 @@ fn providers_in(environment: EnvironmentLookup) -> Catalog {
         (ProviderKind::Storage, Arc::new(storage_gcs::provider(environment.clone()))),
     ];
     all.extend(seals(environment));
-    Catalog::new(all)
+    all
 }
 
 fn seals(environment: EnvironmentLookup) -> Vec<Bundled> {
@@ -114,6 +112,13 @@ fn seals(environment: EnvironmentLookup) -> Vec<Bundled> {
 /// have the same name.
 fn is_optional(kind: ProviderKind, label: &str) -> bool {
     OPTIONAL.contains(&(kind, label))
+}
+
+/// Reports whether any build has a provider with this name. Environment variables and stored data
+/// refer to these names, so they are also taken if a cargo feature is off.
+pub(crate) fn is_reserved(name: &str) -> bool {
+    ["inmem", "file", "static", seal::SHAMIR].contains(&provider_name(name))
+        || OPTIONAL.iter().any(|(_, optional)| *optional == name)
 }
 
 /// Returns the name of the provider for the label of a stanza. Vault has several labels for its

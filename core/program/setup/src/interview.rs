@@ -74,7 +74,7 @@ pub(super) fn run(wizard: &Wizard) -> Outcome<(Plan, Option<Invitation>)> {
         folder => Err(format!("{} is not a folder; correct the path", folder.display())),
     });
     let plugins = plugins.transpose().map_err(|it| answers.refuse(PLUGIN_DIRECTORY, it))?;
-    let providers = server::available_providers(plugins.as_deref());
+    let providers = server::available_providers(&wizard.providers, plugins.as_deref());
     let interview = Interview { wizard, answers, dialog: *dialog, layout, providers };
     let role = interview.role()?;
     interview.check_disk(&layout.data_folder())?;

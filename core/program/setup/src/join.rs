@@ -51,18 +51,21 @@ impl Invitation {
         }
     }
 
-    fn admission(&self) -> Admission<'_> {
+    fn admission<'a>(&'a self, wizard: &'a Wizard) -> Admission<'a> {
         match &self.proof {
             Proof::Credential(credential) => Admission::Credential(credential),
-            Proof::Seal { addresses, config, ca_pem } => {
-                Admission::Seal { addresses, config, ca_pem: ca_pem.as_deref() }
-            }
+            Proof::Seal { addresses, config, ca_pem } => Admission::Seal {
+                addresses,
+                config,
+                providers: &wizard.providers,
+                ca_pem: ca_pem.as_deref(),
+            },
         }
     }
 
     /// Returns the settings of the cluster, if it would admit the node. Spends nothing.
     pub(super) fn preview(&self, wizard: &Wizard, role: Role) -> server::Result<SharedSettings> {
-        let (folder, admission) = (wizard.layout.peer_folder(), self.admission());
+        let (folder, admission) = (wizard.layout.peer_folder(), self.admission(wizard));
         wizard.dialog.during("Waiting for the cluster", |on_wait| {
             let patience = Patience { limit: self.limit, on_wait };
             let preview = peer::preview(&folder, &admission, role == Role::Witness, &patience);
@@ -80,7 +83,7 @@ pub(super) fn begin(wizard: &Wizard, record: Record, invitation: &Invitation) ->
 
 /// Spends the credential, and writes the enrollment to the folder of the node.
 pub(super) fn enroll(wizard: &Wizard, plan: &Plan, invitation: &Invitation) -> Outcome {
-    let (folder, admission) = (wizard.layout.peer_folder(), invitation.admission());
+    let (folder, admission) = (wizard.layout.peer_folder(), invitation.admission(wizard));
     files::create_folder(&wizard.layout.peer_path())?;
     let enrolled = wizard.dialog.during("Joining the cluster", |on_wait| {
         let patience = Patience { limit: invitation.limit, on_wait };

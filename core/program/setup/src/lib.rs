@@ -99,6 +99,7 @@ struct Wizard {
     layout: Layout,
     format: Format,
     runtime: Runtime,
+    providers: server::Catalog,
 }
 
 fn setup(args: &Args) -> Outcome {
@@ -106,7 +107,8 @@ fn setup(args: &Args) -> Outcome {
     let dialog = Dialog::open(answers.is(YES), answers.is(DRY_RUN))?;
     interrupt::watch()?;
     let outcome = Layout::choose(&answers, dialog).and_then(|layout| {
-        run(&Wizard { answers, dialog, layout, format: args.format, runtime: new_runtime()? })
+        let (format, providers) = (args.format, args.providers.clone());
+        run(&Wizard { answers, dialog, layout, format, runtime: new_runtime()?, providers })
     });
     outcome.inspect_err(|failure| dialog.abort(failure))
 }

@@ -1,9 +1,10 @@
 //! A parsed command line.
 
+use server::Catalog;
+
 use crate::{api_path, flags::FlagValues, format::Format, pasted};
 
 /// Flags and arguments of a command line.
-#[derive(Debug)]
 pub struct Args {
     /// Values of the flags.
     pub flags: FlagValues,
@@ -11,6 +12,8 @@ pub struct Args {
     pub arguments: Vec<String>,
     /// Format of the output.
     pub format: Format,
+    /// The providers that are linked into the program.
+    pub providers: Catalog,
 }
 
 impl Args {

@@ -1,5 +1,7 @@
 //! The type of a command: its name, help text, flags, and the function that runs it.
 
+use server::Catalog;
+
 use crate::{
     args::Args,
     failure::{Failure, Outcome},
@@ -60,7 +62,7 @@ impl Command {
     }
 
     /// Parses the words that follow the name of the command.
-    pub fn parse(&self, words: &[String]) -> Outcome<Args> {
+    pub fn parse(&self, words: &[String], providers: &Catalog) -> Outcome<Args> {
         let known: Vec<&'static [Flag]> = self.all_flags().collect();
         let (flags, arguments) = flags::parse(&known, words).map_err(Failure::Local)?;
         let format = match flags.non_empty("format") {
@@ -76,7 +78,7 @@ impl Command {
                 "WARNING! -{name} is not a flag of this command, so it counts as an argument."
             ));
         }
-        Ok(Args { flags, arguments, format })
+        Ok(Args { flags, arguments, format, providers: providers.clone() })
     }
 }
 

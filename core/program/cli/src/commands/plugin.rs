@@ -51,6 +51,6 @@ fn target(args: &Args) -> Target {
     Target {
         name: args.argument(0).to_owned(),
         config: config(args),
-        bundled: server::bundled_providers(),
+        bundled: args.providers.clone(),
     }
 }

@@ -225,6 +225,7 @@ fn options(args: &Args) -> Outcome<ServerOptions> {
 pub(super) fn log_flags(args: &Args) -> Outcome<ServerOptions> {
     Ok(ServerOptions {
         commit: crate::COMMIT,
+        providers: args.providers.clone(),
         config: Vec::new(),
         holds_work: false,
         log_level: parse_flag(args, "log-level", LogLevel::parse)?,

@@ -1,5 +1,6 @@
 //! Tests of the command lines and help texts of all commands.
 
+use server::Catalog;
 use terminal::failure::Failure;
 
 use super::{GROUPS, all, find};
@@ -10,7 +11,7 @@ fn check(line: &str, expected: Result<&str, &str>) {
     let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
     let parsed = (1..=4).rev().find_map(|count| {
         let command = find(&words.get(..count)?.join(" "))?;
-        Some(command.parse(words.get(count..)?))
+        Some(command.parse(words.get(count..)?, &Catalog::default()))
     });
     let found = match parsed {
         Some(Ok(args)) => Ok(args.arguments.join(" ")),
@@ -204,7 +205,7 @@ fn invalid_arguments_are_rejected() {
 #[test]
 fn wrong_command_lines_exit_with_1() {
     let command = find("read").expect("it is listed");
-    let failure = command.parse(&[]).expect_err("a path is missing");
+    let failure = command.parse(&[], &Catalog::default()).map(drop).expect_err("a path is missing");
     assert!(matches!(failure, Failure::Local(_)) && failure.code() == 1);
 }
 

@@ -7,7 +7,7 @@ use std::{
 
 use config::{Config, LoadedConfig, Pem};
 use plugin_host::Catalog;
-use server::{join, listeners, providers::bundled_providers, reload, seals, setup};
+use server::{join, listeners, reload, seals, setup};
 
 use super::{Checked, Outcome, Status, address, certificate, disk, limit, provider, system};
 
@@ -68,6 +68,8 @@ impl Check {
 
 /// Options of [`diagnose`].
 pub struct DiagnoseOptions {
+    /// The providers that are linked into the program.
+    pub providers: Catalog,
     /// Configuration files, and folders of them.
     pub config: Vec<PathBuf>,
     /// Checks that do not run.
@@ -104,7 +106,7 @@ pub fn diagnose(options: &DiagnoseOptions, on_start: &dyn Fn(Check)) -> Vec<Find
         run.check(Check::Configuration, || Outcome::warning(warning));
     }
     run.system(&config);
-    let bundled = bundled_providers().tolerating_unknown_settings();
+    let bundled = options.providers.clone().tolerating_unknown_settings();
     let catalog = match config.plugins.is_empty() && config.programs.is_empty() {
         true => Some(bundled),
         false => {

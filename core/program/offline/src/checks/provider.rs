@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use server::criteria::local_folder;
 use server::{
     ProviderInfo, plugins,
-    providers::{bundled_providers, provider_name, remedy},
+    providers::{provider_name, remedy},
     setup::{address_problem, storage_problem},
 };
 
@@ -26,10 +26,14 @@ const SOURCE: &str = "the settings";
 
 /// Checks a provider with these settings and the environment variables of this process. A setting
 /// that a bundled provider does not know is a failure.
-pub fn provider(provider: &ProviderInfo, settings: &BTreeMap<String, String>) -> Outcome {
+pub fn provider(
+    providers: &Catalog,
+    provider: &ProviderInfo,
+    settings: &BTreeMap<String, String>,
+) -> Outcome {
     let check = || -> Checked {
         let LoadedConfig { config, warnings } = configuration(provider, settings)?;
-        let catalog = load(bundled_providers(), &config)?;
+        let catalog = load(providers.clone(), &config)?;
         let outcome = match (provider.kind, &config.ha_storage, config.seals.first()) {
             (ProviderKind::HaLock, Some(stanza), _) => lock(&catalog, stanza, TIMEOUT),
             (ProviderKind::Seal, _, Some(stanza)) => seal(&catalog, &stanza.stanza, TIMEOUT),

@@ -3,9 +3,13 @@
 use std::{collections::BTreeMap, fs, net::TcpListener, path::Path, time::Duration};
 
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, date_time_ymd};
-use server::{ProviderKind, available_providers};
+use server::{Catalog, ProviderKind, Providers, available_providers};
 
 use super::*;
+
+fn catalog() -> Catalog {
+    Providers::new().into_catalog().unwrap()
+}
 
 #[track_caller]
 fn expect(outcome: Outcome, status: Status, text: &str) {
@@ -47,10 +51,10 @@ async fn a_blocked_check_ends_at_its_time_limit() {
 #[test]
 fn a_provider_is_checked_with_its_settings() {
     let check = |kind, name: &str, settings: &[(&str, &str)]| {
-        let all = available_providers(None);
+        let all = available_providers(&catalog(), None);
         let info = all.iter().find(|it| it.kind == kind && it.name == name).unwrap();
         let owned = settings.iter().map(|(key, value)| (key.to_string(), value.to_string()));
-        provider(info, &owned.collect::<BTreeMap<_, _>>())
+        provider(&catalog(), info, &owned.collect::<BTreeMap<_, _>>())
     };
     let seal = |key| check(ProviderKind::Seal, "static", &[("current_key_id", "a"), key]);
     let key = "ab".repeat(32);
@@ -104,8 +108,8 @@ fn a_plugin_in_the_folder_can_be_checked() {
     let folder = tempfile::tempdir().unwrap();
     let component = include_bytes!("../../../../../tests/components/storage-rust-mem.wasm");
     std::fs::write(folder.path().join("storage-rust-mem.wasm"), component).unwrap();
-    let offered = server::available_providers(Some(folder.path()));
+    let offered = server::available_providers(&catalog(), Some(folder.path()));
     let plugin = offered.iter().find(|it| it.plugin_stanza.is_some()).unwrap();
-    let outcome = super::provider(plugin, &Default::default());
+    let outcome = super::provider(&catalog(), plugin, &Default::default());
     assert_eq!(outcome.status, super::Status::Ok, "{}", outcome.message);
 }

@@ -60,7 +60,7 @@ pub fn verify_snapshot(
     let mut specs = plugins::specs(&config)?;
     // The cache of compiled plugins belongs to the server too.
     specs.iter_mut().for_each(|spec| spec.code_cache = None);
-    let mut catalog = plugins::catalog(&config)?;
+    let mut catalog = plugins::catalog(&options.providers, &config)?;
     catalog.load(&specs).map_err(|error| Error::new(error.to_string()))?;
     let scratch = Scratch::new(&default_work_folder()).map_err(Error::of)?;
     let summary = copy(file, path, &scratch)?;

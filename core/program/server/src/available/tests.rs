@@ -6,15 +6,20 @@ use super::*;
 
 const KINDS: [ProviderKind; 3] = [ProviderKind::Storage, ProviderKind::HaLock, ProviderKind::Seal];
 
+fn catalog() -> Catalog {
+    crate::Providers::new().into_catalog().unwrap()
+}
+
 fn repository() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../.."))
 }
 
 #[test]
 fn every_bundled_provider_is_offered() {
-    let all = available_providers(None);
+    let all = available_providers(&catalog(), None);
     for kind in KINDS {
-        for name in bundled_providers().labels(kind) {
+        for name in catalog().labels(kind) {
+            assert!(crate::providers::is_reserved(&name), "{name}");
             let is_offered = all.iter().any(|it| it.kind == kind && it.name == name);
             assert_eq!(is_offered, name != "inmem", "{kind} {name}");
         }
@@ -69,7 +74,7 @@ fn a_plugin_in_the_folder_is_offered_with_a_stanza_that_loads_it() {
     }
     fs::write(folder.path().join("README"), "no plugin").unwrap();
     let plugin = |kind| {
-        let mut all = available_providers(Some(folder.path()));
+        let mut all = available_providers(&catalog(), Some(folder.path()));
         all.retain(|it| it.kind == kind && it.plugin_stanza.is_some());
         // The bundled storage `file` hides the plugin with this name.
         assert_eq!(all.len(), 1, "{all:?}");

@@ -142,7 +142,7 @@ impl Interview<'_> {
         let provider = self.of_kind(slot.kind).find(|it| it.name == name).ok_or_else(|| {
             Failure::Local(format!(
                 "The cluster uses the {} {name:?}, which this machine lacks; give the folder of \
-                 its plugin with -plugin-directory.",
+                 its plugin with -plugin-directory, or use the binary of the other nodes.",
                 slot.kind
             ))
         })?;
@@ -228,7 +228,8 @@ impl Interview<'_> {
                 false => selection.settings.clone(),
             };
             let text = format!("Checking the {} {}", slot.kind, provider.name);
-            match self.dialog.during(&text, |_| checks::provider(provider, &settings)) {
+            let catalog = &self.wizard.providers;
+            match self.dialog.during(&text, |_| checks::provider(catalog, provider, &settings)) {
                 passed if is_local && !passed.is_failure() => Ok(()),
                 outcome => self.report(outcome),
             }

@@ -119,7 +119,7 @@ fn options(args: &Args) -> Outcome<DiagnoseOptions> {
             .ok_or_else(|| Failure::local("-timeout: must be a duration from 1s to 1h"))?,
     };
     let ca_file = args.flags.text("ca-cert").map(PathBuf::from);
-    Ok(DiagnoseOptions { config, skip, ca_file, timeout })
+    Ok(DiagnoseOptions { providers: args.providers.clone(), config, skip, ca_file, timeout })
 }
 
 /// Reports whether the server of a node answers with a valid certificate.

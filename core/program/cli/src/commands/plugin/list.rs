@@ -39,8 +39,7 @@ fn list(args: &Args) -> Outcome {
         return running::list(args);
     }
     let config = super::config(args);
-    let providers =
-        plugin_tools::list(&server::bundled_providers(), config.as_deref()).map_err(Failure::of)?;
+    let providers = plugin_tools::list(&args.providers, config.as_deref()).map_err(Failure::of)?;
     let document = Document::Leaf(json!(providers));
     let header = ["Kind", "Name", "Loader", "File", "State"];
     let rows = providers.into_iter().map(|it| vec![it.kind, it.name, it.loader, it.path, it.state]);

@@ -13,7 +13,7 @@ use plugin_host::ProviderKind;
 use testkit::{authority::Authority, poll};
 
 use self::{cases::CASES, services::Service, volume::Volume};
-use crate::providers::{bundled_providers, providers_in};
+use crate::providers::{Providers, providers_in};
 
 const KINDS: [ProviderKind; 3] = [ProviderKind::Storage, ProviderKind::HaLock, ProviderKind::Seal];
 
@@ -37,7 +37,7 @@ impl Client {
         {
             return Self::Bucket(Bucket::open(*cloud, &mut settings, environment).await.unwrap());
         }
-        let catalog = providers_in(environment);
+        let catalog = crate::Catalog::new(providers_in(environment));
         let provider = KINDS.into_iter().find_map(|kind| catalog.find(kind, name).ok()).unwrap();
         Self::Provider(provider.open(settings).await.unwrap())
     }
@@ -106,7 +106,8 @@ fn each_provider_follows_its_files() {
 fn each_provider_has_a_case() {
     // `pkcs11` tests its PIN file with SoftHSM. The others have no credentials.
     let exempt = ["pkcs11", "file", "inmem", "raft", "static"];
-    for label in KINDS.into_iter().flat_map(|kind| bundled_providers().labels(kind)) {
+    let catalog = Providers::new().into_catalog().unwrap();
+    for label in KINDS.into_iter().flat_map(|kind| catalog.labels(kind)) {
         let mut known = CASES.iter().map(|(name, _)| name).chain(&exempt);
         assert!(known.any(|name| *name == label), "add {label} to CASES");
     }
