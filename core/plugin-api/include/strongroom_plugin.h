@@ -156,7 +156,7 @@ typedef struct sr_storage {
 
   /* Returns the keys that other nodes have changed since `cursor`, or from now on if `cursor` is NULL. Waits up to
    * `wait_ms` for a change. A cursor remains valid after a restart. May be NULL without SR_CAP_CHANGES. Result:
-   * sr_changes. */
+   * sr_changes. The server does not call this function, so a plugin can leave it out. */
   void (*changes)(void *h, const sr_bytes *cursor, uint64_t wait_ms, const sr_call *call);
 
   /* Checks that the storage can be used. SR_CORRUPT means that the open storage is unreliable, for example after a

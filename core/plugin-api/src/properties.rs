@@ -17,6 +17,18 @@ pub enum Placement {
     Memory,
 }
 
+impl Placement {
+    /// Returns the name that `sys/seal-status` reports.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Shared => "shared",
+            Self::Local => "local",
+            Self::Clustered => "clustered",
+            Self::Memory => "memory",
+        }
+    }
+}
+
 /// Properties of a storage backend that do not depend on its settings.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]

@@ -1,4 +1,4 @@
-//! Reports of changed keys, which caches of other nodes depend on. An etcd watch finds them.
+//! Reports of changed keys, which the server does not use. An etcd watch finds them.
 //!
 //! A cursor is a revision of etcd. All changes up to this revision were reported.
 

@@ -135,9 +135,7 @@ async fn blocking<T: Send + 'static>(
 ) -> Result<T> {
     match tokio::task::spawn_blocking(call).await {
         Ok(result) => result,
-        Err(_panicked) => {
-            Err(plugin_api::Error::new(ErrorKind::Panicked, "the file storage panicked"))
-        }
+        Err(_panicked) => Err(Error::new(ErrorKind::Panicked, "the file storage panicked")),
     }
 }
 

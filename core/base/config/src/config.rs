@@ -32,7 +32,7 @@ pub struct Config {
     /// Time to live of the HA lock while this node holds it. If the node stops without releasing
     /// the lock, another node can become active after this time.
     pub ha_lock_ttl: Duration,
-    /// Settings for joining a cluster, if the storage is `raft`.
+    /// Settings for joining a cluster, if the storage is clustered, such as Raft.
     pub raft: Option<RaftJoin>,
     /// Whether this node is a witness: a Raft voter without a seal, which never becomes active.
     pub witness: bool,
@@ -219,7 +219,7 @@ impl Config {
             plugin_cache_directory: root.text("plugin_cache_directory")?.map(PathBuf::from),
             disable_plugin_cache: is_on(root, "disable_plugin_cache")?,
             pid_file: root.text("pid_file")?.map(PathBuf::from),
-            ha_lock_ttl: ha_lock::read_ttl(root, storages.raft.is_some(), &mut warnings)?,
+            ha_lock_ttl: ha_lock::read_ttl(root, &storages, &mut warnings)?,
             storage: storages.storage,
             ha_storage: storages.ha_storage,
             raft: storages.raft,
@@ -287,7 +287,7 @@ fn addresses(
     let api = checked("api_addr", api, |text| env.address(text, address::api_addr))?;
     let cluster =
         checked("cluster_addr", cluster, |text| env.address(text, address::cluster_addr))?;
-    // A single node with the storage `raft` needs both addresses, but should need no settings.
+    // A single node with a clustered storage needs both addresses, but should need no settings.
     let default = || default_api_addr(listeners, cluster.as_deref());
     let api = api.or_else(|| storages.raft.as_ref().and_then(|_| default()));
     let derived = || address::same_host(api.as_deref()?, "https", cluster_port(listeners)?);
@@ -331,8 +331,10 @@ fn disable_clustering(root: &mut Section<'_>, storages: &storage::Storages) -> R
     if is_disabled && storages.raft.is_some() {
         let entry = root.entry(key).map(|entry| entry.location());
         let location = entry.unwrap_or_else(|| storages.storage.location.clone());
-        let problem = "storage \"raft\" needs connections between its nodes: remove this key";
-        return Err(Error::Setting { location, key: key.to_owned(), problem: problem.to_owned() });
+        let label = &storages.storage.label;
+        let problem =
+            format!("storage {label:?} needs connections between its nodes: remove this key");
+        return Err(Error::Setting { location, key: key.to_owned(), problem });
     }
     Ok(is_disabled)
 }

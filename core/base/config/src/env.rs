@@ -14,15 +14,23 @@ const PREFIXES: [&str; 3] = ["STRONGROOM_", "BAO_", "VAULT_"];
 /// Function that replaces the templates in an address, such as `{{ GetPrivateIP }}:8200`.
 pub type ExpandAddress = fn(&str) -> Result<String, String>;
 
-/// The environment variables and the network addresses of the machine.
+/// The environment variables and network addresses of the machine, and the binary's storage backends.
 #[derive(Clone, Copy)]
 pub(crate) struct Environment<'e> {
     /// Returns an environment variable by its name.
     pub(crate) lookup: &'e dyn Fn(&str) -> Option<String>,
     pub(crate) expand: ExpandAddress,
+    /// Labels of the clustered storage backends in the binary.
+    pub(crate) clustered: &'e [String],
 }
 
 impl Environment<'_> {
+    /// Reports whether the nodes of a storage backend replicate the data themselves. Vault's format
+    /// defines the stanza `raft`, so it parses alike in a binary without that backend.
+    pub(crate) fn is_clustered(self, label: &str) -> bool {
+        label == "raft" || self.clustered.iter().any(|it| it == label)
+    }
+
     /// Parses an address after it has replaced the templates in it.
     pub(crate) fn address<T>(
         self,

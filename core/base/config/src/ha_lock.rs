@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{error::Result, section::Section};
+use crate::{error::Result, section::Section, storage::Storages};
 
 /// Default time to live of the HA lock.
 pub const HA_LOCK_TTL: Duration = Duration::from_secs(10);
@@ -12,10 +12,10 @@ const HA_LOCK_TTL_MIN: Duration = Duration::from_secs(2);
 /// default `max_request_duration`.
 pub const HA_LOCK_TTL_MAX: Duration = Duration::from_secs(60);
 
-/// Reads the time to live of the HA lock. Warns if it is set although the storage is `raft`.
+/// Reads the time to live of the HA lock. Warns if it is set although the storage is clustered.
 pub(crate) fn read_ttl(
     root: &mut Section<'_>,
-    is_raft: bool,
+    storages: &Storages,
     warnings: &mut Vec<String>,
 ) -> Result<Duration> {
     let key = "ha_lock_ttl";
@@ -25,11 +25,12 @@ pub(crate) fn read_ttl(
     if !(HA_LOCK_TTL_MIN..=HA_LOCK_TTL_MAX).contains(&ttl) {
         return Err(entry.error(format!("must be from {HA_LOCK_TTL_MIN:?} to {HA_LOCK_TTL_MAX:?}")));
     }
-    if is_raft {
+    if storages.raft.is_some() {
         warnings.push(format!(
-            "{}: {key} has no effect with storage \"raft\", whose failover time depends on \
-             performance_multiplier",
-            entry.location()
+            "{}: {key} has no effect with storage {:?}, whose failover time depends on \
+             its own settings, such as Raft's performance_multiplier",
+            entry.location(),
+            storages.storage.label
         ));
         return Ok(HA_LOCK_TTL);
     }

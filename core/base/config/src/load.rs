@@ -36,7 +36,18 @@ impl Config {
         env: &dyn Fn(&str) -> Option<String>,
         expand: ExpandAddress,
     ) -> Result<LoadedConfig> {
-        let env = Environment { lookup: env, expand };
+        Self::load_for(paths, env, expand, &[])
+    }
+
+    /// Loads files like [`Config::load_with`], for a binary in which the storage backends with the
+    /// labels `clustered` take the same keys as Raft, such as `retry_join`.
+    pub fn load_for(
+        paths: &[PathBuf],
+        env: &dyn Fn(&str) -> Option<String>,
+        expand: ExpandAddress,
+        clustered: &[String],
+    ) -> Result<LoadedConfig> {
+        let env = Environment { lookup: env, expand, clustered };
         let from_env = env.get("CONFIG_PATH").filter(|_| paths.is_empty()).map(PathBuf::from);
         let paths: Vec<_> = paths.iter().chain(&from_env).collect();
         let expected = Expected::of_configuration(env)?;
@@ -68,7 +79,8 @@ impl Config {
             Err(cause) => Err(Error::Syntax { file: name.to_owned(), cause }),
         };
         let sources = texts.iter().map(parse).collect::<Result<Vec<_>>>()?;
-        Self::from_sources(&sources, Environment { lookup: env, expand: |it| Ok(it.to_owned()) })
+        let env = Environment { lookup: env, expand: |it| Ok(it.to_owned()), clustered: &[] };
+        Self::from_sources(&sources, env)
     }
 
     fn from_sources(sources: &[(Arc<str>, Body)], env: Environment<'_>) -> Result<LoadedConfig> {

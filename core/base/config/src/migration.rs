@@ -35,7 +35,7 @@ impl MigrationConfig {
         env: &dyn Fn(&str) -> Option<String>,
         expand: ExpandAddress,
     ) -> Result<Self> {
-        let env = Environment { lookup: env, expand };
+        let env = Environment { lookup: env, expand, clustered: &[] };
         Expected::of_configuration(env)?.map_or(Ok(()), |expected| expected.check(path))?;
         let (file, body) = load::source(path)?;
         let entries = || body.items.iter().map(|item| Entry { file: &file, item });

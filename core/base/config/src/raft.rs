@@ -1,4 +1,4 @@
-//! Keys of the storage `raft` that concern joining a cluster. The provider gets the other keys.
+//! Keys of a clustered storage that concern joining a cluster. The provider gets the other keys.
 
 use std::{fmt, path::PathBuf, sync::Arc};
 
@@ -9,7 +9,7 @@ use crate::{
     section::{Entry, Section, flag},
 };
 
-/// Settings with which a node without data joins the cluster of the storage `raft`.
+/// Settings with which a node without data joins the cluster of a clustered storage, such as Raft.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RaftJoin {
     /// Clusters to join. The node tries all of them, again and again, until one accepts it.
@@ -110,13 +110,13 @@ impl RetryJoin {
     }
 }
 
-/// Reads the settings for joining a Raft cluster. Returns `None` for another storage.
+/// Reads the settings for joining a cluster. Returns `None` unless the storage is clustered.
 pub(crate) fn read(
     storage: &mut Section<'_>,
     env: Environment<'_>,
     warnings: &mut Vec<String>,
 ) -> Result<Option<RaftJoin>> {
-    if storage.label(0) != "raft" {
+    if !env.is_clustered(&storage.label(0)) {
         return Ok(None);
     }
     let mut retry_join = Vec::new();

@@ -39,13 +39,19 @@ pub(crate) fn read(
         ha_storage: None,
     };
     if let Some(section) = &mut ha {
-        if section.label(0) == "raft" {
-            let problem = "\"raft\" has a lock only for its own data: use storage \"raft\" without \
-                           ha_storage, or another ha_storage";
+        let label = section.label(0);
+        if env.is_clustered(&label) {
+            let problem = format!(
+                "{label:?} has a lock only for its own data: use storage {label:?} without \
+                 ha_storage, or another ha_storage"
+            );
             return Err(section.error("ha_storage", problem));
         }
         if storages.raft.is_some() {
-            let problem = "storage \"raft\" has its own lock: remove this stanza";
+            let problem = format!(
+                "storage {:?} has its own lock: remove this stanza",
+                storages.storage.label
+            );
             return Err(section.error("ha_storage", problem));
         }
         storages.api_addr = section.located("redirect_addr")?.or(storages.api_addr);

@@ -26,7 +26,8 @@ pub(crate) fn read(
     }
     let problem = match &storages.raft {
         None => {
-            "needs the storage \"raft\", because nodes on other storages do not vote: remove this key"
+            "needs the storage \"raft\" or another clustered one, because nodes on other storages \
+             do not vote: remove this key"
         }
         Some(raft) if raft.retry_join_as_non_voter => {
             "a witness must vote: remove retry_join_as_non_voter"

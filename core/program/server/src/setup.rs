@@ -15,7 +15,7 @@ use node::{
     DeclaredDevice, DeviceOptions, DeviceRestrictions, Lock, MetricsFormat, Node, NodeAddresses,
     NodeComponents, NodeSettings, RenderMetrics, SysSettings, SystemTtls,
 };
-use plugin_api::{Capabilities, HaLock, Storage, Transport};
+use plugin_api::{Capabilities, HaLock, Placement, Properties, Storage, Transport};
 use plugin_host::{OpenedStorage, Runtime};
 use seal::Protection;
 use serde_json::{Value, json};
@@ -71,7 +71,7 @@ async fn start(
 ) -> Result<(Arc<Node>, Arc<dyn Storage>)> {
     let OpenedStorage { storage, ha_lock } = opened;
     let lock = open_lock(plugins, config, storage.as_ref(), ha_lock).await?;
-    let layers = layers(config, storage.capabilities().clustered);
+    let layers = layers(config, properties(plugins, config));
     let compared = crate::compared::at_start(config, &storage.capabilities());
     let stack = stack(storage, &layers);
     let protection = Protection::new(seals::open(plugins, config).await?);
@@ -177,18 +177,22 @@ pub fn address_problem(config: &Config) -> Option<&'static str> {
     )
 }
 
+/// Returns the properties of the configured storage backend.
+pub(crate) fn properties(plugins: &Runtime, config: &Config) -> Properties {
+    plugins.properties(provider_name(&config.storage.label))
+}
+
 /// Returns the settings of the storage layers, such as the cache. If the nodes store the data
 /// themselves, a cache miss costs only microseconds, so a smaller cache is enough.
-fn layers(config: &Config, is_local: bool) -> StackOptions {
+fn layers(config: &Config, properties: Properties) -> StackOptions {
+    let is_local = properties.placement == Placement::Clustered;
     let cache = (!config.disable_cache).then(|| {
         let entries = usize::try_from(config.cache_size).unwrap_or(usize::MAX);
         let default = CacheOptions::default();
         let bytes = if is_local { default.bytes / 4 } else { default.bytes };
         CacheOptions { entries, bytes, ..default }
     });
-    let is_remote =
-        matches!(config.storage.label.as_str(), "consul" | "dynamodb" | "mysql" | "postgresql");
-    StackOptions { cache, is_remote, ..StackOptions::default() }
+    StackOptions { cache, group_commit: properties.group_commit, ..StackOptions::default() }
 }
 
 /// Returns the settings of a node that joins no cluster, and runs no external plugin.
@@ -209,6 +213,7 @@ pub fn settings(config: &Config, plugins: &Arc<Runtime>, metrics: RenderMetrics)
         lockout: Arc::new(lockout_defaults(&config.user_lockout)),
         disable_server_identity_in_namespaces: config.disable_server_identity_in_namespaces,
         storage_kind: config.storage.label.clone(),
+        storage_placement: properties(plugins, config).placement,
         is_witness: config.witness,
         join: node::JoinSettings::default(),
         audit_devices: config.audit.iter().map(declared_device).collect(),

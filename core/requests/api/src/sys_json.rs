@@ -69,6 +69,7 @@ struct SealStatusBody<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<&'a str>,
     storage_type: &'a str,
+    storage_placement: &'a str,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     removed_from_cluster: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -99,6 +100,7 @@ pub(crate) fn seal_status(status: &NodeSealStatus, build: &BuildInfo) -> Bytes {
         split_brain: status.has_split_brain,
         warnings,
         storage_type: &status.storage_kind,
+        storage_placement: status.storage_placement,
         removed_from_cluster: status.is_removed,
         witness: status.is_witness,
     })

@@ -339,6 +339,7 @@ impl Node {
             cluster: cluster(&state),
             recovery_seal,
             storage_kind: self.settings.storage_kind.clone(),
+            storage_placement: self.settings.storage_placement.name(),
             has_split_brain: self.has_split_brain(),
             faults: self.public_faults(),
             self_init_status: if initialized { None } else { self.self_init_status.lock().clone() },

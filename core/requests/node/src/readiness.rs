@@ -29,7 +29,7 @@ impl Node {
             audit_devices: devices.iter().map(|it| (it.name.clone(), it.summary())).collect(),
             auto_seals: providers.iter().map(|(name, _)| name.as_str().to_owned()).collect(),
             shamir_seals: shamir.map(|it| it.name.as_str().to_owned()).collect(),
-            is_volatile: self.settings.storage_kind.starts_with("inmem"),
+            is_volatile: self.settings.storage_placement == plugin_api::Placement::Memory,
             api_address: self.settings.identity.api_addr.clone(),
             ..self.rounds.results()
         };

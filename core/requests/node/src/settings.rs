@@ -8,7 +8,7 @@ use audit::{DeclaredDevice, DeviceRestrictions};
 use logical::{Data, Error, Raw, Result};
 use mount::{LockoutDefaults, SystemTtls};
 use peering::Ticket;
-use plugin_api::Candidate;
+use plugin_api::{Candidate, Placement};
 use serde_json::Value;
 use sys::{LogControl, MetricsFormat, SysSettings};
 
@@ -54,6 +54,8 @@ pub struct NodeSettings {
     pub disable_server_identity_in_namespaces: bool,
     /// Storage type, as reported by `sys/seal-status`.
     pub storage_kind: String,
+    /// Where the storage backend keeps its data.
+    pub storage_placement: Placement,
     /// Whether this node is a witness, which votes but is never unsealed.
     pub is_witness: bool,
     /// Settings for joining a cluster, if the nodes store the data themselves.

@@ -35,6 +35,8 @@ pub struct NodeSealStatus {
     pub recovery_seal: bool,
     /// Type of the server's storage, such as `raft`.
     pub storage_kind: String,
+    /// Where the storage backend keeps its data, such as `clustered`.
+    pub storage_placement: &'static str,
     /// Whether a former member runs a second cluster.
     pub has_split_brain: bool,
     /// The conditions that need no token.

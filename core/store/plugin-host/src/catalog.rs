@@ -4,7 +4,9 @@ mod tolerant;
 
 use std::sync::Arc;
 
-use plugin_api::{HaLock, Opened, Provider, Seal, Settings, Storage, Transport};
+use plugin_api::{
+    Existing, HaLock, Opened, Placement, Properties, Provider, Seal, Settings, Storage, Transport,
+};
 
 use crate::{Error, LoadedPlugin, PluginSpec, ProviderKind};
 
@@ -93,6 +95,29 @@ impl Catalog {
         let mut labels: Vec<String> = of_kind.map(|(_, name, _)| name.clone()).collect();
         labels.sort();
         labels
+    }
+
+    /// Returns the properties of a storage backend, or the defaults if the label is unknown.
+    pub fn properties(&self, label: &str) -> Properties {
+        self.find(ProviderKind::Storage, label).map(|it| it.properties()).unwrap_or_default()
+    }
+
+    /// Returns the labels of the clustered storage backends.
+    pub fn clustered_labels(&self) -> Vec<String> {
+        let mut labels = self.labels(ProviderKind::Storage);
+        labels.retain(|label| self.properties(label).placement == Placement::Clustered);
+        labels
+    }
+
+    /// Opens a storage backend or an HA lock with [`Provider::open_existing`].
+    pub async fn open_existing(
+        &self,
+        kind: ProviderKind,
+        label: &str,
+        settings: Settings,
+    ) -> Result<Existing, Error> {
+        let provider = self.find(kind, label)?;
+        provider.open_existing(settings).await.map_err(|source| open_error(kind, label, source))
     }
 
     /// Opens the provider of a `storage` stanza. It may have an HA lock too.

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use parking_lot::Mutex;
-use plugin_api::{HaLock, Seal, Settings, Storage, Transport};
+use plugin_api::{HaLock, Properties, Seal, Settings, Storage, Transport};
 
 use crate::{
     Catalog, EarlierContract, Error, LoadedPlugin, PluginSpec, ProviderKind,
@@ -107,6 +107,11 @@ impl Runtime {
             spare: Mutex::default(),
             reloading: Default::default(),
         }
+    }
+
+    /// Returns the properties of a storage backend.
+    pub fn properties(&self, label: &str) -> Properties {
+        self.catalog.lock().properties(label)
     }
 
     /// Opens the provider of a `storage` stanza. A clustered storage needs a `transport` to its

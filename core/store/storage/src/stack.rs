@@ -13,8 +13,8 @@ pub struct StackOptions {
     pub cache: Option<CacheOptions>,
     /// Maximum number of concurrent calls of the storage.
     pub parallel: usize,
-    /// Whether the storage is a service in the network, even if its capabilities do not show it.
-    pub is_remote: bool,
+    /// Whether concurrent batches are merged, if the storage has atomic batches.
+    pub group_commit: bool,
 }
 
 /// A storage, wrapped in the layers for caching, limits, group commit and retries.
@@ -29,17 +29,14 @@ pub struct Stack {
 /// barrier
 ///    │  cache     returns cached values, which do not count towards the limits below
 ///    │  limits    checks keys, sizes and the deadline, which all retries share; limits concurrency
-///    │  group     for storages in the network: writes concurrent batches together
+///    │  group     writes concurrent batches together
 ///    │  retry     repeats calls that failed and had no effect
 ///    ▼
 /// storage
 /// ```
 pub fn stack(storage: Arc<dyn Storage>, options: &StackOptions) -> Arc<Stack> {
     let mut inner: Arc<dyn Storage> = Arc::new(Retry::new(storage));
-    // These storages exchange messages with other machines for each batch. A storage that reports
-    // changes of other servers is a service in the network.
-    let capabilities = inner.capabilities();
-    if options.is_remote || capabilities.changes || capabilities.clustered {
+    if options.group_commit && inner.capabilities().atomic_batch() {
         inner = Arc::new(GroupCommit::new(inner));
     }
     let limits: Arc<dyn Storage> = Arc::new(Limits::new(inner, options.parallel));
@@ -57,7 +54,7 @@ pub fn stack(storage: Arc<dyn Storage>, options: &StackOptions) -> Arc<Stack> {
 
 impl Default for StackOptions {
     fn default() -> Self {
-        Self { cache: Some(CacheOptions::default()), parallel: PARALLEL_MAX, is_remote: false }
+        Self { cache: Some(CacheOptions::default()), parallel: PARALLEL_MAX, group_commit: true }
     }
 }
 

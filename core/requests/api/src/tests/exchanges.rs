@@ -109,7 +109,7 @@ async fn uninitialized_node() {
     let status = "{\"type\":\"shamir\",\"initialized\":false,\"sealed\":true,\"t\":0,\"n\":0,\
                   \"progress\":0,\"nonce\":\"\",\"recovery_seal\":false,\"version\":\"1.2.3\",\
                   \"commit_date\":\"\",\"build_date\":\"\",\"migration\":false,\
-                  \"storage_type\":\"inmem\"}\n";
+                  \"storage_type\":\"inmem\",\"storage_placement\":\"memory\"}\n";
     fixture.check("GET /v1/sys/seal-status", 200, status).await;
     let seals = "{\"healthy\":true,\"fully_wrapped\":true,\"backends\":[]}\n";
     fixture.check("GET /v1/sys/seal-backend-status", 200, seals).await;

@@ -45,8 +45,7 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
 impl Node {
     /// Reports whether another process could open the storage. A local folder has a file lock.
     fn needs_heartbeat(&self) -> bool {
-        let kind = self.settings.storage_kind.as_str();
-        !matches!(kind, "file" | "raft") && !kind.starts_with("inmem")
+        self.settings.storage_placement == plugin_api::Placement::Shared
     }
 
     /// Deletes the heartbeat. If it stays, a migration only waits before it begins.

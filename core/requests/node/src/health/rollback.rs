@@ -50,7 +50,7 @@ impl Node {
         capabilities.atomic_batch()
             && capabilities.checks
             && self.storage.clustered().is_none()
-            && !self.settings.storage_kind.starts_with("inmem")
+            && self.settings.storage_placement != plugin_api::Placement::Memory
     }
 
     async fn check_for_rollback(&self, barrier: &Barrier) -> Result<()> {

@@ -159,8 +159,8 @@ impl Comparison<'_> {
         let Self { active, own, names: (who, other), .. } = *self;
         if own.is_volatile && !active.is_volatile {
             let text = format!(
-                "{who} has the storage backend inmem, and loses all data when it stops; give it a \
-                 durable storage backend"
+                "{who} has an in-memory storage backend, and loses all data when it stops; give it \
+                 a durable storage backend"
             );
             self.add("storage", "inmem", text);
         }

@@ -25,7 +25,7 @@ async fn node(storage: &Arc<FlakyStorage>, lock: Option<&InmemLock>) -> Arc<Node
     let cache = Arc::new(Cache::new(storage.clone(), &CacheOptions::default()));
     let mut components = Server::components(cache.clone(), Protection::shamir());
     components.cache = Some(cache);
-    components.settings.storage_kind = "database".to_owned();
+    components.settings.storage_placement = plugin_api::Placement::Shared;
     components.lock = lock.map(|it| Lock::new(Arc::new(it.clone()), Duration::from_secs(60)));
     Node::start(components).await.unwrap()
 }

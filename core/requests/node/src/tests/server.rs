@@ -151,6 +151,7 @@ impl Server {
             lockout: Arc::default(),
             disable_server_identity_in_namespaces: false,
             storage_kind: "inmem".to_owned(),
+            storage_placement: plugin_api::Placement::Memory,
             is_witness: false,
             join: JoinSettings::default(),
             audit_devices: Vec::new(),

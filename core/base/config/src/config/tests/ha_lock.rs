@@ -19,6 +19,6 @@ fn the_time_to_live_has_no_effect_with_raft() {
     let loaded = load_whole("c.hcl", text).unwrap();
     assert_eq!(loaded.config.ha_lock_ttl, seconds(10));
     let want = "c.hcl:1: ha_lock_ttl has no effect with storage \"raft\", whose failover time \
-                depends on performance_multiplier";
+                depends on its own settings, such as Raft's performance_multiplier";
     assert_eq!(loaded.warnings, [want]);
 }
