@@ -121,7 +121,10 @@ pub fn program(name: &str) -> io::Result<PathBuf> {
     }
     let versions = fs::read_dir(VERSIONS).into_iter().flatten().flatten();
     let folders = versions.map(|version| version.path().join("bin"));
-    let newest = folders.filter(|folder| folder.join("postgres").exists()).max();
+    let has_server = |folder: &PathBuf| folder.join("postgres").exists();
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let newest = folders.filter(has_server).max();
+    let newest = newest.or_else(|| std::env::split_paths(&path).find(has_server));
     let missing =
         "PostgreSQL is not installed; run `tests/run tools` or `apt-get install postgresql`";
     newest.map(|folder| folder.join(name)).ok_or_else(|| io::Error::other(missing))

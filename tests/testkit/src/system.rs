@@ -1,6 +1,11 @@
 //! What the machine of a test has, and what it lacks.
 
-use std::{env, fs::File, io::Write, thread};
+use std::{
+    env,
+    fs::File,
+    io::{self, Write},
+    thread,
+};
 
 /// Variable with the file from which `tests/run` lists what it has left out.
 const REPORT: &str = "STRONGROOM_LEFT_OUT";
@@ -16,6 +21,23 @@ pub fn skip(reason: &str) {
         let mut report = File::options().create(true).append(true).open(report).unwrap();
         report.write_all(line.as_bytes()).unwrap();
     }
+}
+
+/// Reports whether a plain `cargo test` leaves out the calling test, because `program` is not in
+/// `PATH`. Under `tests/run`, which installs the programs, the answer is always no.
+pub fn lacks(program: &str) -> bool {
+    let path = env::var_os("PATH").unwrap_or_default();
+    // Tests use options and paths that the programs have on Linux.
+    let exists = cfg!(target_os = "linux")
+        && env::split_paths(&path).any(|folder| folder.join(program).exists());
+    if exists || env::var_os(REPORT).is_some() {
+        return false;
+    }
+    // The test harness would hide the output of `eprintln!`.
+    let test = thread::current().name().unwrap_or("a test").to_owned();
+    let line = format!("skipped {test}: it needs {program}; tests/run runs it\n");
+    io::stderr().write_all(line.as_bytes()).unwrap();
+    true
 }
 
 /// Returns the path of a file of a Debian package, which `tests/run` may have only unpacked.

@@ -31,6 +31,9 @@ fn gpg(home: &Path, arguments: &[&str], input: &[u8]) -> Vec<u8> {
 
 #[tokio::test]
 async fn gnupg_decrypts_unseal_keys() {
+    if testkit::system::lacks("gpg") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let home = folder.path();
     let kinds = [["rsa2048", "rsa2048"], ["ed25519", "cv25519"], ["nistp256", "nistp384"]];

@@ -51,6 +51,9 @@ fn load_with(path: &Path, password: &str) -> Result<Arc<CertifiedKey>> {
 
 #[test]
 fn chains_in_any_order_are_sorted() {
+    if testkit::system::lacks("openssl") {
+        return;
+    }
     let (folder, chain) = (TempDir::new().unwrap(), chain());
     let [leaf, intermediate, root] = &chain.certificates;
     let expected: Vec<_> = chain.certificates.iter().map(|pem| der(pem)).collect();
@@ -76,6 +79,9 @@ fn der(pem: &str) -> CertificateDer<'static> {
 
 #[test]
 fn errors_tell_the_problem() {
+    if testkit::system::lacks("openssl") {
+        return;
+    }
     let (folder, chain) = (TempDir::new().unwrap(), chain());
     let file = export(&folder, &(chain.certificates[0].clone() + &chain.key), "right", &[]);
     let password = folder.path().join("password");

@@ -95,6 +95,9 @@ fn connection(address: &str) -> Value {
 
 #[tokio::test]
 async fn users_and_rotations() {
+    if testkit::system::lacks("postgres") {
+        return;
+    }
     let database = Database::start();
     everywhere(async |server| {
         let tenant = Tenant::mount(server, &database).await;

@@ -39,6 +39,9 @@ enum Crash {
 #[tokio::test]
 async fn no_fault_loses_a_user_or_a_password() {
     use Change::{CreateStaticRole, CreateUser, DropUser, RotateRole, RotateRoot};
+    if testkit::system::lacks("postgres") {
+        return;
+    }
     let database = &Database::start();
     // The cases run at the same time, because each waits for the second run of its tasks.
     let changes = [CreateUser, DropUser, CreateStaticRole, RotateRole, RotateRoot].into_iter();

@@ -33,6 +33,9 @@ async fn databases(probes: &Probes, server: &Server, is_fresh: bool) -> Vec<Outc
 
 #[tokio::test]
 async fn a_probe_meets_the_access_rules_of_postgresql_and_needs_no_password() {
+    if testkit::system::lacks("postgres") {
+        return;
+    }
     let rules = "local all all trust\nhost all postgres 127.0.0.1/32 scram-sha-256\n";
     let database = postgresql::Server::start_with(&[("pg_hba.conf", rules)], &[]).unwrap();
     let server = Server::start().await;
