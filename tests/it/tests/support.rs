@@ -51,24 +51,19 @@ pub(crate) fn repository() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap()
 }
 
-/// Returns the server's binary: `STRONGROOM_BIN`, or the binary that Cargo has built with this
-/// test.
+/// Returns the server's binary: `STRONGROOM_BIN`, or else one that is built from the current
+/// sources. Cargo does not do that for the tests of another package.
 pub(crate) fn binary() -> PathBuf {
-    let built = std::env::var_os("STRONGROOM_BIN").map_or_else(built_binary, PathBuf::from);
-    assert!(built.exists(), "{} is not there; build it first: cargo build", built.display());
-    built
+    static BUILT: std::sync::LazyLock<PathBuf> = std::sync::LazyLock::new(testkit::build::server);
+    let path = std::env::var_os("STRONGROOM_BIN").map_or_else(|| BUILT.clone(), PathBuf::from);
+    assert!(path.exists(), "STRONGROOM_BIN names {}, which does not exist", path.display());
+    path
 }
 
 /// Returns the program of an earlier release, which `STRONGROOM_OLD_BIN` names.
 pub(crate) fn earlier_binary() -> PathBuf {
     let path = std::env::var_os("STRONGROOM_OLD_BIN");
     path.expect("set STRONGROOM_OLD_BIN to the program of an earlier release").into()
-}
-
-fn built_binary() -> PathBuf {
-    // target/debug/deps/main-… → target/debug/strongroom
-    let own = std::env::current_exe().unwrap();
-    own.ancestors().nth(2).unwrap().join("strongroom")
 }
 
 impl TestServer {

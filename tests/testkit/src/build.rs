@@ -1,9 +1,10 @@
-//! Builds plugins in Rust for tests: all in one target folder, and without optimisation.
+//! Builds the server and plugins in Rust for tests. Plugins share a target folder, and are not optimised.
 //!
 //! With one folder and one profile, cargo compiles the dependencies of all plugins once. The folder
 //! is not the usual one, because cargo may lock that one.
 
 use std::{
+    env,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -58,6 +59,27 @@ pub(crate) fn library(project: &str) -> PathBuf {
     cargo(project, &["--features", "native"]);
     let name = project.rsplit('/').next().unwrap().replace('-', "_");
     folder().join(format!("release/lib{name}.so"))
+}
+
+/// Brings the programs of the package `strongroom` up to date, with the profile of the running test.
+/// Returns the path of the server.
+pub fn server() -> PathBuf {
+    // target/debug/deps/main-… → target/debug
+    let own = env::current_exe().unwrap();
+    let folder = own.ancestors().nth(2).unwrap();
+    let profile = folder.file_name().filter(|name| *name != "debug").unwrap_or("dev".as_ref());
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.args(["build", "--locked", "--package=strongroom", "--bins", "--examples"]);
+    cargo.arg("--profile").arg(profile).arg("--target-dir").arg(target());
+    // Cargo has set these variables for the test. Build scripts that watch them would run again.
+    let is_of_test =
+        |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+    for (name, _) in env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_of_test)) {
+        cargo.env_remove(name);
+    }
+    let status = cargo.current_dir(repository()).status().unwrap();
+    assert!(status.success(), "cargo cannot build the server; see its errors above");
+    folder.join("strongroom")
 }
 
 fn cargo(project: &str, arguments: &[&str]) {
