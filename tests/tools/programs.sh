@@ -4,23 +4,13 @@
 NEEDS_NODE="needs Node.js 20 and npm: put them into PATH, or install micromamba (https://mamba.readthedocs.io)"
 NEEDS_PYTHON="needs Python: sudo apt-get install --no-install-recommends python3 python3-venv"
 
-# Space that the tools, the build and the tests of a first run need.
-GIB_MIN=15
-
-# Reports whether the disk has space for a first build. On a full disk, the linker crashes without naming the cause.
-has_space() {
-  [ ! -e "$TARGET/debug" ] || return 0
-  mkdir -p "$TARGET"
-  [ "$(df -Pk "$TARGET" | awk 'END { print int($4 / 1048576) }')" -ge "$GIB_MIN" ]
-}
-
 # Ends the run before it changes anything, with a list of all that no run can do without.
 check_machine() {
   local lacking=()
   command -v cargo >/dev/null || lacking+=("Rust: https://rustup.rs")
   command -v cc >/dev/null || is_root || lacking+=("a C compiler: sudo apt-get install gcc libc6-dev")
-  command -v apt-get >/dev/null || lacking+=("Debian or Ubuntu; elsewhere, use: tests/run quick")
-  has_space || lacking+=("$GIB_MIN GiB of free space in $TARGET; CARGO_TARGET_DIR selects another folder")
+  command -v apt-get >/dev/null || lacking+=("Debian or Ubuntu; elsewhere, use: cargo test")
+  mapfile -t -O ${#lacking[@]} lacking < <(lacking_space)
   [ ${#lacking[@]} = 0 ] || { printf 'tests/run needs %s\n' "${lacking[@]}" >&2; exit 1; }
 }
 
@@ -102,22 +92,25 @@ servers() {
 }
 
 conda_programs() {
-  local version
   from_conda cargo-nextest 0.9.132
   has cargo-nextest || nextest_from_source 0.9.132
   from_conda cargo-deny 0.19.0
   from_conda mdbook 0.5.2
   from_conda kube-apiserver 1.34.3 kubernetes-server
+  rm -f "$TOOLS"/kube-apiserver-*/bin/kube{adm,let,-aggregator,-controller-manager,-proxy,-scheduler}
   from_conda consul 1.7.3
   from_conda helm 4.2.0 kubernetes-helm
   from_conda weed 4.18 seaweedfs
   from_conda valkey-server 9.1.0
-  # The tests of the import run these versions of Vault. The last one stays in PATH.
-  for version in 1.19.0 1.21.4 2.0.1; do
-    from_conda vault "$version"
-    [ -x "$TOOLS/vault-$version/bin/vault" ] ||
-      stand_in "$TOOLS/vault-$version/bin/vault" "needs Vault $version: install micromamba (https://mamba.readthedocs.io)"
-  done
+  vault_for_import 1.21.4
+  vault_for_import 2.0.1
+}
+
+# Installs a version of Vault that the tests of the import run. The last one stays in PATH.
+vault_for_import() {
+  from_conda vault "$1"
+  [ -x "$TOOLS/vault-$1/bin/vault" ] ||
+    stand_in "$TOOLS/vault-$1/bin/vault" "needs Vault $1: install micromamba (https://mamba.readthedocs.io)"
 }
 
 nextest_from_source() {
@@ -181,39 +174,24 @@ go_program() {
   hash -r
 }
 
-VAULT_SDK=github.com/hashicorp/vault/sdk@v0.20.0
+# Runs the command $1 of Go in the module of the plugins. Optimisation and debug information would only cost time.
+plugin_go() {
+  CGO_ENABLED=0 go -C tests/it/tests/external "$1" -buildvcs=false '-gcflags=all=-N -l -dwarf=false' "${@:2}"
+}
 
-# Builds the published plugins of Vault that the usual tests run, and our own in tests/it/tests/external.
+# Builds the published plugins of Vault that the usual tests run, and our own.
 vault_plugins() {
   go_program
-  published_plugin secrets-openldap 0.17.0
-  published_plugin database-redis 0.7.0
-  own_plugin probe vault-plugins vault-plugin-probe "$VAULT_SDK"
-  own_plugin kms kms-plugin kms-plugin-probe \
-    github.com/openbao/go-kms-wrapping/{plugin/v2@v2.4.0,v2@v2.9.0,wrappers/transit/v2@v2.8.0}
+  go_plugin vault-plugin-secrets-openldap
+  go_plugin vault-plugin-database-redis
+  go_plugin vault-plugin-probe ./probe
+  go_plugin kms-plugin-probe ./kms
 }
 
-# Builds the program vault-plugin-$1 in the version $2.
-published_plugin() {
-  local name=vault-plugin-$1
-  [ ! -x "$TOOLS/bin/$name" ] || return 0
-  go_module vault-plugins "$name" "$VAULT_SDK" "github.com/hashicorp/$name@v$2" || return 0
-  CGO_ENABLED=0 go -C "$TOOLS/vault-plugins" build -mod=mod -o "$TOOLS/bin/$name" "github.com/hashicorp/$name/cmd/$name"
-}
-
-# Builds the folder $1 of the tests, in the module $2, as the program $3. The other arguments are its dependencies.
-own_plugin() {
-  go_module "${@:2}" || return 0
-  cp "tests/it/tests/external/$1"/*.go "$TOOLS/$2"
-  CGO_ENABLED=0 go -C "$TOOLS/$2" build -mod=mod -o "$TOOLS/bin/$3" .
-}
-
-# Prepares the module $1 for the program $2, whose dependencies follow. Without Go, makes a stand-in and fails.
-go_module() {
-  has go || { stand_in "$2" "needs Go 1.25: https://go.dev/dl" && return 1; }
-  mkdir -p "$TOOLS/$1"
-  [ -e "$TOOLS/$1/go.mod" ] || go -C "$TOOLS/$1" mod init probe || exit
-  [ -x "$TOOLS/bin/$2" ] || go -C "$TOOLS/$1" get "${@:3}" || exit
+# Builds the program $1 from the package $2, or else from the module that HashiCorp publishes under its name.
+go_plugin() {
+  has go || { stand_in "$1" "needs Go 1.25: https://go.dev/dl" && return; }
+  plugin_go build -ldflags=-s -o "$(realpath "$TOOLS")/bin/$1" "${2:-github.com/hashicorp/$1/cmd/$1}"
 }
 
 python_programs() {
@@ -293,9 +271,12 @@ slow_programs() {
   portable zbarimg zbar-tools
   from_conda mysqld 9.6.0 mysql-server
   keycloak_program
-  published_plugin secrets-kubernetes 0.12.0
-  published_plugin auth-jwt 0.25.0
-  etcd_from_source 3.6.11
+  vault_for_import 1.19.0
+  vault_for_import 2.0.1
+  go_program
+  has vault-plugin-secrets-kubernetes || go_plugin vault-plugin-secrets-kubernetes
+  has vault-plugin-auth-jwt || go_plugin vault-plugin-auth-jwt
+  etcd_from_source
   release 7ac64174
   # The drill needs a release that has `operator setup` and replication.
   release 0404d27e engine-database
@@ -319,14 +300,12 @@ keycloak_program() {
 
 # Builds a version of etcd that neither Debian nor conda-forge has.
 etcd_from_source() {
-  local folder="$TOOLS/etcd-$1" module=go.etcd.io/etcd/server/v3
-  [ ! -x "$folder/bin/etcd" ] || return 0
-  go_program
-  has go || { stand_in "$folder/bin/etcd" "needs Go, to build etcd $1: https://go.dev/dl" && return; }
-  mkdir -p "$folder"
-  [ -e "$folder/go.mod" ] || go -C "$folder" mod init etcd
-  go -C "$folder" get "$module@v$1"
-  go -C "$folder" build -o bin/etcd "$module"
+  local module=go.etcd.io/etcd/server/v3 version program
+  version=$(awk -v module="$module" '$1 == module { print substr($2, 2) }' tests/testkit/etcd/go.mod)
+  program="$(realpath "$TOOLS")/etcd-$version/bin/etcd"
+  [ ! -x "$program" ] || return 0
+  has go || { stand_in "$program" "needs Go, to build etcd $version: https://go.dev/dl" && return; }
+  go -C tests/testkit/etcd build -buildvcs=false -ldflags=-s -o "$program" "$module"
 }
 
 # Builds the server of an earlier release, for the tests of upgrades. $2 names further features.

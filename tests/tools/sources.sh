@@ -104,6 +104,7 @@ unpack() {
   for file in "$TOOLS"/apt/archives/*.deb; do
     dpkg-deb --extract "$file" "$DEBIAN/" && rm "$file" || return
   done
+  rm -rf "$DEBIAN"/usr/share/{doc,javascript,man}
 }
 
 # Writes the script $1 that runs the unpacked program $2. $3 is shell code that comes first.
@@ -147,8 +148,11 @@ conda() {
   command -v micromamba >/dev/null || return
   echo "installing $1 $2"
   rm -rf "$3"
-  micromamba create --yes --quiet --prefix "$3" --channel conda-forge "$1=$2" >/dev/null ||
+  CONDA_PKGS_DIRS="$TOOLS/conda" micromamba create --yes --quiet --prefix "$3" --channel conda-forge "$1=$2" >/dev/null ||
     { echo "error: micromamba cannot install $1 $2; see above" >&2 && exit 1; }
+  # Only the index of the packages stays. Archives and debug information would take 2 GB.
+  find "$TOOLS/conda" -mindepth 1 -maxdepth 1 ! -name cache -exec rm -rf {} +
+  find "$3" -type f -perm -u+x -size +200M -exec strip {} + 2>/dev/null || true
 }
 
 # Gets version $2 of the program $1 from conda-forge, or else uses any version in PATH. $3 is the name of the package,

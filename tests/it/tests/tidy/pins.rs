@@ -18,6 +18,18 @@ fn python_packages_have_one_version() {
 }
 
 #[test]
+fn go_modules_have_checksums() {
+    let lacks_sums = |path: &str| !repository().join(path).with_extension("sum").is_file();
+    let modules = files("go.mod").into_iter().filter(|file| file.text.contains("// indirect"));
+    let loose = modules.filter(|file| lacks_sums(&file.path));
+    assert_none(loose.map(|file| format!("{}: run go mod tidy", file.path)).collect());
+    let script = read("tests/tools/programs.sh");
+    for command in ["mod init", "-mod=mod", " go get", " go install"] {
+        assert!(!script.contains(command), "declare the module in a go.mod, without: {command}");
+    }
+}
+
+#[test]
 fn node_packages_have_a_lock_file() {
     let mut complaints = Vec::new();
     for file in files("package.json") {

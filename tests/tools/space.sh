@@ -1,0 +1,46 @@
+# shellcheck shell=bash
+# The disk space that a run needs. tests/run reads this file. On a full disk, the linker crashes without naming the cause.
+
+# Gigabytes for the usual steps: in the target folder, in the caches of cargo, Go and npm, and for temporary files.
+GB_TARGET=8 GB_CACHES=2 GB_TEMPORARY=1
+# Gigabytes that the slow steps add to the target folder.
+GB_SLOW=8
+# Exists once a run has built and installed what the usual steps need.
+COMPLETE="$TOOLS/complete"
+
+megabytes() { du -sc --block-size=1MB "$@" 2>/dev/null | awk 'END { print $1 }' || true; }
+
+# Prints the megabytes that this run may still add to a folder, and the folder.
+needed_space() {
+  echo "${GB_TEMPORARY}000 ${TMPDIR:-/tmp}"
+  [[ " ${STEPS[*]} " != *" slow "* || -e $PASSED/log ]] || echo "${GB_SLOW}000 $TARGET"
+  [ ! -e "$COMPLETE" ] || return 0
+  # What `cargo build` has left in the folder does not count, because the tests are built with other options.
+  echo "$((GB_TARGET * 1000 - $(megabytes "$TOOLS" "$VENV" "$NPM"))) $TARGET"
+  echo "${GB_CACHES}000 ${HOME:-/}"
+}
+
+# Prints a line for each file system that has too little space.
+lacking_space() {
+  local size folder
+  mkdir -p "$TARGET"
+  needed_space | while read -r size folder; do
+    echo "$size $(df --block-size=1MB --output=avail,target "$folder" | tail -1)"
+  done | awk '{ size = $1; left = $2; sub(/^[^\/]*/, ""); needed[$0] += size; free[$0] = left }
+    END { for (disk in needed) if (needed[disk] > free[disk])
+      printf "%.1f GB of free space on %s, which has %.1f GB; CARGO_TARGET_DIR and TMPDIR select other folders\n",
+        needed[disk] / 1000, disk, free[disk] / 1000 }'
+}
+
+# Prints the size of the target folder after the usual steps. In CI, a first run fails if it has exceeded GB_TARGET.
+report_space() {
+  local size
+  [[ " ${STEPS[*]} " == " ${USUAL[*]} "* ]] || return 0
+  touch "$COMPLETE"
+  size=$(megabytes "$TARGET")
+  say "$TARGET has $size MB"
+  if [[ -n ${CI:-} && -n $IS_FIRST && -z $IS_FULL && $size -gt ${GB_TARGET}000 ]]; then
+    echo "error: a first run must fit into $GB_TARGET GB; reduce it, or correct tests/tools/space.sh and the README" >&2
+    exit 1
+  fi
+}
