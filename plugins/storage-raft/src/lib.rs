@@ -11,7 +11,7 @@
 //! node                        holds openraft and its parts
 //! network, link ─▶ service    requests between the members
 //! log        state, machine   the log and the entries on disk
-//! inspect, stopped            read the folder without starting the node
+//! stopped                     reads the folder without starting the node
 //! ```
 //!
 //! [`RaftProvider`] reads the settings and opens the storage of this node. Start with `node.rs`.
@@ -32,7 +32,6 @@ mod former_members;
 #[cfg(fuzzing)]
 pub mod fuzz;
 mod heartbeat;
-mod inspect;
 mod lease;
 mod link;
 mod lock;
@@ -64,8 +63,4 @@ mod take_over;
 mod tests;
 mod types;
 
-pub use crate::{
-    inspect::{capabilities, inspect},
-    provider::RaftProvider,
-    stopped::open_stopped,
-};
+pub use crate::{provider::RaftProvider, stopped::open_stopped};

@@ -29,13 +29,14 @@ pub struct MigrationConfig {
 
 impl MigrationConfig {
     /// Loads a file. `env` returns an environment variable, and `expand` replaces the templates in
-    /// `cluster_addr`.
+    /// `cluster_addr`. `clustered` has the labels of the clustered storage backends.
     pub fn load(
         path: &Path,
         env: &dyn Fn(&str) -> Option<String>,
         expand: ExpandAddress,
+        clustered: &[String],
     ) -> Result<Self> {
-        let env = Environment { lookup: env, expand, clustered: &[] };
+        let env = Environment { lookup: env, expand, clustered };
         Expected::of_configuration(env)?.map_or(Ok(()), |expected| expected.check(path))?;
         let (file, body) = load::source(path)?;
         let entries = || body.items.iter().map(|item| Entry { file: &file, item });

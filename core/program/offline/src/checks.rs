@@ -14,7 +14,6 @@ mod system;
 
 use std::fmt::Display;
 
-pub(crate) use self::provider::settings as settings_without_creation;
 pub use self::{
     address::{address, host},
     certificate::{CertificateSource, certificate},

@@ -71,8 +71,8 @@ pub struct Imported {
     pub state: ImportState,
     /// How a server with the new configuration gets unsealed.
     pub unseal: Unseal,
-    /// Whether the destination is the first node of a Raft cluster.
-    pub is_raft: bool,
+    /// Whether the destination is the first node of a clustered storage, such as Raft.
+    pub is_clustered: bool,
     /// Whether the configuration is one of `operator setup`, whose files do not exist yet.
     pub needs_setup: bool,
 }
@@ -93,7 +93,8 @@ impl Import {
     /// of `options`. Starts the log and disables core dumps, so call this before reading any key.
     pub fn load(from: &Path, options: &ServerOptions) -> Result<Self> {
         let env = |name: &str| std::env::var(name).ok();
-        let LoadedConfig { config, warnings } = reload::load_files(&options.config, &env)?;
+        let LoadedConfig { config, warnings } =
+            reload::load_files(&options.providers, &options.config, &env)?;
         // The log file belongs to the server.
         let file = LogFileSettings::default();
         let log = Log::start(options, &LogSettings { level: LogLevel::Info, file, ..config.log })?;
@@ -103,7 +104,7 @@ impl Import {
         }
         process::prepare_command(&config);
         let (source, old_config) = source(from)?;
-        destination::check_stanzas(&config, old_config.as_ref())?;
+        destination::check_stanzas(&options.providers, &config, old_config.as_ref())?;
         let mut specs = plugins::specs(&config)?;
         // The cache of compiled plugins may be in the folder of the destination.
         specs.iter_mut().for_each(|spec| spec.code_cache = None);
@@ -187,10 +188,10 @@ impl Import {
             let entries = imported::copy(Arc::new(new), catalog, config, unchanged, reporter);
             ImportState::Written(entries.await?)
         };
-        let is_raft = config.storage.label == "raft";
+        let is_clustered = config.raft.is_some();
         let needs_setup = config.peer_directory.as_ref().is_some_and(|folder| !folder.exists());
         let (weakening_skips, report) = (report.weakening_skips(), report.to_string());
-        Ok(Imported { report, weakening_skips, state, unseal, is_raft, needs_setup })
+        Ok(Imported { report, weakening_skips, state, unseal, is_clustered, needs_setup })
     }
 
     /// Copies the encrypted entries of the source. A dry run also reads a source that is in use.

@@ -79,7 +79,9 @@ impl Migration {
     /// `options`.
     pub fn load(file: impl Into<PathBuf>, options: &ServerOptions) -> Result<Self> {
         let env = |name: &str| std::env::var(name).ok();
-        let config = MigrationConfig::load(&file.into(), &env, address_template::expand);
+        let clustered = options.providers.clustered_labels();
+        let config =
+            MigrationConfig::load(&file.into(), &env, address_template::expand, &clustered);
         let config = config.map_err(|error| Error::new(error.to_string()))?;
         let log = Log::start(options, &config.rest.log)?;
         // The storage reports everything that an operator needs to know about a single node.
@@ -87,7 +89,7 @@ impl Migration {
         for warning in &config.warnings {
             tracing::warn!("{warning}");
         }
-        open::check_stanzas(&config)?;
+        open::check_stanzas(&options.providers, &config)?;
         let mut catalog = options.providers.clone().tolerating_unknown_settings();
         let specs = plugins::specs(&config.rest)?;
         catalog.load(&specs).map_err(|error| Error::new(error.to_string()))?;
@@ -127,7 +129,7 @@ impl Migration {
     /// is never deleted. Blocks like [`run`](Self::run).
     pub fn reset(self, parallel: usize, show: ShowProgress<'_>) -> Result<bool> {
         // Opening a local storage would create its files.
-        if open::is_unused_folder(&self.config.destination) {
+        if open::is_unused_folder(&self.catalog, &self.config.destination) {
             return Ok(false);
         }
         let mut had_copy = false;

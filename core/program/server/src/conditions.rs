@@ -11,6 +11,7 @@ use config::{Config, ListenerStanza};
 use enrollment::PeerFolder;
 use jiff::Timestamp;
 use node::{Condition, Fault, Node};
+use plugin_api::Properties;
 use tls::Identity;
 use tokio::{task::spawn_blocking, time::sleep};
 
@@ -40,12 +41,17 @@ struct Served {
 
 /// Checks the disk and the certificates again and again. `servers` begins with the listeners, in
 /// the order of the configuration.
-pub(crate) async fn watch(node: &Node, config: &Config, servers: &[Server]) -> Infallible {
+pub(crate) async fn watch(
+    node: &Node,
+    config: &Config,
+    storage: Properties,
+    servers: &[Server],
+) -> Infallible {
     loop {
         let listeners = config.listeners.iter().zip(servers);
         let served: Vec<Served> =
             listeners.filter_map(|(stanza, server)| Served::new(config, stanza, server)).collect();
-        let folder = local_folder(&config.storage).map(Path::to_owned);
+        let folder = local_folder(&config.storage, storage).map(Path::to_owned);
         let is_clustered = config.raft.is_some();
         let check = move || {
             let disk = folder.and_then(|folder| {

@@ -3,6 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use config::{Address, Bind, Config, ListenerStanza, Stanza};
+use plugin_api::Properties;
 use tls::Trust;
 
 /// Free space below which a disk counts as nearly full.
@@ -31,9 +32,8 @@ pub fn authorities(path: &Path) -> Result<Trust, String> {
 }
 
 /// Returns the folder of a storage that keeps its data on this machine.
-pub fn local_folder(stanza: &Stanza) -> Option<&Path> {
-    let is_local = matches!(stanza.label.as_str(), "raft" | "file");
-    stanza.settings.get("path").filter(|_| is_local).map(Path::new)
+pub fn local_folder(stanza: &Stanza, properties: Properties) -> Option<&Path> {
+    stanza.settings.get(properties.directory_setting?).map(Path::new)
 }
 
 /// Returns a text of limited length without line ends and other control characters.

@@ -24,7 +24,7 @@ pub struct DevServer {
     pub url: String,
     /// PEM file of the certificate authority that clients must trust; `None` without TLS.
     pub ca_file: Option<PathBuf>,
-    /// Whether the storage is `inmem`.
+    /// Whether the storage keeps its data only in memory.
     pub is_in_memory: bool,
     /// The only unseal key of the development server.
     pub unseal_key: Secret<Vec<u8>>,
@@ -36,20 +36,22 @@ pub struct DevServer {
 pub(crate) struct DevConfig {
     pub(crate) loaded: LoadedConfig,
     certificate: Option<Certificate>,
+    /// Labels of the clustered storage backends.
+    clustered: Vec<String>,
 }
 
 impl DevConfig {
     /// Generates the configuration, and a certificate if the options ask for TLS.
-    pub(crate) fn generate(options: &DevOptions) -> Result<Self> {
+    pub(crate) fn generate(options: &DevOptions, clustered: Vec<String>) -> Result<Self> {
         let certificate =
             Certificate::issue(&options.tls, &options.listen_address, &options.tls_names)?;
-        let loaded = web_ui::for_development(load(options, certificate.as_ref())?);
-        Ok(Self { loaded, certificate })
+        let loaded = web_ui::for_development(load(options, certificate.as_ref(), &clustered)?);
+        Ok(Self { loaded, certificate, clustered })
     }
 
     /// Reads the files of the operator again.
     pub(crate) fn reload(&self, options: &DevOptions) -> Result<LoadedConfig> {
-        load(options, self.certificate.as_ref()).map(web_ui::for_development)
+        load(options, self.certificate.as_ref(), &self.clustered).map(web_ui::for_development)
     }
 
     /// Returns the file of the certificate authority, for clients.
@@ -60,7 +62,11 @@ impl DevConfig {
 
 /// Loads the generated configuration from a temporary file, so that it is checked like any other.
 /// The files of the operator take precedence.
-fn load(options: &DevOptions, certificate: Option<&Certificate>) -> Result<LoadedConfig> {
+fn load(
+    options: &DevOptions,
+    certificate: Option<&Certificate>,
+    clustered: &[String],
+) -> Result<LoadedConfig> {
     let address = &options.listen_address;
     let mut text = json!({
         "disable_mlock": true,
@@ -81,7 +87,8 @@ fn load(options: &DevOptions, certificate: Option<&Certificate>) -> Result<Loade
         .map_err(|error| Error::new(format!("cannot write a temporary config file: {error}")))?;
     let env = |name: &str| std::env::var(name).ok();
     let paths = [&[file.path().to_owned()], options.config.as_slice()].concat();
-    Config::load_with(&paths, &env, address_template::expand).map_err(|error| match error {
+    let loaded = Config::load_for(&paths, &env, address_template::expand, clustered);
+    loaded.map_err(|error| match error {
         // The operator does not know the temporary file, and only the address comes from the
         // operator.
         ConfigError::Setting { problem, location, .. }
@@ -128,7 +135,6 @@ fn url(address: &str, has_tls: bool) -> String {
 pub(crate) async fn prepare(
     node: &Arc<Node>,
     options: &DevOptions,
-    config: &Config,
     ca_file: Option<PathBuf>,
 ) -> Result<DevServer> {
     let request =
@@ -148,7 +154,7 @@ pub(crate) async fn prepare(
         write(node, &root_token, "sys/mounts/secret", data).await?;
     }
     let url = url(&options.listen_address, ca_file.is_some());
-    let is_in_memory = config.storage.label == "inmem";
+    let is_in_memory = node.settings().storage_placement == plugin_api::Placement::Memory;
     Ok(DevServer { url, ca_file, is_in_memory, unseal_key, root_token })
 }
 

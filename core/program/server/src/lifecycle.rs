@@ -139,7 +139,7 @@ fn apply_start_flags(options: &ServerOptions, config: &Config, node: &Node) {
 /// Generates the configuration of a development server, unless its files are complete.
 fn dev_config(options: &ServerOptions) -> Result<Option<DevConfig>> {
     let dev = options.dev.as_ref().filter(|_| options.config.is_empty());
-    dev.map(DevConfig::generate).transpose()
+    dev.map(|dev| DevConfig::generate(dev, options.providers.clustered_labels())).transpose()
 }
 
 fn load_config_and_start_log(
@@ -165,12 +165,11 @@ async fn prepare_dev(
     node: &Arc<Node>,
 ) -> Result<Option<DevServer>> {
     if let Some(dev) = &options.dev {
-        return dev::prepare(node, dev, config, generated.and_then(DevConfig::ca_file))
-            .await
-            .map(Some);
+        return dev::prepare(node, dev, generated.and_then(DevConfig::ca_file)).await.map(Some);
     }
-    if config.storage.label == "inmem" {
-        tracing::warn!("storage \"inmem\" is not durable: all data is lost when the server stops");
+    if node.settings().storage_placement == plugin_api::Placement::Memory {
+        let label = &config.storage.label;
+        tracing::warn!("storage {label:?} is not durable: all data is lost when the server stops");
     }
     Ok(None)
 }
@@ -191,12 +190,14 @@ async fn run_until_stop(
         let node = Arc::clone(node);
         async move { node.monitor_cluster().await }
     });
+    let (config, servers) = (reload.started_with, reload.servers);
+    let properties = setup::properties(reload.plugins, config);
     let serving = async {
         tokio::select! {
             () = signals.wait_for_stop(reload) => Ok(()),
             error = storage_health::wait_for_damage(storage, node) => Err(error),
             error = self_init::run(node, reload.started_with) => Err(error),
-            never = conditions::watch(node, reload.started_with, reload.servers) => match never {},
+            never = conditions::watch(node, config, properties, servers) => match never {},
             never = crate::peer::renewal::run(node, reload.started_with, reload.servers),
                 if !node.is_in_recovery_mode() => match never {},
         }

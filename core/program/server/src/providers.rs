@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use config::Stanza;
-use plugin_api::{EnvironmentLookup, Provider};
-use plugin_host::ProviderKind;
+use plugin_api::{EnvironmentLookup, Properties, Provider};
+use plugin_host::{Catalog, ProviderKind};
 
 pub use self::linked::Providers;
 use crate::error::Error;
@@ -128,6 +128,11 @@ pub fn provider_name(label: &str) -> &str {
         "inmem_ha" | "inmem_transactional" | "inmem_transactional_ha" => "inmem",
         other => other,
     }
+}
+
+/// Returns the properties of the storage backend that a stanza selects.
+pub fn properties(catalog: &Catalog, stanza: &Stanza) -> Properties {
+    catalog.properties(provider_name(&stanza.label))
 }
 
 /// Returns the error for a stanza whose provider cannot be opened, with advice for the operator.

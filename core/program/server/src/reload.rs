@@ -5,7 +5,7 @@ use std::{path::PathBuf, sync::Arc};
 use api::Server;
 use config::{Config, LoadedConfig, SealStanza, Stanza};
 use node::{Fault, Node};
-use plugin_host::{ProviderKind, Runtime};
+use plugin_host::{Catalog, ProviderKind, Runtime};
 use tokio::sync::Mutex;
 
 use crate::{
@@ -201,14 +201,19 @@ pub(crate) fn load_config(options: &ServerOptions) -> Result<LoadedConfig> {
     // A variable such as `VAULT_RAFT_PATH` must not lead a development node to real data.
     let applies = |name: &str| options.dev_node.is_none() || name.contains("_LOG_");
     let env = |name: &str| std::env::var(name).ok().filter(|_| applies(name));
-    let loaded = load_files(&options.config, &env)?;
+    let loaded = load_files(&options.providers, &options.config, &env)?;
     let is_dev = options.dev.is_some() || options.dev_node.is_some();
     Ok(if is_dev { web_ui::for_development(loaded) } else { loaded })
 }
 
 /// Loads a configuration from files and folders, and replaces its address templates.
-pub fn load_files(paths: &[PathBuf], env: &dyn Fn(&str) -> Option<String>) -> Result<LoadedConfig> {
-    let loaded = Config::load_with(paths, env, address_template::expand);
+pub fn load_files(
+    providers: &Catalog,
+    paths: &[PathBuf],
+    env: &dyn Fn(&str) -> Option<String>,
+) -> Result<LoadedConfig> {
+    let loaded =
+        Config::load_for(paths, env, address_template::expand, &providers.clustered_labels());
     loaded.map(web_ui::check_build).map_err(|error| {
         let hint = match error {
             config::Error::Read { .. } => {

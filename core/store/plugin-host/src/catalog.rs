@@ -17,7 +17,6 @@ pub struct Catalog {
     loaded: Vec<(PluginSpec, LoadedPlugin)>,
     /// Names of the seals that are programs of their own.
     programs: Vec<String>,
-    is_tolerant: bool,
 }
 
 impl Catalog {

@@ -210,7 +210,7 @@ fn complaint(user: &Crate, dependency: &Value) -> Option<String> {
         // `plugin test` runs the conformance suite, and the clients of the tests of clusters.
         _ if name == "conformance" || name == "workload" => only(&["plugin-tools"]),
         // `server` has the list of bundled providers, and the tools open storages themselves.
-        _ if name.starts_with("storage-") => only(&["server", "offline", "import"]),
+        _ if name.starts_with("storage-") => only(&["server", "import"]),
         _ if name.starts_with("seal-") || name == "catalog" => only(&["server"]),
         _ if name == "ui" => only(&["api"]),
         _ if name == "client" || name == "enrollment" => {

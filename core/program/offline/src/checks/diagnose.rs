@@ -7,7 +7,7 @@ use std::{
 
 use config::{Config, LoadedConfig, Pem};
 use plugin_host::Catalog;
-use server::{join, listeners, reload, seals, setup};
+use server::{join, listeners, providers::properties, reload, seals, setup};
 
 use super::{Checked, Outcome, Status, address, certificate, disk, limit, provider, system};
 
@@ -95,10 +95,11 @@ pub struct Finding {
 /// configuration cannot be loaded, this is the only finding.
 pub fn diagnose(options: &DiagnoseOptions, on_start: &dyn Fn(Check)) -> Vec<Finding> {
     let mut run = Run { options, on_start, findings: Vec::new() };
-    let paths = options.config.clone();
+    let (paths, providers) = (options.config.clone(), options.providers.clone());
     let loaded = run.prepare(Check::Configuration, "the configuration is valid", || {
         limit::within("the disk of the configuration", limit::TIMEOUT, move |_| async move {
-            reload::load_files(&paths, &|name| std::env::var(name).ok()).map_err(Outcome::failure)
+            reload::load_files(&providers, &paths, &|name| std::env::var(name).ok())
+                .map_err(Outcome::failure)
         })
     });
     let Some(LoadedConfig { config, warnings }) = loaded else { return run.findings };
@@ -171,13 +172,15 @@ impl Run<'_> {
     fn providers(&mut self, catalog: &Catalog, config: &Config) {
         let time = self.options.timeout;
         self.check(Check::Storage, || provider::storage(catalog, config, time));
-        if let Some(folder) = server::criteria::local_folder(&config.storage) {
+        if let Some(folder) =
+            server::criteria::local_folder(&config.storage, properties(catalog, &config.storage))
+        {
             self.check(Check::Disk, || disk::check(folder, time));
         }
         if let Some(stanza) = &config.ha_storage {
             self.check(Check::Lock, || provider::lock(catalog, stanza, time));
         }
-        if is_clustered(config) {
+        if is_clustered(&self.options.providers, config) {
             let config = config.clone();
             let check = move |_| async move { cluster(&config) };
             self.check(Check::Cluster, || limit::run("the disk of a CA file", time, check));
@@ -195,7 +198,8 @@ impl Run<'_> {
 
     fn listeners(&mut self, config: &Config) {
         let (time, ca_file) = (self.options.timeout, self.options.ca_file.as_deref());
-        let has_cluster_port = is_clustered(config) && !config.disable_clustering;
+        let has_cluster_port =
+            is_clustered(&self.options.providers, config) && !config.disable_clustering;
         if config.listeners.is_empty() {
             let problem = "there is no listener, so no client can connect; add a listener stanza";
             self.check(Check::Listener, || Outcome::warning(problem));
@@ -213,10 +217,10 @@ impl Run<'_> {
 }
 
 /// Reports whether a configuration asks for an HA lock.
-fn is_clustered(config: &Config) -> bool {
+fn is_clustered(catalog: &Catalog, config: &Config) -> bool {
     let is_enabled = plugin_api::Settings::new(config.storage.flat()).take_bool("ha_enabled");
-    // As in Vault, Consul offers its lock by default.
-    let is_enabled = is_enabled.is_ok_and(|set| set.unwrap_or(config.storage.label == "consul"));
+    let default = properties(catalog, &config.storage).lock_by_default;
+    let is_enabled = is_enabled.is_ok_and(|set| set.unwrap_or(default));
     config.raft.is_some() || config.ha_storage.is_some() || is_enabled
 }
 

@@ -1,9 +1,9 @@
 //! Checks that a storage, an HA lock or a seal works, without changing stored data.
 
-use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use config::{Config, LoadedConfig, Stanza};
-use plugin_api::{ErrorKind, HaLock, Op, Settings, Storage};
+use plugin_api::{ErrorKind, Existing, HaLock, Op, Opened, Placement, Settings, Storage};
 use plugin_host::{Catalog, ProviderKind};
 use serde_json::{Value, json};
 use server::criteria::local_folder;
@@ -80,19 +80,23 @@ pub(super) fn storage(catalog: &Catalog, config: &Config, time: Duration) -> Out
     let subject = format!("storage \"{}\"", config.storage.label);
     limit::run(&subject.clone(), time, move |op| async move {
         let (stanza, name) = (&config.storage, provider_name(&config.storage.label));
-        catalog.find(ProviderKind::Storage, name).map_err(not_opened)?;
-        let is_plugin = catalog
-            .loaded()
-            .iter()
-            .any(|(it, _)| it.kind == ProviderKind::Storage && it.name == name);
-        if !is_plugin && matches!(name, "raft" | "file") {
-            return inspect_folder(&catalog, stanza, &subject);
+        let provider = catalog.find(ProviderKind::Storage, name).map_err(not_opened)?;
+        let properties = provider.properties();
+        let folder = local_folder(stanza, properties);
+        if let Some(folder) = folder {
+            disk::nearest_folder(folder)?;
         }
-        let (storage, lock) = match catalog.storage(name, settings(stanza), None).await {
-            Ok(opened) => opened,
-            Err(error) => return not_usable_yet(stanza, &subject, error),
-        };
-        let checked = use_storage(op, &config, &subject, storage.as_ref(), lock.as_deref()).await;
+        let inspected = provider.inspect(Settings::new(stanza.flat()));
+        if inspected.map_err(|error| Outcome::failure(format!("{subject}: {error}")))?.is_some() {
+            let uses =
+                folder.map(|it| format!(" and can use {}", it.display())).unwrap_or_default();
+            return Ok(Outcome::ok(format!("{subject} has valid settings{uses}")));
+        }
+        let kind = ProviderKind::Storage;
+        let Opened { storage, ha_lock, .. } = open(&catalog, kind, stanza, &subject).await?;
+        let storage = storage.ok_or_else(|| wrong_kind(kind, stanza))?;
+        let (lock, placement) = (ha_lock.as_deref(), properties.placement);
+        let checked = use_storage(op, &config, &subject, storage.as_ref(), lock, placement).await;
         // The result of the calls says more than an error of `close`.
         drop(storage.close().await);
         checked
@@ -105,6 +109,7 @@ async fn use_storage(
     subject: &str,
     storage: &dyn Storage,
     own_lock: Option<&dyn HaLock>,
+    placement: Placement,
 ) -> Checked {
     let failed = |error| call_failed(subject, &error);
     storage.health(op).await.map_err(failed)?;
@@ -114,7 +119,7 @@ async fn use_storage(
     {
         return Err(Outcome::failure(problem));
     }
-    if provider_name(&config.storage.label) == "inmem" {
+    if placement == Placement::Memory {
         return Ok(Outcome::warning(format!(
             "{subject} loses all data when the server stops; use it only for tests"
         )));
@@ -127,50 +132,15 @@ async fn use_storage(
     Ok(Outcome::ok(format!("{subject} answers and {state}, and its HA lock works")))
 }
 
-/// Checks a bundled storage on this machine. Opening it would create files and repair its log.
-fn inspect_folder(catalog: &Catalog, stanza: &Stanza, subject: &str) -> Checked {
-    let mut settings = Settings::new(stanza.flat());
-    if catalog.tolerates_unknown_settings() {
-        let subject = subject.to_owned();
-        settings = settings.tolerating_unknown(&[], move |it| tracing::warn!("{subject}: {it}"));
-    }
-    if let Some(folder) = local_folder(stanza) {
-        disk::nearest_folder(folder)?;
-    }
-    let folder = match stanza.label.as_str() {
-        #[cfg(feature = "raft")]
-        "raft" => storage_raft::inspect(settings),
-        _ => inspect_files(settings),
-    };
-    let folder = folder.map_err(|error| Outcome::failure(format!("{subject}: {error}")))?;
-    Ok(Outcome::ok(format!("{subject} has valid settings and can use {}", folder.display())))
-}
-
-/// Returns the folder of the storage `file`. Fails if Vault or OpenBao have initialized it.
-fn inspect_files(settings: Settings) -> plugin_api::Result<PathBuf> {
-    let folder = storage_file::FileConfig::from_settings(settings)?.path;
-    let has = |name: &str| folder.join(name).exists();
-    let has_foreign_files = has("core/_mounts") && !has("core/_mount-generation");
-    if has_foreign_files || (has("vault.db") && !has("core/_keyring")) {
-        let problem = format!(
-            "{} contains data of Vault or OpenBao, which this storage cannot open; set path to an \
-             empty folder, and move the data there with \"strongroom operator import\"",
-            folder.display()
-        );
-        return Err(plugin_api::Error::new(ErrorKind::ConfigInvalid, problem));
-    }
-    Ok(folder)
-}
-
 /// Checks the provider of an `ha_storage` stanza.
 pub(super) fn lock(catalog: &Catalog, stanza: &Stanza, time: Duration) -> Outcome {
     let (catalog, stanza) = (catalog.clone(), stanza.clone());
     let subject = format!("ha_storage \"{}\"", stanza.label);
     limit::run(&subject.clone(), time, move |op| async move {
-        match catalog.ha_lock(provider_name(&stanza.label), settings(&stanza)).await {
-            Ok(lock) => use_lock(op, &subject, lock.as_ref()).await?,
-            Err(error) => return not_usable_yet(&stanza, &subject, error),
-        }
+        let kind = ProviderKind::HaLock;
+        let lock = open(&catalog, kind, &stanza, &subject).await?.ha_lock;
+        let lock = lock.ok_or_else(|| wrong_kind(kind, &stanza))?;
+        use_lock(op, &subject, lock.as_ref()).await?;
         Ok(Outcome::ok(format!("{subject} grants and releases a lock")))
     })
 }
@@ -211,36 +181,36 @@ pub(super) fn seal(catalog: &Catalog, stanza: &Stanza, time: Duration) -> Outcom
     })
 }
 
-/// Returns the settings of a storage or lock, changed so that opening it creates no tables.
-pub(crate) fn settings(stanza: &Stanza) -> Settings {
-    let mut values = stanza.flat();
-    if creates_tables(stanza) {
-        values.insert("skip_create_table".to_owned(), "true".to_owned());
-    }
-    Settings::new(values)
+/// Opens a storage or lock without changing it. The error ends the check, but is not always a failure.
+async fn open(
+    catalog: &Catalog,
+    kind: ProviderKind,
+    stanza: &Stanza,
+    subject: &str,
+) -> Checked<Opened> {
+    let name = provider_name(&stanza.label);
+    let error = match catalog.open_existing(kind, name, Settings::new(stanza.flat())).await {
+        Ok(Existing::Open(opened)) => return Ok(opened),
+        Ok(Existing::NoTables(_)) => {
+            let text = format!("{subject} answers; the server creates its tables at the start");
+            return Err(Outcome::ok(text));
+        }
+        Err(error) => error,
+    };
+    let plugin_host::Error::Open { source, .. } = &error else { return Err(not_opened(error)) };
+    Err(match source.kind {
+        ErrorKind::Conflict => {
+            Outcome::warning(format!("{error}; if this is the server, add -skip=storage"))
+        }
+        ErrorKind::Unsupported if catalog.properties(name).placement == Placement::Clustered => {
+            Outcome::warning(format!("{subject} is not checked: {source}"))
+        }
+        _ => not_opened(error),
+    })
 }
 
-fn creates_tables(stanza: &Stanza) -> bool {
-    let skips = Settings::new(stanza.flat()).take_bool("skip_create_table");
-    matches!(stanza.label.as_str(), "postgresql" | "mysql" | "dynamodb")
-        && matches!(skips, Ok(None | Some(false)))
-}
-
-/// Returns the outcome for a storage or lock that did not open, which is not always a failure.
-fn not_usable_yet(stanza: &Stanza, subject: &str, error: plugin_host::Error) -> Checked {
-    match &error {
-        plugin_host::Error::Open { source, .. } if source.kind == ErrorKind::Conflict => {
-            Ok(Outcome::warning(format!("{error}; if this is the server, add -skip=storage")))
-        }
-        plugin_host::Error::Open { source, .. }
-            if creates_tables(stanza) && source.message.starts_with("tables are missing") =>
-        {
-            Ok(Outcome::ok(format!(
-                "{subject} answers; the server creates its tables at the start"
-            )))
-        }
-        _ => Err(not_opened(error)),
-    }
+fn wrong_kind(kind: ProviderKind, stanza: &Stanza) -> Outcome {
+    not_opened(plugin_host::Error::WrongKind { kind, label: stanza.label.clone() })
 }
 
 fn not_opened(error: plugin_host::Error) -> Outcome {

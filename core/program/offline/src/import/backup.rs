@@ -49,7 +49,9 @@ pub fn verify_snapshot(
     let config = match options.config.is_empty() {
         true => Config::from_texts("the defaults", &["storage \"inmem\" {}"], &|_| None)
             .map_err(|error| Error::new(error.to_string()))?,
-        false => reload::load_files(&options.config, &|name| std::env::var(name).ok())?,
+        false => reload::load_files(&options.providers, &options.config, &|name| {
+            std::env::var(name).ok()
+        })?,
     };
     let config = config.config;
     // The log file belongs to the server.

@@ -3,19 +3,16 @@
 use std::{path::Path, sync::Arc};
 
 use config::{Config, SourceConfig, Stanza};
-use plugin_api::{Capabilities, ErrorKind, Settings, Storage};
+use plugin_api::{Capabilities, ErrorKind, Existing, Settings, Storage};
 use plugin_host::{Catalog, ProviderKind};
 use rustix::fs::Access;
 use server::{
     error::{Error, Result},
-    providers::{open_error, provider_name},
+    providers::open_error,
     setup::{address_problem, storage_problem},
 };
 
-use crate::{
-    checks::settings_without_creation,
-    migration::{imported, open},
-};
+use crate::migration::{imported, open};
 
 /// Storages whose `path` is a prefix of keys: the label, the default prefix, and the settings that
 /// name the service.
@@ -28,19 +25,22 @@ const WITH_PREFIX: [(&str, &str, &[&str]); 5] = [
 ];
 
 /// Refuses a configuration with which no import can succeed, or which would change the source.
-pub(super) fn check_stanzas(config: &Config, old: Option<&SourceConfig>) -> Result {
+pub(super) fn check_stanzas(
+    catalog: &Catalog,
+    config: &Config,
+    old: Option<&SourceConfig>,
+) -> Result {
     let stanza = &config.storage;
-    let problem = if provider_name(&stanza.label) == "inmem" {
-        "the storage \"inmem\" keeps no data after its process; name another storage"
-    } else if config.witness {
+    open::check_durable(catalog, stanza)?;
+    let problem = if config.witness {
         "a witness cannot be unsealed; import with the configuration of another node"
-    } else if stanza.label == "raft" && config.cluster_addr.is_none() {
-        "the storage \"raft\" needs the address of this node: set cluster_addr"
+    } else if config.raft.is_some() && config.cluster_addr.is_none() {
+        "a clustered storage needs the address of this node: set cluster_addr"
     } else if old.is_some_and(|old| prefixes_overlap(&old.storage, stanza)) {
         "the paths of the source and of the destination overlap; set path to a separate prefix, or \
          use another bucket"
     } else {
-        return old.map_or(Ok(()), |old| open::check_folders(&old.storage, stanza));
+        return old.map_or(Ok(()), |old| open::check_folders(catalog, &old.storage, stanza));
     };
     Err(Error::at(&stanza.location, problem))
 }
@@ -72,17 +72,8 @@ fn prefixes_overlap(old: &Stanza, new: &Stanza) -> bool {
 /// Fails unless the import can write to the storage of `config`. Returns its limits.
 pub(super) async fn inspect(catalog: &Catalog, config: &Config) -> Result<Capabilities> {
     let stanza = &config.storage;
-    let is_plugin = catalog
-        .loaded()
-        .iter()
-        .any(|(plugin, _)| plugin.kind == ProviderKind::Storage && plugin.name == stanza.label);
-    let (storage, limits) = match stanza.label.as_str() {
-        "file" | "raft" if !is_plugin => {
-            check_writable(stanza)?;
-            open_folder(stanza).await.map_err(|error| cannot_open(stanza, &error))?
-        }
-        _ => open_service(catalog, config).await?,
-    };
+    check_writable(catalog, stanza)?;
+    let (storage, limits) = open_existing(catalog, config).await?;
     if let Some(storage) = storage {
         let checked = imported::check_empty(open::with_layers(storage.clone())).await;
         open::close(storage.as_ref(), "the destination").await;
@@ -94,62 +85,45 @@ pub(super) async fn inspect(catalog: &Catalog, config: &Config) -> Result<Capabi
 /// The storage, unless it does not exist yet, and its limits.
 type Opened = (Option<Arc<dyn Storage>>, Capabilities);
 
-/// Opens a bundled local storage for reading.
-async fn open_folder(stanza: &Stanza) -> plugin_api::Result<Opened> {
-    // The log gets the unknown settings when the copy opens the storage.
-    let settings = || Settings::new(stanza.flat()).tolerating_unknown(&[], |_| ());
-    let is_unused = open::is_unused_folder(stanza);
-    if stanza.label == "file" {
-        let path = storage_file::FileConfig::from_settings(settings())?.path;
-        let folder = (!is_unused).then(|| storage_file::StoppedFolder::open(&path)).transpose()?;
-        return Ok((folder.map(|it| Arc::new(it) as _), storage_file::CAPABILITIES));
-    }
-    storage_raft::inspect(settings())?;
-    let limits = storage_raft::capabilities(settings())?;
-    if is_unused {
+/// Opens the destination for reading.
+async fn open_existing(catalog: &Catalog, config: &Config) -> Result<Opened> {
+    let (stanza, kind) = (&config.storage, ProviderKind::Storage);
+    let settings = || Settings::new(stanza.flat());
+    let provider = catalog.find(kind, &stanza.label).map_err(|error| open_error(stanza, &error))?;
+    let declared = provider.inspect(settings()).map_err(|error| cannot_open(stanza, &error))?;
+    if let Some(limits) = declared.filter(|_| open::is_unused_folder(catalog, stanza)) {
         return Ok((None, limits));
     }
-    match storage_raft::open_stopped(settings()).await {
-        Ok(storage) => Ok((Some(storage), limits)),
-        Err(error) if error.kind == ErrorKind::Conflict => Err(error),
-        Err(error) if error.message.contains("other voters") => Err(plugin_api::Error::new(
-            error.kind,
-            "it has data of a cluster with other nodes; set path to an empty folder",
-        )),
-        // A killed import may have created only some of the files. The copy checks the node again.
-        Err(_) => Ok((None, limits)),
-    }
-}
-
-/// Opens any other storage. A database gets no tables.
-async fn open_service(catalog: &Catalog, config: &Config) -> Result<Opened> {
-    let stanza = &config.storage;
-    let error = match catalog.storage(&stanza.label, settings_without_creation(stanza), None).await
-    {
-        Ok((storage, lock)) => {
-            let limits = storage.capabilities();
-            if (lock.is_some() || config.ha_storage.is_some())
-                && let Some(problem) = storage_problem(&limits).or(address_problem(config))
-            {
-                open::close(storage.as_ref(), "the destination").await;
-                return Err(Error::at(&stanza.location, problem));
-            }
-            return Ok((Some(storage), limits));
+    let opened = match (provider.open_existing(settings()).await, declared) {
+        (Ok(Existing::Open(opened)), _) => opened,
+        (Ok(Existing::NoTables(limits)), _) => return Ok((None, limits)),
+        (Err(error), _) if error.message.contains("other voters") => {
+            let problem = "it has data of a cluster with other nodes; set path to an empty folder";
+            return Err(cannot_open(stanza, &plugin_api::Error::new(error.kind, problem)));
         }
-        Err(plugin_host::Error::Open { source, .. }) => source,
-        Err(error) => return Err(open_error(stanza, &error)),
+        // A killed import may have created only some of the files. The copy checks the node again.
+        (Err(error), Some(limits)) if limits.clustered && error.kind != ErrorKind::Conflict => {
+            return Ok((None, limits));
+        }
+        (Err(error), _) => return Err(cannot_open(stanza, &error)),
     };
-    match (stanza.label.as_str(), error.message.starts_with("tables are missing")) {
-        ("postgresql", true) => Ok((None, storage_postgresql::CAPABILITIES)),
-        ("mysql", true) => Ok((None, storage_mysql::CAPABILITIES)),
-        ("dynamodb", true) => Ok((None, storage_dynamodb::CAPABILITIES)),
-        _ => Err(cannot_open(stanza, &error)),
+    let Some(storage) = opened.storage else {
+        let label = stanza.label.clone();
+        return Err(open_error(stanza, &plugin_host::Error::WrongKind { kind, label }));
+    };
+    let limits = declared.unwrap_or_else(|| storage.capabilities());
+    if (opened.ha_lock.is_some() || config.ha_storage.is_some())
+        && let Some(problem) = storage_problem(&limits).or(address_problem(config))
+    {
+        open::close(storage.as_ref(), "the destination").await;
+        return Err(Error::at(&stanza.location, problem));
     }
+    Ok((Some(storage), limits))
 }
 
 /// Fails if this user cannot create the files of a local storage.
-fn check_writable(stanza: &Stanza) -> Result {
-    let folder = open::folder(stanza).unwrap_or_default();
+fn check_writable(catalog: &Catalog, stanza: &Stanza) -> Result {
+    let folder = open::folder(catalog, stanza).unwrap_or_default();
     let Some(existing) = folder.ancestors().find(|path| path.exists()) else { return Ok(()) };
     let problem = match rustix::fs::access(existing, Access::WRITE_OK) {
         _ if !existing.is_dir() => "it is not a folder; set path to one".to_owned(),

@@ -21,7 +21,7 @@ impl Migration {
     /// Adds or removes the marker of the source, and copies nothing. Blocks like [`run`](Self::run).
     pub fn mark_source(self, is_migrated: bool, show: ShowProgress<'_>) -> Result {
         // Other destinations are not checked, because their servers may already run.
-        if is_migrated && open::is_unused_folder(&self.config.destination) {
+        if is_migrated && open::is_unused_folder(&self.catalog, &self.config.destination) {
             return Err(Error::new(
                 "the destination is empty; run the command without -mark-source first",
             ));

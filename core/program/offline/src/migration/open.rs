@@ -8,57 +8,71 @@ use std::{
 
 use cluster::PeerTransport;
 use config::{Config, MigrationConfig, Stanza};
-use plugin_api::{ErrorKind, Membership, Settings, Storage, Transport};
+use plugin_api::{ErrorKind, Existing, Membership, Placement, Settings, Storage, Transport};
 use plugin_host::{Catalog, ProviderKind};
 use server::{
+    criteria::local_folder,
     error::{Error, Result},
-    providers::{provider_name, remedy},
+    providers::{properties, provider_name, remedy},
 };
 use storage::{Limits, Retry};
 
 use super::{PARALLEL_MAX, failed, op};
-use crate::checks::settings_without_creation;
 
-/// Address of a Raft source that is opened for a write. The next server announces the real one.
+/// Address of a clustered source that is opened for a write. The next server announces its own.
 const NO_ADDRESS: &str = "stopped.invalid:8201";
 
 /// Refuses stanzas with which no migration can succeed, or which would change the source.
-pub(super) fn check_stanzas(config: &MigrationConfig) -> Result {
+pub(super) fn check_stanzas(catalog: &Catalog, config: &MigrationConfig) -> Result {
     let MigrationConfig { source, destination, rest, .. } = config;
-    if let Some(stanza) =
-        [source, destination].iter().find(|it| provider_name(&it.label) == "inmem")
-    {
-        let problem = "the storage \"inmem\" keeps no data after its process; name another storage";
-        return Err(Error::at(&stanza.location, problem));
-    }
-    if destination.label == "raft" && rest.cluster_addr.is_none() {
-        let problem = "storage_destination \"raft\" needs the address of the new node: set \
-                       cluster_addr, for example to \"https://node-1.example.com:8201\"";
+    check_durable(catalog, source)?;
+    check_durable(catalog, destination)?;
+    if is_clustered(catalog, destination) && rest.cluster_addr.is_none() {
+        let problem = format!(
+            "storage_destination {:?} needs the address of the new node: set cluster_addr, for \
+             example to \"https://node-1.example.com:8201\"",
+            destination.label
+        );
         return Err(Error::at(&destination.location, problem));
     }
-    if is_raft_inside_files(source, destination) {
+    if is_raft_inside_files(catalog, source, destination) {
         return Ok(());
     }
-    check_folders(source, destination)
+    check_folders(catalog, source, destination)
+}
+
+/// Fails if a storage keeps its data only in memory.
+pub(crate) fn check_durable(catalog: &Catalog, stanza: &Stanza) -> Result {
+    if properties(catalog, stanza).placement != Placement::Memory {
+        return Ok(());
+    }
+    let name = provider_name(&stanza.label);
+    let problem =
+        format!("the storage {name:?} keeps no data after its process; name another storage");
+    Err(Error::at(&stanza.location, problem))
+}
+
+fn is_clustered(catalog: &Catalog, stanza: &Stanza) -> bool {
+    properties(catalog, stanza).placement == Placement::Clustered
 }
 
 /// Reports whether a Raft node gets a subfolder of the storage `file`, as on a machine with one volume.
 /// That storage uses only files and folders whose names begin with `_`, so it skips those of Raft.
-fn is_raft_inside_files(source: &Stanza, destination: &Stanza) -> bool {
+fn is_raft_inside_files(catalog: &Catalog, source: &Stanza, destination: &Stanza) -> bool {
     let is_skipped = |rest: &Path| {
         // The last part is the folder `raft` below the configured path.
         rest.parent()
             .and_then(|path| path.iter().next())
             .is_some_and(|first| !first.as_encoded_bytes().starts_with(b"_"))
     };
-    let folders = folder(source).zip(folder(destination));
+    let folders = folder(catalog, source).zip(folder(catalog, destination));
     (source.label == "file" && destination.label == "raft")
         && folders.is_some_and(|(from, to)| to.strip_prefix(from).is_ok_and(is_skipped))
 }
 
 /// Fails if the folder of one local storage is inside that of the other.
-pub(crate) fn check_folders(source: &Stanza, destination: &Stanza) -> Result {
-    if let (Some(from), Some(to)) = (folder(source), folder(destination))
+pub(crate) fn check_folders(catalog: &Catalog, source: &Stanza, destination: &Stanza) -> Result {
+    if let (Some(from), Some(to)) = (folder(catalog, source), folder(catalog, destination))
         && (from.starts_with(&to) || to.starts_with(&from))
     {
         let problem = format!(
@@ -73,13 +87,10 @@ pub(crate) fn check_folders(source: &Stanza, destination: &Stanza) -> Result {
 }
 
 /// Returns the folder that a local storage writes to, without symbolic links. It need not exist.
-pub(crate) fn folder(stanza: &Stanza) -> Option<PathBuf> {
-    let configured = path::absolute(stanza.settings.get("path")?).ok()?;
-    let path = match stanza.label.as_str() {
-        "file" => configured,
-        "raft" => configured.join("raft"),
-        _ => return None,
-    };
+pub(crate) fn folder(catalog: &Catalog, stanza: &Stanza) -> Option<PathBuf> {
+    let properties = properties(catalog, stanza);
+    let mut path = path::absolute(local_folder(stanza, properties)?).ok()?;
+    path.extend(properties.subdirectory);
     let resolve = |existing: &Path| {
         Some(existing.canonicalize().ok()?.join(path.strip_prefix(existing).ok()?))
     };
@@ -92,34 +103,26 @@ pub(super) async fn source(
     config: &MigrationConfig,
 ) -> Result<Arc<dyn Storage>> {
     let stanza = &config.source;
-    let label = stanza.label.as_str();
-    let is_plugin =
-        catalog.loaded().iter().any(|(it, _)| it.kind == ProviderKind::Storage && it.name == label);
-    let settings = Settings::new(stanza.flat())
-        .tolerating_unknown(&[], |warning| tracing::warn!("storage_source: {warning}"));
-    let opened = match label {
-        "file" if !is_plugin => storage_file::FileConfig::from_settings(settings)
-            .and_then(|config| storage_file::StoppedFolder::open(&config.path))
-            .map(|folder| Arc::new(folder) as Arc<dyn Storage>),
-        #[cfg(feature = "raft")]
-        "raft" if !is_plugin => storage_raft::open_stopped(settings).await,
-        _ => match catalog.storage(label, settings_without_creation(stanza), None).await {
-            Ok((storage, _lock)) => Ok(storage),
-            Err(plugin_host::Error::Open { source, .. }) => Err(source),
-            Err(error) => return Err(no_provider(stanza, &error)),
-        },
-    };
-    let explain = |error: plugin_api::Error| match error.kind {
-        ErrorKind::Conflict => format!("the source is in use, so stop its server first: {error}"),
-        _ if error.message.starts_with("tables are missing") => {
+    let (kind, label) = (ProviderKind::Storage, stanza.label.clone());
+    let opened = catalog.open_existing(kind, &label, Settings::new(stanza.flat())).await;
+    let problem = match opened {
+        Ok(Existing::Open(opened)) => {
+            let wrong_kind = || no_provider(stanza, &plugin_host::Error::WrongKind { kind, label });
+            return opened.storage.map(with_layers).ok_or_else(wrong_kind);
+        }
+        Ok(Existing::NoTables(_)) => {
             "the source has no tables; use the settings of the server's storage stanza".to_owned()
         }
-        _ => format!("cannot open the source: {error}"),
+        Err(plugin_host::Error::Open { source, .. }) if source.kind == ErrorKind::Conflict => {
+            format!("the source is in use, so stop its server first: {source}")
+        }
+        Err(plugin_host::Error::Open { source, .. }) => format!("cannot open the source: {source}"),
+        Err(error) => return Err(no_provider(stanza, &error)),
     };
-    opened.map(with_layers).map_err(|error| Error::at(&stanza.location, explain(error)))
+    Err(Error::at(&stanza.location, problem))
 }
 
-/// Opens the source as a server would. A Raft node opens no port.
+/// Opens the source as a server would. A clustered storage opens no port.
 pub(super) async fn writable_source(
     catalog: &Catalog,
     config: &MigrationConfig,
@@ -127,7 +130,7 @@ pub(super) async fn writable_source(
     writable(catalog, &config.source, Some(NO_ADDRESS), "source").await
 }
 
-/// Opens the destination. A Raft node gets the `cluster_addr` of `config`, but opens no port.
+/// Opens the destination. A clustered storage gets the configured `cluster_addr`, but opens no port.
 pub(super) async fn destination(
     catalog: &Catalog,
     stanza: &Stanza,
@@ -142,7 +145,7 @@ async fn writable(
     cluster_addr: Option<&str>,
     role: &str,
 ) -> Result<Arc<dyn Storage>> {
-    let address = cluster_addr.filter(|_| stanza.label == "raft");
+    let address = cluster_addr.filter(|_| is_clustered(catalog, stanza));
     let transport = address.map(|address| {
         Arc::new(PeerTransport::new(address.trim_start_matches("https://"))) as Arc<dyn Transport>
     });
@@ -157,8 +160,8 @@ async fn writable(
 }
 
 /// Reports whether a stanza names a local storage whose folder is missing or empty.
-pub(crate) fn is_unused_folder(stanza: &Stanza) -> bool {
-    folder(stanza).is_some_and(|folder| match folder.read_dir() {
+pub(crate) fn is_unused_folder(catalog: &Catalog, stanza: &Stanza) -> bool {
+    folder(catalog, stanza).is_some_and(|folder| match folder.read_dir() {
         Ok(mut files) => files.next().is_none(),
         Err(error) => error.kind() == io::ErrorKind::NotFound,
     })

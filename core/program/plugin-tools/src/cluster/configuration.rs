@@ -56,11 +56,11 @@ impl Plan {
                 "needs a stanza that uses {label:?}; add one to -config"
             )));
         }
-        if factory.options().volatile || ["inmem", "raft"].contains(&config.storage.label.as_str())
-        {
+        let placement = target.bundled.properties(&config.storage.label).placement;
+        if factory.options().volatile || placement != plugin_api::Placement::Shared {
             return Err(refused(
-                "needs a storage that three processes share, such as etcd; -volatile and the \
-                 storages inmem and raft do not fit",
+                "needs a storage that three processes share, such as etcd; -volatile, and \
+                 in-memory, local and clustered storages do not fit",
             ));
         }
         if is_storage && opened.ha_lock.is_none() && config.ha_storage.is_none() {

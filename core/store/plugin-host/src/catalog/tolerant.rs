@@ -40,13 +40,7 @@ impl Catalog {
             let inner = Arc::clone(provider);
             *provider = Arc::new(Tolerant { kind: *kind, inner, logged: Arc::default() });
         }
-        self.is_tolerant = true;
         self
-    }
-
-    /// Reports whether unknown settings of the bundled providers are only warnings.
-    pub fn tolerates_unknown_settings(&self) -> bool {
-        self.is_tolerant
     }
 }
 

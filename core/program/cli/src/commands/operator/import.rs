@@ -196,7 +196,7 @@ fn next_steps(imported: &Imported, config: &[&str], is_test_copy: bool) -> Vec<S
         }
     };
     steps.push(unseal.to_owned());
-    if imported.is_raft {
+    if imported.is_clustered {
         steps.push("Let the other nodes of a cluster join with empty folders.".to_owned());
     }
     steps
