@@ -171,7 +171,9 @@ typedef struct sr_storage {
  *
  * exclusive_ms says for how long the lock excludes all other owners, counted from the start of the call. This must hold
  * even if the connection to the lock service breaks, so it is at most ttl_ms. A lock that a broken connection releases
- * cannot promise this and returns 0. */
+ * cannot promise this and returns 0.
+ * Opening or closing an instance must not release a lock in this time. After a reload of the
+ * plugin, the owner renews its lock through the new instance. */
 typedef struct sr_ha_lock {
   uint32_t struct_size, reserved;
 
@@ -189,6 +191,7 @@ typedef struct sr_ha_lock {
 
 /* ---- seal ---- */
 typedef struct sr_blob { uint32_t struct_size, reserved; uint64_t mechanism; sr_bytes ciphertext, iv, key_id; } sr_blob;
+/* A seal must never repeat a nonce, even after a restart or on another node. */
 typedef struct sr_seal {
   uint32_t struct_size, reserved;
   void (*status)(void *h, const sr_call *call);                                                   /* sr_seal_status */

@@ -18,6 +18,9 @@ use crate::{Op, Result};
 /// other owners, counted from the **start** of the call. This must hold even if the connection to
 /// the lock service breaks, so it is at most `ttl`. A lock that a broken connection releases cannot
 /// promise this and returns zero.
+///
+/// Opening or closing an instance must not release a lock in this time. After a reload of the
+/// plugin, the owner renews its lock through the new instance.
 #[async_trait]
 pub trait HaLock: Send + Sync {
     /// Acquires the lock `key` for `owner`, which is a random ID of this acquisition. Waits until

@@ -16,6 +16,8 @@ pub trait Seal: Send + Sync {
     /// Encrypts a secret with the seal's key. The `key_id` of the blob is the one that
     /// [`status`](Self::status) reports.
     ///
+    /// A seal must never repeat a nonce, even after a restart or on another node.
+    ///
     /// A seal must accept secrets of up to 64 bytes, and may return `too_large` for longer ones.
     ///
     /// A seal should authenticate the additional data `aad` together with the secret. If the
@@ -24,6 +26,7 @@ pub trait Seal: Send + Sync {
 
     /// Decrypts a blob, which may be encrypted with an earlier version of the key. If the seal
     /// authenticates `aad`, fails if it differs from the one passed to [`wrap`](Self::wrap).
+    /// Fails if the ciphertext or the nonce was changed.
     async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>>;
 
     /// Returns random bytes from the provider, if it has a random number generator.

@@ -1,4 +1,4 @@
-//! Conformance cases for HA locks: `H01` to `H19`.
+//! Conformance cases for HA locks: `H01` to `H21`.
 
 use std::{sync::Arc, time::Duration};
 
@@ -17,6 +17,7 @@ mod contention;
 mod factory;
 mod faults;
 mod holding;
+mod instances;
 mod pauses;
 
 /// Timeout of one call to the HA lock under test.
@@ -36,6 +37,7 @@ pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
     let runner = Runner::new("ha-lock", options, factory.environment().secrets());
     let mut suite = Suite { factory, runner };
     holding::run(&mut suite).await;
+    instances::run(&mut suite).await;
     contention::run(&mut suite).await;
     faults::run(&mut suite).await;
     pauses::run(&mut suite).await;

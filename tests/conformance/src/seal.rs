@@ -1,18 +1,22 @@
-//! Conformance cases for seals: `K01` to `K17`.
+//! Conformance cases for seals: `K01` to `K20`.
 
 use std::{sync::Arc, time::Duration};
 
 use plugin_api::{Blob, Op, Result, Seal, Secret};
 
-pub use crate::seal::factory::{Factory, Golden};
+pub use crate::seal::{
+    factory::{Factory, Golden},
+    nonces::Sample,
+};
 use crate::{
     Class, Options, Random, Report,
-    case::{Verdict, ensure},
+    case::{Stop, Verdict, ensure},
     recorder::Recorder,
     runner::Runner,
 };
 
 mod factory;
+mod nonces;
 mod secrecy;
 mod service;
 mod wrapping;
@@ -30,6 +34,7 @@ pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
     let runner = Runner::new("seal", options, factory.environment().secrets());
     let mut suite = Suite { factory, runner };
     wrapping::run(&mut suite).await;
+    nonces::run(&mut suite).await;
     service::run(&mut suite).await;
     // This group is the last one, because it also checks the errors of all other cases.
     secrecy::run(&mut suite).await;
@@ -86,7 +91,9 @@ async fn ensure_decrypts(
     want: &[u8],
     what: &str,
 ) -> Verdict {
-    let plaintext = seal.unwrap(op(), blob, aad).await?;
+    let plaintext = seal.unwrap(op(), blob, aad).await.map_err(|error| {
+        Stop::Fail(format!("{what} cannot be decrypted ({:?}): {error}", error.kind))
+    })?;
     // The message must not contain the plaintexts, because some may be real secrets.
     ensure(plaintext.expose().as_slice() == want, || format!("{what} decrypts to a wrong value"))
 }

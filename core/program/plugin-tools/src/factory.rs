@@ -15,6 +15,7 @@ use crate::{
     file::ENTRY,
     log::Log,
     outage::{self, ShellCommand},
+    restart::Restart,
     service::ServiceAddress,
     subject::Subject,
     test_options::TestOptions,
@@ -30,6 +31,7 @@ const PROBE: &str = "conformance/probe";
 /// A provider under test.
 pub(crate) struct Factory {
     subject: Subject,
+    restart: Restart,
     options: TestOptions,
     log: Log,
     opened: tokio::sync::Mutex<Option<Opened>>,
@@ -39,11 +41,22 @@ pub(crate) struct Factory {
 
 impl Factory {
     /// Opens the provider under test, and detects whether a second instance shares its data.
-    pub(crate) async fn new(subject: Subject, options: TestOptions, log: Log) -> Result<Self> {
+    pub(crate) async fn new(
+        subject: Subject,
+        restart: Restart,
+        options: TestOptions,
+        log: Log,
+    ) -> Result<Self> {
         log.watch(secrets(&subject));
         let first = subject.open(&[]).await?;
-        let mut factory =
-            Self { subject, options, log, opened: Some(first.clone()).into(), shared: false };
+        let mut factory = Self {
+            subject,
+            restart,
+            options,
+            log,
+            opened: Some(first.clone()).into(),
+            shared: false,
+        };
         factory.shared = factory.is_shared(&first).await;
         Ok(factory)
     }
@@ -284,13 +297,17 @@ impl ha_lock::Factory for Factory {
     }
 
     async fn second(&self) -> Result<Option<Arc<dyn HaLock>>> {
+        Ok(self.open_to_close().await?.and_then(|opened| opened.ha_lock))
+    }
+
+    async fn open_to_close(&self) -> Result<Option<Opened>> {
         if self.options.volatile {
             return Ok(None);
         }
         match self.subject.open(&[]).await {
             // Only one handle at a time can use the files of the lock.
             Err(error) if error.kind == ErrorKind::Conflict => Ok(None),
-            opened => Ok(opened?.ha_lock),
+            opened => opened.map(Some),
         }
     }
 
@@ -358,6 +375,16 @@ impl seal::Factory for Factory {
             Some(copy) => required("seal", copy?.seal),
             None => required("seal", self.subject.open(&[]).await?.seal),
         }
+    }
+
+    async fn sample_of_new_process(&self) -> Result<Option<seal::Sample>> {
+        self.restart.sample().await.map(Some)
+    }
+
+    async fn rotate(&self) -> Result<Option<Arc<dyn Seal>>> {
+        let Some(line) = &self.options.rotate_command else { return Ok(None) };
+        ShellCommand { flag: "rotate-command", line }.run().await?;
+        required("seal", self.open_again().await?.seal).map(Some)
     }
 
     async fn open_with(&self, name: &str, value: &str) -> Option<Result<Arc<dyn Seal>>> {

@@ -25,6 +25,7 @@ mod log;
 mod new;
 mod outage;
 mod registry;
+mod restart;
 mod runtime;
 mod sdk;
 mod service;

@@ -64,7 +64,8 @@ pub(crate) async fn cause<F: Future<Output = Result<()>>>(
 }
 
 impl ShellCommand<'_> {
-    async fn run(self) -> Result<()> {
+    /// Runs the command, and waits for its end.
+    pub(crate) async fn run(self) -> Result<()> {
         let cannot_run = |error: io::Error| self.error(&format!("cannot be run: {error}"));
         // A service in the background would keep a pipe open.
         let mut output = tempfile::tempfile().map_err(cannot_run)?;
@@ -97,7 +98,8 @@ impl ShellCommand<'_> {
     }
 }
 
-fn beginning(output: &mut File) -> io::Result<String> {
+/// Returns the beginning of the output of a process.
+pub(crate) fn beginning(output: &mut File) -> io::Result<String> {
     let mut bytes = Vec::new();
     output.rewind()?;
     output.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes)?;

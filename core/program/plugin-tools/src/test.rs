@@ -8,6 +8,7 @@ use crate::{
     factory::Factory,
     fitness::{self, Facts},
     log::Log,
+    restart::{self, Restart},
     runtime,
     subject::{Subject, Target},
     test_options::TestOptions,
@@ -20,9 +21,13 @@ pub fn test(target: &Target, options: &TestOptions) -> Result<Report> {
     let log = Log::start();
     runtime::block_on(async {
         let subject = Subject::load(target)?;
+        if let Some(file) = restart::sample_file() {
+            return Ok(restart::write_sample(&subject, &file).await);
+        }
         let about = subject.about.clone();
         check_setting_names(&subject, options)?;
-        let factory = Factory::new(subject, options.clone(), log).await.map_err(|error| {
+        let factory = Factory::new(subject, Restart::of(target), options.clone(), log).await;
+        let factory = factory.map_err(|error| {
             Error::new(format!("{} cannot be opened: {error} ({:?})", about.name, error.kind))
         })?;
         let report = run(target, &factory, &suite_options).await;

@@ -31,6 +31,8 @@ pub struct TestOptions {
     pub kill_command: Option<String>,
     /// Shell command that starts the provider's service again.
     pub start_command: Option<String>,
+    /// Shell command that rotates the key of a seal in its service.
+    pub rotate_command: Option<String>,
     /// Whether the author says that the provider uses no service.
     pub no_service: bool,
     /// Whether three real nodes use the provider during faults, after the other cases.

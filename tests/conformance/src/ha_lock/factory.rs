@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use plugin_api::{HaLock, Result};
+use plugin_api::{HaLock, Opened, Result};
 
 use crate::{Environment, Network};
 
@@ -17,6 +17,12 @@ pub trait Factory: Send + Sync {
     /// Opens a second lock instance, as another node does. Returns `None` if only one can be open.
     async fn second(&self) -> Result<Option<Arc<dyn HaLock>>> {
         Ok(None)
+    }
+
+    /// Opens a second instance that the suite then closes, by closing its storage and dropping it.
+    /// Implement this if the lock belongs to a storage. Keep no reference to the instance.
+    async fn open_to_close(&self) -> Result<Option<Opened>> {
+        Ok(self.second().await?.map(|lock| Opened { ha_lock: Some(lock), ..Opened::default() }))
     }
 
     /// Drops the HA lock instance as in a crash, and opens it again. Returns `None` if the lock's

@@ -23,6 +23,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
     suite
         .case("H18", "the time that the last call has granted holds, also a part of a second", ttls)
         .await;
+    suite.case("H21", "owners whose IDs differ in one character are distinct", owners).await;
 }
 
 async fn free(cx: &Context<'_>) -> Verdict {
@@ -113,6 +114,18 @@ async fn release(cx: &Context<'_>) -> Verdict {
     cx.release(&cx.other, "two").await
 }
 
+async fn owners(cx: &Context<'_>) -> Verdict {
+    const HOLDER: &str = "3f2b8c1e-7a54-4d09-b6e3-90c5d17a24f0";
+    const SIMILAR: &str = "3f2b8c1e-7a54-4d09-b6e3-90c5d17a24f1";
+    cx.acquire(&cx.lock, HOLDER, cx.long_ttl).await?;
+    cx.ensure_lost(&cx.other, SIMILAR, "of an owner with a similar ID").await?;
+    cx.release(&cx.other, SIMILAR).await?;
+    cx.ensure_held(&cx.other, SIMILAR, "of an owner with a similar ID").await?;
+    let renewed = cx.renew(&cx.lock, HOLDER).await?;
+    ensure(renewed.is_some(), || "an owner with a long ID could not renew its lock".into())?;
+    cx.release(&cx.lock, HOLDER).await
+}
+
 async fn expiry(cx: &Context<'_>) -> Verdict {
     for _ in 0..cx.class.sized(2, 20) {
         let old = cx.acquire(&cx.lock, "one", cx.ttl).await?;
@@ -153,6 +166,8 @@ async fn ttls(cx: &Context<'_>) -> Verdict {
             "renewed" => renew(&cx.lock, &cx.key, "one", ttl).await?,
             _ => Some(cx.acquire(&cx.lock, "one", ttl).await?),
         };
+        // A refused renewal must not set its shorter time to live.
+        cx.ensure_lost(&cx.other, "two", "of another owner").await?;
         let new = cx.acquire_within(&cx.other, "two", cx.ttl, ttl * 2 + CALL_TIMEOUT).await?;
         cx.release(&cx.other, "two").await?;
         old.map_or(Ok(()), |old| old.excludes(&new))

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use plugin_api::{Blob, Result, Seal};
 
+use super::Sample;
 use crate::{Environment, Network};
 
 /// Factory that opens the seal for the conformance suite. Only [`open`](Self::open) is mandatory.
@@ -17,6 +18,12 @@ pub trait Factory: Send + Sync {
     /// [`open`](Self::open) always returns the same instance.
     async fn second(&self) -> Result<Arc<dyn Seal>> {
         self.open().await
+    }
+
+    /// Starts a new process that opens the seal and calls [`Sample::of`]. Returns `None` if this is
+    /// not possible. The suite makes two such calls at the same time.
+    async fn sample_of_new_process(&self) -> Result<Option<Sample>> {
+        Ok(None)
     }
 
     /// Opens the seal with an additional setting. Returns `None` if the seal has no settings.

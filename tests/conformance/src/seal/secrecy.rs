@@ -7,6 +7,7 @@ use plugin_api::{Blob, ErrorKind, Secret};
 
 use super::{Context, Suite, op};
 use crate::{
+    Canaries,
     canary::CANARY,
     case::{UNKNOWN_SETTING, Verdict, ensure, equal, fail, refused_setting, skip},
 };
@@ -21,7 +22,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("K13", "the error for an unknown setting names the setting", unknown_setting).await;
     suite.case("K14", "random returns different bytes each time, or is unsupported", random).await;
     suite.case("K11", "files and variables without a grant are not read", ungranted).await;
-    suite.case("K10", "errors and log lines contain no secrets", secrets).await;
+    suite.case("K10", "blobs, errors and log lines contain no secrets", secrets).await;
 }
 
 async fn latency(cx: &Context<'_>) -> Verdict {
@@ -44,7 +45,11 @@ async fn random(cx: &Context<'_>) -> Verdict {
     };
     equal("the length", first.expose().len(), RANDOM_BYTES)?;
     let second = cx.seal.random(op(), RANDOM_BYTES).await?;
-    ensure(first != second, || "two calls return the same bytes".into())
+    // A seal may have filled only a part of its buffer.
+    let mut parts = first.expose().chunks(8).zip(second.expose().chunks(8));
+    ensure(parts.all(|(first, second)| first != second), || {
+        "two calls return the same bytes".into()
+    })
 }
 
 async fn unknown_setting(cx: &Context<'_>) -> Verdict {
@@ -64,6 +69,10 @@ async fn ungranted(cx: &Context<'_>) -> Verdict {
 
 /// Causes seal errors in many ways, and checks that no error or log line contains secrets.
 async fn secrets(cx: &Context<'_>) -> Verdict {
+    // This blob has no `aad`, because a blob may contain that in plain text.
+    let ciphertext = cx.wrap(CANARY.as_bytes(), b"").await?.ciphertext;
+    let found = Canaries::new(Vec::new()).found_in(&String::from_utf8_lossy(&ciphertext));
+    ensure(found.is_none(), || "the blob contains the plaintext".into())?;
     let blob = cx.wrap(CANARY.as_bytes(), CANARY.as_bytes()).await?;
     let mut torn = blob.clone();
     torn.ciphertext.truncate(torn.ciphertext.len() / 2);

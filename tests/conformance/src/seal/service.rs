@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use plugin_api::{Blob, ErrorKind, Op, Seal, Secret};
+use plugin_api::{Blob, ErrorKind, Op, Result, Seal, SealStatus, Secret};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Context, Suite, ensure_decrypts, op};
@@ -20,7 +20,7 @@ const SECRET: &[u8] = b"a secret before the failure";
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite
-        .case("K07", "calls fail without the service, and work again when it is back", outage)
+        .case("K07", "calls and the status fail without the service, and recover with it", outage)
         .await;
     suite
         .case(
@@ -73,25 +73,51 @@ async fn incomplete(cx: &Context<'_>) -> Verdict {
 
 async fn outage(cx: &Context<'_>) -> Verdict {
     let (proxy, seal) = proxied(cx).await?;
-    let blob = seal.wrap(op(), &Secret::new(SECRET.to_vec()), b"").await?;
+    // The blob comes from another instance, because a seal may remember its own ones.
+    let (blob, secret) = (cx.wrap(SECRET, b"").await?, Secret::new(SECRET.to_vec()));
+    wait_until_healthy(&seal).await?;
     proxy.down();
     let short_op = || Op::within(Duration::from_secs(3));
-    let Ok(result) = timeout(HANG_TIMEOUT, seal.unwrap(short_op(), &blob, b"")).await else {
-        return fail("unwrap hangs if the service cannot be reached");
+    // The status comes first, because it must not depend on the failure of another call.
+    let Ok(status) = timeout(HANG_TIMEOUT, seal.status(short_op())).await else {
+        return fail("status hangs if the service cannot be reached");
     };
-    match result {
-        Ok(_) => return skip("the seal unwraps without its service"),
-        Err(error) => ensure(
+    let calls = async {
+        seal.unwrap(short_op(), &blob, b"").await?;
+        seal.wrap(short_op(), &secret, b"").await
+    };
+    match timeout(HANG_TIMEOUT, calls).await {
+        Err(_elapsed) => return fail("a call hangs if the service cannot be reached"),
+        Ok(Ok(_)) => return skip("the seal wraps and unwraps without its service"),
+        Ok(Err(error)) => ensure(
             matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Timeout) && error.retryable,
             || format!("got {:?} (retryable: {})", error.kind, error.retryable),
         )?,
     }
-    let healthy = timeout(HANG_TIMEOUT, seal.status(short_op())).await;
-    if let Ok(Ok(status)) = healthy {
-        ensure(!status.healthy, || "the status is healthy without the service".into())?;
-    }
+    ensure_unhealthy(cx, status, "without the service")?;
     proxy.pass();
+    // A sealed server polls only the status while it waits for the service.
+    wait_until_healthy(&seal).await?;
     wait_until_decrypted(&seal, &blob).await
+}
+
+/// Fails the case unless `status` is an error, or is not healthy and gives a reason without secrets.
+fn ensure_unhealthy(cx: &Context<'_>, status: Result<SealStatus>, when: &str) -> Verdict {
+    let Ok(status) = status else { return Ok(()) };
+    ensure(!status.healthy, || format!("the status is healthy {when}"))?;
+    ensure(!status.detail.is_empty(), || format!("the status gives no reason {when}"))?;
+    match cx.recorder.canaries().found_in(&status.detail) {
+        Some(secret) => fail(format!("the status {when} contains {secret}")),
+        None => Ok(()),
+    }
+}
+
+async fn wait_until_healthy(seal: &Arc<dyn Seal>) -> Verdict {
+    wait_until(async || {
+        let status = seal.status(op()).await?;
+        ensure(status.healthy, || format!("the status is not healthy: {}", status.detail))
+    })
+    .await
 }
 
 async fn crashed(cx: &Context<'_>) -> Verdict {
@@ -103,10 +129,15 @@ async fn crashed(cx: &Context<'_>) -> Verdict {
 
 /// Waits until the seal decrypts a blob of [`SECRET`], after its service is back.
 async fn wait_until_decrypted(seal: &Arc<dyn Seal>, blob: &Blob) -> Verdict {
+    wait_until(async || ensure_decrypts(seal, blob, b"", SECRET, "the blob").await).await
+}
+
+/// Repeats a check until it passes. Fails the case after [`RECOVERY_TIME_MAX`].
+async fn wait_until(check: impl AsyncFn() -> Verdict) -> Verdict {
     let back = Instant::now();
-    while let Err(error) = ensure_decrypts(seal, blob, b"", SECRET, "the blob").await {
+    while let Err(error) = check().await {
         ensure(back.elapsed() < RECOVERY_TIME_MAX, || {
-            format!("not usable after its service is back: {error:?}")
+            format!("not usable although its service works: {error:?}")
         })?;
         sleep(Duration::from_millis(50)).await;
     }
@@ -115,19 +146,19 @@ async fn wait_until_decrypted(seal: &Arc<dyn Seal>, blob: &Blob) -> Verdict {
 
 async fn disabled(cx: &Context<'_>) -> Verdict {
     let blob = cx.wrap(SECRET, b"").await?;
+    wait_until_healthy(&cx.seal).await?;
     if !cx.factory.disable(true).await? {
-        return skip("the key cannot be disabled");
+        return skip("the key cannot be disabled; implement Factory::disable");
     }
+    let status = cx.seal.status(op()).await;
     let unwrapped = cx.seal.unwrap(op(), &blob, b"").await;
     let wrapped = cx.wrap(SECRET, b"").await;
-    let status = cx.seal.status(op()).await;
     cx.factory.disable(false).await?;
     for (what, error) in [("unwrap", unwrapped.err()), ("wrap", wrapped.err())] {
         let kind = error.map(|error| error.kind);
         equal(what, kind, Some(ErrorKind::PermissionDenied))?;
     }
-    ensure(!status.is_ok_and(|status| status.healthy), || {
-        "the status is healthy with a disabled key".into()
-    })?;
+    ensure_unhealthy(cx, status, "with a disabled key")?;
+    wait_until_healthy(&cx.seal).await?;
     ensure_decrypts(&cx.seal, &blob, b"", SECRET, "a blob after the key was enabled again").await
 }

@@ -1,9 +1,9 @@
 //! Conformance cases for a seal's encryption and decryption.
 
-use plugin_api::{Blob, ErrorKind, Result, Secret};
+use plugin_api::{Blob, ErrorKind, Result, Seal, Secret};
 use tokio::task::JoinSet;
 
-use super::{Context, Suite, ensure_decrypts, op};
+use super::{Context, Suite, ensure_decrypts, nonces::ensure_unique_nonces, op};
 use crate::case::{Verdict, ensure, equal, fail, join_all, skip};
 
 /// Plaintext lengths that every seal must support, in bytes.
@@ -15,16 +15,11 @@ const LONG_SIZES: [usize; 3] = [1024, 4096, 1 << 20];
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("K01", "unwrap returns the wrapped secret, from 1 to 64 bytes", sizes).await;
-    suite.case("K02", "wrapping a secret twice gives different blobs", differ).await;
+    suite.case("K02", "wrapping a secret twice uses different nonces", differ).await;
     suite.case("K03", "a changed blob never decrypts to another secret", changed).await;
     suite.case("K04", "a wrong aad always fails, or aad is always ignored", aad).await;
-    suite
-        .case(
-            "K05",
-            "the status contains the ID of the current key, also after a rotation",
-            rotation,
-        )
-        .await;
+    suite.case("K05", "the status contains the ID of the current key", key_id).await;
+    suite.case("K20", "a rotation changes the key ID, and older blobs decrypt", rotation).await;
     suite.case("K06", "blobs of earlier releases can be decrypted", golden).await;
     suite.case("K09", "concurrent calls return the right results", parallel).await;
     suite.case("K15", "two instances decrypt each other's blobs", instances).await;
@@ -58,14 +53,11 @@ async fn sizes(cx: &Context<'_>) -> Verdict {
 }
 
 async fn differ(cx: &Context<'_>) -> Verdict {
-    let mut seen: Vec<(Vec<u8>, Vec<u8>)> = Vec::new();
+    let mut blobs = Vec::new();
     for _ in 0..cx.class.sized(20, 200) {
-        let blob = cx.wrap(b"the same secret", b"").await?;
-        let pair = (blob.ciphertext, blob.iv);
-        ensure(!seen.contains(&pair), || "two blobs of the same secret are equal".into())?;
-        seen.push(pair);
+        blobs.push(cx.wrap(b"the same secret", b"").await?);
     }
-    Ok(())
+    ensure_unique_nonces(blobs.iter(), "the calls of one instance")
 }
 
 /// Checks the result of unwrapping a modified blob, which must be an error or the original secret.
@@ -142,20 +134,41 @@ async fn aad(cx: &Context<'_>) -> Verdict {
     }
 }
 
-async fn rotation(cx: &Context<'_>) -> Verdict {
-    const SECRET: &[u8] = b"wrapped before the rotation";
-    let status = cx.seal.status(op()).await?;
+/// Wraps a secret. Fails the case unless the status has announced the key ID of the blob.
+async fn wrap_with_current_key(seal: &dyn Seal, secret: &[u8], what: &str) -> Verdict<Blob> {
+    let status = seal.status(op()).await?;
     ensure(status.healthy, || format!("the seal is not healthy: {}", status.detail))?;
     ensure(!status.key_id.is_empty(), || "the key ID is empty".into())?;
-    let old = cx.wrap(SECRET, b"").await?;
-    equal("the key id of the blob", old.key_id.as_str(), status.key_id.as_str())?;
-    let Some(rotated) = cx.factory.rotate().await? else { return Ok(()) };
-    let after = rotated.status(op()).await?;
-    ensure(after.key_id != status.key_id, || "the key ID is the same after the rotation".into())?;
-    let new = rotated.wrap(op(), &Secret::new(SECRET.to_vec()), b"").await?;
-    equal("the key id of a new blob", new.key_id.as_str(), after.key_id.as_str())?;
+    let blob = seal.wrap(op(), &Secret::new(secret.to_vec()), b"").await?;
+    ensure(blob.key_id == status.key_id, || {
+        format!("the key ID of {what} is {:?}, but the status has {:?}", blob.key_id, status.key_id)
+    })?;
+    Ok(blob)
+}
+
+async fn key_id(cx: &Context<'_>) -> Verdict {
+    wrap_with_current_key(&*cx.seal, b"a secret", "a blob").await.map(drop)
+}
+
+async fn rotation(cx: &Context<'_>) -> Verdict {
+    const SECRET: &[u8] = b"wrapped around a rotation";
+    const OLD: &str = "a blob that is older than the rotation";
+    const LATE: &str = "a new blob of the running instance";
+    let old = wrap_with_current_key(&*cx.seal, SECRET, OLD).await?;
+    let Some(rotated) = cx.factory.rotate().await? else {
+        return skip("the key was not rotated; add -rotate-command, or implement Factory::rotate");
+    };
+    let rotated = cx.recorder.seal(rotated);
+    let new = wrap_with_current_key(&*rotated, SECRET, "a new blob").await?;
+    ensure(new.key_id != old.key_id, || "the key ID is the same after the rotation".into())?;
     ensure_decrypts(&rotated, &new, b"", SECRET, "a new blob").await?;
-    ensure_decrypts(&rotated, &old, b"", SECRET, "a blob that is older than the rotation").await
+    // A running instance may keep the old version of the key, but must name the one that it uses.
+    let late = wrap_with_current_key(&*cx.seal, SECRET, LATE).await?;
+    for seal in [&rotated, &cx.seal] {
+        ensure_decrypts(seal, &old, b"", SECRET, OLD).await?;
+        ensure_decrypts(seal, &late, b"", SECRET, LATE).await?;
+    }
+    Ok(())
 }
 
 async fn golden(cx: &Context<'_>) -> Verdict {

@@ -118,6 +118,11 @@ impl Locks {
         held.get(key).filter(|held| Instant::now() < held.until).map(|held| held.owner.clone())
     }
 
+    /// Removes all locks.
+    pub(crate) fn clear(&self) {
+        self.held.lock().clear();
+    }
+
     /// Sets the time to live of a lock, whoever holds it. Returns whether the lock exists.
     pub(crate) fn expire(&self, key: &str, ttl: Duration) -> bool {
         self.held.lock().get_mut(key).map(|held| held.until = Instant::now() + ttl).is_some()
@@ -221,14 +226,14 @@ impl Environment for Locks {
 
     async fn restart(&self) -> Result<bool> {
         if self.has(LockFault::ForgetsOnRestart) {
-            self.held.lock().clear();
+            self.clear();
         }
         Ok(true)
     }
 
     async fn shift_clock(&self, seconds: i64) -> Result<bool> {
         if self.has(LockFault::UsesWallClock) && seconds > 0 {
-            self.held.lock().clear();
+            self.clear();
         }
         Ok(true)
     }

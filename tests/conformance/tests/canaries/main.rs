@@ -3,7 +3,9 @@
 
 #![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a panic fails the test")]
 
+mod ciphers;
 mod client;
+mod lock_clients;
 mod locks;
 mod remote;
 mod seals;
@@ -206,6 +208,9 @@ async fn locks_with_several_commands_are_found() {
 async fn faults_of_seals_are_found() {
     tokio::join!(
         check_seal(SealFault::GuessesPadding, "K01", "bytes 0x01 decrypts to a wrong value"),
+        check_seal(SealFault::AlwaysHealthy, "K07", "healthy without the service"),
+        check_seal(SealFault::ReportsLastCall, "K07", "healthy without the service"),
+        check_seal(SealFault::StaysUnhealthy, "K07", "the status is not healthy"),
         check_seal(SealFault::HasKeyPerInstance, "K15", "of the first instance"),
         check_seal(SealFault::ForgetsKey, "K16", "decrypts to a wrong value"),
         check_seal(SealFault::AcceptsCutAnswers, "K17", "cannot be decrypted"),

@@ -3,7 +3,7 @@
 
 use std::sync::{
     Arc,
-    atomic::{AtomicU8, Ordering::SeqCst},
+    atomic::{AtomicBool, AtomicU8, Ordering::SeqCst},
 };
 
 use async_trait::async_trait;
@@ -26,6 +26,12 @@ pub(crate) enum SealFault {
     HasKeyPerInstance,
     /// Deliberate bug: the KMS has its key only in memory.
     ForgetsKey,
+    /// Deliberate bug: the status is a constant.
+    AlwaysHealthy,
+    /// Deliberate bug: the status does not ask the KMS until another call has failed.
+    ReportsLastCall,
+    /// Deliberate bug: the status never recovers from a failed call.
+    StaysUnhealthy,
 }
 
 /// A running KMS, and the deliberate bug of the seals that use it.
@@ -40,6 +46,7 @@ struct KmsSeal {
     address: String,
     /// Byte that the seal combines with each byte of a secret.
     mask: u8,
+    has_failed: AtomicBool,
     fault: Option<SealFault>,
 }
 
@@ -63,7 +70,8 @@ impl Kms {
     fn seal(&self, address: &str) -> Arc<dyn Seal> {
         let number = self.instances.fetch_add(1, SeqCst);
         let mask = if self.fault == Some(SealFault::HasKeyPerInstance) { number } else { 0 };
-        Arc::new(KmsSeal { address: address.to_owned(), mask, fault: self.fault })
+        let has_failed = AtomicBool::new(false);
+        Arc::new(KmsSeal { address: address.to_owned(), mask, has_failed, fault: self.fault })
     }
 }
 
@@ -89,15 +97,22 @@ impl KmsSeal {
             }
             std::io::Result::Ok(answer)
         };
-        exchange.await.map_err(|error| Error::new(ErrorKind::Unavailable, error.to_string()))
+        let answer = exchange.await;
+        self.has_failed.fetch_or(answer.is_err(), SeqCst);
+        answer.map_err(|error| Error::new(ErrorKind::Unavailable, error.to_string()))
     }
 }
 
 #[async_trait]
 impl Seal for KmsSeal {
     async fn status(&self, _op: Op) -> Result<SealStatus> {
-        let healthy = self.call(b"?").await.is_ok();
-        Ok(SealStatus { healthy, key_id: "one".into(), detail: String::new() })
+        let healthy = match (self.fault, self.has_failed.load(SeqCst)) {
+            (Some(SealFault::AlwaysHealthy), _) | (Some(SealFault::ReportsLastCall), false) => true,
+            (Some(SealFault::StaysUnhealthy), true) => false,
+            _ => self.call(b"?").await.is_ok(),
+        };
+        let detail = if healthy { "" } else { "the KMS does not answer" };
+        Ok(SealStatus { healthy, key_id: "one".into(), detail: detail.into() })
     }
 
     async fn wrap(&self, _op: Op, plaintext: &Secret<Vec<u8>>, _aad: &[u8]) -> Result<Blob> {

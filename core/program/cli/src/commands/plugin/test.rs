@@ -78,6 +78,12 @@ const FLAGS: &[Flag] = &[
         "A shell command that starts the service again, with its data, and then ends.",
     ),
     Flag::new(
+        &["rotate-command"],
+        FlagType::Text,
+        "A shell command that rotates the key of a seal, and waits until the new version is in use. \
+         With it, the suite tests that older blobs still decrypt.",
+    ),
+    Flag::new(
         &["no-service"],
         FlagType::Bool,
         "The provider uses no service, for example because its data is in a folder. The verdict \
@@ -167,6 +173,7 @@ fn options(args: &Args) -> Outcome<TestOptions> {
         stop_command: text("stop-command"),
         kill_command: text("kill-command"),
         start_command: text("start-command"),
+        rotate_command: text("rotate-command"),
         no_service: args.flags.is("no-service"),
         cluster: args.flags.is("cluster"),
         progress: ProgressLines::default(),

@@ -7,6 +7,9 @@ import (
 
 // Lock is an HA lock. The node that holds it tries to become the active node. The server renews
 // the lock and repeats failed attempts, so a provider does no background work.
+//
+// Opening or closing an instance must not release a lock in the granted time. After a reload
+// of the plugin, the owner renews its lock through the new instance.
 type Lock interface {
 	// Acquire acquires the lock key for owner, which is a random ID of this acquisition. An owner
 	// that already holds the lock gets it again. If another owner holds it, Acquire returns the

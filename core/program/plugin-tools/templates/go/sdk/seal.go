@@ -13,6 +13,7 @@ type Seal interface {
 
 	// Wrap encrypts a secret. It must accept 64 bytes, and may return [TooLarge] for more. It
 	// should authenticate the additional data aad. If it cannot, it must always ignore aad.
+	// A seal must never repeat a nonce, even after a restart or on another node.
 	Wrap(ctx context.Context, plaintext, aad []byte) (Blob, error)
 
 	// Unwrap decrypts a blob, which may be encrypted with an earlier version of the key.

@@ -1,0 +1,97 @@
+//! Takes a sample of a seal in a new process.
+//!
+//! A second copy of a library still shares the state of the C library, such as that of `rand`. A
+//! linked provider keeps all its static variables. Only a new process shows what a restart resets.
+
+use std::{
+    env,
+    ffi::OsString,
+    fs, io,
+    path::{Path, PathBuf},
+    process::{Child, Command, Stdio},
+    time::Duration,
+};
+
+use conformance::{Class, Options, Report, seal::Sample};
+use plugin_api::{Error, ErrorKind, Result};
+use tempfile::NamedTempFile;
+
+use crate::{
+    outage,
+    subject::{Subject, Target},
+};
+
+/// Environment variable with which `plugin test` only writes a sample to the named file.
+const SAMPLE_FILE: &str = "STRONGROOM_SEAL_SAMPLE_FILE";
+/// Time between two checks of the process. Tokio's wait would install a signal handler, for which
+/// the case A06 would blame the plugin.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The arguments with which a new process opens the tested provider.
+pub(crate) struct Restart(Vec<OsString>);
+
+/// A process that ends when its case times out.
+struct KillOnDrop(Child);
+
+impl Restart {
+    pub(crate) fn of(target: &Target) -> Self {
+        let mut arguments: Vec<OsString> = vec!["plugin".into(), "test".into()];
+        if let Some(config) = &target.config {
+            arguments.push("-config".into());
+            arguments.push(config.into());
+        }
+        arguments.push(target.name.as_str().into());
+        Self(arguments)
+    }
+
+    /// Starts this binary again, and returns the sample of its seal.
+    pub(crate) async fn sample(&self) -> Result<Sample> {
+        let text = self.run().await.map_err(|error| {
+            Error::new(
+                ErrorKind::Internal,
+                format!("cannot use the seal in a new process: {error}"),
+            )
+        })?;
+        Sample::decode(&text)
+    }
+
+    async fn run(&self) -> io::Result<String> {
+        let (sample, mut output) = (NamedTempFile::new()?, tempfile::tempfile()?);
+        let mut command = Command::new(env::current_exe()?);
+        command.args(&self.0).env(SAMPLE_FILE, sample.path()).stdin(Stdio::null());
+        command.stdout(output.try_clone()?).stderr(output.try_clone()?);
+        let mut child = KillOnDrop(command.spawn()?);
+        loop {
+            match child.0.try_wait()? {
+                Some(status) if status.success() => return fs::read_to_string(sample.path()),
+                Some(status) => {
+                    let text = outage::beginning(&mut output)?;
+                    return Err(io::Error::other(format!("{status}: {}", text.trim())));
+                }
+                None => tokio::time::sleep(POLL_INTERVAL).await,
+            }
+        }
+    }
+}
+
+impl Drop for KillOnDrop {
+    fn drop(&mut self) {
+        let _ = self.0.kill().and_then(|()| self.0.wait());
+    }
+}
+
+/// Returns the file for the sample, if [`Restart::sample`] has started this process.
+pub(crate) fn sample_file() -> Option<PathBuf> {
+    env::var_os(SAMPLE_FILE).map(PathBuf::from)
+}
+
+/// Opens the seal and writes its sample to a file.
+pub(crate) async fn write_sample(subject: &Subject, file: &Path) -> Report {
+    let body = async {
+        let opened = subject.open(&[]).await.map_err(|error| error.to_string())?;
+        let seal = opened.seal.ok_or_else(|| "the provider has no seal".to_owned())?;
+        let sample = Sample::of(&*seal).await.map_err(|error| error.to_string())?;
+        fs::write(file, sample.encode()).map_err(|error| error.to_string())
+    };
+    conformance::run_case(&Options::of(Class::Quick), "K19", "a new process wraps", body).await
+}

@@ -1,0 +1,81 @@
+//! The sentences of the HA lock contract, with their cases and faulty providers.
+
+use super::Rule;
+
+pub(super) const RULES: &[Rule] = &[
+    Rule::note(
+        "The HA lock contract. The node that holds the lock tries to become the active node.",
+    ),
+    Rule::note(
+        "The lock does not protect the data: the storage does, because each commit checks that no \
+         other node has become active. The lock decides which node tries, and for how long it may \
+         answer reads from memory.",
+    ),
+    Rule::note("The server renews the lock and repeats failed attempts."),
+    Rule::tested(NO_BACKGROUND_WORK, "H06", "NeverExpires"),
+    Rule::untested(
+        NO_BACKGROUND_WORK,
+        "the suite notices only background work that changes a lock",
+    ),
+    Rule::note("An open HA lock provider."),
+    Rule::tested(
+        GRANTED_TIME,
+        "H06 H11 H12 H13 H15 H17 H18",
+        "ExpiresEarly ForgetsOnRestart UsesWallClock RenewsInTwoSteps ForgetsRenewals KeepsExpiry \
+         RoundsDown UsesTtlOfWaiter",
+    ),
+    Rule::untested(
+        GRANTED_TIME,
+        "the suite does not wait for a lock that lasts much longer than -ttl, and all its instances \
+         have one clock",
+    ),
+    Rule::tested(
+        "This must hold even if the connection to the lock service breaks, so it is at most `ttl`. \
+         A lock that a broken connection releases cannot promise this and returns zero.",
+        "H01 H10 H14",
+        "PromisesTooMuch ReleasesWithConnection RenewsWithoutService",
+    ),
+    Rule::tested(
+        "Opening or closing an instance must not release a lock in this time. After a reload of the \
+         plugin, the owner renews its lock through the new instance.",
+        "H20",
+        "ReleasesOnOpen ReleasesOnClose ReleasesWantedOnClose RenewsOnlyOwnLocks",
+    ),
+    Rule::tested(
+        "Acquires the lock `key` for `owner`, which is a random ID of this acquisition.",
+        "H01 H21",
+        "IgnoresKey TruncatesOwners",
+    ),
+    Rule::tested(
+        "Waits until the lock is free or the deadline of the call passes.",
+        "H02 H03 H16",
+        "WaitsTooLong NoticesOnlyExpiry KeepsLeavers ExpiresInSecondStep",
+    ),
+    Rule::tested(
+        "Returns `None` if another owner still holds the lock.",
+        "H02 H07",
+        "NeverExcludes FailsIfHeld",
+    ),
+    Rule::note("The provider may return `None` earlier; the server then calls again."),
+    Rule::tested(
+        "An owner that already holds the lock gets it again.",
+        "H08",
+        "ExcludesHolder CountsAcquisitions",
+    ),
+    Rule::tested("Extends the HA lock to `ttl` from now.", "H18", "RenewsNothing"),
+    Rule::tested(
+        "Returns `None` if `owner` does not hold the lock.",
+        "H04 H18",
+        "RenewsForAll RenewsFreeLocks SetsExpiryForAll",
+    ),
+    Rule::tested(
+        "Releases the HA lock if `owner` holds it.",
+        "H05 H15",
+        "ReleasesNothing ReleasesForAll ReleasesInTwoSteps",
+    ),
+    Rule::tested("Succeeds in any case.", "H05", "FailsIfNotHeld"),
+];
+
+const NO_BACKGROUND_WORK: &str = "A provider does no background work.";
+const GRANTED_TIME: &str = "`acquire` and `renew` return for how long the lock excludes all other \
+                            owners, counted from the **start** of the call.";

@@ -1,0 +1,113 @@
+//! Conformance cases for nonces and random bytes that repeat after a restart.
+//!
+//! A counter, or a generator with a fixed seed, repeats its first values. So these cases compare the
+//! first blobs of new instances and of new processes.
+
+use std::collections::HashSet;
+
+use plugin_api::{Blob, Error, ErrorKind, Result, Seal, Secret};
+use serde_json::json;
+
+use super::{Context, Suite, ensure_decrypts, op};
+use crate::case::{Verdict, ensure, skip};
+
+/// The secret of all samples. With the same nonce, it gives the same ciphertext.
+const SECRET: &[u8] = b"the same secret in each instance";
+/// Number of blobs in a sample.
+const BLOBS: usize = 4;
+/// Number of random bytes in a sample.
+const RANDOM_BYTES: usize = 32;
+
+/// The first blobs and random bytes of a new instance of a seal.
+#[derive(Clone, Debug)]
+pub struct Sample {
+    blobs: Vec<Blob>,
+    /// Empty if the seal has no random number generator.
+    random: Vec<u8>,
+}
+
+impl Sample {
+    /// Takes a sample from a seal that has had no calls yet.
+    pub async fn of(seal: &dyn Seal) -> Result<Self> {
+        let (secret, mut blobs) = (Secret::new(SECRET.to_vec()), Vec::new());
+        for _ in 0..BLOBS {
+            blobs.push(seal.wrap(op(), &secret, b"").await?);
+        }
+        let random = match seal.random(op(), RANDOM_BYTES).await {
+            Err(error) if error.kind == ErrorKind::Unsupported => Vec::new(),
+            result => result?.expose().clone(),
+        };
+        Ok(Self { blobs, random })
+    }
+
+    /// Returns the sample as one line of text, to pass it to another process.
+    pub fn encode(&self) -> String {
+        let fields = |it: &Blob| json!([it.ciphertext, it.iv, it.key_id, it.mechanism]);
+        let blobs: Vec<_> = self.blobs.iter().map(fields).collect();
+        json!([blobs, self.random]).to_string()
+    }
+
+    /// Parses the result of [`encode`](Self::encode).
+    pub fn decode(text: &str) -> Result<Self> {
+        type Fields = (Vec<u8>, Vec<u8>, String, u64);
+        let (blobs, random): (Vec<Fields>, Vec<u8>) = serde_json::from_str(text)
+            .map_err(|error| Error::new(ErrorKind::Corrupt, format!("invalid sample: {error}")))?;
+        let blob = |(ciphertext, iv, key_id, mechanism): Fields| Blob {
+            ciphertext,
+            iv,
+            key_id,
+            mechanism,
+        };
+        Ok(Self { blobs: blobs.into_iter().map(blob).collect(), random })
+    }
+}
+
+pub(super) async fn run(suite: &mut Suite<'_>) {
+    suite.case("K18", "a new instance repeats no nonces or random bytes", instances).await;
+    let title = "a new process has the same key, and repeats no nonces or random bytes";
+    suite.case("K19", title, processes).await;
+}
+
+async fn instances(cx: &Context<'_>) -> Verdict {
+    // One after the other, because each `open` may seed a generator that all instances share.
+    let first = Sample::of(&*cx.factory.second().await?).await?;
+    let second = Sample::of(&*cx.factory.second().await?).await?;
+    ensure_unrelated(&first, &second, "two new instances")
+}
+
+async fn processes(cx: &Context<'_>) -> Verdict {
+    // At the same time, so that seeds from the clock are likely to be equal.
+    let (first, second) =
+        tokio::join!(cx.factory.sample_of_new_process(), cx.factory.sample_of_new_process());
+    let (Some(first), Some(second)) = (first?, second?) else {
+        return skip("the seal cannot be started in a new process; run strongroom plugin test");
+    };
+    ensure_unrelated(&first, &second, "two new processes")?;
+    for blob in &first.blobs {
+        ensure_decrypts(&cx.seal, blob, b"", SECRET, "a blob of another process").await?;
+    }
+    Ok(())
+}
+
+fn ensure_unrelated(first: &Sample, second: &Sample, source: &str) -> Verdict {
+    ensure_unique_nonces(first.blobs.iter().chain(&second.blobs), source)?;
+    ensure(first.random.is_empty() || first.random != second.random, || {
+        format!("{source} return the same random bytes")
+    })
+}
+
+/// Fails the case if two blobs of one secret have the same nonce. The ciphertext stands for a nonce
+/// that it contains.
+pub(super) fn ensure_unique_nonces<'a>(
+    blobs: impl Iterator<Item = &'a Blob>,
+    source: &str,
+) -> Verdict {
+    let mut seen = HashSet::new();
+    for blob in blobs {
+        let is_new = seen.insert(&blob.ciphertext) && (blob.iv.is_empty() || seen.insert(&blob.iv));
+        ensure(is_new, || {
+            format!("{source} repeat a nonce; take each one from a secure random number generator")
+        })?;
+    }
+    Ok(())
+}

@@ -1,0 +1,281 @@
+//! A seal that encrypts by itself, with a versioned key and at most one deliberate bug. The cipher
+//! is only good enough for these tests.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, AtomicU64, Ordering::SeqCst},
+};
+
+use async_trait::async_trait;
+use conformance::{
+    Environment,
+    seal::{self, Factory, Golden, Sample},
+};
+use parking_lot::Mutex;
+use plugin_api::{Blob, Error, ErrorKind, Op, Result, Seal, SealStatus, Secret, digest::sha256};
+
+use crate::{assert_conforms, assert_found, options};
+
+const KEY: &str = "the key of the test seal";
+const SECRET_BYTES_MAX: usize = 4096;
+
+/// A deliberate bug of the seal.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Fault {
+    /// A secret may have only 32 bytes.
+    AcceptsOnlyKeys,
+    TruncatesSecrets,
+    HasFixedNonce,
+    /// The nonce is a counter in the instance.
+    CountsPerInstance,
+    /// The nonce is a counter in a static variable.
+    CountsPerProcess,
+    HasKeyPerProcess,
+    IgnoresTag,
+    IgnoresShortAad,
+    TruncatesAad,
+    NamesNoKey,
+    NamesAnotherKey,
+    /// The status has the key version from the time of `open`.
+    CachesKeyId,
+    UsesOnlyNewestKey,
+    /// This release derives its key in another way than the earlier one.
+    ChangesFormat,
+    /// The status is healthy with a disabled key.
+    IgnoresDisabledKey,
+    GivesNoReason,
+    /// Concurrent calls keep their secrets in one buffer.
+    SharesBuffer,
+    /// The ciphertext is the secret in hexadecimal.
+    OnlyEncodes,
+    /// The status contains the key.
+    ShowsKey,
+    /// An error contains the secret.
+    QuotesSecret,
+    /// Only the first 32 random bytes are random.
+    FillsOneBlock,
+    /// The random bytes of each instance have the same seed.
+    SeedsRandomBytes,
+}
+
+/// The state of the key, which all processes share.
+#[derive(Default)]
+struct KeyState {
+    version: AtomicU64,
+    is_disabled: AtomicBool,
+    /// Source of values that never repeat.
+    entropy: AtomicU64,
+}
+
+/// A simulated process, with its static variables.
+#[derive(Clone, Default)]
+struct Process {
+    id: u64,
+    counter: Arc<AtomicU64>,
+    key: Arc<KeyState>,
+    fault: Option<Fault>,
+}
+
+#[derive(Default)]
+struct Cipher {
+    process: Process,
+    first_version: u64,
+    counter: AtomicU64,
+    buffer: Mutex<Vec<u8>>,
+}
+
+impl Cipher {
+    fn has(&self, fault: Fault) -> bool {
+        self.process.fault == Some(fault)
+    }
+
+    fn current_key_id(&self) -> Result<String> {
+        if self.process.key.is_disabled.load(SeqCst) {
+            return Err(Error::new(ErrorKind::PermissionDenied, "the key is disabled"));
+        }
+        Ok(self.process.key.version.load(SeqCst).to_string())
+    }
+
+    /// Returns the key stream for a nonce.
+    fn pad(&self, key_id: &str, iv: &[u8]) -> Vec<u8> {
+        let salt = match self.process.fault {
+            Some(Fault::HasKeyPerProcess) => self.process.id,
+            Some(Fault::ChangesFormat) => 1,
+            _ => 0,
+        };
+        sha256(format!("{KEY} {key_id} {salt} {iv:?}").as_bytes()).to_vec()
+    }
+
+    fn tag(&self, pad: &[u8], text: &[u8], aad: &[u8]) -> Vec<u8> {
+        let length = match self.process.fault {
+            Some(Fault::IgnoresShortAad) if aad.len() < 4 => 0,
+            Some(Fault::TruncatesAad) => aad.len().min(255),
+            _ => aad.len(),
+        };
+        sha256(&[pad, text, &aad[..length]].concat()).to_vec()
+    }
+
+    fn encrypt(&self, key_id: String, secret: &[u8], aad: &[u8]) -> Blob {
+        let nonce = match self.process.fault {
+            Some(Fault::HasFixedNonce) => 0,
+            Some(Fault::CountsPerInstance) => self.counter.fetch_add(1, SeqCst),
+            Some(Fault::CountsPerProcess) => self.process.counter.fetch_add(1, SeqCst),
+            _ => self.process.key.entropy.fetch_add(1, SeqCst),
+        };
+        let iv = nonce.to_be_bytes().to_vec();
+        let pad = self.pad(&key_id, &iv);
+        let text = match self.process.fault {
+            Some(Fault::OnlyEncodes) => hex::encode(secret).into_bytes(),
+            _ => xor(secret, &pad),
+        };
+        Blob { ciphertext: [self.tag(&pad, &text, aad), text].concat(), iv, key_id, mechanism: 0 }
+    }
+}
+
+fn xor(bytes: &[u8], pad: &[u8]) -> Vec<u8> {
+    bytes.iter().zip(pad.iter().cycle()).map(|(byte, pad)| byte ^ pad).collect()
+}
+
+#[async_trait]
+impl Seal for Cipher {
+    async fn status(&self, _op: Op) -> Result<SealStatus> {
+        let mut status = match self.current_key_id() {
+            Ok(key_id) => SealStatus { healthy: true, key_id, detail: String::new() },
+            Err(error) => {
+                SealStatus { healthy: false, key_id: String::new(), detail: error.message }
+            }
+        };
+        match self.process.fault {
+            Some(Fault::NamesNoKey) => status.key_id.clear(),
+            Some(Fault::NamesAnotherKey) => status.key_id = "alias".into(),
+            Some(Fault::CachesKeyId) => status.key_id = self.first_version.to_string(),
+            Some(Fault::IgnoresDisabledKey) => status.healthy = true,
+            Some(Fault::GivesNoReason) => status.detail.clear(),
+            Some(Fault::ShowsKey) => status.detail = KEY.into(),
+            _ => (),
+        }
+        Ok(status)
+    }
+
+    async fn wrap(&self, _op: Op, plaintext: &Secret<Vec<u8>>, aad: &[u8]) -> Result<Blob> {
+        let mut secret = plaintext.expose().clone();
+        let limit = if self.has(Fault::AcceptsOnlyKeys) { 32 } else { SECRET_BYTES_MAX };
+        if secret.len() > limit && !self.has(Fault::TruncatesSecrets) {
+            let shown = if self.has(Fault::QuotesSecret) { limit } else { 0 };
+            return Err(Error::new(ErrorKind::TooLarge, format!("{:?}", &secret[..shown])));
+        }
+        secret.truncate(limit);
+        if self.has(Fault::SharesBuffer) {
+            *self.buffer.lock() = secret;
+            tokio::task::yield_now().await;
+            secret = self.buffer.lock().clone();
+        }
+        Ok(self.encrypt(self.current_key_id()?, &secret, aad))
+    }
+
+    async fn unwrap(&self, _op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
+        let newest = self.current_key_id()?;
+        let key_id = if self.has(Fault::UsesOnlyNewestKey) { &newest } else { &blob.key_id };
+        let pad = self.pad(key_id, &blob.iv);
+        match blob.ciphertext.split_at_checked(pad.len()) {
+            Some((tag, text))
+                if self.has(Fault::IgnoresTag) || self.tag(&pad, text, aad) == tag =>
+            {
+                Ok(Secret::new(xor(text, &pad)))
+            }
+            _ => Err(Error::new(ErrorKind::Corrupt, "wrong tag")),
+        }
+    }
+
+    async fn random(&self, _op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
+        let is_seeded = self.has(Fault::SeedsRandomBytes);
+        let source = if is_seeded { &self.counter } else { &self.process.key.entropy };
+        let blocks = if self.has(Fault::FillsOneBlock) { 1 } else { length.div_ceil(32) };
+        let block = |_| sha256(&source.fetch_add(1, SeqCst).to_be_bytes());
+        let mut bytes: Vec<u8> = (0..blocks).flat_map(block).collect();
+        bytes.resize(length, 0);
+        Ok(Secret::new(bytes))
+    }
+}
+
+#[async_trait]
+impl Factory for Process {
+    async fn open(&self) -> Result<Arc<dyn Seal>> {
+        let first_version = self.key.version.load(SeqCst);
+        Ok(Arc::new(Cipher { process: self.clone(), first_version, ..Cipher::default() }))
+    }
+
+    async fn sample_of_new_process(&self) -> Result<Option<Sample>> {
+        let process = Self { id: self.id + 1, counter: Arc::default(), ..self.clone() };
+        let seal = process.open().await?;
+        Sample::decode(&Sample::of(&*seal).await?.encode()).map(Some)
+    }
+
+    fn golden(&self) -> Vec<Golden> {
+        let plaintext = b"an old secret".to_vec();
+        let blob = Cipher::default().encrypt("0".into(), &plaintext, b"");
+        vec![Golden { release: "0.1.0".into(), blob, aad: Vec::new(), plaintext }]
+    }
+
+    async fn rotate(&self) -> Result<Option<Arc<dyn Seal>>> {
+        self.key.version.fetch_add(1, SeqCst);
+        self.open().await.map(Some)
+    }
+
+    async fn disable(&self, disabled: bool) -> Result<bool> {
+        self.key.is_disabled.store(disabled, SeqCst);
+        Ok(true)
+    }
+
+    fn environment(&self) -> &dyn Environment {
+        self
+    }
+}
+
+impl Environment for Process {
+    fn secrets(&self) -> Vec<String> {
+        vec![KEY.to_owned()]
+    }
+}
+
+async fn check(fault: Fault, id: &str, words: &str) {
+    let process = Process { fault: Some(fault), ..Process::default() };
+    let run = async || seal::run(&process, &options(&[id])).await;
+    assert_found(&format!("{fault:?}"), words, run).await;
+}
+
+#[tokio::test]
+async fn a_correct_cipher_passes() {
+    let report = seal::run(&Process::default(), &options(&[])).await;
+    assert_conforms(&report, &["K07", "K11", "K13", "K16", "K17"]);
+}
+
+#[tokio::test]
+async fn faults_of_ciphers_are_found() {
+    for (fault, id, words) in [
+        (Fault::AcceptsOnlyKeys, "K01", "TooLarge"),
+        (Fault::TruncatesSecrets, "K01", "decrypts to a wrong value"),
+        (Fault::HasFixedNonce, "K02", "repeat a nonce"),
+        (Fault::IgnoresTag, "K03", "decrypt"),
+        (Fault::IgnoresShortAad, "K04", "whether aad is authenticated"),
+        (Fault::TruncatesAad, "K04", "whether aad is authenticated"),
+        (Fault::NamesNoKey, "K05", "the key ID is empty"),
+        (Fault::NamesAnotherKey, "K05", "the key ID of a blob"),
+        (Fault::ChangesFormat, "K06", "a blob of 0.1.0 cannot be decrypted"),
+        (Fault::IgnoresDisabledKey, "K08", "healthy with a disabled key"),
+        (Fault::GivesNoReason, "K08", "gives no reason"),
+        (Fault::SharesBuffer, "K09", "decrypts to a wrong value"),
+        (Fault::OnlyEncodes, "K10", "the blob contains the plaintext"),
+        (Fault::ShowsKey, "K10", "the status contains secret 0"),
+        (Fault::QuotesSecret, "K10", "of wrap contains a value"),
+        (Fault::FillsOneBlock, "K14", "the same bytes"),
+        (Fault::CountsPerInstance, "K18", "instances repeat a nonce"),
+        (Fault::SeedsRandomBytes, "K18", "the same random bytes"),
+        (Fault::CountsPerProcess, "K19", "processes repeat a nonce"),
+        (Fault::HasKeyPerProcess, "K19", "of another process cannot be decrypted"),
+        (Fault::CachesKeyId, "K20", "of the running instance"),
+        (Fault::UsesOnlyNewestKey, "K20", "older than the rotation cannot be decrypted"),
+    ] {
+        check(fault, id, words).await;
+    }
+}
