@@ -4,9 +4,13 @@ mod catalog;
 mod clusters;
 mod confinement;
 pub(crate) mod databases;
+mod diagnosis;
 mod faults;
+#[cfg(target_os = "linux")]
+mod kernels;
 mod published;
 mod raw;
+mod renewals;
 mod requests;
 pub(crate) mod seals;
 mod standbys;

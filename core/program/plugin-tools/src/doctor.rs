@@ -1,5 +1,7 @@
 //! Finds out why a plugin cannot be loaded.
 
+mod programs;
+
 use std::path::Path;
 
 use plugin_host::{PluginSpec, ProviderKind, SandboxGrant};
@@ -47,10 +49,17 @@ fn problem(text: impl Into<String>) -> Finding {
 ///
 /// With a configuration, the checks include the stanza of the plugin. A component is also loaded,
 /// which runs none of its code. A native library is loaded only if `load` is true: its code runs
-/// then.
+/// then. An external plugin is started confined; one with full trust needs `load`.
 pub fn diagnose(path: &str, config: Option<&Path>, load: bool) -> Result<Vec<Finding>> {
-    let file = PluginFile::read(path)?;
     let config = config.map(subject::load_config).transpose()?;
+    let declared = programs::declared(Path::new(path), config.as_ref(), load)?;
+    if !declared.is_empty() {
+        return Ok(declared);
+    }
+    let file = PluginFile::read(path)?;
+    if programs::is_program(&file) {
+        return programs::undeclared(&file, config.as_ref());
+    }
     let mut findings = describe(&file);
     let stanza = config.as_ref().and_then(|config| {
         let folder = config.plugin_directory.as_deref();

@@ -48,7 +48,7 @@ mod systemd;
 mod telemetry;
 mod web_ui;
 
-pub use external::{LAUNCHER, launch};
+pub use external::{DeclaredPlugin, LAUNCHER, confinement_gaps, launch};
 pub use node::VerifyReport;
 pub use plugin_host::{Catalog, ProviderKind};
 

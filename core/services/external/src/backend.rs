@@ -136,6 +136,9 @@ impl Backend for ExternalBackend {
                 .map_err(|cause| crate::link::unusable(&call.mount.kind, &cause)),
             None => Ok(Response::none()),
         });
+        if let Err(error) = &result {
+            instance.link.process.log().note_denial(&error.to_string());
+        }
         if result.is_err() && !matches!(secret, Ok(None)) {
             memo.set_late::<LateSecret>(Box::pin(ready(secret)));
         }

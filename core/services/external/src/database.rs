@@ -212,7 +212,8 @@ impl Drop for Waiting<'_> {
 impl DatabasePlugin for Connected {
     async fn is_current(&self) -> Result<bool> {
         let Link { launch, process, .. } = &self.link;
-        Ok(process.life().is_running()
+        process.check_grants().await;
+        Ok(process.takes_calls()
             && !self.is_stuck.load(Ordering::Relaxed)
             && self.lookup.launch(&launch.program.name, &launch.program.version).await? == *launch)
     }

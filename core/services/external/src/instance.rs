@@ -10,12 +10,16 @@ use tokio::{
 };
 
 use crate::{
+    denial,
     grpc::{CallError, UNIMPLEMENTED},
     link::{CLEANUP_TIME_MAX, Link, Unanswered},
     messages::{Empty, Initialized, Number, Paths, Setup, SpecialPaths, Text},
     programs::{Launch, Shared},
     services,
 };
+
+/// The cause for an auth method that is declared as a secrets engine.
+pub(crate) const IS_AUTH_METHOD: &str = "it is an auth method; declare it as \"auth\"";
 
 /// The plugin of one mount. After this value is dropped, the plugin cleans up and loses its storage.
 pub(crate) struct Instance {
@@ -64,7 +68,8 @@ impl Instance {
         });
         let (openapi, paths) = (OnceCell::new(), Arc::default());
         let mut instance = Self { link, openapi, paths, _in_use: in_use };
-        instance.paths = Arc::new(instance.configure(broker_id, mount).await?);
+        let paths = instance.configure(broker_id, mount).await;
+        instance.paths = Arc::new(paths.map_err(|it| instance.link.process.log().explain(it))?);
         Ok(instance)
     }
 
@@ -87,7 +92,7 @@ impl Instance {
                 return Err("it is a secrets engine; declare it as \"secret\"".into());
             }
             (2, ProgramKind::Secret) => {
-                return Err("it is an auth method; declare it as \"auth\"".into());
+                return Err(IS_AUTH_METHOD.into());
             }
             _ => {}
         }
@@ -97,6 +102,7 @@ impl Instance {
 
     /// Lets the plugin begin its own work. The error is the cause.
     pub(crate) async fn initialize(&self) -> Result<(), String> {
+        let is_confined = !self.link.launch.rights.is_trusted;
         match self.link.ask("pb.Backend/Initialize", &Empty {}).await {
             Ok(Initialized { error: None })
             | Err(Unanswered { error: Some(CallError::Status(UNIMPLEMENTED, _)), .. }) => {}
@@ -104,6 +110,7 @@ impl Instance {
             Ok(Initialized { error: Some(failure) }) => tracing::error!(
                 plugin = self.link.launch.program.name,
                 error = failure.message,
+                remedy = denial::remedy(&failure.message).filter(|_| is_confined),
                 "a plugin cannot initialize a mount; correct its settings, and reload it"
             ),
             Err(unanswered) => return Err(unanswered.cause),

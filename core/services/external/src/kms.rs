@@ -92,8 +92,11 @@ impl Provider for KmsProvider {
 impl KmsSeal {
     /// Returns the link to the process, after starting it if necessary.
     async fn link(&self, state: &mut State) -> Result<Link> {
-        if let Some(link) = state.link.as_ref().filter(|it| it.process.life().is_running()) {
-            return Ok(link.clone());
+        if let Some(link) = &state.link {
+            link.process.check_grants().await;
+            if link.process.takes_calls() {
+                return Ok(link.clone());
+            }
         }
         (state.link, state.wrapper) = (None, None);
         let KmsProvider { shared, launch } = &self.provider;

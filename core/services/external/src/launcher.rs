@@ -34,6 +34,11 @@ const REFUSED: u8 = 125;
 /// Maximum size of a program.
 const PROGRAM_BYTES_MAX: u64 = 1 << 30;
 
+/// The settings for host names that other programs replace while a plugin runs.
+pub(crate) const RESOLVER_FILES: [&str; 2] = ["/etc/hosts", "/etc/resolv.conf"];
+/// Folders that contain only such settings. A plugin may read all their files, also later ones.
+pub(crate) const RESOLVER_FOLDERS: [&str; 2] = ["/run/systemd/resolve", "/run/resolvconf"];
+
 /// The clock of deadlines, which also runs while the machine is suspended.
 #[cfg(target_os = "linux")]
 const CLOCK: ClockId = ClockId::Boottime;
@@ -65,8 +70,7 @@ pub(crate) struct Confinement {
 }
 
 impl Confinement {
-    #[cfg(target_os = "linux")]
-    fn has_network(&self) -> bool {
+    pub(crate) fn has_network(&self) -> bool {
         self.ports.as_ref().is_none_or(|ports| !ports.is_empty())
     }
 }
@@ -84,6 +88,19 @@ pub fn launch(words: &[String]) -> u8 {
     // The plugin may have left a line unfinished. If this fails, the server has ended.
     let _ = io::stderr().write_all(format!("\n{CAUSE}{cause}\n").as_bytes());
     REFUSED
+}
+
+/// Returns a warning if this kernel lets a confined plugin do more than a current kernel does.
+///
+/// Call it only after a confined plugin has started. Otherwise a filter of system calls may kill the
+/// process that asks for Landlock.
+pub fn confinement_gaps() -> Option<String> {
+    #[cfg(target_os = "linux")]
+    {
+        files::gaps()
+    }
+    #[cfg(not(target_os = "linux"))]
+    None
 }
 
 /// Returns the time on the clock of deadlines.

@@ -10,6 +10,8 @@
 //! link         the calls of one mount, connection or seal; `restarts` has the pauses between starts
 //! history      the starts and failures of a plugin, for the health of the node
 //! process      one running program: handshake, connection, broker
+//! granted      notices that a granted file was replaced; `denial` recognizes a missing grant
+//! diagnosis    starts programs without a server
 //! child        the server's side of the launcher
 //! launcher     the parent of a plugin, which confines it and ends it
 //! ```
@@ -19,6 +21,9 @@
 mod backend;
 mod child;
 mod database;
+mod denial;
+mod diagnosis;
+mod granted;
 mod grpc;
 mod history;
 mod instance;
@@ -36,8 +41,9 @@ mod trial;
 
 pub use crate::{
     backend::responses::{imported_lease, imported_login},
+    diagnosis::{DeclaredPlugin, try_undeclared},
     kms::{check_seals, seals},
-    launcher::{LAUNCHER, launch},
+    launcher::{LAUNCHER, confinement_gaps, launch},
     programs::ExternalPlugins,
 };
 

@@ -104,7 +104,15 @@ impl Link {
                 let cause = end.map_or_else(|_| error.to_string(), |end| end.cause);
                 Err(Unanswered { error: Some(error), cause })
             }
-            Ok(Err(error)) => Err(Unanswered { cause: error.to_string(), error: Some(error) }),
+            Ok(Err(mut error)) => {
+                let cause = error.to_string();
+                if let CallError::Status(_, text) = &mut error
+                    && let Some(remedy) = process.log().note_denial(text)
+                {
+                    *text = format!("{text}; {remedy}");
+                }
+                Err(Unanswered { cause, error: Some(error) })
+            }
             Err(_) => {
                 tokio::spawn(Arc::clone(process).end_if_frozen(self.id.clone()));
                 let cause = format!("it has not answered within {time:?} (limit call_time)");

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use config::ProgramRights;
 use logical::Data;
 use parking_lot::Mutex;
 use serde_json::Value;
@@ -11,7 +12,7 @@ use tokio::{
 };
 use tracing::Level;
 
-use crate::launcher::CAUSE;
+use crate::{denial, launcher::CAUSE};
 
 /// Maximum length of a line. A longer one is split or cut.
 const LINE_BYTES_MAX: u64 = 8 << 10;
@@ -20,11 +21,14 @@ const BYTES_PER_PAUSE: usize = 8 << 10;
 /// What a line counts in addition to its bytes.
 const LINE_COST: usize = 128;
 const PAUSE: Duration = Duration::from_millis(1);
+/// Maximum length of a line that an error quotes.
+const QUOTE_CHARS_MAX: usize = 300;
 
 /// The log of one process.
 pub(crate) struct Log {
     plugin: String,
     lines_per_second: u64,
+    is_confined: bool,
     state: Mutex<State>,
 }
 
@@ -34,15 +38,19 @@ struct State {
     lines: u64,
     has_crashed: bool,
     first_text: String,
+    last_error: String,
     cause: String,
+    /// The remedies for the denials that the plugin has reported. Each is logged once.
+    remedies: Vec<&'static str>,
 }
 
 impl Log {
-    pub(crate) fn new(plugin: String, lines_per_second: u64) -> Self {
-        let (first_text, cause) = Default::default();
-        let state =
-            State { second: Instant::now(), lines: 0, has_crashed: false, first_text, cause };
-        Self { plugin, lines_per_second, state: Mutex::new(state) }
+    pub(crate) fn new(plugin: String, rights: &ProgramRights) -> Self {
+        let (lines, has_crashed, first_text, last_error, cause, remedies) = Default::default();
+        let second = Instant::now();
+        let state = State { second, lines, has_crashed, first_text, last_error, cause, remedies };
+        let (lines_per_second, is_confined) = (rights.log_lines_per_second, !rights.is_trusted);
+        Self { plugin, lines_per_second, is_confined, state: Mutex::new(state) }
     }
 
     /// Returns the launcher's sentence about the end of the plugin, or an empty text.
@@ -50,9 +58,37 @@ impl Log {
         self.state.lock().cause.clone()
     }
 
-    /// Returns the first line that was no JSON. It often tells why a start has failed.
-    pub(crate) fn first_text(&self) -> String {
-        self.state.lock().first_text.clone()
+    /// Returns the first line that was no JSON, and the last logged error. They often tell why a
+    /// start has failed.
+    pub(crate) fn quote(&self) -> String {
+        let state = self.state.lock();
+        format!("{} {}", state.first_text, state.last_error).trim().to_owned()
+    }
+
+    /// Logs and returns the remedy, if an error of the plugin reports a denial by the confinement.
+    pub(crate) fn note_denial(&self, text: &str) -> Option<&'static str> {
+        self.add_denial(&mut self.state.lock(), text)
+    }
+
+    /// Adds the remedy for a reported denial to the cause of a failed start.
+    pub(crate) fn explain(&self, cause: String) -> String {
+        let remedy = self.note_denial(&cause);
+        let remedy = remedy.or_else(|| self.state.lock().remedies.last().copied());
+        match remedy.filter(|remedy| !cause.contains(remedy)) {
+            Some(remedy) => format!("{cause}; {remedy}"),
+            None => cause,
+        }
+    }
+
+    fn add_denial(&self, state: &mut State, text: &str) -> Option<&'static str> {
+        let remedy = denial::remedy(text).filter(|_| self.is_confined)?;
+        if !state.remedies.contains(&remedy) {
+            state.remedies.push(remedy);
+            // The text may contain a secret.
+            let plugin = self.plugin.as_str();
+            tracing::warn!(plugin, "an error of a plugin names a denied access: {remedy}");
+        }
+        Some(remedy)
     }
 
     /// Logs the lines of a stream until it ends.
@@ -83,6 +119,11 @@ impl Log {
         } else if let Ok(mut record) = serde_json::from_str::<Data>(line) {
             let level = record.remove("@level").as_ref().and_then(Value::as_str).map(level);
             record.remove("@timestamp");
+            if level == Some(Level::ERROR) {
+                let parts = ["@message", "error", "err"].into_iter();
+                let parts: Vec<&str> = parts.filter_map(|key| record.get(key)?.as_str()).collect();
+                state.last_error = parts.join(": ").chars().take(QUOTE_CHARS_MAX).collect();
+            }
             self.write(
                 &mut state,
                 level.unwrap_or(Level::INFO),
@@ -91,7 +132,7 @@ impl Log {
         } else if !line.is_empty() {
             state.has_crashed |= line.starts_with("panic:") || line.starts_with("fatal error:");
             if state.first_text.is_empty() {
-                state.first_text = line.chars().take(300).collect();
+                state.first_text = line.chars().take(QUOTE_CHARS_MAX).collect();
             }
             let level = if state.has_crashed { Level::ERROR } else { Level::INFO };
             self.write(&mut state, level, line);
@@ -99,6 +140,7 @@ impl Log {
     }
 
     fn write(&self, state: &mut State, level: Level, line: &str) {
+        self.add_denial(state, line);
         if level > tracing::level_filters::LevelFilter::current() {
             return;
         }

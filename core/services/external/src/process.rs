@@ -6,7 +6,7 @@ use std::{
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
     sync::{
-        Arc,
+        Arc, Once,
         atomic::{AtomicBool, AtomicU32, Ordering},
     },
     time::Duration,
@@ -28,8 +28,9 @@ use tokio_rustls::TlsAcceptor;
 use crate::{
     VAULT_VERSION,
     child::{Child, Life},
+    granted::GrantedPaths,
     grpc::{CallError, Channel, UNIMPLEMENTED, WINDOW_BYTES, frame},
-    launcher::{Confinement, Order},
+    launcher::{Confinement, Order, confinement_gaps},
     log::Log,
     messages::{Empty, Flag, Output, Socket},
     mutual_tls::{HOST, Identity},
@@ -45,6 +46,11 @@ const HEALTH_TIME_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of the calls of a process that continue after their timeout.
 const LATE_CALLS_MAX: usize = 1024;
 
+/// Start of the cause for a program that is another kind of plugin.
+pub(crate) const OTHER_KIND: &str = "it is not of the kind";
+const OLD_SDK: &str = "its SDK is too old for automatic mutual TLS; install a later release, or \
+                       build it again with current versions of vault/sdk and vault/api";
+
 /// A program that runs. Dropping this value ends it.
 pub(crate) struct Process {
     child: Child,
@@ -56,6 +62,10 @@ pub(crate) struct Process {
     pub(crate) is_retired: AtomicBool,
     /// Limits the calls that continue after their timeout.
     pub(crate) late_calls: Semaphore,
+    name: String,
+    granted: GrantedPaths,
+    /// Whether a granted path was replaced, so that only a new process can use it.
+    is_outdated: AtomicBool,
     folder: PathBuf,
     /// The call that tells the plugin about new sockets. It ends if both halves are dropped.
     broker: Mutex<(ResponseFuture, SendStream<Bytes>)>,
@@ -103,8 +113,11 @@ impl Process {
             folder.map_err(|error| format!("cannot create a folder in TMPDIR: {error}"))?;
         let order = order(launch, folder.path(), identity.pem());
         let name = launch.program.name.clone();
-        let log = Arc::new(Log::new(name.clone(), launch.rights.log_lines_per_second));
-        let started = Child::start(&order, (name, log), Arc::clone(host), (folder, permit));
+        let granted = timeout(START_TIME_MAX, GrantedPaths::read(order.confinement.as_ref())).await;
+        let granted = granted.map_err(|_| "a granted path hangs; check its file system")??;
+        let log = Arc::new(Log::new(name.clone(), &launch.rights));
+        let named = (name.clone(), Arc::clone(&log));
+        let started = Child::start(&order, named, Arc::clone(host), (folder, permit));
         let (child, output) =
             started.map_err(|error| format!("cannot start a process: {error}"))?;
         let connecting = async {
@@ -117,12 +130,34 @@ impl Process {
                 handshake(&String::from_utf8_lossy(&line), &order.folder, launch.program.kind)?;
             let log = Arc::clone(&child.log);
             tokio::spawn(async move { log.copy(output).await });
-            Self::connect(child, &identity, &socket, certificate, order.folder).await
+            Self::connect(child, &identity, &socket, certificate, order.folder, (name, granted))
+                .await
         };
-        timeout(START_TIME_MAX, connecting).await.unwrap_or_else(|_| {
+        let connected = timeout(START_TIME_MAX, connecting).await.unwrap_or_else(|_| {
             let seconds = START_TIME_MAX.as_secs();
             Err(format!("it has not answered within {seconds} s; check that it is a plugin"))
-        })
+        });
+        connected.map_err(|cause| log.explain(cause)).inspect(|it| it.warn_of_confinement(launch))
+    }
+
+    /// Logs where the confinement differs from what the stanza asks for.
+    fn warn_of_confinement(&self, launch: &Launch) {
+        static GAPS: Once = Once::new();
+        if launch.rights.is_trusted {
+            return;
+        }
+        GAPS.call_once(|| {
+            if let Some(gaps) = confinement_gaps() {
+                tracing::warn!("{gaps}");
+            }
+        });
+        for (path, _) in launch.rights.folders.iter().filter(|it| self.granted.lacks(&it.0)) {
+            tracing::warn!(
+                plugin = self.name,
+                path = %path.display(),
+                "a granted path does not exist; the plugin gets access when it appears"
+            );
+        }
     }
 
     async fn connect(
@@ -131,12 +166,13 @@ impl Process {
         socket: &Path,
         certificate: Vec<u8>,
         folder: PathBuf,
+        (name, granted): (String, GrantedPaths),
     ) -> Result<Self, String> {
         let failed = |error: &dyn std::fmt::Display| format!("cannot connect to it: {error}");
         let (connector, acceptor) = identity.trusting(certificate).map_err(|it| failed(&it))?;
         let stream = UnixStream::connect(socket).await.map_err(|it| failed(&it))?;
-        let name = rustls::pki_types::ServerName::try_from(HOST).map_err(|it| failed(&it))?;
-        let stream = connector.connect(name, stream).await.map_err(|it| failed(&it))?;
+        let host = rustls::pki_types::ServerName::try_from(HOST).map_err(|it| failed(&it))?;
+        let stream = connector.connect(host, stream).await.map_err(|it| failed(&it))?;
         let mut builder = h2::client::Builder::new();
         builder.initial_window_size(WINDOW_BYTES).initial_connection_window_size(4 * WINDOW_BYTES);
         builder.enable_push(false).max_header_list_size(16 << 10);
@@ -167,6 +203,9 @@ impl Process {
             is_multiplexed,
             is_retired,
             late_calls: Semaphore::new(LATE_CALLS_MAX),
+            name,
+            granted,
+            is_outdated: AtomicBool::new(false),
             folder,
             broker,
             next_socket,
@@ -177,9 +216,28 @@ impl Process {
         &self.child.life
     }
 
+    pub(crate) fn log(&self) -> &Log {
+        &self.child.log
+    }
+
+    /// Marks the process as outdated if a granted path was replaced. Its running calls continue.
+    pub(crate) async fn check_grants(&self) {
+        if let Some(path) = self.granted.replaced().await
+            && !self.is_outdated.swap(true, Ordering::Relaxed)
+        {
+            let (plugin, path) = (&self.name, path.display());
+            tracing::info!(plugin, %path, "restarting a plugin, because a granted path was replaced");
+        }
+    }
+
+    /// Reports whether the process runs, and has passed each [`check_grants`](Self::check_grants).
+    pub(crate) fn takes_calls(&self) -> bool {
+        self.life().is_running() && !self.is_outdated.load(Ordering::Relaxed)
+    }
+
     /// Reports whether another mount may use this process.
     pub(crate) fn takes_mounts(&self) -> bool {
-        self.is_multiplexed && self.life().is_running() && !self.is_retired.load(Ordering::Relaxed)
+        self.is_multiplexed && self.takes_calls() && !self.is_retired.load(Ordering::Relaxed)
     }
 
     /// Opens a socket for the services of a mount, and tells the plugin its number and its path.
@@ -207,10 +265,12 @@ impl Process {
 async fn early_end(child: &Child, kind: ProgramKind) -> String {
     let cause = child.life.ended().await.cause;
     // No secret has reached the program yet, except those of its own stanza.
-    match child.log.first_text() {
+    match child.log.quote() {
         text if text.is_empty() => cause,
+        // Such a plugin wants to fetch its certificate from the API, with a wrapping token.
+        text if text.contains("plugin tls init") => OLD_SDK.to_owned(),
         text if text.starts_with("This binary is a plugin") => {
-            format!("it is not of the kind {:?}; correct the label of its stanza", kind.name())
+            format!("{OTHER_KIND} {:?}; correct the label of its stanza", kind.name())
         }
         text => format!("{cause} after the words {text:?}"),
     }
@@ -244,6 +304,9 @@ fn handshake(line: &str, folder: &Path, kind: ProgramKind) -> Result<(PathBuf, V
             "it speaks version {version} of the protocol, not {versions}; build it again with a \
              current SDK"
         )),
+        ["1", _, "unix", _, "grpc"] | ["1", _, "unix", _, "grpc", "", ..] => {
+            Err(OLD_SDK.to_owned())
+        }
         _ => {
             let start: String = line.trim_end().chars().take(100).collect();
             Err(format!(

@@ -25,6 +25,7 @@ use crate::{
     database::{self, Databases},
     instance::Instance,
     launcher::{check_digest, check_folders, open_program},
+    link::Link,
     process::Process,
     trial::TrialHost,
 };
@@ -75,7 +76,7 @@ pub(crate) struct Launch {
     pub(crate) program: Program,
     pub(crate) path: PathBuf,
     pub(crate) rights: ProgramRights,
-    restarts: u64,
+    pub(crate) restarts: u64,
 }
 
 /// Values that exist as long as somebody uses them.
@@ -107,9 +108,9 @@ impl ExternalPlugins {
         settings.declared.iter().filter(|it| it.program.kind == ProgramKind::Kms).cloned().collect()
     }
 
-    /// Checks that each declared program exists and has its digest. Blocks, and runs none of them.
-    pub fn check_files(&self) -> Result<(), String> {
-        self.0.settings.load_full().declared.iter().try_for_each(Launch::check_file)
+    /// Returns the declared programs of all kinds.
+    pub(crate) fn launches(&self) -> Vec<Launch> {
+        self.0.settings.load().declared.clone()
     }
 }
 
@@ -142,19 +143,7 @@ impl Programs for ExternalPlugins {
     async fn try_out(&self, program: &Program, mount: MountInfo) -> Result<String> {
         let launch = self.0.launch(program.clone())?;
         launch.check_links().await?;
-        let _running = self.0.trials.acquire().await;
-        let (name, version) = (program.name.clone(), program.version.clone());
-        let plugin = PluginId { kind: program.kind, name, version };
-        let settings =
-            PluginMount { plugin, uuid: crypto::random::uuid(), options: mount.options.clone() };
-        let host: Arc<dyn PluginHost> = Arc::new(TrialHost::new(mount));
-        let tried = match program.kind {
-            ProgramKind::Database => database::try_out(&self.0, launch, host).await,
-            _ => match Instance::set_up(&self.0, launch, &settings, &host).await {
-                Ok(instance) => Ok(instance.link.version().await),
-                Err(cause) => Err(cause),
-            },
-        };
+        let tried = self.0.try_out(launch, mount).await;
         let name = &program.name;
         tried.map_err(|cause| Error::invalid(format!("the plugin {name} does not start: {cause}")))
     }
@@ -222,6 +211,31 @@ impl Shared {
         })
     }
 
+    /// Starts a program on an empty storage in memory, and returns the version that it reports. The
+    /// error is the cause. Unlike other starts, this one fails for a granted path that does not exist,
+    /// which may be misspelled.
+    pub(crate) async fn try_out(&self, launch: Launch, mount: MountInfo) -> Result<String, String> {
+        let _running = self.trials.acquire().await;
+        if !launch.rights.is_trusted {
+            let folders = launch.rights.folders.clone();
+            let checked = tokio::task::spawn_blocking(move || check_folders(&folders)).await;
+            checked.map_err(|error| error.to_string())??;
+        }
+        let Program { kind, name, version, .. } = launch.program.clone();
+        let plugin = PluginId { kind, name, version };
+        let settings =
+            PluginMount { plugin, uuid: crypto::random::uuid(), options: mount.options.clone() };
+        let host: Arc<dyn PluginHost> = Arc::new(TrialHost::new(mount));
+        match kind {
+            ProgramKind::Database => database::try_out(self, launch, host).await,
+            ProgramKind::Kms => Link::open(self, launch, host).await.map(|_| String::new()),
+            ProgramKind::Auth | ProgramKind::Secret => {
+                let instance = Instance::set_up(self, launch, &settings, &host).await?;
+                Ok(instance.link.version().await)
+            }
+        }
+    }
+
     /// Returns a process for a mount. The caller keeps the second value as long as the process.
     pub(crate) async fn process(
         &self,
@@ -230,6 +244,9 @@ impl Shared {
     ) -> Result<(Arc<Process>, Arc<SharedProcess>), String> {
         let shared = self.processes.get((host.group().to_owned(), launch.clone()));
         let mut latest = shared.lock().await;
+        if let Some(process) = latest.upgrade() {
+            process.check_grants().await;
+        }
         let process = match latest.upgrade().filter(|process| process.takes_mounts()) {
             Some(process) => process,
             None => {

@@ -13,11 +13,13 @@ use crate::{
 };
 
 /// Reports whether the plugin at `probe/` may do something.
-async fn may(root: &Client, action: &str, value: impl ToString) -> bool {
+pub(super) async fn may(root: &Client, action: &str, value: impl ToString) -> bool {
     let reply =
         put(root, &format!("probe/try/{action}"), json!({"value": value.to_string()})).await;
     let result = reply.data().unwrap()["result"].as_str().unwrap();
-    let is_refused = result.contains("permission denied") || result.contains("not permitted");
+    let is_refused = ["permission denied", "not permitted", "cross-device link"]
+        .iter()
+        .any(|it| result.contains(it));
     assert!(is_refused || result == "<nil>", "{action}: {result}");
     !is_refused
 }

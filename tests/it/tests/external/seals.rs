@@ -187,6 +187,17 @@ async fn a_plugin_is_one_of_several_seals_and_survives_its_end() {
     assert!(server.client(None).seal_status().await.unwrap().sealed);
 }
 
+#[tokio::test]
+async fn a_plugin_restarts_when_its_granted_file_appears() {
+    let grant = "grant \"dir\" \"a\" { path = \"{folder}/token\" }";
+    let (server, root) = start(&(stanza("kms", "local", KMS, grant) + &local_seal("A"))).await;
+    server.logged("a granted path does not exist").await;
+    let process = plugins_of(&server)[0];
+    fs::write(server.folder().join("token"), "a").unwrap();
+    root.write("sys/rotate/root", &json!({})).await.unwrap();
+    ended(process).await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_join_and_restore_a_snapshot_with_a_plugin() {
     let stanzas = local_plugin("envelope") + &local_seal("A");

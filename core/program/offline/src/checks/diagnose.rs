@@ -18,8 +18,10 @@ pub enum Check {
     Configuration,
     /// The limit of open files, and the PID, log and audit files.
     System,
-    /// The plugins load.
+    /// The plugins load, and the external plugins start.
     Plugins,
+    /// The kernel enforces the whole confinement of external plugins.
+    Confinement,
     /// The storage answers.
     Storage,
     /// The disk of a storage on this machine.
@@ -38,7 +40,7 @@ pub enum Check {
 
 impl Check {
     /// The checks that can be skipped, each with its word for `-skip`.
-    pub const SKIPPABLE: [(&'static str, Self); 8] = [
+    pub const SKIPPABLE: [(&'static str, Self); 9] = [
         ("system", Self::System),
         ("storage", Self::Storage),
         ("disk", Self::Disk),
@@ -47,6 +49,7 @@ impl Check {
         ("autounseal", Self::Seal),
         ("listener", Self::Listener),
         ("tls", Self::Tls),
+        ("confinement", Self::Confinement),
     ];
 
     /// Returns the name in reports. It is Vault's name if Vault has the check.
@@ -55,6 +58,7 @@ impl Check {
             Self::Configuration => "Parse Configuration",
             Self::System => "Check Operating System",
             Self::Plugins => "Load Plugins",
+            Self::Confinement => "Check Plugin Confinement",
             Self::Storage => "Check Storage",
             Self::Disk => "Check Disk",
             Self::Lock => "HA Storage",
@@ -107,12 +111,14 @@ pub fn diagnose(options: &DiagnoseOptions, on_start: &dyn Fn(Check)) -> Vec<Find
         run.check(Check::Configuration, || Outcome::warning(warning));
     }
     run.system(&config);
+    let loaded = match run.programs(&config) {
+        true => "all plugins load",
+        false => "no other plugin has a problem",
+    };
     let bundled = options.providers.clone().tolerating_unknown_settings();
     let catalog = match config.plugins.is_empty() && config.programs.is_empty() {
         true => Some(bundled),
-        false => {
-            run.prepare(Check::Plugins, "all plugins load", || provider::load(bundled, &config))
-        }
+        false => run.prepare(Check::Plugins, loaded, || provider::load(bundled, &config)),
     };
     if let Some(catalog) = catalog {
         run.providers(&catalog, &config);
@@ -167,6 +173,30 @@ impl Run<'_> {
             let check = move |_| async move { Ok(system::output_file(name, &path)) };
             self.check(Check::System, || limit::run(&subject, time, check));
         }
+    }
+
+    /// Starts each external plugin, and reports whether all of them have started.
+    fn programs(&mut self, config: &Config) -> bool {
+        // `provider::load` reports an invalid stanza.
+        let Ok(plugins) = server::plugins::external(config) else { return false };
+        let (time, mut have_started, mut has_confined) = (self.options.timeout, true, false);
+        for plugin in server::DeclaredPlugin::all(&plugins) {
+            let (subject, is_confined) = (plugin.to_string(), plugin.is_confined());
+            let start = move |_| async move { plugin.try_out().await.map_err(Outcome::failure) };
+            self.check(Check::Plugins, || {
+                let started = limit::within(&subject, time, start);
+                have_started &= started.is_ok();
+                has_confined |= is_confined && started.is_ok();
+                started.map_or_else(|problem| problem, Outcome::ok)
+            });
+        }
+        if has_confined {
+            self.check(Check::Confinement, || match server::confinement_gaps() {
+                Some(gaps) => Outcome::warning(gaps),
+                None => Outcome::ok("the kernel enforces all rules for confined plugins"),
+            });
+        }
+        have_started
     }
 
     fn providers(&mut self, catalog: &Catalog, config: &Config) {

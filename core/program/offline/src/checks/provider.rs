@@ -65,10 +65,8 @@ fn configuration(
 pub(super) fn load(mut catalog: Catalog, config: &Config) -> Checked<Catalog> {
     let mut specs = plugins::specs(config).map_err(Outcome::failure)?;
     specs.iter_mut().for_each(|spec| spec.code_cache = None);
-    let programs = plugins::external(config).map_err(Outcome::failure)?;
     catalog.add_programs(plugins::kms(config).map_err(Outcome::failure)?);
     limit::within("a plugin", LOAD_TIMEOUT, move |_| async move {
-        programs.check_files().map_err(Outcome::failure)?;
         catalog.load(&specs).map_err(Outcome::failure)?;
         Ok(catalog)
     })

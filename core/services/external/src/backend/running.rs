@@ -49,6 +49,9 @@ impl Running {
     /// Returns the running instance, after starting it if necessary.
     pub(super) async fn instance(&self) -> Result<Arc<Instance>> {
         self.host.check_may_run()?;
+        if let Some(instance) = self.instance.load_full() {
+            instance.link.process.check_grants().await;
+        }
         match self.current() {
             Some(instance) => Ok(instance),
             None => Box::pin(self.replace()).await,
@@ -82,7 +85,7 @@ impl Running {
 
     fn current(&self) -> Option<Arc<Instance>> {
         let is_current = self.generation.load(SeqCst) == self.shared.generation();
-        self.instance.load_full().filter(|it| is_current && it.link.process.life().is_running())
+        self.instance.load_full().filter(|it| is_current && it.link.process.takes_calls())
     }
 
     async fn replace(&self) -> Result<Arc<Instance>> {
@@ -100,9 +103,8 @@ impl Running {
             _ => error,
         })?;
         self.history.set_missing(None);
-        let is_same = |Instance { link, .. }: &Instance| {
-            link.launch == launch && link.process.life().is_running()
-        };
+        let is_same =
+            |Instance { link, .. }: &Instance| link.launch == launch && link.process.takes_calls();
         if let Some(old) = self.instance.load_full().filter(|old| is_same(old)) {
             self.generation.store(generation, SeqCst);
             return Ok(old);

@@ -1,16 +1,24 @@
 //! Restricts the files and TCP ports of a process with Landlock.
+//!
+//! | version | adds | on an earlier version |
+//! |---|---|---|
+//! | 2 | moves between directories | Landlock denies all of them |
+//! | 3 | truncation | seccomp denies it, unless the file is open for writing |
+//! | 4 | TCP | seccomp denies the sockets, or a grant of single ports is refused; [`gaps`] names `bind` |
+//! | 5 | `ioctl` on devices | seccomp permits only a list of requests |
+//! | 6 | signals | seccomp denies them |
+//! | 6, 9 | abstract and named Unix sockets | [`gaps`] names them |
+//!
+//! A plugin needs `bind` and `connect` to talk to the server, and seccomp cannot read their addresses.
 
-use std::{
-    os::unix::fs::MetadataExt,
-    path::{Path, PathBuf},
-};
+use std::path::Path;
 
 use landlock::{
     ABI, Access, AccessFs, AccessNet, CompatLevel, Compatible, NetPort, Ruleset, RulesetAttr,
     RulesetCreatedAttr, RulesetError, Scope, path_beneath_rules,
 };
 
-use super::{Confinement, check_folders};
+use super::{Confinement, RESOLVER_FILES, RESOLVER_FOLDERS};
 
 /// The latest version of Landlock whose rights to files this module knows.
 const LATEST: ABI = ABI::V9;
@@ -38,24 +46,39 @@ const READABLE: [&str; 15] = [
     "/var/lib/ca-certificates",
 ];
 
-/// The settings for host names that other programs replace while a plugin runs.
-const RESOLVER_FILES: [&str; 2] = ["/etc/hosts", "/etc/resolv.conf"];
-/// Folders that contain only such settings. A plugin may read all their files, also later ones.
-const RESOLVER_FOLDERS: [&str; 2] = ["/run/systemd/resolve", "/run/resolvconf"];
+/// Returns a ruleset that fails for each right which the kernel does not know.
+fn strict() -> Ruleset {
+    Ruleset::default().set_compatibility(CompatLevel::HardRequirement)
+}
 
-/// Returns the inodes of the settings for host names. A rule ends when its file is replaced.
-pub(super) fn resolver_inodes() -> Vec<u64> {
-    let needs_own_rule = |path: &PathBuf| !RESOLVER_FOLDERS.iter().any(|it| path.starts_with(it));
-    let paths = RESOLVER_FILES.iter().filter_map(|it| Path::new(it).canonicalize().ok());
-    paths.filter(needs_own_rule).filter_map(|path| Some(path.metadata().ok()?.ino())).collect()
+/// Reports whether Landlock restricts `ioctl` on devices.
+pub(super) fn restricts_devices() -> bool {
+    strict().handle_access(AccessFs::IoctlDev).is_ok()
+}
+
+/// Describes what neither this kernel's Landlock nor seccomp can deny.
+pub(super) fn gaps() -> Option<String> {
+    let all = [
+        (strict().handle_access(AccessNet::BindTcp), "bind TCP ports if it has the grant \"*:*\""),
+        (strict().scope(Scope::AbstractUnixSocket), "connect to abstract Unix sockets"),
+        (strict().handle_access(AccessFs::ResolveUnix), "connect to Unix socket files"),
+    ];
+    let open: Vec<&str> = all.iter().filter(|it| it.0.is_err()).map(|it| it.1).collect();
+    (!open.is_empty()).then(|| {
+        format!(
+            "with this kernel, a confined plugin can still {}; upgrade to a kernel with Landlock \
+             ABI 9, or make sure that no local service trusts the server's user",
+            open.join(", and ")
+        )
+    })
 }
 
 /// Restricts this process. It may write in `own`, the folder of its sockets.
 pub(super) fn restrict(own: &Path, confinement: &Confinement) -> Result<(), String> {
-    check_folders(&confinement.folders)?;
-    let ruleset = Ruleset::default().set_compatibility(CompatLevel::HardRequirement);
-    let mut ruleset = ruleset.handle_access(AccessFs::from_all(ABI::V1)).map_err(|_| {
-        "the system offers no Landlock to confine it; turn Landlock on, or write trust = \"full\""
+    let mut ruleset = strict().handle_access(AccessFs::from_all(ABI::V1)).map_err(|_| {
+        "the system offers no Landlock to confine it; use Linux 5.13, RHEL 9.6 or later with \
+         landlock in the boot parameter lsm, permit the landlock_* calls in a container, or write \
+         trust = \"full\""
     })?;
     // Without any port, seccomp refuses the sockets.
     let ports = confinement.ports.as_deref().unwrap_or_default();

@@ -69,7 +69,7 @@ fn confine(order: &Order, confinement: &Confinement) -> Result<(), String> {
     for set in [CapSet::Inheritable, CapSet::Effective, CapSet::Permitted] {
         caps::clear(None, set).map_err(|error| format!("cannot drop capabilities: {error}"))?;
     }
-    system_calls::restrict(confinement.has_network()).map_err(|error| {
+    system_calls::restrict(confinement.has_network(), files::restricts_devices()).map_err(|error| {
         format!(
             "cannot confine it with seccomp: {error}; permit that call, or write trust = \"full\""
         )

@@ -12,7 +12,7 @@ use std::{
 
 use rustix::process::{Pid, Signal, kill_process_group};
 
-use super::{LAUNCHER, OWN_PROGRAM, Order, REFUSED, files::resolver_inodes, now};
+use super::{LAUNCHER, OWN_PROGRAM, Order, REFUSED, now};
 
 /// Time between two checks of the plugin.
 const PERIOD: Duration = Duration::from_millis(100);
@@ -37,8 +37,6 @@ fn supervise(order: &Order, line: &str) -> Result<(), String> {
         lines.try_for_each(|nanos| sender.send(Duration::from_nanos(nanos)))
     };
     thread::Builder::new().spawn(read).map_err(failed)?;
-    let inodes =
-        order.confinement.as_ref().filter(|it| it.has_network()).map(|_| resolver_inodes());
     let mut command = Command::new(OWN_PROGRAM);
     command.arg0("strongroom").arg(LAUNCHER).arg(process::id().to_string());
     let mut plugin = command.stdin(Stdio::piped()).process_group(0).spawn().map_err(failed)?;
@@ -46,7 +44,7 @@ fn supervise(order: &Order, line: &str) -> Result<(), String> {
         // If this fails, the child has ended, and its status tells why.
         let _ = input.write_all(line.as_bytes());
     }
-    let watched = watch(&mut plugin, &deadlines, order, inodes.as_deref());
+    let watched = watch(&mut plugin, &deadlines, order);
     signal(&plugin, Signal::KILL);
     // A trusted plugin can leave its process group.
     let _ = plugin.kill();
@@ -58,13 +56,8 @@ fn supervise(order: &Order, line: &str) -> Result<(), String> {
     }
 }
 
-/// Returns when the plugin has ended or must end. It ends if the `inodes` of the resolver change.
-fn watch(
-    plugin: &mut Child,
-    deadlines: &Receiver<Duration>,
-    order: &Order,
-    inodes: Option<&[u64]>,
-) -> Result<(), String> {
+/// Returns when the plugin has ended or must end.
+fn watch(plugin: &mut Child, deadlines: &Receiver<Duration>, order: &Order) -> Result<(), String> {
     let (mut deadline, mut is_frozen) = (now() + PERIOD, false);
     let program_bytes = order.path.metadata().map_or(0, |it| it.len());
     while matches!(plugin.try_wait(), Ok(None)) {
@@ -77,9 +70,6 @@ fn watch(
             Ok(next) => deadline = next,
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => break,
-        }
-        if inodes.is_some_and(|inodes| inodes != resolver_inodes()) {
-            return Err("it starts again to read the new /etc/hosts or /etc/resolv.conf".to_owned());
         }
         if memory(plugin, program_bytes).is_some_and(|bytes| bytes > order.memory_bytes) {
             let mib = order.memory_bytes >> 20;

@@ -20,6 +20,15 @@ const F_SETOWN_EX: i32 = 15;
 const FIOSETOWN: i32 = 0x8901;
 const SIOCSPGRP: i32 = 0x8902;
 
+/// The requests of `ioctl` that runtimes use on pipes and sockets, and that change no device.
+#[rustfmt::skip]
+const HARMLESS_REQUESTS: [i32; 14] = [
+    // TCGETS, TIOCOUTQ, TIOCGWINSZ, FIONREAD, FIONBIO, FIONCLEX, FIOCLEX
+    0x5401, 0x5411, 0x5413, 0x541b, 0x5421, 0x5450, 0x5451,
+    // SIOCGIF followed by NAME, CONF, FLAGS, ADDR, MTU, HWADDR, INDEX
+    0x8910, 0x8912, 0x8913, 0x8915, 0x8921, 0x8927, 0x8933,
+];
+
 #[rustfmt::skip]
 const REFUSED: &[i64] = &[
     // Other processes.
@@ -50,8 +59,16 @@ const OLDER: &[i64] = &[
 const OLDER: &[i64] = &[];
 
 /// Restricts this process. `has_network` tells whether it may create sockets for TCP and UDP.
-pub(super) fn restrict(has_network: bool) -> Result<(), seccompiler::Error> {
+/// `are_devices_restricted` tells whether Landlock checks `ioctl`.
+pub(super) fn restrict(
+    has_network: bool,
+    are_devices_restricted: bool,
+) -> Result<(), seccompiler::Error> {
     let mut rules = conditional(has_network)?;
+    if !are_devices_restricted {
+        let other = rule(&HARMLESS_REQUESTS.map(|request| (1, Ne, request)))?;
+        rules.insert(libc::SYS_ioctl, vec![other]);
+    }
     rules.extend(REFUSED.iter().chain(OLDER).chain(&NEWER).map(|call| (*call, Vec::new())));
     // A filter cannot read the flags of these calls. After this error, programs use the older ones.
     refuse(
@@ -86,11 +103,13 @@ fn one_of(argument: u8, values: &[i32]) -> Result<Vec<SeccompRule>, BackendError
 }
 
 /// Returns the rules against flags that truncate a file without opening it for writes. Landlock
-/// checks them only from Linux 6.2 on.
+/// checks them only from Linux 6.2 on. It never checks the access mode 3, which opens a file for `ioctl`.
 fn unchecked_opens(argument: u8) -> Result<Vec<SeccompRule>, BackendError> {
     let mask = MaskedEq((0b11 | libc::O_TRUNC).cast_unsigned().into());
-    let modes = [libc::O_RDONLY, 0b11].into_iter();
-    modes.map(|mode| rule(&[(argument, mask.clone(), mode | libc::O_TRUNC)])).collect()
+    Ok(vec![
+        rule(&[(argument, mask, libc::O_RDONLY | libc::O_TRUNC)])?,
+        rule(&[(argument, MaskedEq(0b11), 0b11)])?,
+    ])
 }
 
 fn conditional(has_network: bool) -> Result<Rules, BackendError> {

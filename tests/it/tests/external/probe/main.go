@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -14,6 +15,7 @@ import (
 	"sync"
 	"syscall"
 	"time"
+	"unsafe"
 
 	"github.com/hashicorp/vault/sdk/framework"
 	"github.com/hashicorp/vault/sdk/logical"
@@ -28,9 +30,17 @@ type probe struct {
 }
 
 func main() {
+	options := &plugin.ServeOpts{BackendFactoryFunc: open}
+	// PROBE_START names an action and its value. The plugin starts only if the action succeeds.
+	if action, value, _ := strings.Cut(os.Getenv("PROBE_START"), " "); action == "old-sdk" {
+		// A plugin from before automatic mutual TLS fails in this way.
+		options.TLSProviderFunc = func() (*tls.Config, error) { return nil, errors.New("error parsing wrapping token") }
+	} else if err := attempt(action, value); err != nil {
+		panic(err)
+	}
 	if len(os.Args) > 1 && os.Args[1] == "database" {
 		serveDatabase()
-	} else if err := plugin.ServeMultiplex(&plugin.ServeOpts{BackendFactoryFunc: open}); err != nil {
+	} else if err := plugin.ServeMultiplex(options); err != nil {
 		os.Exit(1)
 	}
 }
@@ -261,6 +271,10 @@ func (p *probe) fault(ctx context.Context, r *logical.Request, fields *framework
 		panic("on request")
 	case "hang":
 		select {}
+	case "await-file":
+		for syscall.Access(fields.Get("value").(string), syscall.F_OK) != nil {
+			time.Sleep(20 * time.Millisecond)
+		}
 	case "freeze":
 		return nil, syscall.Kill(os.Getpid(), syscall.SIGSTOP)
 	case "grow":
@@ -285,15 +299,31 @@ func (p *probe) fault(ctx context.Context, r *logical.Request, fields *framework
 
 // try does something that a confinement may refuse, and returns the error as data.
 func try(_ context.Context, _ *logical.Request, fields *framework.FieldData) (*logical.Response, error) {
-	value := fields.Get("value").(string)
-	var err error
-	switch fields.Get("name") {
+	err := attempt(fields.Get("name").(string), fields.Get("value").(string))
+	return &logical.Response{Data: data{"result": fmt.Sprint(err)}}, nil
+}
+
+func attempt(action, value string) (err error) {
+	switch action {
 	case "read":
 		_, err = os.ReadFile(value)
 	case "write":
 		err = os.WriteFile(value, nil, 0o600)
 	case "truncate":
 		_, err = os.OpenFile(value, os.O_RDONLY|os.O_TRUNC, 0)
+	case "link":
+		err = os.Link(value, os.TempDir()+"/link")
+	case "open-for-ioctl":
+		_, err = syscall.Open(value, syscall.O_ACCMODE, 0)
+	case "ioctl":
+		// The request RNDGETENTCNT only reads a number.
+		var count int32
+		device, _ := syscall.Open("/dev/urandom", syscall.O_RDONLY, 0)
+		if _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, uintptr(device), 0x80045200, uintptr(unsafe.Pointer(&count))); errno != 0 {
+			err = errno
+		}
+	case "connect-unix":
+		_, err = net.Dial("unix", value)
 	case "chmod":
 		err = os.Chmod(value, 0o600)
 	case "connect":
@@ -303,5 +333,5 @@ func try(_ context.Context, _ *logical.Request, fields *framework.FieldData) (*l
 	case "run":
 		err = exec.Command("/bin/true").Run()
 	}
-	return &logical.Response{Data: data{"result": fmt.Sprint(err)}}, nil
+	return err
 }

@@ -36,8 +36,8 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["skip"],
         FlagType::List,
-        "A check to leave out: system, storage, disk, lock, cluster, autounseal, listener or tls. \
-         May be repeated.",
+        "A check to leave out: system, storage, disk, lock, cluster, autounseal, listener, tls or \
+         confinement. May be repeated.",
     ),
     Flag::new(
         &["ca-cert"],
@@ -53,7 +53,8 @@ pub(crate) const COMMAND: Command = Command {
     summary: "Check a configuration without starting the server",
     usage: "[options]",
     about: "Checks the storage, its disk, the HA lock, the seals, the addresses and the certificates of \
-            a configuration. It changes no data, so the server may be running. Run it as the server's \
+            a configuration, and starts each external plugin once. \
+            It changes no data, so the server may be running. Run it as the server's \
             user, with the server's environment variables.\n\nThe exit code is 0 if all is well, 1 \
             after a failure, 2 after a warning, 3 for a wrong command line, and 4 if the configuration \
             cannot be loaded.",

@@ -16,7 +16,8 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["load"],
         FlagType::Bool,
-        "Load a native plugin too, as a server does. This runs its code.",
+        "Also load a native plugin, or start an external plugin with full trust. This runs its code \
+         without confinement.",
     ),
 ];
 
@@ -26,7 +27,8 @@ pub(super) const COMMAND: Command = Command {
     usage: "[options] FILE",
     about: "Makes the checks that a server makes before it loads a plugin, and names every problem: a \
             missing library or symbol, an import that is not granted, and, with -config, a stanza that \
-            does not fit the file. None of the plugin's code runs unless -load is given.\n\nThe exit \
+            does not fit the file. An external plugin, which is a program for Vault or OpenBao, is \
+            started confined. No other code of a plugin runs unless -load is given.\n\nThe exit \
             code is 2 if there is a problem.",
     examples: &[
         ("Check a plugin:", "strongroom plugin doctor -config=server.hcl ./mystore.wasm"),

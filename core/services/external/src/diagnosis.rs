@@ -1,0 +1,91 @@
+//! Starts programs without a server, for `operator diagnose` and `plugin doctor`.
+
+use std::{fmt, path::Path, sync::Arc, time::Duration};
+
+use config::ProgramRights;
+use logical::{MountInfo, Program, ProgramKind};
+
+use crate::{
+    ExternalPlugins,
+    instance::IS_AUTH_METHOD,
+    process::OTHER_KIND,
+    programs::{Launch, Shared},
+};
+
+/// A program of the configuration. It is displayed like the head of its stanza.
+pub struct DeclaredPlugin {
+    shared: Arc<Shared>,
+    launch: Launch,
+}
+
+impl DeclaredPlugin {
+    /// Returns the declared programs of all kinds.
+    pub fn all(plugins: &ExternalPlugins) -> Vec<Self> {
+        let declared = |launch| Self { shared: Arc::clone(&plugins.0), launch };
+        plugins.launches().into_iter().map(declared).collect()
+    }
+
+    /// Returns the programs whose stanzas name this file. Without any, the file takes the place of
+    /// the programs with the same file name.
+    pub fn of_file(plugins: &ExternalPlugins, file: &Path) -> Vec<Self> {
+        let real = file.canonicalize().ok();
+        let is_same = |it: &Self| real.is_some() && it.launch.path.canonicalize().ok() == real;
+        let mut all = Self::all(plugins);
+        match all.iter().any(is_same) {
+            true => all.retain(is_same),
+            false => all.retain(|it| it.launch.path.file_name() == file.file_name()),
+        }
+        all.iter_mut().for_each(|it| file.clone_into(&mut it.launch.path));
+        all
+    }
+
+    /// Reports whether the stanza lacks `trust = "full"`.
+    pub fn is_confined(&self) -> bool {
+        !self.launch.rights.is_trusted
+    }
+
+    /// Checks the digest of the program, and that its granted paths exist. Blocks, and runs nothing.
+    pub fn check_file(&self) -> Result<(), String> {
+        self.launch.check_file()
+    }
+
+    /// Starts the program as a server does before a new mount. Both results are sentences for a report.
+    pub async fn try_out(&self) -> Result<String, String> {
+        match self.shared.try_out(self.launch.clone(), MountInfo::default()).await {
+            Ok(_) if self.is_confined() => Ok(format!("{self} starts confined")),
+            Ok(_) => Ok(format!("{self} starts with full trust")),
+            Err(cause) => Err(format!("{self} does not start: {cause}")),
+        }
+    }
+}
+
+impl fmt::Display for DeclaredPlugin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Program { kind, name, version, .. } = &self.launch.program;
+        f.write_str(format!("plugin {:?} {name:?} {version}", kind.name()).trim_end())
+    }
+}
+
+/// Starts a program that has no stanza, confined and without grants. Returns the name of its kind.
+/// The error is the cause.
+pub async fn try_undeclared(path: &Path, sha256: &str) -> Result<&'static str, String> {
+    let rights = ProgramRights {
+        memory_bytes: 1 << 30,
+        call_time: Duration::from_secs(30),
+        log_lines_per_second: 100,
+        ..ProgramRights::default()
+    };
+    let shared = Shared::default();
+    for kind in [ProgramKind::Secret, ProgramKind::Auth, ProgramKind::Database, ProgramKind::Kms] {
+        let (name, sha256) = ("undeclared".to_owned(), sha256.to_owned());
+        let (version, command, args, env) = Default::default();
+        let program =
+            Program { kind, name, version, command, sha256, args, env, is_declared: true };
+        let launch = Launch { program, path: path.to_owned(), rights: rights.clone(), restarts: 0 };
+        match shared.try_out(launch, MountInfo::default()).await {
+            Err(cause) if cause.starts_with(OTHER_KIND) || cause.starts_with(IS_AUTH_METHOD) => {}
+            result => return result.map(|_| kind.name()),
+        }
+    }
+    Err("it is a plugin for another product; use one for Vault or OpenBao".to_owned())
+}
