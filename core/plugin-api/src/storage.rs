@@ -54,7 +54,8 @@ pub trait Storage: Send + Sync {
         Err(Error::unsupported("changes"))
     }
 
-    /// Checks that the storage can be used.
+    /// Checks that the storage can be used. The check fails at most 30 seconds after the storage has
+    /// lost its service, and succeeds again when the service is back.
     ///
     /// The error `corrupt` means that the open storage is unreliable, for example after a failed
     /// fsync. The server then exits, because only a newly opened storage knows which data is

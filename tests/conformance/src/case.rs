@@ -23,6 +23,9 @@ impl From<Error> for Stop {
     }
 }
 
+/// Reason to skip a case that needs the proxy.
+pub(crate) const NO_NETWORK: &str = "the suite knows no service; if there is one, add -address-setting or implement Factory::network";
+
 /// Skips the conformance case.
 pub(crate) fn skip<T>(why: &str) -> Verdict<T> {
     Err(Stop::Skip(why.to_owned()))

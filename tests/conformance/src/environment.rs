@@ -55,8 +55,14 @@ impl Outage {
     /// Ends the service and starts it again. Skips the case if the environment cannot do this.
     pub(crate) async fn cause(self, environment: &dyn Environment) -> Verdict {
         match self {
-            Self::Restart if !environment.restart().await? => skip("the service cannot be stopped"),
-            Self::Crash if !environment.crash().await? => skip("the service cannot be killed"),
+            Self::Restart if !environment.restart().await? => skip(
+                "the service cannot be stopped; add -stop-command and -start-command, or \
+                 implement Environment::restart",
+            ),
+            Self::Crash if !environment.crash().await? => skip(
+                "the service cannot be killed; add -kill-command and -start-command, or \
+                 implement Environment::crash",
+            ),
             _ => Ok(()),
         }
     }

@@ -21,6 +21,7 @@ mod random;
 mod recorder;
 mod recovery;
 mod report;
+mod rules;
 mod runner;
 pub mod seal;
 pub mod storage;
@@ -33,6 +34,8 @@ pub use crate::{
     process::ProcessState,
     proxy::{Direction, Proxy},
     random::{Random, seed},
-    report::{Case, CaseOutcome, Fit, Fitness, Latency, Report, SUITE_VERSION, Subject},
+    report::{
+        Case, CaseOutcome, Fit, Fitness, Latency, Report, SUITE_VERSION, Subject, UntestedRule,
+    },
     runner::run_case,
 };

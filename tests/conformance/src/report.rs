@@ -4,7 +4,10 @@ use std::{fmt, time::Duration};
 
 use plugin_api::Capabilities;
 
-pub use self::fitness::{Fit, Fitness};
+pub use self::{
+    fitness::{Fit, Fitness},
+    untested::UntestedRule,
+};
 use crate::{Class, Options};
 
 mod fitness;
@@ -12,6 +15,7 @@ mod json;
 mod junit;
 #[cfg(test)]
 mod tests;
+mod untested;
 
 /// Version of the conformance suite.
 pub const SUITE_VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -93,6 +97,10 @@ pub struct Report {
     pub latencies: Vec<Latency>,
     /// Uses for which the run shows that the provider is fit. Only `plugin test` fills this.
     pub fitness: Fitness,
+    /// Sentences of the contracts that the run has not tested, or only in part.
+    pub untested_rules: Vec<UntestedRule>,
+    /// Whether the options have selected only some cases.
+    pub is_partial: bool,
 }
 
 impl Report {
@@ -106,6 +114,8 @@ impl Report {
             cases: Vec::new(),
             latencies: Vec::new(),
             fitness: Fitness::default(),
+            untested_rules: Vec::new(),
+            is_partial: !options.only.is_empty(),
         }
     }
 
@@ -136,6 +146,8 @@ impl Report {
         self.capabilities = self.capabilities.or(other.capabilities);
         self.cases.extend(other.cases);
         self.latencies.extend(other.latencies);
+        self.untested_rules.extend(other.untested_rules);
+        self.is_partial |= other.is_partial;
     }
 
     /// Panics with the conformance report if a case failed.
@@ -174,6 +186,7 @@ impl fmt::Display for Report {
             let Latency { call, count, p50, p99 } = latency;
             writeln!(f, "{call}: {count} calls, p50 {p50:.1?}, p99 {p99:.1?}")?;
         }
+        untested::write(f, &self.untested_rules)?;
         write!(f, "{}", self.fitness)?;
         let (pass, skip, fail, excused) = self.counts();
         write!(f, "{pass} passed, {skip} skipped, {fail} failed")?;

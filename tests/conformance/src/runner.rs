@@ -85,6 +85,7 @@ impl<'a> Runner<'a> {
     /// Ends the conformance run and returns its report.
     pub(crate) fn finish(mut self) -> Report {
         self.report.latencies = self.recorder.latencies();
+        self.report.untested_rules = crate::rules::untested(&self.report);
         self.report
     }
 }

@@ -13,7 +13,7 @@ use plugin_api::{Capabilities, Check, Entry, Op, Result, Storage, Version, Write
 pub use crate::storage::factory::Factory;
 use crate::{
     Class, Options, Random, Report,
-    case::{Verdict, ensure, fail, skip},
+    case::{Verdict, ensure, equal, fail, skip},
     recorder::Recorder,
     runner::Runner,
 };
@@ -26,6 +26,7 @@ mod consistency;
 mod durability;
 mod factory;
 mod faults;
+mod fencing;
 mod largest;
 mod lifecycle;
 mod linearizability;
@@ -38,6 +39,12 @@ mod versions;
 
 /// Timeout of one call to the storage under test.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// Reason to skip a case that opens the storage again.
+const NO_REOPEN: &str =
+    "the storage cannot be opened again; run without -volatile, or implement Factory::reopen";
+/// Reason to skip a case that needs two instances.
+const NO_SECOND: &str =
+    "no second instance shares the data; the storage must allow one (Factory::second)";
 
 /// Runs all storage conformance cases, with [`Options::from_environment`].
 pub async fn all(factory: &dyn Factory) -> Report {
@@ -54,6 +61,7 @@ pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
     batch::run(&mut suite).await;
     checks::run(&mut suite).await;
     largest::run(&mut suite).await;
+    fencing::run(&mut suite).await;
     undeclared::run(&mut suite).await;
     consistency::run(&mut suite).await;
     durability::run(&mut suite).await;
@@ -99,7 +107,9 @@ impl Suite<'_> {
         body: impl AsyncFn(&Context<'_>) -> Verdict,
     ) {
         let body = async |setup: Setup<'_>, storage: Arc<dyn Storage>| {
-            body(&Context { storage, setup }).await
+            let cx = Context { storage, setup };
+            body(&cx).await?;
+            equal("the capabilities at the end of the case", cx.storage.capabilities(), cx.caps)
         };
         self.attempt(id, title, body).await;
     }
@@ -225,7 +235,7 @@ impl Setup<'_> {
     async fn reopen(&self, storage: Arc<dyn Storage>) -> Verdict<Arc<dyn Storage>> {
         match self.factory.reopen(storage).await? {
             Some(storage) => Ok(storage),
-            None => skip("the factory cannot reopen the storage"),
+            None => skip(NO_REOPEN),
         }
     }
 

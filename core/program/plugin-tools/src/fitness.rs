@@ -53,6 +53,7 @@ const FAULTS: [Fault; 5] = [
         cases: &[
             ("F05", Use::OneNode),
             ("F15", Use::OneNode),
+            ("F18", Use::OneNode),
             ("H14", Use::Cluster),
             ("H15", Use::Cluster),
             ("K17", Use::OneNode),
@@ -113,6 +114,8 @@ fn fit(report: &Report, facts: Facts, wanted: Use) -> Fit {
         Fit::No("the storage does not declare batches and checks".into())
     } else if facts.is_partial {
         Fit::NotShown("only selected cases ran".into())
+    } else if wanted == Use::Cluster && is_clustered(report) {
+        Fit::NotShown("the suite runs only one node of a clustered storage backend".into())
     } else if !missing.is_empty() {
         Fit::NotShown(format!("the run lacks {}", missing.join(", ")))
     } else if wanted == Use::SeveralSeals && facts.has_service && is_skipped(report, "K07") {
@@ -120,6 +123,12 @@ fn fit(report: &Report, facts: Facts, wanted: Use) -> Fit {
     } else {
         Fit::Yes
     }
+}
+
+/// Reports whether the nodes store the data themselves. They share no instance, and `-cluster`
+/// cannot start them.
+fn is_clustered(report: &Report) -> bool {
+    report.capabilities.is_some_and(|it| it.clustered)
 }
 
 /// Returns the faults that a use depends on and that the run has not caused.
@@ -143,7 +152,8 @@ fn is_skipped(report: &Report, id: &str) -> bool {
 }
 
 fn untested(report: &Report, facts: Facts) -> Vec<String> {
-    let faults = skipped_faults(report, facts, Use::Cluster);
+    let testable = if is_clustered(report) { Use::OneNode } else { Use::Cluster };
+    let faults = skipped_faults(report, facts, testable);
     let mut all: Vec<String> = faults.map(|it| format!("{}; {}", it.name, it.remedy)).collect();
     if facts.has_service {
         let skipped =
@@ -152,7 +162,9 @@ fn untested(report: &Report, facts: Facts) -> Vec<String> {
         all.push("a failover within the service".to_owned());
     }
     if report.capabilities.is_some() {
-        if is_skipped(report, "N01") {
+        if is_clustered(report) {
+            all.push("several nodes, and a kill of the process that runs the provider".to_owned());
+        } else if is_skipped(report, "N01") {
             all.push("a kill of the process that runs the provider; add -cluster".to_owned());
         }
         all.push(

@@ -24,6 +24,9 @@ struct Document {
     #[serde(default)]
     capabilities: Value,
     summary: Summary,
+    /// Whether only selected cases ran.
+    #[serde(default)]
+    partial: bool,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -66,10 +69,12 @@ impl ReportSummary {
     }
 
     /// Returns the plugin capabilities that the conformance run has tested, or null if a test
-    /// failed.
+    /// failed or only selected cases ran.
     pub(crate) fn verified(&self) -> Value {
         match &self.outcome {
-            Ok(report) if report.summary.fail == 0 => report.capabilities.clone(),
+            Ok(report) if report.summary.fail == 0 && !report.partial => {
+                report.capabilities.clone()
+            }
             _ => Value::Null,
         }
     }

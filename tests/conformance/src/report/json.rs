@@ -26,6 +26,9 @@ impl Report {
                 "p99_microseconds": micros(latency.p99),
             })
         });
+        let rules = self.untested_rules.iter().map(
+            |it| json!({ "contract": it.contract, "text": it.text, "why": it.why, "cases": it.cases }),
+        );
         let document = json!({
             "suite_version": SUITE_VERSION,
             "contract": self.contract,
@@ -42,6 +45,8 @@ impl Report {
             "summary": { "pass": pass, "skip": skip, "fail": fail, "excused": excused },
             "fit_for": self.fitness.json(),
             "not_tested": self.fitness.untested,
+            "untested_rules": rules.collect::<Vec<_>>(),
+            "partial": self.is_partial,
             "cases": cases.collect::<Vec<_>>(),
             "latencies": latencies.collect::<Vec<_>>(),
         });

@@ -1,5 +1,5 @@
 //! The conformance report as JUnit XML, which CI systems display. Each group of cases is a test
-//! suite.
+//! suite. A further suite has a skipped test for each untested rule.
 
 use std::time::Duration;
 
@@ -14,14 +14,31 @@ impl Report {
         xml.push_str(&format!(
             "<testsuites name=\"{}\" tests=\"{}\" failures=\"{fail}\" skipped=\"{}\" time=\"{}\">\n",
             escaped(name.trim_end()),
-            self.cases.len(),
-            skip + excused,
+            self.cases.len() + self.untested_rules.len(),
+            skip + excused + self.untested_rules.len(),
             seconds(self.cases.iter().map(|case| case.time).sum()),
         ));
         for group in self.cases.chunk_by(|a, b| letter(a) == letter(b)) {
             xml.push_str(&self.suite(group));
         }
+        if !self.untested_rules.is_empty() {
+            xml.push_str(&self.untested_suite());
+        }
         xml.push_str("</testsuites>\n");
+        xml
+    }
+
+    fn untested_suite(&self) -> String {
+        let count = self.untested_rules.len();
+        let mut xml = format!(
+            "  <testsuite name=\"untested\" tests=\"{count}\" failures=\"0\" skipped=\"{count}\">\n"
+        );
+        for rule in &self.untested_rules {
+            let (name, why) = (escaped(&rule.to_string()), escaped(&rule.why));
+            xml.push_str(&format!("    <testcase classname=\"untested\" name=\"{name}\">"));
+            xml.push_str(&format!("<skipped message=\"{why}\"/></testcase>\n"));
+        }
+        xml.push_str("  </testsuite>\n");
         xml
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use plugin_api::Capabilities;
 
-use super::{Case, CaseOutcome, Fit, Latency, Report, Subject};
+use super::{Case, CaseOutcome, Fit, Latency, Report, Subject, UntestedRule};
 use crate::{Class, Options};
 
 fn report() -> Report {
@@ -45,6 +45,9 @@ fn report() -> Report {
         ("one of several seals", Fit::No("S02 failed".into())),
     ];
     report.fitness.untested = vec!["a loss of power".into()];
+    let (text, why) = ("Lists the children.", "nothing claimed".into());
+    report.untested_rules =
+        vec![UntestedRule { contract: "storage", text, why, cases: vec!["L01"] }];
     report
 }
 

@@ -61,9 +61,16 @@ async fn overwrite(cx: &Context<'_>) -> Verdict {
 
 async fn instances(cx: &Context<'_>) -> Verdict {
     let Some(second) = cx.factory.second().await? else {
-        return skip("the factory cannot open a second instance");
+        return skip(super::NO_SECOND);
     };
     let key = cx.key("shared");
+    // An instance must not remember that a key was missing, or that a folder was empty.
+    for value in [None, Some(Bytes::from("v"))] {
+        let names = strings(if value.is_some() { &["shared"] } else { &[] });
+        equal("a new key of the other instance", read(&second, &key).await?, value)?;
+        equal("the listing of the other instance", walk(&*second, &cx.prefix, 0).await?, names)?;
+        cx.put("shared", "v").await?;
+    }
     for round in 0..20 {
         let value = Bytes::from(format!("round {round}"));
         let (writer, reader) =

@@ -1,10 +1,9 @@
-//! Conformance group `G`: the storage's change feed reports writes by other nodes. Caches depend on
-//! it.
+//! Conformance group `G`: the storage's change feed reports writes by other nodes.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use plugin_api::{Op, Storage};
+use plugin_api::{Op, Storage, Write};
 use tokio::time::Instant;
 
 use crate::{
@@ -55,7 +54,7 @@ pub(super) async fn open_other_node(setup: &Setup<'_>) -> Verdict<Arc<dyn Storag
     }
     match setup.factory.second().await? {
         Some(other) => Ok(other),
-        None => skip("the factory cannot open a second instance"),
+        None => skip(super::NO_SECOND),
     }
 }
 
@@ -74,7 +73,13 @@ async fn reported(cx: &Context<'_>) -> Verdict {
         other.delete(op(), &key).await?;
         await_changes(cx, &cx.storage, &mut cursor, &wanted).await?;
     }
-    Ok(())
+    other.put(op(), &cx.key("old"), Bytes::from("v")).await?;
+    await_changes(cx, &cx.storage, &mut cursor, &[cx.key("old")].into()).await?;
+    let mut batch = vec![cx.write("a", "v"), Write::Delete(cx.key("old")), cx.write("z", "v")];
+    batch.truncate(cx.caps.max_batch_ops);
+    other.apply(op(), &[], &batch).await?;
+    let wanted = batch.iter().map(|write| write.key().to_owned()).collect();
+    await_changes(cx, &cx.storage, &mut cursor, &wanted).await.map(drop)
 }
 
 async fn resumed(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {

@@ -59,6 +59,10 @@ async fn refusal(cx: &Context<'_>) -> Verdict {
         vec![is("none", Version::NONE, false)],
         vec![is("gone", version, false)],
         vec![is("empty", empty, true)],
+        // The earlier batches have made `out/` a folder.
+        vec![absent("out", true)],
+        vec![is("is", version, true), is("is", old, false)],
+        vec![is("is", old, false), is("is", version, true)],
         vec![absent("none", true), is("is", version, true), is("empty", empty, true)],
         vec![absent("none", true), is("is", version, true), is("empty", old, false)],
         vec![absent("none", true), absent("is", false), is("is", version, true)],

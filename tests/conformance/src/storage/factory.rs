@@ -1,11 +1,14 @@
 //! Access to the storage under test.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use plugin_api::{Result, Storage};
 
 use crate::{Environment, Network};
+
+/// Time within which the contract requires the health check to report an outage.
+pub(super) const HEALTH_DELAY_MAX: Duration = Duration::from_secs(30);
 
 /// Opens the storage for the tests.
 ///
@@ -38,6 +41,12 @@ pub trait Factory: Send + Sync {
     /// TCP.
     fn network(&self) -> Option<&dyn Network<dyn Storage>> {
         None
+    }
+
+    /// Returns the time within which the health check notices the start and the end of an outage.
+    /// The default and maximum is 30 seconds.
+    fn health_delay(&self) -> Duration {
+        HEALTH_DELAY_MAX
     }
 
     /// Returns access to the tested provider's log, backend service and clock.

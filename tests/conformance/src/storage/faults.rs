@@ -12,7 +12,7 @@ use tokio::{
 use crate::{
     Class, Direction, Network, Proxy,
     canary::Canaries,
-    case::{Stop, Verdict, ensure, equal, fail, join_all, skip, suite_error},
+    case::{NO_NETWORK, Stop, Verdict, ensure, equal, fail, join_all, skip, suite_error},
     storage::{Context, Suite, op, read},
 };
 
@@ -29,6 +29,7 @@ const WRONG_PASSWORD: &str = "canary-wrong-password-81f2";
 
 mod answers;
 mod delays;
+mod outages;
 mod pauses;
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
@@ -60,6 +61,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
     delays::run(suite).await;
     pauses::run(suite).await;
     answers::run(suite).await;
+    outages::run(suite).await;
 }
 
 /// A storage that reaches its service through a proxy.
@@ -72,7 +74,7 @@ struct ProxiedStorage<'a> {
 fn network<'a>(cx: &'a Context<'_>) -> Verdict<&'a dyn Network<dyn Storage>> {
     match cx.factory.network() {
         Some(network) => Ok(network),
-        None => skip("the storage has no network service"),
+        None => skip(NO_NETWORK),
     }
 }
 

@@ -197,6 +197,10 @@ impl Storage for Client {
         }
     }
 
+    async fn health(&self, op: Op) -> Result<()> {
+        self.get(op, "health").await.map(drop)
+    }
+
     async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
         let request = json!({ "changes": [cursor, wait.as_millis() as u64] });
         let reply = self.read(op, request).await?;

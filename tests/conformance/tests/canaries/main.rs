@@ -7,6 +7,7 @@ mod ciphers;
 mod client;
 mod lock_clients;
 mod locks;
+mod mistakes;
 mod remote;
 mod seals;
 mod service;
@@ -116,13 +117,13 @@ async fn check_seal(fault: SealFault, id: &str, words: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn correct_storages_pass() {
     let report = storage::run(&Store::new(CAPABILITIES, None), &options(&[])).await;
-    let network: Vec<String> = (1..=17).map(|number| format!("F{number:02}")).collect();
+    let network: Vec<String> = (1..=19).map(|number| format!("F{number:02}")).collect();
     let other = ["G01", "G02", "G03", "G04", "G05", "U01", "U02", "Y01", "Y06"];
     assert_conforms(&report, &network.iter().map(String::as_str).chain(other).collect::<Vec<_>>());
     let simple = Store::new(Capabilities::basic(), None);
     let report = storage::run(&simple, &options(&["B", "U", "V"])).await;
     let batches = ["B01", "B02", "B03", "B04", "B05", "B07", "B08", "B09", "B10", "B11"];
-    assert_conforms(&report, &[&batches[..], &["B12", "B13", "B14"]].concat());
+    assert_conforms(&report, &[&batches[..], &["B12", "B13", "B14", "B15", "B16"]].concat());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -83,3 +83,13 @@ async fn one_of_several_seals_must_report_an_outage() {
     let lines = ["Fit for one node: yes", "Fit for one of several seals: not shown"];
     assert_says(&report("seal", "K07? K16 K17").await, SERVICE, &lines);
 }
+
+#[tokio::test]
+async fn one_node_of_a_clustered_storage_shows_nothing_about_a_cluster() {
+    let mut report = report("storage,ha-lock", &STORAGE.replace("S05", "S05?")).await;
+    report.capabilities.as_mut().unwrap().clustered = true;
+    let lines = ["Fit for one node: yes", "Fit for a cluster: not shown, because the suite runs"];
+    assert_says(&report, Facts::default(), &lines);
+    let text = of(&report, Facts::default()).to_string();
+    assert!(!text.contains("-cluster") && !text.contains("second instance"), "{text}");
+}

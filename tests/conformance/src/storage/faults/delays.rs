@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use plugin_api::{Check, Op, Write};
+use plugin_api::{Check, Op, Version, Write};
 use tokio::time::{Instant, sleep};
 
 use super::{ProxiedStorage, proxied, short_op, wait_until_usable};
@@ -54,37 +54,56 @@ async fn lost_answers(cx: &Context<'_>) -> Verdict {
     if lost == 0 { skip("no answer could be lost") } else { Ok(()) }
 }
 
-/// Makes the proxy lose the answer to a storage write, and replaces the value before the storage
-/// notices. Returns `false` if the write did not happen while its answer was held back.
-async fn lose_answer(
-    cx: &Context<'_>,
+/// Makes the proxy hold back the end of the answer to `write`. Returns the current version of the
+/// key that `write` changes.
+async fn hold_answer(
     ProxiedStorage { proxy, storage, .. }: &ProxiedStorage<'_>,
-    round: usize,
+    write: &Write,
     random: &mut Random,
-) -> Verdict<bool> {
-    let key = cx.key(&format!("lost/{round}"));
-    let put = |value: &'static str| [Write::Put(key.clone(), Bytes::from(value))];
+) -> Verdict<Version> {
     // The first write after that of another instance may need further commands.
-    if let Err(error) = storage.apply(op(), &[], &put("start")).await {
+    if let Err(error) = storage.put(op(), write.key(), Bytes::from("start")).await {
         return fail(format!(
             "a write fails although the network works: {error}; check an idle connection before its reuse"
         ));
     }
-    let received = proxy.received(Direction::Down);
-    let versions = storage.apply(op(), &[], &put("first")).await?;
+    let mut received = proxy.received(Direction::Down);
+    let version = storage.put(op(), write.key(), Bytes::from("first")).await?;
+    if let Write::Delete(key) = write {
+        // The answer to a deletion has another length.
+        let spare = format!("{key}x");
+        storage.put(op(), &spare, Bytes::from("spare")).await?;
+        received = proxy.received(Direction::Down);
+        storage.delete(op(), &spare).await?;
+    }
     hold_end(proxy, Direction::Down, received, random);
+    Ok(version)
+}
+
+/// Makes the proxy lose the answer to a storage write, and replaces the value before the storage
+/// notices. Returns `false` if the write did not happen while its answer was held back.
+async fn lose_answer(
+    cx: &Context<'_>,
+    proxied: &ProxiedStorage<'_>,
+    round: usize,
+    random: &mut Random,
+) -> Verdict<bool> {
+    let ProxiedStorage { proxy, storage, .. } = proxied;
+    let key = cx.key(&format!("lost/{round}"));
+    let (write, lost) = match round % 6 {
+        2 | 3 => (Write::Delete(key.clone()), None),
+        _ => (Write::Put(key.clone(), Bytes::from("lost")), Some(Bytes::from("lost"))),
+    };
+    let version = hold_answer(proxied, &write, random).await?;
     // A storage that repeats a write with a check reports a conflict with itself.
     let is_checked = cx.caps.checks && round.is_multiple_of(2);
-    let version = versions.first().copied().filter(|_| is_checked);
-    let checks: Vec<Check> =
-        version.map(|version| Check::VersionIs(key.clone(), version)).into_iter().collect();
+    let checks = if is_checked { vec![Check::VersionIs(key.clone(), version)] } else { vec![] };
     let is_silent = round % 6 == 5;
     let call_op = if is_silent { Op::within(DEADLINE) } else { short_op() };
-    let (writer, writes) = (storage.clone(), put("lost"));
+    let (writer, writes) = (storage.clone(), [write]);
     let call = tokio::spawn(async move { Ok(writer.apply(call_op, &checks, &writes).await) });
 
     let start = Instant::now();
-    let lost = Some(Bytes::from("lost"));
     while read(&cx.storage, &key).await? != lost && start.elapsed() < VISIBLE_MAX {
         sleep(Duration::from_millis(1)).await;
     }

@@ -44,40 +44,57 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
 async fn checks(cx: &Context<'_>) -> Verdict {
     let proxied = proxied(cx).await?;
     cx.needs_checks()?;
-    for exists in [true, false] {
-        for written in ["data", "claim"] {
-            for passed in 0..COMMANDS_MAX {
-                let key = |name: &str| cx.key(&format!("{exists}/{written}/{passed}/{name}"));
-                let claim = key("claim");
-                let check = match exists {
-                    true => Check::VersionIs(claim.clone(), put(cx, &claim, "old").await?.version),
-                    false => Check::Absent(claim),
-                };
-                if !race(cx, &proxied, passed, check, key(written)).await? {
-                    break;
-                }
+    // Each kind of batch: whether the checked key exists, the deleted key, and the written key.
+    let kinds = [
+        (true, None, Some("data")),
+        (true, None, Some("claim")),
+        (false, None, Some("data")),
+        (false, None, Some("claim")),
+        (true, Some("data"), None),
+        (true, Some("data"), Some("other")),
+    ];
+    for (kind, (exists, deleted, written)) in kinds.into_iter().enumerate() {
+        for passed in 0..COMMANDS_MAX {
+            let key = |name: &str| cx.key(&format!("{kind}/{passed}/{name}"));
+            let claim = key("claim");
+            let check = match exists {
+                true => Check::VersionIs(claim.clone(), put(cx, &claim, "old").await?.version),
+                false => Check::Absent(claim),
+            };
+            let mut late = Vec::new();
+            if let Some(name) = deleted {
+                put(cx, &key(name), "old").await?;
+                late.push(Write::Delete(key(name)));
+            }
+            late.extend(written.map(|name| Write::Put(key(name), Bytes::from("late"))));
+            late.truncate(cx.caps.max_batch_ops);
+            if !race(cx, &proxied, passed, check, &late).await? {
+                break;
             }
         }
     }
     Ok(())
 }
 
-/// Replaces a checked key while a write of `data` with this check is paused. Returns `false` if the
-/// write has ended without a pause.
+/// Replaces a checked key while the batch `late` with this check is paused, and observes the first
+/// write. Returns `false` if the batch has ended without a pause.
 async fn race(
     cx: &Context<'_>,
     ProxiedStorage { proxy, storage, .. }: &ProxiedStorage<'_>,
     passed: usize,
     check: Check,
-    data: String,
+    late: &[Write],
 ) -> Verdict<bool> {
-    let late_value = Bytes::from("late");
-    let late = [Write::Put(data.clone(), late_value.clone())];
+    let (data, late_value) = match late.first() {
+        Some(Write::Put(key, value)) => (key.clone(), Some(value.clone())),
+        Some(Write::Delete(key)) => (key.clone(), None),
+        None => return Ok(false),
+    };
     let new = [Write::Put(check.key().to_owned(), Bytes::from("new"))];
     let is_one_key = check.key() == data;
     let checks = [check];
     let replace = async { (cx.apply(&checks, &new).await, read(&cx.storage, &data).await) };
-    let call = storage.apply(op(), &checks, &late);
+    let call = storage.apply(op(), &checks, late);
     let (result, other) = proxy.interrupt(passed, PATIENCE, call, replace).await;
     let Some((replaced, seen)) = other else { return Ok(result.map(|_| false)?) };
     let (seen, last) = (seen?, read(&cx.storage, &data).await?);
@@ -85,12 +102,12 @@ async fn race(
     match replaced {
         Err(error) if error.retryable => return Ok(true),
         Err(error) if error.kind == ErrorKind::Conflict && is_one_key => {
-            return equal(&what, last, Some(late_value)).map(|()| true);
+            return equal(&what, last, late_value).map(|()| true);
         }
         replaced => replaced?,
     };
     ensure(last == seen, || format!("{what} took effect after its checked key was replaced"))?;
-    let is_stored = seen == Some(late_value);
+    let is_stored = seen == late_value;
     match result {
         // The write took effect before the key was replaced.
         Ok(_) if !is_one_key && is_stored => (),
