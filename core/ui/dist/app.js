@@ -2243,7 +2243,7 @@ function NewServer({ seal }) {
     ["new", "New cluster"],
     ["join", "Join a cluster"]
   ];
-  const choice = seal.storage_type === "raft" && /* @__PURE__ */ a3(Choice, { label: "Cluster", options, value: way, onChange: setWay });
+  const choice = seal.storage_placement === "clustered" && /* @__PURE__ */ a3(Choice, { label: "Cluster", options, value: way, onChange: setWay });
   return way === "join" ? /* @__PURE__ */ a3(Join, { children: choice }) : /* @__PURE__ */ a3(Initialize, { seal, children: choice });
 }
 function Witness() {
@@ -4291,7 +4291,7 @@ async function readReport(path, signal) {
   }
 }
 function readReportSoon(path, signal) {
-  if (nodeStatus.value.seal?.storage_type !== "raft") return readReport(path, signal);
+  if (nodeStatus.value.seal?.storage_placement !== "clustered") return readReport(path, signal);
   const done = new AbortController();
   const ask2 = () => readReport(path, AbortSignal.any([signal, done.signal]));
   let timer2;
@@ -4619,7 +4619,7 @@ function ofPlugins({ plugins, seal }) {
     return { tone: "warning", subject: `Plugin ${name}`, text };
   });
   const inMemory = "the data is only in memory, and ends with the server; use the storage raft for real secrets";
-  return seal?.storage_type === "inmem" ? [...found, { tone: "info", text: inMemory }] : found;
+  return seal?.storage_placement === "memory" ? [...found, { tone: "info", text: inMemory }] : found;
 }
 function problemOf({
   consecutive_errors,

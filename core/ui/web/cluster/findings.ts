@@ -93,7 +93,7 @@ function ofPlugins({ plugins, seal }: Cluster): Finding[] {
     return { tone: "warning", subject: `Plugin ${name}`, text };
   });
   const inMemory = "the data is only in memory, and ends with the server; use the storage raft for real secrets";
-  return seal?.storage_type === "inmem" ? [...found, { tone: "info", text: inMemory }] : found;
+  return seal?.storage_placement === "memory" ? [...found, { tone: "info", text: inMemory }] : found;
 }
 
 /** Returns what is wrong with a schedule, and the remedy. */

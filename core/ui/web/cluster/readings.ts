@@ -62,7 +62,7 @@ async function readReport(path: string, signal: AbortSignal): Promise<Report> {
 
 /** Asks again if the answer is late: a Raft node holds an early request, but answers a later one with its own report. */
 function readReportSoon(path: string, signal: AbortSignal): Promise<Report> {
-  if (nodeStatus.value.seal?.storage_type !== "raft") return readReport(path, signal);
+  if (nodeStatus.value.seal?.storage_placement !== "clustered") return readReport(path, signal);
   const done = new AbortController();
   const ask = (): Promise<Report> => readReport(path, AbortSignal.any([signal, done.signal]));
   let timer: number | undefined;

@@ -17,6 +17,7 @@ export interface SealStatus {
   version: string;
   cluster_name?: string;
   storage_type: string;
+  storage_placement?: "shared" | "local" | "clustered" | "memory";
   removed_from_cluster?: boolean;
   witness?: boolean;
 }

@@ -38,7 +38,7 @@ function NewServer({ seal }: { seal: SealStatus }): VNode {
     ["new", "New cluster"],
     ["join", "Join a cluster"],
   ];
-  const choice = seal.storage_type === "raft" && (
+  const choice = seal.storage_placement === "clustered" && (
     <Choice label="Cluster" options={options} value={way} onChange={setWay} />
   );
   return way === "join" ? <Join>{choice}</Join> : <Initialize seal={seal}>{choice}</Initialize>;
