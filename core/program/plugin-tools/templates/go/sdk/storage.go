@@ -15,7 +15,7 @@ import (
 // A call must succeed once the network works again. So check that the service has not closed an
 // idle connection before you reuse it. You may repeat a read.
 //
-// A storage can also implement [HealthChecker] and [ChangeReporter].
+// A storage can also implement [HealthChecker].
 type Storage interface {
 	// Capabilities returns what the storage can do. It is called once for each instance.
 	Capabilities() Capabilities
@@ -103,7 +103,8 @@ type HealthChecker interface {
 	Health(ctx context.Context) error
 }
 
-// ChangeReporter is a [Storage] that reports the writes of other nodes.
+// ChangeReporter is a [Storage] that reports the writes of other nodes. The server does not call
+// it, so a storage can leave it out.
 type ChangeReporter interface {
 	// Changes returns the keys that have changed since cursor, or from now on if cursor is empty.
 	// It waits up to wait for a change.
