@@ -7,6 +7,7 @@ mod layers;
 mod links;
 mod maps;
 mod pins;
+mod provider_names;
 mod providers;
 mod readme;
 

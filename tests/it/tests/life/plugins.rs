@@ -117,6 +117,39 @@ async fn a_server_runs_on_a_storage_in_each_form() {
     }
 }
 
+/// The plugin declares only atomic batches and checks. It appends a byte to a file for each commit.
+#[tokio::test]
+async fn concurrent_writes_share_the_commits_of_a_plugin() {
+    const WRITES: u64 = 32;
+    let files = TempDir::new().unwrap();
+    let (changed, commits) = (files.path().join("slow.c"), files.path().join("commits"));
+    let begin = "static void apply(void *h, const sr_batch *batch, const sr_call *call) {\n";
+    let count = format!(
+        "FILE *file = fopen({commits:?}, \"a\"); fputc('x', file); fclose(file); poll(NULL, 0, 40);"
+    );
+    let text = fs::read_to_string(source()).unwrap().replace(begin, &format!("{begin}{count}"));
+    fs::write(&changed, format!("#include <poll.h>\n{text}")).unwrap();
+    let library = compile(&changed, files.path());
+    let config = with_library(&library, &sha256(&library));
+    let (server, root, _keys) = TestServer::unsealed(&config).await;
+    mount_kv(&root).await;
+    // On a busy machine, the requests of one round may not overlap.
+    let shares_commits = async |_: &Client| {
+        let before = fs::metadata(&commits).unwrap().len();
+        let mut writes = tokio::task::JoinSet::new();
+        for number in 0..WRITES {
+            let (client, path) = (root.clone(), format!("kv/{before}/{number}"));
+            writes.spawn(async move { client.write(&path, &json!({"n": number})).await.unwrap() });
+        }
+        writes.join_all().await;
+        assert_eq!(root.list(&format!("kv/{before}")).await.unwrap().len() as u64, WRITES);
+        let used = fs::metadata(&commits).unwrap().len() - before;
+        eprintln!("{WRITES} writes took {used} commits");
+        used < WRITES * 3 / 4
+    };
+    server.until("merge concurrent writes", shares_commits).await;
+}
+
 /// Checks that calls that block in a plugin delay only the requests that need them. The server
 /// stays healthy and can be stopped.
 #[tokio::test]
