@@ -4,6 +4,7 @@ mod contracts;
 mod diagnosis;
 mod go;
 mod installed;
+mod instances;
 pub(crate) mod kms;
 pub(crate) mod projects;
 mod registry;

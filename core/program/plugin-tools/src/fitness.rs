@@ -42,9 +42,9 @@ const FAULTS: [Fault; 5] = [
     },
     Fault {
         name: "a second instance on the same data",
-        remedy: "the storage must allow one",
+        remedy: "the provider must allow one",
         needs_service: false,
-        cases: &[("S05", Use::Cluster)],
+        cases: &[("S05", Use::Cluster), ("H20", Use::Cluster)],
     },
     Fault {
         name: "faults of the network",
@@ -74,12 +74,11 @@ const FAULTS: [Fault; 5] = [
 ];
 
 /// Cases that no use depends on, because `plugin test` cannot always cause their faults.
-const OPTIONAL: [(&[&str], &str); 5] = [
+const OPTIONAL: [(&[&str], &str); 4] = [
     (&["D04", "H11"], "an orderly restart of the service; add -stop-command and -start-command"),
     (&["F06"], "a wrong password; add -password-setting"),
     (&["F07"], "a certificate with a wrong name"),
     (&["Y06", "H12"], "changes of the clock"),
-    (&["K06", "K08"], "a rotated or disabled key, and blobs of earlier releases"),
 ];
 
 /// Returns the conclusion from a report.

@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout};
 use super::{Context, Suite, op, renew};
 use crate::{
     Proxy,
-    case::{Verdict, ensure, fail, skip, suite_error},
+    case::{NO_NETWORK, Verdict, ensure, fail, skip, suite_error},
     environment::Outage,
     recovery::until_stable,
 };
@@ -54,7 +54,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
 /// Opens the HA lock through a proxy.
 pub(super) async fn proxied(cx: &Context<'_>) -> Verdict<(Proxy, Arc<dyn HaLock>)> {
     let Some(network) = cx.factory.network() else {
-        return skip("the lock has no network service");
+        return skip(NO_NETWORK);
     };
     let proxy = Proxy::start(&network.upstream()).await.map_err(suite_error)?;
     let lock = cx.recorder.lock(network.open_at(&proxy.address()).await?);

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{Context, Suite, ensure_decrypts, op};
 use crate::{
     Direction, Proxy,
-    case::{Verdict, ensure, equal, fail, skip, suite_error},
+    case::{NO_NETWORK, Verdict, ensure, equal, fail, skip, suite_error},
     environment::Outage,
 };
 
@@ -36,7 +36,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
 /// Opens the seal through a proxy.
 async fn proxied(cx: &Context<'_>) -> Verdict<(Proxy, Arc<dyn Seal>)> {
     let Some(network) = cx.factory.network() else {
-        return skip("the seal has no network service");
+        return skip(NO_NETWORK);
     };
     let proxy = Proxy::start(&network.upstream()).await.map_err(suite_error)?;
     let seal = cx.recorder.seal(network.open_at(&proxy.address()).await?);

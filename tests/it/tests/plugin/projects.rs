@@ -115,15 +115,20 @@ impl Projects {
     /// Builds the C template of a storage plugin with these text replacements. Returns the path of
     /// the library.
     pub(super) fn modified_storage(&self, changes: &[(&str, &str)]) -> String {
-        self.build("storage", Lang::C);
-        let source = self.path("c-storage/src/storage.c");
+        self.modified("storage", "storage.c", changes)
+    }
+
+    /// Builds the C template of a kind of plugin with these text replacements in one of its files.
+    pub(super) fn modified(&self, kind: &str, file: &str, changes: &[(&str, &str)]) -> String {
+        let name = self.build(kind, Lang::C).name;
+        let source = self.path(&format!("{name}/src/{file}"));
         let mut text = fs::read_to_string(&source).unwrap();
         for (from, to) in changes {
             assert!(text.contains(from), "the template has no {from:?} any more");
             text = text.replacen(from, to, 1);
         }
         fs::write(&source, text).unwrap();
-        self.rebuild("c-storage")
+        self.rebuild(&name)
     }
 
     /// Builds a project that a test has changed. Returns the path of the built file.
