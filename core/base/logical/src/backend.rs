@@ -227,10 +227,27 @@ pub struct LoginRenewal<'a> {
     pub policies: &'a [String],
     /// Groups of the user at the login or the last renewal.
     pub groups: &'a [crate::Alias],
+    /// The token, and the TTL that its client asks for.
+    pub token: TokenFacts<'a>,
     /// The client that asks for the renewal.
     pub peer: &'a Peer,
     /// Time of the renewal.
     pub now: Timestamp,
     /// Results of slow work in earlier attempts of the request.
     pub memo: &'a Memo,
+}
+
+/// A token that is being renewed, as its auth method sees it.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct TokenFacts<'a> {
+    /// Accessor of the token.
+    pub accessor: &'a str,
+    /// Display name, which begins with the path of the mount.
+    pub display_name: &'a str,
+    /// ID of the token's entity, or empty.
+    pub entity_id: &'a str,
+    /// Remaining uses; zero if unlimited.
+    pub num_uses: i64,
+    /// TTL that the client asks for; zero for the default.
+    pub increment: Duration,
 }

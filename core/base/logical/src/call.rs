@@ -40,6 +40,8 @@ pub struct WriteTarget<'a> {
     pub path: &'a str,
     /// The parameters of the request.
     pub data: &'a Data,
+    /// The whole request, if a client has sent it.
+    pub request: Option<&'a Request>,
     /// The holder of the request's token.
     pub caller: Option<&'a Caller>,
     /// The backend's part of the storage, for reads only.

@@ -1,6 +1,6 @@
 //! Errors of requests, with a code that determines the HTTP status.
 
-use std::{any::Any, borrow::Cow};
+use std::{any::Any, borrow::Cow, collections::BTreeMap, fmt};
 
 use serde::{Deserialize, Serialize};
 
@@ -68,6 +68,25 @@ struct Damaged {
     cause: Box<dyn std::error::Error + Send + Sync>,
 }
 
+/// The parts of an error response that an external plugin chooses.
+#[derive(thiserror::Error)]
+#[error("a plugin has responded with status {status}")]
+pub struct ErrorDetails {
+    /// HTTP status that replaces the status of the error's code.
+    pub status: u16,
+    /// Additional HTTP headers, in the form of [`Response::headers`](crate::Response::headers).
+    pub headers: BTreeMap<String, String>,
+    /// The member `data` of the response body.
+    pub data: Option<serde_json::Value>,
+}
+
+/// Leaves out the headers and the data, which may be secrets.
+impl fmt::Debug for ErrorDetails {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
 impl Error {
     /// Creates an error with this text for the client.
     pub fn new(code: Code, public: impl Into<Cow<'static, str>>) -> Self {
@@ -81,7 +100,7 @@ impl Error {
 
     /// Creates an error whose text is a list with one item, a format that Vault clients expect for
     /// some errors.
-    pub fn listed(code: Code, what: impl std::fmt::Display) -> Self {
+    pub fn listed(code: Code, what: impl fmt::Display) -> Self {
         Self::new(code, format!("1 error occurred:\n\t* {what}\n\n"))
     }
 
@@ -124,6 +143,17 @@ impl Error {
                       \"strongroom operator verify\"";
         let source = Some(Damaged { key: key.to_owned(), cause: cause.into() }.into());
         Self { code: Code::Internal, public: public.into(), source }
+    }
+
+    /// Attaches details for the client. They replace the cause, so that all other errors stay small.
+    #[must_use]
+    pub fn with_details(self, details: ErrorDetails) -> Self {
+        Self { source: Some(Box::new(details)), ..self }
+    }
+
+    /// Returns the details for the client. An error that wraps this error has none.
+    pub fn details_mut(&mut self) -> Option<&mut ErrorDetails> {
+        self.source.as_mut()?.downcast_mut::<ErrorDetails>()
     }
 
     /// Returns the storage key of the damaged entry that has caused this error, if there is one.

@@ -139,6 +139,11 @@ pub trait PluginHost: ProcessHost {
     /// Describes the mount and the server.
     fn facts(&self) -> Result<HostFacts>;
 
+    /// Returns the path of the mount's namespace, such as `team/`; empty for the root namespace.
+    fn namespace_path(&self) -> String {
+        String::new()
+    }
+
     /// Returns the value of a key of the mount.
     async fn get(&self, key: &str) -> Result<Option<Bytes>>;
 

@@ -50,7 +50,7 @@ pub use policy::{PathAuth, Spellings, Twin};
 
 pub use crate::{
     auth::{Alias, Auth, LockoutRules, Login, LoginTerms, MfaUser, TokenType},
-    backend::{Backend, BackgroundCall, LeaseCall, LoginAttempt, LoginRenewal},
+    backend::{Backend, BackgroundCall, LeaseCall, LoginAttempt, LoginRenewal, TokenFacts},
     call::{Call, Caller, MountInfo, TemplateValues, WriteTarget},
     clock::{AHEAD_MAX, Clock, is_ahead},
     confirmation::{CAN_CONFIRM_HEADER, PREVIEW_HEADER},
@@ -63,7 +63,7 @@ pub use crate::{
     description::{BackendDescription, EndpointDescription, OperationDescription},
     endpoint::{BinaryBody, EndpointInfo, TextParser, Writes},
     envelope::Envelope,
-    error::{Code, Error, Result},
+    error::{Code, Error, ErrorDetails, Result},
     external::{
         AliasFacts, EntityFacts, HostFacts, NamedFacts, PluginBackend, PluginHost, PluginId,
         PluginMount, PluginState, ProcessHost, Programs,
@@ -80,7 +80,9 @@ pub use crate::{
     pattern::Pattern,
     prefix_view::{LOCAL, PrefixView},
     program::{Program, ProgramKind},
-    request::{Peer, Request, Upload, Wrap, WrapFormat},
-    response::{LeaseTerms, NodeAction, Outcome, Raw, Refusal, Response, WrapInfo},
+    request::{POLICY_OVERRIDE_HEADER, Peer, Request, TlsSession, Upload, Wrap, WrapFormat},
+    response::{
+        HEADER_SEPARATOR, LeaseTerms, NodeAction, Outcome, Raw, Refusal, Response, WrapInfo,
+    },
     view::{INTENTS, PASSWORD_POLICIES, PeekView, View, WRITES_MAX},
 };

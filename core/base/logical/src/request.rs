@@ -8,6 +8,9 @@ use plugin_api::Secret;
 
 use crate::{Data, Namespace, Operation, Result};
 
+/// Header that external plugins get as a flag of their request.
+pub const POLICY_OVERRIDE_HEADER: &str = "x-vault-policy-override";
+
 /// A client request.
 #[derive(Clone, Debug)]
 pub struct Request {
@@ -61,6 +64,23 @@ pub struct Peer {
     /// Certificates that the client has presented, in DER, its own first. The client has proved that
     /// it holds the key of the first one. The chain may be unverified.
     pub certificates: Arc<[Bytes]>,
+    /// The TLS session; `None` without TLS, and for a request that another node has forwarded.
+    pub tls: Option<Arc<TlsSession>>,
+}
+
+/// The negotiated parameters of a TLS connection.
+#[derive(Clone, Debug, Default)]
+pub struct TlsSession {
+    /// Protocol version, such as `0x0304` for TLS 1.3.
+    pub version: u16,
+    /// IANA number of the cipher suite.
+    pub cipher_suite: u16,
+    /// Application protocol (ALPN), or empty.
+    pub protocol: String,
+    /// Host name that the client has asked for (SNI), or empty.
+    pub server_name: String,
+    /// Whether the client has resumed an earlier session.
+    pub is_resumed: bool,
 }
 
 impl Default for Peer {
@@ -69,6 +89,7 @@ impl Default for Peer {
             address: SocketAddr::from(([0, 0, 0, 0], 0)),
             certificate_serial: None,
             certificates: Arc::default(),
+            tls: None,
         }
     }
 }

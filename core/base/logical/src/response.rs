@@ -8,7 +8,10 @@ use plugin_api::Secret;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, value::RawValue};
 
-use crate::{Auth, Code, Data, Error, Login, Result};
+use crate::{Auth, Code, Data, Error, Login, Result, Wrap};
+
+/// Separates the values of a header that is sent several times. No valid value contains it.
+pub const HEADER_SEPARATOR: &str = "\0";
 
 /// The response of a request handler. An empty response means success for a write, and "not found"
 /// for a read.
@@ -45,6 +48,8 @@ pub struct Response {
     pub refusal: Option<Box<Refusal>>,
     /// The wrapping token, if the response is wrapped.
     pub wrap_info: Option<Box<WrapInfo>>,
+    /// Wrapping that the backend demands, even if the client has not asked for it.
+    pub forced_wrap: Option<Box<Wrap>>,
     /// Accessor of the credential in `data`, which a wrapped response shows as `wrapped_accessor`.
     pub data_accessor: Option<Box<str>>,
     /// Warnings that the response returns to the client.
@@ -58,7 +63,7 @@ pub struct Response {
     /// before it sends the response. If the first attempt fails, the client gets an error with the
     /// code `Unconfirmed`, and the node tries again later.
     pub awaited_intent: Option<String>,
-    /// Additional HTTP headers of the response.
+    /// Additional HTTP headers of the response. [`HEADER_SEPARATOR`] separates several values.
     pub headers: BTreeMap<String, String>,
     /// Names of `data` members, at any depth, that are not secret. Audit entries contain their
     /// values in plain text.
@@ -186,7 +191,8 @@ impl Response {
 
     /// Reports whether the response has no content.
     pub fn is_empty(&self) -> bool {
-        self.data.is_none()
+        self.outcome != Outcome::Found
+            && self.data.is_none()
             && self.encoded_data.is_none()
             && self.auth.is_none()
             && self.mfa_requirement.is_none()
@@ -204,6 +210,8 @@ pub enum Outcome {
     /// The request has been carried out completely.
     #[default]
     Done,
+    /// Like `Done`, but the response has a body even without data, or without the keys of a list.
+    Found,
     /// The request is accepted and will be completed later.
     Accepted,
     /// The object does not exist, but the response has content, such as metadata of a deleted
@@ -225,6 +233,8 @@ pub struct LeaseTerms {
     /// Data that the engine gets back at renewal and revocation. `None` means that the response
     /// shows a TTL but gets no lease.
     pub internal: Option<Data>,
+    /// The data, warnings and forced wrapping with which an external plugin responds to a renewal.
+    pub response: Option<Box<Response>>,
 }
 
 /// A wrapping token, which replaces the wrapped response.

@@ -175,7 +175,12 @@ struct LeaseSettings {
 /// Returns the terms of the lease of an IAM user.
 pub(crate) async fn lease_terms(view: &dyn View) -> Result<LeaseTerms> {
     let Lifetimes { ttl, max_ttl } = LEASE.get(view).await?.unwrap_or_default();
-    Ok(LeaseTerms { ttl: ttl.into(), max_ttl: max_ttl.into(), renewable: true, internal: None })
+    Ok(LeaseTerms {
+        ttl: ttl.into(),
+        max_ttl: max_ttl.into(),
+        renewable: true,
+        ..LeaseTerms::default()
+    })
 }
 
 pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {

@@ -52,7 +52,7 @@ impl Target<'_> {
         let Part { backend, mount, namespace, run, .. } = self.part;
         let backend = backend.as_ref().ok_or_else(|| Error::fatal("this part has no backend"))?;
         let view = self.view;
-        let target = WriteTarget { path, data: &data, caller: None, view };
+        let target = WriteTarget { path, data: &data, request: None, caller: None, view };
         if operation == Operation::Update && backend.exists(target).await? == Some(false) {
             operation = Operation::Create;
         }

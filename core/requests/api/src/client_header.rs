@@ -36,7 +36,7 @@ pub(crate) fn take(headers: &mut HeaderMap) -> Option<Peer> {
     let value = headers.remove(&CLIENT)?;
     let (address, serial) = value.to_str().ok()?.split_once(' ')?;
     let certificate_serial = (serial != "-").then(|| serial.to_owned());
-    Some(Peer { address: address.parse().ok()?, certificate_serial, certificates })
+    Some(Peer { address: address.parse().ok()?, certificate_serial, certificates, tls: None })
 }
 
 /// Sets the ID that a forwarded request has on the standby, so that both audit logs use it.
@@ -66,7 +66,7 @@ mod tests {
             ("[2001:db8::1]:1", Some("0a:bc".to_owned()), chain),
         ] {
             let (address, certificates) = (address.parse().unwrap(), chain.into());
-            let client = Peer { address, certificate_serial, certificates };
+            let client = Peer { address, certificate_serial, certificates, tls: None };
             let mut headers = HeaderMap::new();
             headers.append(CLIENT, HeaderValue::from_static("10.0.0.1:1 00"));
             headers.append(CLIENT, HeaderValue::from_static("10.0.0.2:1 00"));

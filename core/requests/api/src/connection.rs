@@ -90,13 +90,24 @@ pub(crate) async fn serve(
             let (_, session) = stream.get_ref();
             let chain = session.peer_certificates().unwrap_or_default();
             let certificate_serial = loaded.verified_serial(chain);
-            let peer = Peer { certificate_serial, certificates: bounded_chain(chain), ..peer };
+            let tls = Some(Arc::new(negotiated(session)));
+            let peer = Peer { certificate_serial, certificates: bounded_chain(chain), tls, ..peer };
             if session.alpn_protocol() == Some(b"h2") {
                 http2(stream, peer, activity, router, stop).await;
             } else {
                 http1(stream, peer, activity, router, stop).await;
             }
         }
+    }
+}
+
+fn negotiated(session: &rustls::ServerConnection) -> logical::TlsSession {
+    logical::TlsSession {
+        version: session.protocol_version().map_or(0, u16::from),
+        cipher_suite: session.negotiated_cipher_suite().map_or(0, |it| u16::from(it.suite())),
+        protocol: String::from_utf8_lossy(session.alpn_protocol().unwrap_or_default()).into_owned(),
+        server_name: session.server_name().unwrap_or_default().to_owned(),
+        is_resumed: session.handshake_kind() == Some(rustls::HandshakeKind::Resumed),
     }
 }
 

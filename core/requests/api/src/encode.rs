@@ -2,7 +2,7 @@
 //!
 //! Each value is serialized directly into one buffer, which becomes the body without a copy.
 
-use http::{HeaderName, HeaderValue, StatusCode};
+use http::{HeaderValue, StatusCode};
 use logical::{Data, Envelope, Operation, Outcome, Raw, Request, Response, budget};
 
 use crate::{
@@ -55,19 +55,13 @@ fn encode(mut response: Response, info: &RequestInfo) -> HttpResponse {
         (None, None) if response.is_empty() => HttpResponse::no_content(),
         (None, None) => HttpResponse::json(status(response.outcome), envelope(&response, info)),
     };
-    for (name, value) in headers {
-        // A header that is invalid in HTTP is a bug of the engine. The header is left out, so that
-        // the client still gets the response.
-        if let (Ok(name), Ok(value)) = (name.parse::<HeaderName>(), value.parse::<HeaderValue>()) {
-            encoded.headers.push((name, value));
-        }
-    }
+    encoded.add_headers(&headers);
     encoded
 }
 
 fn status(outcome: Outcome) -> StatusCode {
     match outcome {
-        Outcome::Done => StatusCode::OK,
+        Outcome::Done | Outcome::Found => StatusCode::OK,
         Outcome::Accepted => StatusCode::ACCEPTED,
         Outcome::NotFound => StatusCode::NOT_FOUND,
         Outcome::FailedItems(code) => StatusCode::from_u16(code).unwrap_or(StatusCode::BAD_REQUEST),
@@ -77,7 +71,7 @@ fn status(outcome: Outcome) -> StatusCode {
 /// Reports whether the requested object does not exist and the response contains nothing else, such
 /// as a warning.
 fn is_missing(response: &Response, operation: Operation) -> bool {
-    if response.outcome == Outcome::NotFound {
+    if matches!(response.outcome, Outcome::Found | Outcome::NotFound) {
         return response.is_empty();
     }
     match operation {
@@ -118,7 +112,7 @@ fn envelope(response: &Response, info: &RequestInfo) -> Vec<u8> {
     write(&mut out, &Envelope { request_id, response });
     // Recorded responses of OpenBao end without a newline if they are unwrapped or have a status
     // other than 200.
-    if response.outcome == Outcome::Done && !response.unwrapped {
+    if matches!(response.outcome, Outcome::Done | Outcome::Found) && !response.unwrapped {
         out.push(b'\n');
     }
     out

@@ -1,6 +1,6 @@
 //! Logs the internal causes of errors, which clients do not see.
 
-use logical::{Code, Error};
+use logical::{Code, Error, ErrorDetails};
 
 use crate::status::status;
 
@@ -15,7 +15,10 @@ pub(crate) fn logged(error: Error) -> Error {
 /// although its status is 409.
 pub(crate) fn log(error: &Error, request_id: &str) {
     let Some(source) = &error.source else { return };
-    if status(error.code).is_client_error() && error.code != Code::Unconfirmed {
+    // The error of a plugin is no failure of this server, and any client of a login can cause one.
+    if source.is::<ErrorDetails>()
+        || (status(error.code).is_client_error() && error.code != Code::Unconfirmed)
+    {
         tracing::debug!(request_id, code = ?error.code, error = %source, "request rejected");
     } else {
         tracing::error!(

@@ -1,6 +1,7 @@
 //! HTTP responses before they are sent: status, body and specific headers.
 
 use std::{
+    collections::BTreeMap,
     io,
     pin::Pin,
     task::{Context, Poll},
@@ -9,15 +10,15 @@ use std::{
 use bytes::Bytes;
 use http::{
     HeaderName, HeaderValue, Response, StatusCode, Version,
-    header::{CONNECTION, CONTENT_TYPE, LOCATION, RETRY_AFTER},
+    header::{CACHE_CONTROL, CONNECTION, CONTENT_TYPE, LOCATION, RETRY_AFTER},
 };
 use http_body_util::{Full, combinators::UnsyncBoxBody};
 use hyper::body::{Body, Frame, SizeHint};
-use logical::{Code, Error};
+use logical::{Code, Error, HEADER_SEPARATOR};
 
 use crate::{
     headers::DefaultHeaders,
-    json_writer::errors,
+    json_writer::{errors, line},
     status::{is_retryable, status},
 };
 
@@ -41,7 +42,7 @@ pub(crate) struct HttpResponse {
     /// API or came through the cluster port.
     pub(crate) omit_default_headers: bool,
     /// Whether this is a file of the web UI, whose `headers` replace default headers of the same
-    /// name. Other responses send both.
+    /// name. Other responses send both, except for `Cache-Control`.
     pub(crate) is_ui_file: bool,
 }
 
@@ -99,6 +100,17 @@ impl HttpResponse {
         Self { content_type, omit_default_headers: true, ..Self::text(status, text) }
     }
 
+    /// Adds the headers of a backend. An invalid header is a bug of the backend. It is left out, so
+    /// that the client still gets the response.
+    pub(crate) fn add_headers(&mut self, headers: &BTreeMap<String, String>) {
+        for (name, values) in headers {
+            let Ok(name) = name.parse::<HeaderName>() else { continue };
+            let valid =
+                values.split(HEADER_SEPARATOR).filter_map(|it| it.parse::<HeaderValue>().ok());
+            self.headers.extend(valid.map(|value| (name.clone(), value)));
+        }
+    }
+
     /// Closes the connection after this response.
     #[must_use]
     pub(crate) fn closing(mut self) -> Self {
@@ -124,7 +136,7 @@ impl HttpResponse {
         if let Some(content_type) = self.content_type {
             headers.insert(CONTENT_TYPE, content_type);
         }
-        for (name, _) in self.headers.iter().filter(|_| self.is_ui_file) {
+        for (name, _) in self.headers.iter().filter(|it| self.is_ui_file || it.0 == CACHE_CONTROL) {
             headers.remove(name);
         }
         for (name, value) in self.headers {
@@ -139,12 +151,20 @@ impl HttpResponse {
 }
 
 impl From<Error> for HttpResponse {
-    fn from(error: Error) -> Self {
+    fn from(mut error: Error) -> Self {
         let mut response = Self::json(status(error.code), errors(&error.public));
         if is_retryable(error.code) {
             response.headers.push((RETRY_AFTER, HeaderValue::from_static("1")));
         }
         response.close = error.code == Code::TooLarge;
+        let text = std::mem::take(&mut error.public);
+        if let Some(details) = error.details_mut() {
+            response.status = StatusCode::from_u16(details.status).unwrap_or(response.status);
+            response.add_headers(&details.headers);
+            if let Some(data) = &details.data {
+                response.body = line(&serde_json::json!({"errors": [text], "data": data}));
+            }
+        }
         response
     }
 }

@@ -3,7 +3,7 @@
 use http::StatusCode;
 use logical::Code;
 
-/// Returns the HTTP status for an error code. No other function decides this.
+/// Returns the HTTP status for an error code. Only an external plugin can choose another one.
 pub(crate) const fn status(code: Code) -> StatusCode {
     match code {
         Code::InvalidRequest => StatusCode::BAD_REQUEST,

@@ -269,7 +269,12 @@ async fn renew(sys: &Services, cx: Context<'_>, input: Renewal) -> Result<Reply>
     Ok(Reply::new(&Nothing {})?.edit(|response| {
         response.lease = Some(terms);
         id.clone_into(&mut response.lease_id);
-        response.warnings = renewed.warnings;
+        if let Some(added) = renewed.response {
+            response.data = added.data.or(response.data.take());
+            response.warnings = added.warnings;
+            response.forced_wrap = added.forced_wrap;
+        }
+        response.warnings.extend(renewed.warnings);
     }))
 }
 

@@ -20,6 +20,8 @@ pub struct TokenRenewal<'a> {
     pub policies: &'a [String],
     /// Groups of the user at the login or the last renewal.
     pub groups: &'a [logical::Alias],
+    /// The token, and the TTL that its client asks for.
+    pub token: logical::TokenFacts<'a>,
     /// The client that asks for the renewal.
     pub peer: &'a Peer,
     /// Time of the renewal.

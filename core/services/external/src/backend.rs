@@ -1,5 +1,6 @@
 //! The [`Backend`] of a mount that an external plugin serves.
 
+mod failures;
 mod requests;
 pub(crate) mod responses;
 mod running;
@@ -15,6 +16,7 @@ use logical::{
 use serde_json::Value;
 
 use self::{
+    failures::{UNSUPPORTED_OPERATION, USER_ERROR},
     responses::{StoredLogin, StoredSecret},
     running::Running,
 };
@@ -23,10 +25,6 @@ use crate::{
     messages::{self, Answer, Existence, duration},
     programs::Shared,
 };
-
-/// Kinds of a [`Failure`](messages::Failure).
-const USER_ERROR: u32 = 1;
-const UNSUPPORTED_OPERATION: u32 = 5;
 
 const HANDLE_REQUEST: &str = "pb.Backend/HandleRequest";
 
@@ -46,26 +44,32 @@ impl ExternalBackend {
         Self { running: Running::new(shared, mount, host) }
     }
 
+    /// Returns the message for a request. Plugins expect the namespace in the path of their mount.
+    fn message(&self, mut request: messages::Request) -> messages::Call {
+        request.mount_point.insert_str(0, &self.running.host.namespace_path());
+        messages::Call { request: Some(request) }
+    }
+
+    async fn send(&self, instance: &Instance, request: messages::Request) -> Result<Answer> {
+        instance.call(HANDLE_REQUEST, &self.message(request)).await
+    }
+
     /// Sends a request that no client waits for as its own, so that it may be repeated.
     async fn ask(&self, request: messages::Request) -> Result<messages::Response> {
         let instance = self.running.instance().await?;
-        let answer = send(&instance, request).await.map_err(repeatable)?;
-        Ok(responses::check(answer, false)?.unwrap_or_default())
+        let answer = self.send(&instance, request).await.map_err(repeatable)?;
+        Ok(failures::check(answer, false)?.unwrap_or_default())
     }
 
     /// Lets the plugin do its periodic work, and undo the work in its write-ahead log.
     async fn roll_back(&self, mount: &MountInfo, data: &Data) -> Result<()> {
         let request = requests::new("rollback", mount, "", data)?;
-        let answer = send(&*self.running.instance().await?, request).await?;
+        let answer = self.send(&*self.running.instance().await?, request).await?;
         match answer.error.as_ref().is_some_and(|it| it.kind == UNSUPPORTED_OPERATION) {
             true => Ok(()),
-            false => responses::check(answer, true).map(drop),
+            false => failures::check(answer, true).map(drop),
         }
     }
-}
-
-async fn send(instance: &Instance, request: messages::Request) -> Result<Answer> {
-    instance.call(HANDLE_REQUEST, &messages::Call { request: Some(request) }).await
 }
 
 fn repeatable(error: Error) -> Error {
@@ -90,13 +94,17 @@ impl Backend for ExternalBackend {
 
     async fn exists(&self, target: WriteTarget<'_>) -> Result<Option<bool>> {
         let (instance, mount) = (self.running.instance().await?, self.running.host.facts()?.mount);
-        let request = requests::new("create", &mount, target.path, target.data)?;
-        let call = messages::Call { request: Some(requests::of_caller(request, target.caller)) };
+        let mut request = requests::new("update", &mount, target.path, target.data)?;
+        if let Some(sent) = target.request {
+            let is_open = instance.paths.auth(target.path) == PathAuth::None;
+            request = requests::of_client(request, sent, &mount, target.caller, is_open);
+        }
+        let call = self.message(request);
         let answer = instance.call("pb.Backend/HandleExistenceCheck", &call).await;
         let unanswered =
             |error| Error::unavailable("the plugin does not answer; retry the request", error);
         let Existence { is_checked, exists, error } = answer.map_err(unanswered)?;
-        match error.map(|failure| responses::failure(&failure, failure.kind == USER_ERROR, true)) {
+        match error.map(|failure| failures::convert(&failure, failure.kind == USER_ERROR, true)) {
             // The request itself gets this error, after it is authorized.
             Some(Error { code: Code::UnsupportedPath, .. }) => Ok(None),
             Some(error) => Err(error),
@@ -122,7 +130,15 @@ impl Backend for ExternalBackend {
     async fn handle(&self, call: Call<'_>) -> Result<Response> {
         let instance = self.running.instance().await?;
         let is_open = instance.paths.auth(call.path) == PathAuth::None;
-        let message = messages::Call { request: Some(requests::of_client(&call, is_open)?) };
+        let request =
+            requests::new(call.operation.name(), call.mount, call.path, &call.request.data)?;
+        let message = self.message(requests::of_client(
+            request,
+            call.request,
+            call.mount,
+            call.caller,
+            is_open,
+        ));
         let memo = call.memo;
         let on_timeout = |late: Late<Answer>| {
             let secret = async move { responses::secret(&late.await?) };
@@ -131,11 +147,12 @@ impl Backend for ExternalBackend {
         let answer = instance.link.ask_for_secret(HANDLE_REQUEST, message, on_timeout).await;
         let answer = answer.map_err(|it| it.into_error(&instance.link.launch.program.name))?;
         let secret = responses::secret(&answer);
-        let result = responses::check(answer, is_open).and_then(|response| match response {
-            Some(response) => responses::for_client(response, &call, is_open)
-                .map_err(|cause| crate::link::unusable(&call.mount.kind, &cause)),
-            None => Ok(Response::none()),
-        });
+        let result =
+            failures::check_for_client(answer, is_open).and_then(|response| match response {
+                Some(response) => responses::for_client(response, &call, is_open)
+                    .map_err(|cause| crate::link::unusable(&call.mount.kind, &cause)),
+                None => Ok(Response::none()),
+            });
         if let Err(error) = &result {
             instance.link.process.log().note_denial(&error.to_string());
         }
@@ -148,6 +165,10 @@ impl Backend for ExternalBackend {
     async fn renew(&self, call: LeaseCall<'_>, increment: Duration) -> Result<LeaseTerms> {
         let mut stored = StoredSecret::read(call.internal)?;
         let response = self.ask(requests::of_lease("renew", &call, &stored, increment)?).await?;
+        let added = responses::content(&response).map_err(Error::internal)?;
+        if let Some(data) = &added.data {
+            stored.data.clone_from(data);
+        }
         let secret = response.secret.ok_or_else(|| Error::invalid("lease is not renewable"))?;
         stored.internal = responses::object(&secret.internal_data).map_err(Error::internal)?;
         let lease = secret.lease.unwrap_or_default();
@@ -156,7 +177,8 @@ impl Backend for ExternalBackend {
         // A plugin that returns the TTL which it was sent repeats the last increment.
         stored.ttl = ttl.as_secs();
         let max_ttl = duration(lease.max_ttl);
-        Ok(LeaseTerms { ttl, max_ttl, renewable: lease.renewable, internal: Some(stored.into()) })
+        let (internal, response) = (Some(stored.into()), Some(Box::new(added)));
+        Ok(LeaseTerms { ttl, max_ttl, renewable: lease.renewable, internal, response })
     }
 
     async fn renew_login(&self, call: LoginRenewal<'_>) -> Result<LoginTerms> {

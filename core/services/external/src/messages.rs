@@ -94,6 +94,8 @@ pub(crate) struct WrapInfo {
     pub(crate) accessor: String,
     #[prost(message, optional, tag = "4")]
     pub(crate) creation_time: Option<Time>,
+    #[prost(string, tag = "7")]
+    pub(crate) format: String,
     #[prost(string, tag = "8")]
     pub(crate) creation_path: String,
 }
@@ -212,13 +214,23 @@ pub(crate) struct Request {
     #[prost(string, tag = "14")]
     pub(crate) mount_accessor: String,
     #[prost(message, optional, tag = "15")]
-    pub(crate) wrap_info: Option<Number>,
+    pub(crate) wrap_info: Option<RequestedWrap>,
     #[prost(string, tag = "17")]
     pub(crate) entity_id: String,
+    #[prost(bool, tag = "18")]
+    pub(crate) policy_override: bool,
     #[prost(bool, tag = "19")]
     pub(crate) unauthenticated: bool,
     #[prost(message, optional, tag = "20")]
     pub(crate) connection: Option<Connection>,
+}
+
+#[derive(Clone, Message)]
+pub(crate) struct RequestedWrap {
+    #[prost(int64, tag = "1")]
+    pub(crate) ttl: i64,
+    #[prost(string, tag = "2")]
+    pub(crate) format: String,
 }
 
 #[derive(Clone, Message)]
@@ -275,10 +287,14 @@ pub(crate) struct Auth {
     pub(crate) policies: Vec<String>,
     #[prost(btree_map = "string, string", tag = "5")]
     pub(crate) metadata: Texts,
+    #[prost(string, tag = "7")]
+    pub(crate) accessor: String,
     #[prost(int64, tag = "8")]
     pub(crate) period: i64,
     #[prost(int64, tag = "9")]
     pub(crate) num_uses: i64,
+    #[prost(string, tag = "10")]
+    pub(crate) entity_id: String,
     #[prost(message, optional, tag = "11")]
     pub(crate) alias: Option<Alias>,
     #[prost(message, repeated, tag = "12")]
@@ -307,10 +323,22 @@ pub(crate) struct Connection {
 
 #[derive(Clone, Message)]
 pub(crate) struct TlsState {
+    #[prost(uint32, tag = "1")]
+    pub(crate) version: u32,
     #[prost(bool, tag = "2")]
     pub(crate) handshake_complete: bool,
+    #[prost(bool, tag = "3")]
+    pub(crate) did_resume: bool,
+    #[prost(uint32, tag = "4")]
+    pub(crate) cipher_suite: u32,
+    #[prost(string, tag = "5")]
+    pub(crate) negotiated_protocol: String,
+    #[prost(string, tag = "7")]
+    pub(crate) server_name: String,
     #[prost(message, optional, tag = "8")]
     pub(crate) peer_certificates: Option<Chain>,
+    #[prost(message, repeated, tag = "9")]
+    pub(crate) verified_chains: Vec<Chain>,
 }
 
 #[derive(Clone, Message)]

@@ -242,6 +242,7 @@ async fn wrap(host: &dyn PluginHost, call: Wrapping) -> Result<WrapInfo> {
         token: info.token.expose().clone(),
         accessor: info.accessor,
         creation_time: Some(info.creation_time.into()),
+        format: String::new(),
         creation_path: info.creation_path,
     })
 }

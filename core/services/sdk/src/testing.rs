@@ -86,7 +86,7 @@ impl Kit {
         let (path, caller) = (request.path.as_str(), self.caller.clone());
         let attempt = async |view: &dyn View| {
             let (mut operation, caller) = (request.operation, caller.as_ref());
-            let target = WriteTarget { path, data: &request.data, caller, view };
+            let target = WriteTarget { path, data: &request.data, request: None, caller, view };
             if operation == Operation::Update && backend.exists(target).await? == Some(false) {
                 operation = Operation::Create;
             }
@@ -115,8 +115,18 @@ impl Kit {
         let attempt = async |view: &dyn View| {
             let (internal, policies) = (&login.internal, login.policies.as_slice());
             let (mount, peer, memo, groups) = (&mount, &peer, &memo, &login.groups);
-            let call =
-                LoginRenewal { path, internal, mount, view, policies, groups, peer, now, memo };
+            let call = LoginRenewal {
+                path,
+                internal,
+                mount,
+                view,
+                policies,
+                groups,
+                token: logical::TokenFacts::default(),
+                peer,
+                now,
+                memo,
+            };
             backend.renew_login(call).await
         };
         self.twice(Some(Writes::Local), attempt).await
@@ -179,7 +189,7 @@ impl Kit {
     async fn allowed_writes(&self, request: &Request) -> Result<Writes> {
         let endpoint = self.backend.endpoint(&request.path, request.operation);
         let (path, data, caller) = (request.path.as_str(), &request.data, self.caller.as_ref());
-        let target = WriteTarget { path, data, caller, view: &self.storage };
+        let target = WriteTarget { path, data, request: None, caller, view: &self.storage };
         let creates = endpoint.creates_shared && self.backend.exists(target).await? == Some(false);
         Ok(endpoint.writes_of(if creates { Operation::Create } else { request.operation }))
     }

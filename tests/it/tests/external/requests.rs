@@ -134,7 +134,7 @@ async fn mounts_share_a_process_only_within_a_namespace_and_never_their_data() {
     for path in ["other/keys/a", "a/probe/keys/a"] {
         assert_eq!(get(&root, path).await.status, 404);
     }
-    assert_error(&get(&root, "probe/answer/escape").await, 500, "relative paths not supported");
+    assert_error(&get(&root, "probe/answer/escape").await, 400, "relative paths not supported");
 
     assert_eq!(get(&admin, "a/probe/creds").await.status, 200);
     root.delete("sys/namespaces/a").await.unwrap();

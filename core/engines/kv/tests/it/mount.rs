@@ -85,7 +85,7 @@ fn to_reply(result: Result<Response>, operation: Operation) -> Reply {
         return Reply { status: 204, body: None };
     }
     let status = match response.outcome {
-        Outcome::Done => 200,
+        Outcome::Done | Outcome::Found => 200,
         Outcome::Accepted => 202,
         Outcome::NotFound => 404,
         Outcome::FailedItems(status) => status,

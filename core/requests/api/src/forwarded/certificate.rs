@@ -28,7 +28,7 @@ pub(crate) fn apply(
     if rules.allows_direct_clients && !is_proxy {
         return Ok(());
     }
-    *peer = Peer { address: peer.address, ..Peer::default() };
+    *peer = Peer { address: peer.address, tls: peer.tls.take(), ..Peer::default() };
     let mut values = headers.get_all(name).iter();
     let Some(value) = values.next().filter(|_| is_trusted && is_forwarded) else { return Ok(()) };
     if values.next().is_some() {

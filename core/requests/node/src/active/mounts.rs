@@ -122,11 +122,12 @@ impl MountLookup for NodeMounts {
     }
 
     async fn renew_login(&self, view: &dyn View, renewal: TokenRenewal<'_>) -> Result<LoginTerms> {
-        let TokenRenewal { path, internal, policies, groups, peer, now, memo } = renewal;
+        let TokenRenewal { path, internal, policies, groups, token, peer, now, memo } = renewal;
         let gone = || Error::invalid("the auth method of this token was disabled");
         let (method, path) = self.find(path).ok_or_else(gone)?;
         let (mount, view) = (&method.info, &method.view_for(view, Writes::Local));
-        let call = LoginRenewal { path, internal, mount, view, policies, groups, peer, now, memo };
+        let call =
+            LoginRenewal { path, internal, mount, view, policies, groups, token, peer, now, memo };
         method.backend.renew_login(call).await
     }
 

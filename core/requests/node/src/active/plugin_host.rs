@@ -223,6 +223,10 @@ impl PluginHost for NodeHost {
         programs::find(&root, &*self.place.programs, self.class.into(), &record.kind, version).await
     }
 
+    fn namespace_path(&self) -> String {
+        self.place.namespace.path.to_string()
+    }
+
     fn facts(&self) -> Result<HostFacts> {
         let active = self.active()?;
         let mounts = &self.namespace(&active)?.mounts;

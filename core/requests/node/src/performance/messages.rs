@@ -110,7 +110,7 @@ impl From<SentRequest> for Request {
             data: sent.data,
             headers: sent.headers,
             wrap: sent.wrap_ttl.map(|ttl| Wrap { ttl, format: WrapFormat::Token }),
-            peer: Peer { address, certificate_serial, certificates },
+            peer: Peer { address, certificate_serial, certificates, tls: None },
             upload: None,
             body: sent.body.map(|body| body.0.into()),
         }

@@ -140,7 +140,7 @@ pub(super) async fn deliver(
     {
         Box::pin(identified.namespace().access.tokens.add_identity_policies(view, auth)).await?;
     }
-    match identified.routed.request.wrap {
+    match identified.routed.request.wrap.as_ref().or(response.forced_wrap.as_deref()) {
         Some(_) => Box::pin(wrap(active, authorized, view, response)).await,
         None => Ok(response),
     }
@@ -233,7 +233,7 @@ async fn issue_token(
             .warnings
             .push("This login needs a second factor. Send it to sys/mfa/validate.".to_owned());
         // A plugin's data is meant for a client that has logged in.
-        (response.data, response.encoded_data) = (None, None);
+        (response.data, response.encoded_data, response.raw) = (None, None, None);
         return Ok(());
     }
     let at = LoginContext { path, limits: limits(&target.mount), now };

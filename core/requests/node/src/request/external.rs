@@ -14,6 +14,7 @@ use crate::{
     request::{
         execute::{call_backend, deliver},
         forward::commit_tokens,
+        headers::filter_error,
         listing,
         pipeline::{RequestAudit, for_client},
         remote, role,
@@ -72,12 +73,30 @@ pub(super) async fn complete(
             Err(error) => Err(revoke_stored(active, request, &lease_id, error).await),
         };
     }
-    let mut response = called?;
+    let mut response = called.map_err(|error| restrict(request, error))?;
     let headers = std::mem::take(&mut response.headers);
     match settle(active, request, &audited.memo, &mut response).await {
+        // The headers of a plugin may be as secret as its data.
+        Ok(settled)
+            if request.target.endpoint.is_external
+                && (settled.wrap_info.is_some() || settled.mfa_requirement.is_some()) =>
+        {
+            for_client(&audited.decided, settled)
+        }
         Ok(settled) => for_client(&audited.decided, Response { headers, ..settled }),
         Err(error) => Err(abandon(active, request, &response, error).await),
     }
+}
+
+/// Removes the parts of a plugin's error that the client may not see.
+fn restrict(request: &Authorized<'_>, mut error: Error) -> Error {
+    if let Some(details) = error.details_mut() {
+        filter_error(&request.target.mount, details);
+        if request.grant.requires_wrapping() {
+            details.data = None;
+        }
+    }
+    error
 }
 
 /// Returns the response of a detached call with the lease and the warnings of the `first` response.
@@ -155,7 +174,8 @@ async fn settle(
     let transaction = active.begin();
     let view = request.identified.namespace().view(&transaction);
     listing::filter(request, &view, response).await?;
-    let is_wrapped = request.identified.routed.request.wrap.is_some();
+    let is_wrapped =
+        request.identified.routed.request.wrap.is_some() || response.forced_wrap.is_some();
     if response.lease.is_some() && request.identified.identity.is_none() {
         return Err(Error::invalid("the plugin returns a lease, which needs a token"));
     }

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use logical::{
-    CAN_CONFIRM_HEADER, Error, IGNORED_HEADER, PREVIEW_HEADER, Request, Response, WARNING_HEADER,
+    CAN_CONFIRM_HEADER, Error, ErrorDetails, IGNORED_HEADER, POLICY_OVERRIDE_HEADER,
+    PREVIEW_HEADER, Request, Response, WARNING_HEADER,
 };
 use mount::{Mount, Scope};
 
@@ -27,6 +28,8 @@ const RESERVED: [&str; 8] = [
 
 /// Headers that the raw response of an external plugin or of the OIDC provider may always have.
 const OF_RAW: &[&str] = &["cache-control", "pragma", "www-authenticate"];
+/// Headers that the redirect of an external plugin may always have.
+const OF_REDIRECT: &[&str] = &["cache-control", "location", "pragma"];
 
 /// Moves the headers that the engine may not see out of a request. Audit devices still get them.
 pub(crate) fn withhold(namespace: Arc<NamespaceState>, mut request: Request) -> Received {
@@ -41,7 +44,12 @@ pub(crate) fn withhold(namespace: Arc<NamespaceState>, mut request: Request) -> 
     let may_ask = found
         .as_ref()
         .is_some_and(|(mount, _)| mount.builtin || super::rotation::is_guarded(mount));
-    let passes = |name: &str| has(named, name) || (may_ask && name == CAN_CONFIRM_HEADER);
+    let is_external = found.as_ref().is_some_and(|(mount, _)| mount.record.is_external);
+    let passes = |name: &str| {
+        has(named, name)
+            || (may_ask && name == CAN_CONFIRM_HEADER)
+            || (is_external && name == POLICY_OVERRIDE_HEADER)
+    };
     let mut withheld_headers = std::mem::take(&mut request.headers);
     request.headers = withheld_headers.extract_if(.., |(name, _)| passes(name.as_str())).collect();
     Received { request, withheld_headers, namespace, remote: None }
@@ -61,7 +69,8 @@ pub(crate) fn filter_response(mount: &Mount, response: &mut Response) {
     if !response.headers.is_empty() && mount.scope != Scope::Barrier {
         let allowed = &mount.record.config.allowed_response_headers;
         let is_trusted = mount.record.is_external || mount.builtin;
-        let always = match response.raw {
+        let always = match &response.raw {
+            Some(raw) if mount.record.is_external && raw.status == 307 => OF_REDIRECT,
             Some(_) if is_trusted => OF_RAW,
             None if !mount.record.is_external => &[IGNORED_HEADER, WARNING_HEADER],
             _ => &[],
@@ -70,6 +79,12 @@ pub(crate) fn filter_response(mount: &Mount, response: &mut Response) {
             .headers
             .retain(|name, _| (has(allowed, name) || has(always, name)) && !has(&RESERVED, name));
     }
+}
+
+/// Removes the headers from a plugin's error that the mount does not allow.
+pub(super) fn filter_error(mount: &Mount, details: &mut ErrorDetails) {
+    let allowed = &mount.record.config.allowed_response_headers;
+    details.headers.retain(|name, _| has(allowed, name) && !has(&RESERVED, name));
 }
 
 fn has(names: &[impl AsRef<str>], name: &str) -> bool {

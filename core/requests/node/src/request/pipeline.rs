@@ -406,6 +406,7 @@ async fn effective_operation(identified: &Identified<'_>, view: &dyn View) -> Re
     let write = WriteTarget {
         path: target.path,
         data: &identified.routed.request.data,
+        request: Some(identified.routed.request),
         caller: identified.caller(),
         view: &mount_view,
     };

@@ -2,7 +2,10 @@
 
 use access::WrapRequest;
 use base64::{Engine, engine::general_purpose::STANDARD};
-use logical::{Data, Envelope, Error, Operation, Outcome, PathAuth, Raw, Response, Result, View};
+use logical::{
+    Data, Envelope, Error, Operation, Outcome, PathAuth, Raw, Response, Result, View, Wrap,
+    WrapFormat,
+};
 
 use crate::{active::Active, request::stages::Authorized};
 
@@ -10,7 +13,8 @@ use crate::{active::Active, request::stages::Authorized};
 const WRAPPED_MFA: &str = "The wrapped response has no token, because this login needs a second \
                            factor. Unwrap it, and send the code to sys/mfa/validate.";
 
-/// Stores the response and returns a wrapping token instead, if the client has asked for that.
+/// Stores the response and returns a wrapping token instead, if the client or the backend asks
+/// for that.
 pub(super) async fn wrap(
     active: &Active,
     authorized: &Authorized<'_>,
@@ -19,7 +23,7 @@ pub(super) async fn wrap(
 ) -> Result<Response> {
     let identified = &authorized.identified;
     let request = identified.routed.request;
-    let Some(wrap) = request.wrap.filter(|wrap| !wrap.ttl.is_zero()) else { return Ok(response) };
+    let Some(wrap) = options(request.wrap, &response) else { return Ok(response) };
     if !is_wrapped(authorized, &response)? {
         return Ok(response);
     }
@@ -51,6 +55,15 @@ pub(super) async fn wrap(
     })
 }
 
+/// Combines the options of the client and of the backend. The shorter TTL applies.
+fn options(asked: Option<Wrap>, response: &Response) -> Option<Wrap> {
+    let forced = response.forced_wrap.as_deref().copied();
+    asked.into_iter().chain(forced).filter(|it| !it.ttl.is_zero()).reduce(|asked, forced| Wrap {
+        ttl: asked.ttl.min(forced.ttl),
+        format: if forced.format == WrapFormat::Jwt { forced.format } else { asked.format },
+    })
+}
+
 /// Reports whether a response is wrapped if its client asks for that.
 fn is_wrapped(authorized: &Authorized<'_>, response: &Response) -> Result<bool> {
     let Authorized { target, operation, grant, .. } = authorized;
@@ -72,6 +85,7 @@ fn is_wrapped(authorized: &Authorized<'_>, response: &Response) -> Result<bool> 
     Ok(match (&response.raw, &response.data) {
         // The status of a plugin does not tell whether its body has a secret.
         (Some(_), _) if target.endpoint.is_external => true,
+        (None, _) if response.outcome == Outcome::Found => true,
         (Some(raw), _) => {
             // Anonymous clients must not fill the storage with copies of a CRL.
             let is_private = target.endpoint.auth != PathAuth::None && !raw.body.is_empty();

@@ -255,7 +255,7 @@ fn to_http(operation: Operation, result: Result<Response>) -> (u16, Value) {
         Outcome::FailedItems(status) => status,
         Outcome::Done if nothing && reads => return (404, json!({ "errors": [] })),
         Outcome::Done if nothing => return (204, Value::Null),
-        Outcome::Done => 200,
+        Outcome::Done | Outcome::Found => 200,
     };
     let warnings = match response.warnings.is_empty() {
         true => Value::Null,

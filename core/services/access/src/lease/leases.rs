@@ -79,6 +79,8 @@ pub struct RenewedLease {
     pub renewable: bool,
     /// Warnings for the client about the TTL of the renewed lease.
     pub warnings: Vec<String>,
+    /// What the backend adds to the response.
+    pub response: Option<Box<logical::Response>>,
 }
 
 /// Mode of a lease revocation.
@@ -234,6 +236,7 @@ impl Leases {
             ttl: lifetime.ttl,
             renewable: renewed.renewable,
             warnings: lifetime.warnings,
+            response: terms.response,
         })
     }
 

@@ -112,7 +112,7 @@ pub(crate) fn to_http(operation_reads: bool, answer: Result<Response>) -> (u16, 
                 return (404, json!({"errors": []}));
             }
             let status = match response.outcome {
-                logical::Outcome::Done => 200,
+                logical::Outcome::Done | logical::Outcome::Found => 200,
                 logical::Outcome::Accepted => 202,
                 logical::Outcome::NotFound => 404,
                 logical::Outcome::FailedItems(status) => status,

@@ -36,7 +36,7 @@ impl Tokens {
         if !entry.renewable {
             return Err(Error::NotRenewable.into());
         }
-        let (limits, default) = match self.renew_login(call, &mut entry).await? {
+        let (limits, default) = match self.renew_login(call, &mut entry, increment).await? {
             Some(terms) => terms,
             None => (limits, last_ttl(&entry)),
         };
@@ -67,6 +67,7 @@ impl Tokens {
         &self,
         call: &Call<'_>,
         entry: &mut TokenEntry,
+        increment: Duration,
     ) -> Result<Option<(TtlLimits, Duration)>> {
         let Some(internal) = &entry.login else { return Ok(None) };
         let limits = self.mounts.limits(&entry.path).ok_or(Error::NotRenewable)?;
@@ -75,6 +76,13 @@ impl Tokens {
             internal,
             policies: &entry.policies,
             groups: &entry.groups,
+            token: logical::TokenFacts {
+                accessor: &entry.accessor,
+                display_name: &entry.display_name,
+                entity_id: &entry.entity_id,
+                num_uses: entry.num_uses,
+                increment,
+            },
             peer: &call.request.peer,
             now: call.now,
             memo: call.memo,

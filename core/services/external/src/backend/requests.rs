@@ -2,12 +2,17 @@
 
 use std::time::Duration;
 
-use logical::{Call, Caller, Data, Error, LeaseCall, LoginRenewal, MountInfo, Peer, Result};
+use bytes::Bytes;
+use logical::{
+    Caller, Data, Error, LeaseCall, LoginRenewal, MountInfo, POLICY_OVERRIDE_HEADER, Peer, Result,
+    WrapFormat,
+};
 use serde::Serialize;
 
 use super::responses::{StoredLogin, StoredSecret};
 use crate::messages::{
-    Alias, Auth, Certificate, Chain, Connection, Lease, Number, Request, Secret, TlsState, nanos,
+    Alias, Auth, Certificate, Chain, Connection, Lease, Request, RequestedWrap, Secret, TlsState,
+    nanos,
 };
 
 fn json(value: &impl Serialize) -> Result<String> {
@@ -31,37 +36,58 @@ pub(super) fn new(operation: &str, mount: &MountInfo, path: &str, data: &Data) -
     })
 }
 
-pub(super) fn of_caller(request: Request, caller: Option<&Caller>) -> Request {
-    let Some(caller) = caller else { return request };
-    Request {
-        client_token_accessor: caller.accessor.clone(),
-        display_name: caller.display_name.clone(),
-        entity_id: caller.entity_id.clone(),
-        ..request
+fn chain<'a>(certificates: impl IntoIterator<Item = &'a Bytes>) -> Chain {
+    Chain {
+        certificates: certificates
+            .into_iter()
+            .map(|der| Certificate { der: der.clone() })
+            .collect(),
+    }
+}
+
+fn tls_state(peer: &Peer) -> TlsState {
+    let session = peer.tls.as_deref().cloned().unwrap_or_default();
+    // The other certificates of the client need not be those of the verified path.
+    let verified = peer.certificates.first().filter(|_| peer.certificate_serial.is_some());
+    TlsState {
+        version: session.version.into(),
+        handshake_complete: true,
+        did_resume: session.is_resumed,
+        cipher_suite: session.cipher_suite.into(),
+        negotiated_protocol: session.protocol,
+        server_name: session.server_name,
+        peer_certificates: Some(chain(peer.certificates.iter())),
+        verified_chains: verified.into_iter().map(|own| chain([own])).collect(),
     }
 }
 
 pub(super) fn from_peer(request: Request, peer: &Peer) -> Request {
-    let certificates =
-        peer.certificates.iter().map(|der| Certificate { der: der.clone() }).collect();
-    let state =
-        TlsState { handshake_complete: true, peer_certificates: Some(Chain { certificates }) };
     let connection = Connection {
         remote_addr: peer.address.ip().to_canonical().to_string(),
         remote_port: peer.address.port().into(),
-        state: (!peer.certificates.is_empty()).then_some(state),
+        state: (peer.tls.is_some() || !peer.certificates.is_empty()).then(|| tls_state(peer)),
     };
     Request { connection: Some(connection), ..request }
 }
 
-/// Returns the request of a client. `is_open` tells whether its path needs no token.
-pub(super) fn of_client(call: &Call<'_>, is_open: bool) -> Result<Request> {
-    let (sent, caller) = (call.request, call.caller.filter(|_| !is_open));
-    let request = new(call.operation.name(), call.mount, call.path, &sent.data)?;
-    let mut request = of_caller(from_peer(request, &sent.peer), caller);
+/// Adds the facts about a client to a request. `is_open` tells whether its path needs no token.
+pub(super) fn of_client(
+    request: Request,
+    sent: &logical::Request,
+    mount: &MountInfo,
+    caller: Option<&Caller>,
+    is_open: bool,
+) -> Request {
+    let mut request = from_peer(request, &sent.peer);
+    request.client_token_accessor = caller.map(|it| it.accessor.clone()).unwrap_or_default();
+    let caller = caller.filter(|_| !is_open);
+    if let Some(caller) = caller {
+        request.display_name.clone_from(&caller.display_name);
+        request.entity_id.clone_from(&caller.entity_id);
+    }
     // A plugin can tell tokens apart, but cannot use them.
     if let Some(token) = sent.token.as_ref().filter(|_| caller.is_some()) {
-        let salted = [call.mount.uuid.as_bytes(), token.expose().as_bytes()].concat();
+        let salted = [mount.uuid.as_bytes(), token.expose().as_bytes()].concat();
         request.client_token = hex::encode(crypto::sha1(&salted));
     }
     let token =
@@ -69,10 +95,18 @@ pub(super) fn of_client(call: &Call<'_>, is_open: bool) -> Result<Request> {
     for (name, value) in
         sent.headers.iter().filter(|it| token.is_none_or(|token| !it.1.contains(token)))
     {
-        request.headers.entry(capitalized(name)).or_default().names.push(value.clone());
+        if name == POLICY_OVERRIDE_HEADER {
+            request.policy_override =
+                ["1", "t", "true"].iter().any(|it| value.eq_ignore_ascii_case(it));
+        } else {
+            request.headers.entry(capitalized(name)).or_default().names.push(value.clone());
+        }
     }
-    let wrap_info = sent.wrap.map(|wrap| Number { number: nanos(wrap.ttl) });
-    Ok(Request { id: sent.id.clone(), wrap_info, unauthenticated: is_open, ..request })
+    let wrap_info = sent.wrap.map(|wrap| RequestedWrap {
+        ttl: nanos(wrap.ttl),
+        format: if wrap.format == WrapFormat::Jwt { "jwt" } else { "" }.to_owned(),
+    });
+    Request { id: sent.id.clone(), wrap_info, unauthenticated: is_open, ..request }
 }
 
 /// Returns the name of a header as Go spells it, such as `X-Request-Id`.
@@ -114,10 +148,14 @@ pub(super) fn of_token(call: &LoginRenewal<'_>, stored: &StoredLogin) -> Result<
     };
     let (ttl, max_ttl, issue_time) =
         (seconds(stored.ttl), seconds(stored.max_ttl), Some(stored.issued.into()));
+    let increment = nanos(call.token.increment);
     let auth = Auth {
-        lease: Some(Lease { ttl, renewable: true, increment: 0, issue_time, max_ttl }),
+        lease: Some(Lease { ttl, renewable: true, increment, issue_time, max_ttl }),
         internal_data: json(&stored.internal)?,
-        display_name: stored.display_name.clone(),
+        display_name: call.token.display_name.to_owned(),
+        accessor: call.token.accessor.to_owned(),
+        entity_id: call.token.entity_id.to_owned(),
+        num_uses: call.token.num_uses.max(0),
         policies: call.policies.to_vec(),
         token_policies: call.policies.to_vec(),
         metadata: stored.metadata.clone(),
@@ -127,7 +165,7 @@ pub(super) fn of_token(call: &LoginRenewal<'_>, stored: &StoredLogin) -> Result<
         bound_cidrs: stored.bound_cidrs.clone(),
         explicit_max_ttl: seconds(stored.explicit_max_ttl),
         token_type: super::responses::SERVICE,
-        ..Auth::default()
+        no_default_policy: call.policies.iter().all(|it| it != "default"),
     };
     let request = new("renew", call.mount, call.path, &Data::new())?;
     Ok(Request { auth: Some(auth), ..from_peer(request, call.peer) })

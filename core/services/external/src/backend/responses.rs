@@ -8,18 +8,22 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use jiff::Timestamp;
 use logical::{
-    Alias, Call, Code, Data, Error, LateSecret, LeaseTerms, Login, Operation, Raw, Response,
-    Result, TokenType,
+    Alias, Call, Data, Error, HEADER_SEPARATOR, LateSecret, LeaseTerms, Login, Operation, Outcome,
+    Raw, Response, Result, TokenType, Wrap, WrapFormat,
 };
 use prost::Message;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
-use crate::messages::{self, Answer, Failure, duration};
+use crate::messages::{self, Answer, Names, duration};
 
-/// Numbers of the types of tokens. The others leave the choice to the mount.
+/// Numbers of the types of tokens. Zero leaves the choice to the mount.
 pub(super) const SERVICE: u32 = 1;
 const BATCH: u32 = 2;
+const DEFAULT_SERVICE: u32 = 3;
+const DEFAULT_BATCH: u32 = 4;
+/// Maximum number of header values in a response.
+const HEADER_VALUES_MAX: usize = 1_000;
 /// Maximum size of a login with its groups.
 const LOGIN_BYTES_MAX: usize = 512 << 10;
 
@@ -121,49 +125,41 @@ pub(super) fn object(text: &str) -> Result<Option<Data>, String> {
     }
 }
 
-/// Returns the response of an answer, or its error. `is_plain` selects the form of a login's error.
-pub(super) fn check(answer: Answer, is_plain: bool) -> Result<Option<messages::Response>> {
-    let Answer { response, error } = answer;
-    let refusal = response.as_ref().and_then(|response| refusal(&response.data));
-    match (error.map(|it| failure(&it, response.is_some(), is_plain)), refusal) {
-        (None, None) => Ok(response),
-        (Some(error), None) => Err(error),
-        (error, Some(text)) => {
-            Err(Error::new(error.map_or(Code::InvalidRequest, |it| it.code), text))
-        }
-    }
+/// Returns the HTTP status that a plugin has chosen, if it is valid.
+pub(super) fn http_status(number: i64) -> Option<u16> {
+    let status = u16::try_from(number).ok().filter(|it| (200..600).contains(it))?;
+    // A standby repeats a forwarded request after the status 421.
+    Some(if status == 421 { 400 } else { status })
 }
 
-/// Returns the text of a response that consists of an error.
-fn refusal(text: &str) -> Option<String> {
-    let mut data = text.contains("\"error\"").then(|| object(text))?.ok()??;
-    data.remove("data");
-    data.get("error").filter(|_| data.len() == 1)?.as_str().map(str::to_owned)
+pub(super) fn headers(sent: BTreeMap<String, Names>) -> Result<BTreeMap<String, String>, String> {
+    let values = sent.values().flat_map(|it| &it.names).flat_map(|it| it.split(HEADER_SEPARATOR));
+    if values.count() > HEADER_VALUES_MAX {
+        return Err(format!("its response has more than {HEADER_VALUES_MAX} headers"));
+    }
+    let present = sent.into_iter().filter(|(_, values)| !values.names.is_empty());
+    Ok(present.map(|(name, values)| (name, values.names.join(HEADER_SEPARATOR))).collect())
 }
 
-/// Converts the error of a plugin. Its code never makes the node repeat the request. With
-/// `blames_client`, an error without a kind counts as an invalid request.
-pub(super) fn failure(failure: &Failure, blames_client: bool, is_plain: bool) -> Error {
-    let code = match (failure.kind, failure.status) {
-        (4 | 7, _) | (3, 400) => Code::InvalidRequest,
-        (5, _) | (3, 405) => Code::UnsupportedOperation,
-        (6, _) => Code::UnsupportedPath,
-        (8, _) | (3, 401 | 403) => Code::PermissionDenied,
-        (3, 404) => Code::NotFound,
-        (3, 412) => Code::PreconditionFailed,
-        (3, 413) => Code::TooLarge,
-        (3, 415) => Code::UnsupportedMediaType,
-        (3, 429) => Code::RateLimited,
-        (3, 502..=504) => Code::Upstream,
-        (3, 400..500) => Code::InvalidRequest,
-        (3, _) => Code::Internal,
-        _ if blames_client || failure.message == "invalid credentials" => Code::InvalidRequest,
-        _ => Code::Internal,
-    };
-    match is_plain {
-        true => Error::new(code, failure.message.clone()),
-        false => Error::listed(code, &failure.message),
-    }
+/// Reports whether a response only carries headers. Its status is then that of no response.
+pub(super) fn is_headers_only(sent: &messages::Response) -> bool {
+    !sent.headers.is_empty()
+        && matches!(sent.data.as_str(), "" | "null" | "{}")
+        && sent.secret.is_none()
+        && sent.auth.is_none()
+        && sent.wrap_info.is_none()
+        && sent.redirect.is_empty()
+        && sent.warnings.is_empty()
+}
+
+/// Converts the parts that the responses to requests and to renewals have in common.
+pub(super) fn content(sent: &messages::Response) -> Result<Response, String> {
+    let forced_wrap = sent.wrap_info.as_ref().filter(|it| it.ttl > 0).map(|it| {
+        let format = if it.format == "jwt" { WrapFormat::Jwt } else { WrapFormat::Token };
+        Box::new(Wrap { ttl: duration(it.ttl), format })
+    });
+    let (data, warnings) = (object(&sent.data)?, sent.warnings.clone());
+    Ok(Response { data, forced_wrap, warnings, ..Response::none() })
 }
 
 /// Converts the response to a client's request. `is_open` tells whether its path needs no token.
@@ -172,13 +168,17 @@ pub(super) fn for_client(
     call: &Call<'_>,
     is_open: bool,
 ) -> Result<Response, String> {
-    if !sent.redirect.is_empty() || sent.wrap_info.is_some_and(|it| it.ttl > 0) {
-        return Err("it redirects or wraps its response, which this server does not support".into());
+    let asks_for_wrapping = call.request.wrap.is_some_and(|it| !it.ttl.is_zero());
+    if is_headers_only(&sent) && !asks_for_wrapping {
+        return Ok(Response { headers: headers(sent.headers)?, ..Response::none() });
     }
-    let mut data = object(&sent.data)?;
-    let headers = sent.headers.into_iter().map(|(name, values)| (name, values.names.join(", ")));
-    let mut response =
-        Response { warnings: sent.warnings, headers: headers.collect(), ..Response::none() };
+    let mut response = content(&sent)?;
+    let mut data = response.data.take();
+    response.headers = headers(sent.headers)?;
+    let has_other_data = |it: &Data| !it.is_empty() && it.get("keys").is_none_or(Value::is_null);
+    if !call.operation.lists() || data.as_ref().is_some_and(has_other_data) {
+        response.outcome = Outcome::Found;
+    }
     if let Some(secret) = sent.secret {
         response.lease = Some(lease(secret, data.clone().unwrap_or_default())?);
     }
@@ -190,6 +190,9 @@ pub(super) fn for_client(
         let internal = StoredLogin::new(&login, call.now).into();
         response.login = Some(Box::new(Login { internal, ..login }));
     }
+    if !sent.redirect.is_empty() && !asks_for_wrapping && response.forced_wrap.is_none() {
+        return redirect(response, sent.redirect);
+    }
     if let Some(raw) = data.take_if(|data| data.contains_key("http_status_code")) {
         add_raw(&mut response, &raw)?;
     } else if let Some(help) = data.take_if(|_| call.operation == Operation::Help) {
@@ -198,6 +201,16 @@ pub(super) fn for_client(
         response.raw = Some(Box::new(Raw { status: 200, content_type, body }));
     }
     Ok(Response { data, ..response })
+}
+
+fn redirect(mut response: Response, location: String) -> Result<Response, String> {
+    if location.contains(char::is_control) {
+        return Err("the URL of its redirect contains a control character".to_owned());
+    }
+    response.headers.retain(|name, _| !name.eq_ignore_ascii_case("location"));
+    response.headers.insert("Location".to_owned(), location);
+    let raw = Raw { status: 307, content_type: String::new(), body: Bytes::new() };
+    Ok(Response { raw: Some(Box::new(raw)), ..response })
 }
 
 /// Returns what revokes the secret of an answer, even if the answer also has an error.
@@ -215,7 +228,7 @@ fn lease(secret: messages::Secret, data: Data) -> Result<LeaseTerms, String> {
     let internal = object(&secret.internal_data)?;
     let stored =
         StoredSecret { internal, data, ttl: ttl.as_secs(), max_ttl: max_ttl.as_secs(), renewable };
-    Ok(LeaseTerms { ttl, max_ttl, renewable, internal: Some(stored.into()) })
+    Ok(LeaseTerms { ttl, max_ttl, renewable, internal: Some(stored.into()), response: None })
 }
 
 pub(super) fn login(encoded: Bytes) -> Result<Login, String> {
@@ -236,8 +249,8 @@ pub(super) fn login(encoded: Bytes) -> Result<Login, String> {
         period: duration(auth.period),
         num_uses: auth.num_uses.max(0),
         token_type: match auth.token_type {
-            SERVICE => Some(TokenType::Service),
-            BATCH => Some(TokenType::Batch),
+            SERVICE | DEFAULT_SERVICE => Some(TokenType::Service),
+            BATCH | DEFAULT_BATCH => Some(TokenType::Batch),
             _ => None,
         },
         renewable: lease.renewable,
@@ -257,11 +270,10 @@ pub(super) fn login(encoded: Bytes) -> Result<Login, String> {
 /// Adds the body and the headers that the members `http_…` of a response describe.
 fn add_raw(response: &mut Response, data: &Data) -> Result<(), String> {
     let text = |name: &str| data.get(name).and_then(Value::as_str).unwrap_or_default();
-    let status =
-        data.get("http_status_code").and_then(Value::as_u64).and_then(|it| u16::try_from(it).ok());
-    let status = status.filter(|it| (200..600).contains(it)).ok_or("its HTTP status is invalid")?;
+    let status = data.get("http_status_code").and_then(Value::as_i64).and_then(http_status);
+    let status = status.ok_or("its HTTP status is invalid")?;
     // Go encodes bytes with base64, and leaves a text as it is.
-    let body = text("http_raw_body");
+    let body = if status == 204 { "" } else { text("http_raw_body") };
     let body = STANDARD.decode(body).unwrap_or_else(|_| body.into()).into();
     response.raw =
         Some(Box::new(Raw { status, content_type: text("http_content_type").to_owned(), body }));
@@ -271,7 +283,8 @@ fn add_raw(response: &mut Response, data: &Data) -> Result<(), String> {
         ("http_www_authenticate", "WWW-Authenticate"),
     ] {
         if !text(member).is_empty() {
-            response.headers.insert(header.to_owned(), text(member).to_owned());
+            response.headers.retain(|name, _| !name.eq_ignore_ascii_case(header));
+            response.headers.insert(header.to_owned(), text(member).replace(HEADER_SEPARATOR, " "));
         }
     }
     Ok(())

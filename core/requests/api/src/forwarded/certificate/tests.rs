@@ -25,6 +25,7 @@ fn seen(keys: &str, lines: &[(&'static str, &str)]) -> Option<Vec<u8>> {
         address: "192.0.2.1:1".parse().unwrap(),
         certificate_serial: Some("01".to_owned()),
         certificates: vec![Bytes::from_static(OWN)].into(),
+        tls: None,
     };
     let rules = config.listeners[0].certificate_header.as_ref().unwrap();
     super::apply(rules, &mut peer, &headers).ok()?;

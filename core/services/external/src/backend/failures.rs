@@ -1,0 +1,103 @@
+//! Translates the errors of a plugin, with the HTTP statuses that Vault gives them.
+
+use logical::{Code, Data, Error, ErrorDetails, Result};
+
+use super::responses::{headers, http_status, is_headers_only, object};
+use crate::messages::{Answer, Failure, Response};
+
+/// Kinds of a [`Failure`].
+pub(super) const USER_ERROR: u32 = 1;
+const CODED: u32 = 3;
+const BAD_REQUEST: u32 = 4;
+pub(super) const UNSUPPORTED_OPERATION: u32 = 5;
+const UNSUPPORTED_PATH: u32 = 6;
+
+/// Returns the response of an answer, or its error. `is_plain` selects the form of a login's error.
+pub(super) fn check(answer: Answer, is_plain: bool) -> Result<Option<Response>> {
+    error_of(&answer, is_plain).map_or(Ok(answer.response), |(error, _)| Err(error))
+}
+
+/// Like [`check`], but an error also has the status, the headers and the data for the client.
+pub(super) fn check_for_client(answer: Answer, is_plain: bool) -> Result<Option<Response>> {
+    let Some((error, status)) = error_of(&answer, is_plain) else { return Ok(answer.response) };
+    let response = answer.response.unwrap_or_default();
+    // An error cannot be wrapped, so it leaves out the data that the plugin wants wrapped.
+    let members = object(&response.data).ok().flatten().filter(|_| response.wrap_info.is_none());
+    let data = members.and_then(|mut it| it.remove("data")).filter(|it| !it.is_null());
+    let headers = headers(response.headers).unwrap_or_default();
+    Err(error.with_details(ErrorDetails { status, headers, data }))
+}
+
+/// Converts the error of a plugin. With `blames_client`, an unknown error is an invalid request.
+pub(super) fn convert(failure: &Failure, blames_client: bool, is_plain: bool) -> Error {
+    let code = match failure.kind {
+        UNSUPPORTED_PATH => Code::UnsupportedPath,
+        _ => code(status(failure, blames_client)),
+    };
+    match is_plain {
+        true => Error::new(code, failure.message.clone()),
+        false => Error::listed(code, &failure.message),
+    }
+}
+
+/// Returns the error of an answer and its HTTP status.
+fn error_of(answer: &Answer, is_plain: bool) -> Option<(Error, u16)> {
+    let (response, failure) = (answer.response.as_ref(), answer.error.as_ref());
+    if let Some(text) = response.and_then(|it| refusal(&it.data)) {
+        // As in Vault, this text replaces a coded error together with its status.
+        let status = failure.and_then(|it| known_status(&it.message)).unwrap_or(400);
+        return Some((Error::new(code(status), text), status));
+    }
+    let blames_client = response.is_some_and(|it| !is_headers_only(it));
+    failure.map(|it| (convert(it, blames_client, is_plain), status(it, blames_client)))
+}
+
+/// Returns the text of a response that consists of an error, and optionally of its data.
+fn refusal(text: &str) -> Option<String> {
+    let members: Data = text.contains("\"error\"").then(|| object(text))?.ok()??;
+    let count = 1 + usize::from(members.get("data").is_some_and(|it| !it.is_null()));
+    members.get("error").filter(|_| members.len() == count)?.as_str().map(str::to_owned)
+}
+
+fn status(failure: &Failure, blames_client: bool) -> u16 {
+    match failure.kind {
+        CODED => http_status(failure.status).unwrap_or(500),
+        BAD_REQUEST => 400,
+        _ => known_status(&failure.message).unwrap_or(if blames_client { 400 } else { 500 }),
+    }
+}
+
+/// Returns the status of an error that the SDK defines. Most of them cross the protocol only as text.
+fn known_status(message: &str) -> Option<u16> {
+    Some(match message {
+        "invalid request"
+        | "invalid credentials"
+        | "relative paths not supported"
+        | "wrapping token is not valid or does not exist" => 400,
+        "permission denied" => 403,
+        "unsupported path" | "functionality on this path has been removed" => 404,
+        "unsupported operation" => 405,
+        "required index state not present" => 412,
+        "http: request body too large" => 413,
+        "rate limit quota exceeded" | "lease count quota exceeded" => 429,
+        "upstream rate limited" => 502,
+        "Vault is sealed" | "overloaded, try again later" => 503,
+        _ => return None,
+    })
+}
+
+/// Returns the code that is closest to a status. No such code makes the node repeat the request.
+fn code(status: u16) -> Code {
+    match status {
+        401 | 403 => Code::PermissionDenied,
+        404 => Code::NotFound,
+        405 => Code::UnsupportedOperation,
+        412 => Code::PreconditionFailed,
+        413 => Code::TooLarge,
+        415 => Code::UnsupportedMediaType,
+        429 => Code::RateLimited,
+        502..=504 => Code::Upstream,
+        _ if (400..500).contains(&status) => Code::InvalidRequest,
+        _ => Code::Internal,
+    }
+}
