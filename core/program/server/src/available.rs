@@ -5,6 +5,7 @@ mod settings;
 
 use std::path::Path;
 
+use plugin_api::Placement;
 use plugin_host::{Catalog, ProviderKind};
 
 pub use self::settings::{KEY_VAULT_CERTIFICATE_SETTINGS, SettingInfo};
@@ -43,7 +44,11 @@ pub fn available_providers(
     for kind in [ProviderKind::Storage, ProviderKind::HaLock, ProviderKind::Seal] {
         let present = settings::BUNDLED.iter().filter(|(name, ..)| is_present(kind, name));
         let labels = catalog.labels(kind);
-        let is_added = |name: &&String| !crate::providers::is_reserved(name);
+        let is_added = |name: &&String| {
+            !crate::providers::is_reserved(name)
+                && (kind != ProviderKind::Storage
+                    || catalog.properties(name).placement != Placement::Memory)
+        };
         let added = labels.iter().filter(is_added).map(|name| (name.as_str(), ADDED, NO_SETTINGS));
         let described: Vec<(&str, &str, &'static [SettingInfo])> = present.copied().collect();
         all.extend(described.into_iter().chain(added).map(|(name, description, settings)| {
@@ -52,7 +57,8 @@ pub fn available_providers(
                 name: name.to_owned(),
                 description: description.to_owned(),
                 settings,
-                has_lock: name == "raft" || is_present(ProviderKind::HaLock, name),
+                has_lock: catalog.properties(name).lock_by_default
+                    || is_present(ProviderKind::HaLock, name),
                 plugin_stanza: None,
             }
         }));

@@ -50,6 +50,7 @@ mod web_ui;
 
 pub use external::{DeclaredPlugin, LAUNCHER, confinement_gaps, launch};
 pub use node::VerifyReport;
+pub use plugin_api::{Placement, Properties};
 pub use plugin_host::{Catalog, ProviderKind};
 
 pub use crate::{

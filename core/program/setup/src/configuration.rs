@@ -11,7 +11,7 @@ use super::{
     files::{self, Readers},
     layout::{self, Layout, PACKAGED_CONFIGURATION},
     local_node,
-    plan::{KEY_VAULT, OWN_AUTHORITY, Origin, Plan, RAFT, Role, SHAMIR, Selection, Settings},
+    plan::{KEY_VAULT, OWN_AUTHORITY, Origin, Plan, Role, SHAMIR, Selection, Settings},
 };
 
 const HEADER: &str = "# Configuration of the Strongroom server, written by \"strongroom operator \
@@ -122,10 +122,10 @@ pub(super) fn render_seal(seal: &Selection) -> String {
 /// Returns the settings of the storage, with those that differ on each node.
 pub(super) fn storage_settings(layout: &Layout, storage: &Selection, node_id: &str) -> Settings {
     let mut settings = storage.settings.clone();
-    if storage.is_local() {
-        settings.insert("path".to_owned(), text(&layout.data_folder()));
+    if let Some(name) = storage.directory_setting() {
+        settings.insert(name.to_owned(), text(&layout.data_folder()));
     }
-    if storage.kind == RAFT {
+    if storage.is_clustered() {
         settings.insert("node_id".to_owned(), node_id.to_owned());
     }
     settings

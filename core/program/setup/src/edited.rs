@@ -13,14 +13,19 @@ use super::{
 /// configuration has it and the node `can_enroll`, because only an enrollment changes its certificate.
 pub(super) fn follow(wizard: &Wizard, plan: &mut Plan, can_enroll: bool) {
     let path = configuration::node_file(&wizard.layout, plan).config;
+    let clustered = wizard.providers.clustered_labels();
     // The start of the server reports a configuration that does not load.
-    let Ok(loaded) = Config::load_with(&[path], &|_| None, address_template::expand) else {
+    let Ok(loaded) = Config::load_for(&[path], &|_| None, address_template::expand, &clustered)
+    else {
         return;
     };
     let config = loaded.config;
     replace_kind(&mut plan.storage, &config.storage.label);
-    if let Some(path) = config.storage.settings.get("path").filter(|_| plan.storage.is_local()) {
-        plan.storage.settings.insert("path".to_owned(), path.clone());
+    plan.storage.properties = wizard.providers.properties(&plan.storage.kind);
+    if let Some(name) = plan.storage.directory_setting()
+        && let Some(path) = config.storage.settings.get(name)
+    {
+        plan.storage.settings.insert(name.to_owned(), path.clone());
     }
     if let Some(seal) = &mut plan.seal {
         let enabled = config.seals.iter().filter(|it| !it.disabled);

@@ -10,7 +10,7 @@ use super::{
     Wizard, configuration, files,
     interview::{self, addresses},
     layout::{self, Layout, SERVICE},
-    plan::{Origin, Plan, RAFT, Role, Selection},
+    plan::{Origin, Plan, Role, Selection},
     questions::{
         ADDRESS, AUDIT_LOG, CLUSTER_ADDRESS, DAILY_SNAPSHOTS, FIRST, HA_STORAGE,
         HA_STORAGE_SETTING, IMPORTED, JOIN, JOIN_ADDRESS, KEY_SHARES, KEY_THRESHOLD, NODE_ID,
@@ -100,10 +100,10 @@ fn refuse_other_service(layout: &Layout) -> Outcome {
 pub(super) fn refuse_missing_files(layout: &Layout, plan: &Plan, rejoins: bool) -> Outcome {
     let data = layout.storage_folder(&plan.storage);
     let lacks_data = plan.storage.is_local() && !files::has_content(&data);
-    let is_raft = plan.storage.kind == RAFT;
+    let is_clustered = plan.storage.is_clustered();
     let (lost, remedy) = if configuration::is_replaceable(layout)? {
         (layout.config_file(), "restore it")
-    } else if lacks_data && !is_raft {
+    } else if lacks_data && !is_clustered {
         (data, "restore it")
     } else if lacks_data && !rejoins {
         (data, "remove the node from its cluster and give -join with a new credential")

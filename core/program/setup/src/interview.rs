@@ -19,7 +19,7 @@ use super::{
     dialog::{Choice, Dialog},
     join::Invitation,
     layout::{self, Layout},
-    plan::{Origin, Plan, RAFT, Role, Selection, Topology},
+    plan::{Origin, Plan, Role, Selection, Topology},
     questions::{
         AUDIT_LOG, DAILY_SNAPSHOTS, FIRST, JOIN, JOIN_ADDRESS, JOIN_TIMEOUT, KEY_SHARES,
         KEY_THRESHOLD, KEYS_FILE, NODES, PAIR, PGP_KEYS, PLUGIN_DIRECTORY, Question,
@@ -122,7 +122,7 @@ impl Interview<'_> {
             Plan { role, topology, node, storage, ha_storage, seal, tls, keys, origin, duties };
         if !plan.has_lock() {
             plan.topology = Some(Topology::Single);
-        } else if plan.storage.kind != RAFT && topology == Some(Topology::PairWithWitness) {
+        } else if !plan.storage.is_clustered() && topology == Some(Topology::PairWithWitness) {
             plan.topology = Some(Topology::PairWithSharedStorage);
         }
         Ok(plan)
@@ -195,10 +195,11 @@ impl Interview<'_> {
         let folder = self.layout.data_folder();
         let disk = folder.ancestors().find_map(|path| rustix::fs::statvfs(path).ok());
         match disk.map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) >> 20) {
-            Some(free) if storage.kind == RAFT && free < RAFT_FREE_MIB_MIN => {
+            Some(free) if storage.is_clustered() && free < RAFT_FREE_MIB_MIN => {
                 Err(Failure::Local(format!(
-                    "The storage raft needs {RAFT_FREE_MIB_MIN} MiB to start, and {} has {free} MiB; \
+                    "The storage {} needs {RAFT_FREE_MIB_MIN} MiB to start, and {} has {free} MiB; \
                  free some space, or use another disk.",
+                    storage.kind,
                     folder.display()
                 )))
             }

@@ -12,7 +12,7 @@ use super::{
     Wizard, configuration, files,
     interview::sentence,
     local_node::{LocalNode, STEP_TIMEOUT},
-    plan::{Plan, RAFT, Role},
+    plan::{Plan, Role},
     questions::JOIN_TIMEOUT,
     record::{self, Record},
     report, unseal,
@@ -131,11 +131,11 @@ pub(super) fn finish(wizard: &Wizard, record: Record) -> Outcome {
             layout.storage_folder(&plan.storage).display()
         )));
     }
-    let advice = match plan.storage.kind.as_str() {
-        RAFT => {
+    let advice = match plan.storage.is_clustered() {
+        true => {
             format!("check that the other nodes can connect to {}", plan.node.cluster.advertised)
         }
-        _ => "check that its storage is that of the cluster".to_owned(),
+        false => "check that its storage is that of the cluster".to_owned(),
     };
     let limit = wizard.answers.duration(JOIN_TIMEOUT)?.unwrap_or(STEP_TIMEOUT);
     node.wait_with_advice("receive the data", &advice, limit, |node| match plan.role {
@@ -144,7 +144,7 @@ pub(super) fn finish(wizard: &Wizard, record: Record) -> Outcome {
     })?;
     wizard.dialog.step("The node has the data of the cluster.");
     // A node without its vote may still replay the log, and so have the keys from before a rekey.
-    if plan.storage.kind == RAFT {
+    if plan.storage.is_clustered() {
         node.wait_to("get its vote from autopilot", |node| {
             node.health().is_some_and(|reply| reply.member("voter") == Some(&Value::Bool(true)))
         })?;
@@ -154,6 +154,6 @@ pub(super) fn finish(wizard: &Wizard, record: Record) -> Outcome {
     record.finish(layout)?;
     let is_other = |address: &&String| **address != plan.url();
     let others = layout.enrollment()?.map(|it| it.addresses.iter().filter(is_other).count());
-    let is_second = plan.role == Role::Member && plan.storage.kind == RAFT && others == Some(1);
+    let is_second = plan.role == Role::Member && plan.storage.is_clustered() && others == Some(1);
     report::node(wizard, plan, &node, is_second)
 }

@@ -138,7 +138,7 @@ impl Layout {
 
     /// Returns the folder of a local storage. It is another one than the wizard's after a migration.
     pub(super) fn storage_folder(&self, storage: &Selection) -> PathBuf {
-        let edited = storage.settings.get("path");
+        let edited = storage.directory_setting().and_then(|name| storage.settings.get(name));
         edited.map_or_else(|| self.data_folder(), |path| self.state_folder.join(path))
     }
 

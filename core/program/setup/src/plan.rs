@@ -5,15 +5,16 @@
 use std::{collections::BTreeMap, path::PathBuf};
 
 use serde::{Deserialize, Serialize};
-use server::peer::{NewNode, Provider, SharedSettings};
+use server::{
+    Placement, Properties,
+    peer::{NewNode, Provider, SharedSettings},
+};
 
 use super::layout::Layout;
 
 /// Settings of a provider, by name.
 pub(super) type Settings = BTreeMap<String, String>;
 
-/// The storage whose nodes replicate the data themselves.
-pub(super) const RAFT: &str = "raft";
 /// The seal that needs no stanza, because people hold its keys.
 pub(super) const SHAMIR: &str = "shamir";
 /// The source of certificates that is the cluster's own authority.
@@ -109,6 +110,9 @@ pub(super) struct Selection {
     pub(super) secret_names: Vec<String>,
     /// The stanza that loads the provider, if it is a plugin.
     pub(super) plugin_stanza: Option<String>,
+    /// Properties of a storage backend. Each run takes them from the catalog.
+    #[serde(skip)]
+    pub(super) properties: Properties,
 }
 
 /// The certificate of the listener.
@@ -147,8 +151,8 @@ impl Plan {
     pub(super) fn has_lock(&self) -> bool {
         let is_enabled = self.storage.settings.get("ha_enabled");
         let is_enabled = is_enabled.and_then(|text| hcl::units::boolean(text));
-        let is_enabled = is_enabled.unwrap_or(self.storage.kind == "consul");
-        self.storage.kind == RAFT || self.ha_storage.is_some() || is_enabled
+        let is_enabled = is_enabled.unwrap_or(self.storage.properties.lock_by_default);
+        self.storage.is_clustered() || self.ha_storage.is_some() || is_enabled
     }
 
     pub(super) fn new_node(&self) -> NewNode {
@@ -194,7 +198,17 @@ impl Plan {
 impl Selection {
     /// Reports whether the storage keeps its data in the folder of the node.
     pub(super) fn is_local(&self) -> bool {
-        self.kind == RAFT || self.kind == "file"
+        self.directory_setting().is_some()
+    }
+
+    /// Returns the name of the setting with the directory of a local storage.
+    pub(super) fn directory_setting(&self) -> Option<&'static str> {
+        self.properties.directory_setting.filter(|_| self.properties.placement != Placement::Shared)
+    }
+
+    /// Reports whether the nodes replicate the data of the storage themselves.
+    pub(super) fn is_clustered(&self) -> bool {
+        self.properties.placement == Placement::Clustered
     }
 
     fn shared(&self) -> Provider {

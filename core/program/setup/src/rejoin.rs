@@ -9,7 +9,7 @@ use super::{
     interview::sentence,
     join::{self, CREDENTIAL_TIMEOUT, Invitation, Proof},
     local_node::LocalNode,
-    plan::{OWN_AUTHORITY, Plan, RAFT, Role},
+    plan::{OWN_AUTHORITY, Plan, Role},
     record::Record,
     service::Service,
 };
@@ -57,13 +57,14 @@ impl Rejoin {
     }
 
     fn has_empty_storage(&self, wizard: &Wizard, plan: &Plan) -> bool {
-        plan.storage.kind == RAFT
-            && (!files::has_content(&wizard.layout.storage_folder(&plan.storage))
+        plan.storage.is_clustered()
+            && ((plan.storage.is_local()
+                && !files::has_content(&wizard.layout.storage_folder(&plan.storage)))
                 || self.status.as_ref().is_some_and(|status| !status.initialized))
     }
 
     fn waits_for_data(&self, plan: &Plan) -> bool {
-        plan.storage.kind == RAFT
+        plan.storage.is_clustered()
             && plan.role != Role::Witness
             && self.status.as_ref().is_some_and(|status| status.t == 0)
     }

@@ -18,7 +18,7 @@ use super::{
     keys::{self, NewKeys},
     layout::{Layout, SERVICE},
     local_node::LocalNode,
-    plan::{KeyPlan, Origin, Plan, RAFT, Role, Selection, Topology},
+    plan::{KeyPlan, Origin, Plan, Role, Selection, Topology},
     questions::KEYS_FILE,
     record::Record,
 };
@@ -231,7 +231,7 @@ fn outlook(plan: &Plan) -> &'static str {
     match plan.topology {
         _ if !plan.has_lock() => "This storage serves a single node, so there is no failover.",
         Some(Topology::Single) => "A single node has no failover. Save snapshots or backups.",
-        _ if plan.storage.kind != RAFT => {
+        _ if !plan.storage.is_clustered() => {
             "Two nodes fail over automatically, as long as their storage and its lock run."
         }
         Some(Topology::PairWithWitness) => {

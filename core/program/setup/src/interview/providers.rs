@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use offline::checks;
-use server::{ProviderInfo, ProviderKind, SettingInfo, peer::Provider};
+use server::{Placement, ProviderInfo, ProviderKind, SettingInfo, peer::Provider};
 use terminal::failure::{Failure, Outcome};
 
 use super::{Interview, sentence};
@@ -11,7 +11,7 @@ use crate::{
     configuration,
     dialog::Choice,
     layout,
-    plan::{RAFT, SHAMIR, Selection, Settings, Topology},
+    plan::{SHAMIR, Selection, Settings, Topology},
     questions::{
         HA_STORAGE, HA_STORAGE_SETTING, NODES, PAIR, Question, SEAL, SEAL_SETTING, STORAGE,
         STORAGE_SETTING,
@@ -20,8 +20,6 @@ use crate::{
 
 /// Answer to the question for the HA lock that selects the lock of the storage.
 const OWN_LOCK: &str = "storage";
-/// Settings of a local storage that differ on each node.
-const NODE_SETTINGS: [&str; 2] = ["path", "node_id"];
 
 /// The stanza for which a provider is selected.
 #[derive(Clone, Copy)]
@@ -69,9 +67,11 @@ impl Interview<'_> {
         let fits = |storage: &ProviderInfo| match topology {
             _ if is_open => true,
             Topology::Single => true,
-            Topology::PairWithWitness | Topology::PairWithTakeOver => storage.name == RAFT,
-            Topology::PairWithSharedStorage => storage.name != RAFT && storage.name != "file",
-            Topology::ThreeOrMore => storage.name != "file",
+            Topology::PairWithWitness | Topology::PairWithTakeOver => {
+                self.placement(storage) == Placement::Clustered
+            }
+            Topology::PairWithSharedStorage => self.placement(storage) == Placement::Shared,
+            Topology::ThreeOrMore => self.placement(storage) != Placement::Local,
         };
         self.until_accepted(STORAGE, || {
             let storage = self.provider(STORAGE_SLOT, &fits)?;
@@ -83,9 +83,13 @@ impl Interview<'_> {
         })
     }
 
+    fn placement(&self, storage: &ProviderInfo) -> Placement {
+        self.wizard.providers.properties(&storage.name).placement
+    }
+
     /// Returns the provider of the HA lock, unless the storage has its own or serves one node.
     fn lock_of(&self, storage: &ProviderInfo) -> Outcome<Option<&ProviderInfo>> {
-        if storage.name == RAFT || storage.name == "file" {
+        if self.placement(storage) != Placement::Shared {
             let problem =
                 format!("the storage {} takes no other lock; remove this answer", storage.name);
             return self.answers.forbid(&[HA_STORAGE, HA_STORAGE_SETTING], &problem).map(|()| None);
@@ -198,11 +202,13 @@ impl Interview<'_> {
         let mut selection = Selection {
             kind: provider.name.clone(),
             plugin_stanza: provider.plugin_stanza.clone(),
+            properties: self.wizard.providers.properties(&provider.name),
             ..Selection::default()
         };
         let is_local = slot.kind == ProviderKind::Storage && selection.is_local();
         let given = self.answers.map(slot.settings);
-        if let Some(name) = NODE_SETTINGS.iter().find(|it| is_local && given.contains_key(**it)) {
+        let mut of_node = selection.directory_setting().into_iter().chain(["node_id"]);
+        if let Some(name) = of_node.find(|it| is_local && given.contains_key(*it)) {
             let problem = format!("the command sets {name} itself; use -dir and -node-id instead");
             return Err(self.answers.refuse(slot.settings, problem));
         }
