@@ -61,6 +61,8 @@ mod large;
 #[cfg(test)]
 mod life;
 #[cfg(test)]
+mod linked;
+#[cfg(test)]
 mod logins;
 #[cfg(test)]
 mod machines;

@@ -1,7 +1,7 @@
 //! The `strongroom` program as a library: [`main`] runs it with additional [`Providers`].
 //!
-//! `docs/plugins/custom-binary.md` explains this use, and `examples/custom` shows it. A binary that
-//! links this crate gets its global allocator, which wipes freed memory.
+//! `docs/plugins/custom-binary.md` explains this use. A binary that links this crate gets its
+//! global allocator, which wipes freed memory.
 //!
 //! `run` finds the command of a command line, and `commands` lists all commands. Most of them
 //! send requests through a `Session`. The crate `terminal` has their flags and
@@ -26,8 +26,11 @@ mod token_helper;
 
 use std::{env, ffi::OsString, process::ExitCode};
 
+pub use plugin_api;
 pub use server::Providers;
 use terminal::out;
+pub use tokio;
+pub use tracing;
 
 #[cfg(panic = "abort")]
 compile_error!("build Strongroom with panic = \"unwind\", so that a panic ends only one request");

@@ -313,7 +313,8 @@ impl ha_lock::Factory for Factory {
 
     async fn reopen(&self, lock: Arc<dyn HaLock>) -> Result<Option<Arc<dyn HaLock>>> {
         drop(lock);
-        if self.options.volatile {
+        // The lock of a clustered backend ends with its node.
+        if self.options.volatile || self.subject.is_clustered() {
             return Ok(None);
         }
         match self.open_again().await {

@@ -29,6 +29,7 @@ mod restart;
 mod runtime;
 mod sdk;
 mod service;
+mod single_node;
 mod subject;
 mod templates;
 mod test;

@@ -29,12 +29,15 @@ fn plugin_lines<S>() -> impl Layer<S>
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
 {
+    // A linked provider logs under the name of its own crate. The Raft library logs errors in each
+    // normal shutdown.
+    let levels = Targets::new().with_default(LevelFilter::INFO);
     tracing_subscriber::fmt::layer()
         .without_time()
         .with_target(false)
         .with_ansi(false)
         .with_writer(io::stderr)
-        .with_filter(Targets::new().with_target("plugin_host", LevelFilter::INFO))
+        .with_filter(levels.with_target("openraft", LevelFilter::OFF))
 }
 
 /// The lines of a test run's log that contain a secret. Other lines are not kept, so that a

@@ -8,13 +8,14 @@ use std::{
 
 use config::{Config, Stanza};
 use conformance::ProcessState;
-use plugin_api::{ErrorKind, Opened, Provider, Settings};
+use plugin_api::{ErrorKind, Opened, Placement, Provider, Settings};
 use plugin_host::{Catalog, HostVersion, PluginSpec, ProviderKind};
 
 use crate::{
     error::{Error, Result},
     file::{Format, PluginFile},
     service::ServiceAddress,
+    single_node,
 };
 
 /// Provider that [`test`](crate::test()) and [`bench`](crate::bench()) work on.
@@ -35,11 +36,20 @@ pub(crate) struct Subject {
     /// Settings of the tested provider from the configuration.
     pub(crate) settings: BTreeMap<String, String>,
     source: Source,
+    /// Directory with the data of a clustered backend. It is deleted on drop.
+    _directory: Option<tempfile::TempDir>,
 }
 
 enum Source {
     File(Arc<LoadedFile>),
     Bundled(Catalog, ProviderKind),
+}
+
+impl Source {
+    fn is_clustered(&self, label: &str) -> bool {
+        let Self::Bundled(catalog, ProviderKind::Storage) = self else { return false };
+        catalog.properties(label).placement == Placement::Clustered
+    }
 }
 
 /// A plugin that was loaded from its file.
@@ -95,10 +105,11 @@ impl Subject {
     /// Loads the provider to test or benchmark.
     pub(crate) fn load(target: &Target) -> Result<Self> {
         let Target { name, bundled, .. } = target;
-        let config = target.config.as_deref().map(load_config).transpose()?;
+        let config = target.config.as_deref().map(|path| load_config_for(path, bundled));
+        let config = config.transpose()?;
         let catalog = with_programs(bundled, config.as_ref())?;
-        if (!Path::new(name).exists() || catalog.is_program(ProviderKind::Seal, name))
-            && let Some(subject) = Self::bundled(name, &catalog, config.as_ref())
+        if (!Path::new(name).is_file() || catalog.is_program(ProviderKind::Seal, name))
+            && let Some(subject) = Self::bundled(name, &catalog, config.as_ref())?
         {
             return Ok(subject);
         }
@@ -119,6 +130,7 @@ impl Subject {
         Ok(Self {
             about,
             settings: config.map(|it| settings(&it, spec.kind, &spec.name)).unwrap_or_default(),
+            _directory: None,
             source: Source::File(Arc::new(LoadedFile {
                 provider: loaded.provider,
                 spec,
@@ -131,18 +143,32 @@ impl Subject {
         })
     }
 
-    fn bundled(label: &str, catalog: &Catalog, config: Option<&Config>) -> Option<Self> {
-        let mut kinds =
-            [ProviderKind::Storage, ProviderKind::HaLock, ProviderKind::Seal].into_iter();
-        let kind = kinds.find(|kind| catalog.labels(*kind).iter().any(|known| known == label))?;
+    fn bundled(label: &str, catalog: &Catalog, config: Option<&Config>) -> Result<Option<Self>> {
+        let kinds = [ProviderKind::Storage, ProviderKind::HaLock, ProviderKind::Seal].into_iter();
+        let kinds = kinds.filter(|kind| catalog.find(*kind, label).is_ok());
+        // If several kinds have this name, the configuration selects one.
+        let is_unused =
+            |kind: &ProviderKind| config.and_then(|it| using(it, *kind, label)).is_none();
+        let Some(kind) = kinds.min_by_key(is_unused) else { return Ok(None) };
         let about = conformance::Subject {
             name: label.to_owned(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             loader: catalog.origin(kind, label).to_owned(),
             sha256: String::new(),
         };
-        let settings = config.map(|config| settings(config, kind, label)).unwrap_or_default();
-        Some(Self { about, settings, source: Source::Bundled(catalog.clone(), kind) })
+        let mut settings = config.map(|config| settings(config, kind, label)).unwrap_or_default();
+        let source = Source::Bundled(catalog.clone(), kind);
+        let setting = catalog.properties(label).directory_setting;
+        let directory = setting
+            .filter(|_| source.is_clustered(label))
+            .map(|setting| single_node::use_temporary_directory(&mut settings, setting))
+            .transpose()?;
+        Ok(Some(Self { about, settings, source, _directory: directory }))
+    }
+
+    /// Reports whether the provider is a storage backend whose nodes replicate the data.
+    pub(crate) fn is_clustered(&self) -> bool {
+        self.source.is_clustered(&self.about.name)
     }
 
     /// Reports whether the provider is a KMS plugin, whose protocol cannot refuse unknown settings.
@@ -203,6 +229,10 @@ impl Subject {
         let settings = self.settings_with(more);
         match &self.source {
             Source::File(file) => file.provider.open(settings).await,
+            Source::Bundled(catalog, kind) if self.is_clustered() => {
+                let provider = catalog.find(*kind, &self.about.name).map_err(provider_error)?;
+                single_node::open(provider.as_ref(), settings).await
+            }
             Source::Bundled(catalog, kind) => {
                 let (label, mut opened) = (&self.about.name, Opened::default());
                 match kind {
@@ -241,10 +271,16 @@ pub(crate) fn with_programs(bundled: &Catalog, config: Option<&Config>) -> Resul
     Ok(catalog)
 }
 
-/// Loads the configuration of a server.
+/// Loads the configuration of a server. Keys such as `retry_join` stay in the storage's settings.
 pub(crate) fn load_config(path: &Path) -> Result<Config> {
+    load_config_for(path, &Catalog::default())
+}
+
+fn load_config_for(path: &Path, catalog: &Catalog) -> Result<Config> {
+    let clustered = catalog.clustered_labels();
     let environment = |name: &str| std::env::var(name).ok();
-    let loaded = Config::load_with(&[path.to_owned()], &environment, address_template::expand);
+    let loaded =
+        Config::load_for(&[path.to_owned()], &environment, address_template::expand, &clustered);
     Ok(loaded.map_err(|error| Error::new(error.to_string()))?.config)
 }
 
@@ -281,11 +317,14 @@ pub(crate) fn stanza<'a>(
 
 /// Returns the settings of the storage, lock or seal stanza that uses a provider.
 fn settings(config: &Config, kind: ProviderKind, name: &str) -> BTreeMap<String, String> {
+    using(config, kind, name).map(Stanza::flat).unwrap_or_default()
+}
+
+fn using<'c>(config: &'c Config, kind: ProviderKind, name: &str) -> Option<&'c Stanza> {
     let used: Vec<&Stanza> = match kind {
         ProviderKind::Storage => vec![&config.storage],
         ProviderKind::HaLock => config.ha_storage.iter().chain([&config.storage]).collect(),
         ProviderKind::Seal => config.seals.iter().map(|seal| &seal.stanza).collect(),
     };
-    let found = used.into_iter().find(|stanza| stanza.label == name);
-    found.map(Stanza::flat).unwrap_or_default()
+    used.into_iter().find(|stanza| stanza.label == name)
 }

@@ -178,6 +178,7 @@ fn tests_share_code_through_the_testkit() {
         // Examples are independent projects, so nothing can depend on them.
         "plugins/examples/seal-azure-http/src/lib.rs",
         "tests/bench/src/bin/plugins.rs",
+        "core/program/cli/examples/linked.rs",
     ];
     let complaint = |file: File| {
         let includes = file.text.contains("#[path") && !allowed.contains(&file.path.as_str());
