@@ -15,13 +15,16 @@ use futures_util::{FutureExt as _, TryStreamExt as _};
 use oci_client::{
     Reference,
     client::{Config, ImageLayer},
-    manifest::{OCI_IMAGE_MEDIA_TYPE, OciDescriptor, OciImageManifest},
+    manifest::{OCI_IMAGE_MEDIA_TYPE, OciDescriptor, OciImageManifest, OciManifest},
 };
 use plugin_api::digest::sha256;
 use serde::Serialize;
 
 pub use self::connection::RegistryOptions;
-use self::connection::{Connection, reference};
+use self::{
+    connection::{Connection, Transfer, reference, upload},
+    login::Login,
+};
 use crate::{
     error::{Error, Result},
     file::{Format, PluginFile},
@@ -30,6 +33,7 @@ use crate::{
 
 mod connection;
 mod login;
+mod token;
 
 /// Media type of the configuration, by which registries tell a plugin from an image.
 const CONFIG_TYPE: &str = "application/vnd.strongroom.plugin.config.v1+json";
@@ -85,10 +89,14 @@ pub fn push(path: &str, target: &str, options: &RegistryOptions) -> Result<Publi
     let mut manifest = OciImageManifest::build(&layers, &config, None);
     manifest.media_type = Some(OCI_IMAGE_MEDIA_TYPE.to_owned());
     run(async {
-        let registry = Connection::new(&target, options)?;
-        let pushed =
-            registry.client.push(&target, &layers, config, &registry.login, Some(manifest));
-        pushed.await.map_err(|error| registry.error(&error))?;
+        let login = Login::find(target.registry()).await?;
+        for blob in layers.iter().map(|layer| &layer.data).chain([&config.data]) {
+            upload(&target, options, &login, blob.clone()).await?;
+        }
+        let registry =
+            Connection::open(&target, options, &login, Transfer::MonolithicUpload(0)).await?;
+        let pushed = registry.client.push_manifest(&target, &OciManifest::Image(manifest)).await;
+        pushed.map_err(|error| registry.error(&error))?;
         let (layer, digest) = read_manifest(&registry, &target).await?;
         if layer.digest != format!("sha256:{}", file.sha256()) {
             return Err(Error::new(format!(
@@ -153,8 +161,17 @@ async fn download(
     source: &Reference,
     options: &RegistryOptions,
 ) -> Result<(OciDescriptor, Vec<u8>)> {
-    let registry = Connection::new(source, options)?;
-    let (layer, digest) = read_manifest(&registry, source).await?;
+    let open = async |login: &Login| {
+        let registry = Connection::open(source, options, login, Transfer::Download).await?;
+        let manifest = read_manifest(&registry, source).await?;
+        Ok::<_, Error>((registry, manifest))
+    };
+    let login = Login::find(source.registry()).await?;
+    let (registry, (layer, digest)) = match open(&login).await {
+        // Registries reject expired credentials even for a public repository.
+        Err(error) if !login.is_anonymous() => open(&Login::default()).await.map_err(|_| error)?,
+        opened => opened?,
+    };
     match source.digest() {
         Some(wanted) if wanted == digest => {
             read_layer(&registry, source, &layer).await.map(|bytes| (layer, bytes))

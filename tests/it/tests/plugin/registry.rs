@@ -1,5 +1,7 @@
 //! Tests of `plugin push` and `plugin install` with Debian's `docker-registry`.
 
+mod hosted;
+
 use std::{
     fs::{self, File},
     net::TcpStream,

@@ -2,18 +2,21 @@
 
 use std::{error::Error as _, fs, iter, path::PathBuf, time::Duration};
 
+use bytes::Bytes;
 use oci_client::{
-    Client, Reference,
+    Client, Reference, RegistryOperation,
     client::{Certificate, CertificateEncoding, ClientConfig, ClientProtocol},
     errors::{OciDistributionError, OciErrorCode},
     secrets::RegistryAuth,
 };
 
-use super::login;
+use super::{login::Login, token};
 use crate::error::{Error, Result};
 
 /// Maximum time to connect to a registry, and to wait for its next bytes.
-const TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
+/// The lowest speed at which a monolithic upload does not time out.
+const UPLOAD_BYTES_PER_SECOND_MIN: u64 = 64 << 10;
 /// Maximum length of the text of a registry in an error, in characters.
 const MESSAGE_CHARACTERS_MAX: usize = 500;
 
@@ -26,10 +29,21 @@ pub struct RegistryOptions {
     pub plain_http: bool,
 }
 
+/// The purpose of a connection.
+#[derive(Clone, Copy)]
+pub(super) enum Transfer {
+    Download,
+    /// An upload of this many bytes in one request.
+    MonolithicUpload(u64),
+    ChunkedUpload,
+}
+
+/// A client for one transfer. Its access token can expire, so each transfer opens a new connection.
 pub(super) struct Connection {
     pub(super) client: Client,
     pub(super) login: RegistryAuth,
     host: String,
+    login_remedy: String,
 }
 
 /// Parses a reference. It must name its registry, so that nothing goes to a public one by default.
@@ -43,8 +57,46 @@ pub(super) fn reference(text: &str) -> Result<Reference> {
     })
 }
 
+/// Uploads a blob in one request, or in chunks if that fails.
+///
+/// Google Artifact Registry rejects chunks, and a proxy in front of a registry may reject large
+/// requests. The protocol cannot tell a client which method works.
+pub(super) async fn upload(
+    target: &Reference,
+    options: &RegistryOptions,
+    login: &Login,
+    blob: Bytes,
+) -> Result<()> {
+    let (digest, size) = (super::digest_of(&blob), blob.len() as u64);
+    let whole = Connection::open(target, options, login, Transfer::MonolithicUpload(size)).await?;
+    let Err(error) = whole.client.push_blob(target, blob.clone(), &digest).await else {
+        return Ok(());
+    };
+    let is_final = match &error {
+        OciDistributionError::RequestError(cause) => cause.is_connect(),
+        other => matches!(other, OciDistributionError::ServerError { code: 401, .. }),
+    };
+    if is_final {
+        return Err(whole.error(&error));
+    }
+    let chunked = Connection::open(target, options, login, Transfer::ChunkedUpload).await?;
+    chunked.client.push_blob(target, blob, &digest).await.map(drop).map_err(|_| whole.error(&error))
+}
+
 impl Connection {
-    pub(super) fn new(reference: &Reference, options: &RegistryOptions) -> Result<Self> {
+    pub(super) async fn open(
+        reference: &Reference,
+        options: &RegistryOptions,
+        login: &Login,
+        transfer: Transfer,
+    ) -> Result<Self> {
+        let (operation, upload_seconds) = match transfer {
+            Transfer::Download => (RegistryOperation::Pull, 0),
+            Transfer::MonolithicUpload(size) => {
+                (RegistryOperation::Push, size / UPLOAD_BYTES_PER_SECOND_MIN)
+            }
+            Transfer::ChunkedUpload => (RegistryOperation::Push, 0),
+        };
         let authorities = options.ca_cert.iter().map(|path| {
             let failed = |error| Error::new(format!("-ca-cert={}: {error}", path.display()));
             Ok(Certificate {
@@ -56,13 +108,25 @@ impl Connection {
             protocol: if options.plain_http { ClientProtocol::Http } else { ClientProtocol::Https },
             tls_certs_only: authorities.collect::<Result<_>>()?,
             connect_timeout: Some(TIMEOUT),
-            read_timeout: Some(TIMEOUT),
+            // This timeout also runs while the request is sent.
+            read_timeout: Some(TIMEOUT + Duration::from_secs(upload_seconds)),
+            use_monolithic_push: matches!(transfer, Transfer::MonolithicUpload(_)),
             ..ClientConfig::default()
         };
         let client = Client::try_from(config)
             .map_err(|error| Error::new(format!("cannot set up TLS; check -ca-cert: {error}")))?;
-        let host = reference.registry().to_owned();
-        Ok(Self { client, login: login::find(&host)?, host })
+        let (mut auth, login_remedy) = (login.direct.clone(), login.remedy());
+        if let Some(identity) = &login.identity_token {
+            match token::exchange(identity, reference, operation, options, &login_remedy).await {
+                Ok(Some(access_token)) => auth = Some(RegistryAuth::Bearer(access_token)),
+                Err(error) if auth.is_none() => return Err(error),
+                // The password may still work, or the registry needs no login.
+                Ok(None) | Err(_) => {}
+            }
+        }
+        let login = auth.unwrap_or(RegistryAuth::Anonymous);
+        client.store_auth_if_needed(reference.resolve_registry(), &login).await;
+        Ok(Self { client, login, host: reference.registry().to_owned(), login_remedy })
     }
 
     /// Returns an error of the client as one line, with its causes and the usual remedy.
@@ -73,16 +137,20 @@ impl Connection {
         let remedy = match error {
             Oci::AuthenticationFailure(_)
             | Oci::UnauthorizedError { .. }
-            | Oci::ServerError { code: 401 | 403, .. } => login::REMEDY,
+            | Oci::ServerError { code: 401 | 403, .. } => self.login_remedy.as_str(),
             Oci::RegistryError { envelope, .. }
                 if envelope.errors.iter().any(|it| refuses(&it.code)) =>
             {
-                login::REMEDY
+                self.login_remedy.as_str()
             }
             Oci::RequestError(_) => {
                 "check its address, and whether it needs -ca-cert or -plain-http"
             }
-            _ => "check the reference",
+            Oci::ServerError { code: 413, .. } => {
+                "raise the size limit of the registry or its proxy"
+            }
+            Oci::ServerError { code: 429 | 500.., .. } => "try again later",
+            _ => "check the reference, and that the repository exists",
         };
         let causes = iter::successors(error.source(), |cause| (*cause).source());
         let text = causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"));

@@ -37,7 +37,8 @@ pub(super) const PUSH: Command = Command {
     usage: "[options] FILE HOST/NAME:TAG",
     about: "Uploads the file of a plugin to an OCI registry, and prints the command that installs \
             exactly this file.\n\nThe login comes from STRONGROOM_REGISTRY_USERNAME and \
-            STRONGROOM_REGISTRY_PASSWORD, or else from the file config.json of Docker.",
+            STRONGROOM_REGISTRY_PASSWORD, or else from Docker's config.json and the credential \
+            helper that it names.",
     examples: &[(
         "Publish a version:",
         "strongroom plugin push ./mystore.wasm registry.example.com/mystore:1.0.0",
