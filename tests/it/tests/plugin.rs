@@ -8,6 +8,7 @@ mod instances;
 pub(crate) mod kms;
 pub(crate) mod projects;
 mod registry;
+mod sdk_version;
 mod stanzas;
 pub(crate) mod tutorial;
 

@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::{
     error::{Error, Result},
     file::PluginFile,
-    subject,
+    sdk_version, subject,
     templates::Language,
     test_command,
     tool::{self, CARGO, GO, JAVASCRIPT, MAKE, PYTHON},
@@ -46,9 +46,13 @@ type Report<'r> = &'r dyn Fn(&str);
 /// Builds the project in a folder with the build tool of its language.
 ///
 /// `target` applies to Rust: `native` for a library, `wasm` for a component. `report` receives the
-/// command lines of the programs that are started.
+/// command lines of the programs that are started, and warnings.
 pub fn build(folder: &Path, target: &str, report: &dyn Fn(&str)) -> Result<BuiltPlugin> {
-    let built = match language(folder)? {
+    let language = language(folder)?;
+    if let Some(warning) = sdk_version::warning(folder, language) {
+        report(&warning);
+    }
+    let built = match language {
         Language::Rust => rust(folder, target, report)?,
         Language::Go => go(folder, target, report)?,
         Language::C => c(folder, report)?,

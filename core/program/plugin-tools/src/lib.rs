@@ -28,6 +28,7 @@ mod registry;
 mod restart;
 mod runtime;
 mod sdk;
+mod sdk_version;
 mod service;
 mod single_node;
 mod subject;

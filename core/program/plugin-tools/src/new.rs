@@ -7,7 +7,7 @@ use std::{
 
 use crate::{
     error::{Error, Result},
-    sdk,
+    sdk, sdk_version,
     templates::{self, Language, ProjectKind},
     test_command::shell_word,
 };
@@ -74,6 +74,10 @@ pub fn create(plugin: &NewPlugin) -> Result<NewProject> {
     }
     if language == Language::Rust {
         add_sdk(&folder, tree.as_deref())?;
+    }
+    if tree.is_none() {
+        let (path, version) = sdk_version::record(language);
+        write(&folder.join(path), &version)?;
     }
     let commands = commands(&folder, kind, language);
     Ok(NewProject { folder, source: templates::source(kind, language), commands })

@@ -185,7 +185,7 @@ pub(crate) fn files(kind: ProjectKind, lang: Language) -> Result<Vec<(&'static s
 }
 
 /// Returns the files that all kinds of plugin in a language have.
-fn common_files(kind: ProjectKind, lang: Language) -> impl Iterator<Item = File> {
+pub(crate) fn common_files(kind: ProjectKind, lang: Language) -> impl Iterator<Item = File> {
     let common: &[&[File]] = match lang {
         Language::Rust => &[RUST],
         Language::Go => &[GO],
