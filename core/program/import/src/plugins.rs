@@ -17,6 +17,22 @@ use crate::{
 /// The converter of all such mounts. An import runs no plugin.
 pub(crate) struct Plugin;
 
+/// Returns the version that the source has pinned for a plugin. It replaces the version of each mount
+/// and connection, in all namespaces.
+pub(crate) fn pinned(part: &Part<'_>, kind: ProgramKind, name: &str) -> Result<Option<String>> {
+    let key = format!("core/plugin-catalog/pinned/{}/{name}", kind.name());
+    part.run.old.get(&key)?.map(|pin| Record::parse(&pin)?.take::<String>("version")).transpose()
+}
+
+/// Gives a mount the version that the source has pinned for its type.
+pub(crate) fn apply_pin(part: &Part<'_>, class: MountClass, record: &mut MountRecord) -> Result {
+    if let Some(version) = pinned(part, class.into(), &record.kind)? {
+        record.is_external = !version.contains("+builtin");
+        record.config.plugin_version = if record.is_external { version } else { String::new() };
+    }
+    Ok(())
+}
+
 /// Gives a mount a program of the new configuration: that of its version, or else the one without a
 /// version, or else the latest. The error has the stanza that is missing.
 pub(crate) fn choose(declared: &[Program], class: MountClass, record: &mut MountRecord) -> Result {

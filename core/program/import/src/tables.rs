@@ -143,6 +143,7 @@ async fn convert_mount<'a>(
 ) -> Result<Mounted<'a>> {
     let run = system.run;
     let (mut record, mut obstacle) = entry.into_mount(class)?;
+    obstacle = plugins::apply_pin(system, class, &mut record).err().or(obstacle);
     let mut converter = kinds::converter(class, &record.kind).filter(|_| !record.is_external);
     if converter.is_none() && !BUILT_IN.contains(&record.kind.as_str()) {
         match plugins::choose(run.options.programs, class, &mut record) {

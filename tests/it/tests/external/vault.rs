@@ -16,7 +16,7 @@ use crate::{
 pub(super) const LDAP: &str = "vault-plugin-secrets-openldap";
 
 /// Starts Vault with the probe in its catalog. The folder contains the program.
-async fn vault() -> (OldVault, TempDir) {
+pub(super) async fn vault() -> (OldVault, TempDir) {
     let (folder, (path, sha256)) = (TempDir::new().unwrap(), program(PROBE));
     fs::copy(path, folder.path().join("probe")).unwrap();
     let stanzas = format!("{}plugin_directory = {:?}\n", OldVault::FILE, folder.path());
@@ -149,4 +149,37 @@ async fn mounts_move_from_vault_with_their_data_leases_and_logins() {
     );
     api.write("auth/probe/keys/blocked/ada", json!({"value": "1"})).await;
     assert_eq!(user.status("POST auth/token/renew-self", json!({})).await, 400);
+}
+
+#[tokio::test]
+async fn the_import_demands_pinned_versions() {
+    let ((mut vault, folder), (_, sha256)) = (vault().await, program(PROBE));
+    let (api, kinds) = (&vault.api, ["secret", "auth", "database"]);
+    let entry = |kind: &str, version: &str| json!({"command": "probe", "sha256": sha256, "args": [kind], "version": version});
+    api.write("sys/plugins/catalog/database/probe", entry("database", "")).await;
+    api.mount("probe", "probe").await;
+    api.write("sys/auth/probe", json!({"type": "probe"})).await;
+    api.mount("database", "database").await;
+    let connection =
+        json!({"plugin_name": "probe", "folder": folder.path(), "verify_connection": false});
+    api.write("database/config/main", connection).await;
+    let mut pinned = FILE.to_owned();
+    for (number, kind) in kinds.into_iter().enumerate() {
+        let version = format!("v2.{number}.0");
+        api.write(&format!("sys/plugins/catalog/{kind}/probe"), entry(kind, &version)).await;
+        api.write(&format!("sys/plugins/pins/{kind}/probe"), json!({ "version": version })).await;
+        pinned += &stanza(kind, "probe", PROBE, &format!("version = {version:?}"));
+    }
+    vault.stop().await;
+
+    let unversioned = Destination::new(&vault, &format!("{FILE}{}", probes("")));
+    let refused = unversioned.import(&vault, &vault.config(), &["-dry-run"]).await;
+    for version in ["v2.0.0", "v2.1.0", "v2.2.0"] {
+        assert!(!refused.succeeded && refused.says(version), "{}", refused.text);
+    }
+    let destination = Destination::new(&vault, &pinned);
+    let imported = destination.import(&vault, &vault.config(), &[]).await;
+    assert!(imported.succeeded, "{}", imported.text);
+    let _server = destination.start(&vault).await;
+    assert_eq!(vault.api.read("database/config/main").await["plugin_version"], "v2.2.0");
 }

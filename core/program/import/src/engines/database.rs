@@ -90,6 +90,14 @@ impl Converter for Database {
     }
 }
 
+/// Returns the name and the version of the plugin that serves a connection in the source.
+fn take_plugin(part: &Part<'_>, config: &mut Record) -> Result<(String, String)> {
+    let (name, own): (String, String) =
+        (config.take("plugin_name")?, config.take("plugin_version")?);
+    let pinned = crate::plugins::pinned(part, ProgramKind::Database, &name)?;
+    Ok((name, pinned.unwrap_or(own)))
+}
+
 /// Returns the version of the external plugin that serves a connection afterwards, if one does.
 fn external_version(part: &Part<'_>, name: &str, version: &str) -> Result<Option<String>> {
     let is_built_in = version.is_empty() || version.contains("+builtin");
@@ -115,8 +123,7 @@ async fn connection(
     unfinished: &Unfinished,
 ) -> Result {
     let mut config = entry.record()?;
-    let (plugin, version): (String, String) =
-        (config.take("plugin_name")?, config.take("plugin_version")?);
+    let (plugin, version) = take_plugin(part, &mut config)?;
     let external = external_version(part, &plugin, &version)?;
     let details: Data = config.take("connection_details")?;
     let username = details.get("username").and_then(|name| name.as_str());
@@ -161,8 +168,7 @@ fn built_in_details(mut details: Record) -> Result<Data> {
 fn check_connection(part: &Part<'_>, name: &str, remedy: &str) -> Result {
     let key = format!("config/{name}");
     let Some(mut config) = part.record(&key)? else { return Ok(()) };
-    let (plugin, version): (String, String) =
-        (config.take("plugin_name")?, config.take("plugin_version")?);
+    let (plugin, version) = take_plugin(part, &mut config)?;
     if external_version(part, &plugin, &version).is_ok()
         && !part.run.skips(&format!("{}{key}", part.path))
     {
