@@ -7,6 +7,7 @@
 mod administration;
 mod configuration;
 mod dev_cluster;
+mod dev_plugins;
 mod generic;
 mod key_holders;
 mod kv;

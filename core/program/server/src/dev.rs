@@ -2,6 +2,7 @@
 
 mod certificate;
 pub(crate) mod cluster;
+mod plugins;
 
 use std::{io::Write, path::PathBuf, sync::Arc};
 
@@ -78,6 +79,9 @@ fn load(
     {
         keys.insert("storage".to_owned(), json!({ "inmem": {} }));
     }
+    if let Some((folder, keys)) = options.plugin_dir.as_ref().zip(text.as_object_mut()) {
+        plugins::add_settings(folder, keys)?;
+    }
     let mut file = tempfile::Builder::new()
         .prefix("dev-")
         .suffix(".json")
@@ -88,7 +92,7 @@ fn load(
     let env = |name: &str| std::env::var(name).ok();
     let paths = [&[file.path().to_owned()], options.config.as_slice()].concat();
     let loaded = Config::load_for(&paths, &env, address_template::expand, clustered);
-    loaded.map_err(|error| match error {
+    let mut loaded = loaded.map_err(|error| match error {
         // The operator does not know the temporary file, and only the address comes from the
         // operator.
         ConfigError::Setting { problem, location, .. }
@@ -97,7 +101,9 @@ fn load(
             Error::new(format!("-dev-listen-address: {problem}"))
         }
         other => Error::new(other.to_string()),
-    })
+    })?;
+    plugins::prefer_configured(&mut loaded.config, &file.path().to_string_lossy());
+    Ok(loaded)
 }
 
 /// Reports whether configuration files name no storage. The entry points of container images always
@@ -135,6 +141,7 @@ fn url(address: &str, has_tls: bool) -> String {
 pub(crate) async fn prepare(
     node: &Arc<Node>,
     options: &DevOptions,
+    config: &Config,
     ca_file: Option<PathBuf>,
 ) -> Result<DevServer> {
     let request =
@@ -152,6 +159,9 @@ pub(crate) async fn prepare(
     }
     if let Some(data) = mount_request(options.kv) {
         write(node, &root_token, "sys/mounts/secret", data).await?;
+    }
+    if let Some(folder) = &options.plugin_dir {
+        plugins::register(node, &root_token, config, folder).await?;
     }
     let url = url(&options.listen_address, ca_file.is_some());
     let is_in_memory = node.settings().storage_placement == plugin_api::Placement::Memory;
@@ -176,6 +186,11 @@ fn mount_request(kv: DevKv) -> Option<Value> {
 
 /// Sends a write request to the node.
 async fn write(node: &Node, token: &Secret<String>, path: &str, data: Value) -> Result {
+    send(node, token, path, data).await.map_err(failed)
+}
+
+/// Like [`write()`], but returns the error of the node.
+async fn send(node: &Node, token: &Secret<String>, path: &str, data: Value) -> logical::Result<()> {
     let Value::Object(data) = data else { return Ok(()) };
     let request = Request {
         id: crypto::random::uuid(),
@@ -190,7 +205,7 @@ async fn write(node: &Node, token: &Secret<String>, path: &str, data: Value) -> 
         upload: None,
         body: None,
     };
-    node.handle(request).await.map(drop).map_err(failed)
+    node.handle(request).await.map(drop)
 }
 
 fn failed(error: logical::Error) -> Error {

@@ -165,7 +165,8 @@ async fn prepare_dev(
     node: &Arc<Node>,
 ) -> Result<Option<DevServer>> {
     if let Some(dev) = &options.dev {
-        return dev::prepare(node, dev, generated.and_then(DevConfig::ca_file)).await.map(Some);
+        let ca_file = generated.and_then(DevConfig::ca_file);
+        return dev::prepare(node, dev, config, ca_file).await.map(Some);
     }
     if node.settings().storage_placement == plugin_api::Placement::Memory {
         let label = &config.storage.label;

@@ -45,6 +45,8 @@ pub struct DevOptions {
     pub tls: DevTls,
     /// Further host names and IP addresses for the certificate.
     pub tls_names: Vec<String>,
+    /// Directory whose binaries the development server registers as Vault plugins.
+    pub plugin_dir: Option<PathBuf>,
     /// Configuration files, and folders of them, that add to the generated configuration.
     pub config: Vec<PathBuf>,
 }

@@ -132,12 +132,12 @@ pub(crate) fn open_program(path: &Path) -> Result<io::Take<File>, String> {
     }
 }
 
-/// Checks the digest of a program's content. `path` is for the error.
-pub(crate) fn check_digest(
-    mut content: impl Read,
-    path: &Path,
-    wanted: &str,
-) -> Result<(), String> {
+/// Returns the SHA-256 digest of a program's file. Blocks.
+pub fn digest_of(path: &Path) -> Result<String, String> {
+    digest(open_program(path)?, path)
+}
+
+fn digest(mut content: impl Read, path: &Path) -> Result<String, String> {
     let (mut hash, mut buffer) = (crypto::hash::Sha256::new(), vec![0; 1 << 16]);
     loop {
         match content.read(&mut buffer) {
@@ -146,7 +146,12 @@ pub(crate) fn check_digest(
             Err(error) => return Err(format!("cannot read {}: {error}", path.display())),
         }
     }
-    match hex::encode(hash.finish()) {
+    Ok(hex::encode(hash.finish()))
+}
+
+/// Checks the digest of a program's content. `path` is for the error.
+pub(crate) fn check_digest(content: impl Read, path: &Path, wanted: &str) -> Result<(), String> {
+    match digest(content, path)? {
         found if found == wanted => Ok(()),
         found => Err(format!(
             "{} has the digest {found}, not {wanted}; restore the file, or correct sha256",

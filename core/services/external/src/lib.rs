@@ -43,7 +43,7 @@ pub use crate::{
     backend::responses::{imported_lease, imported_login},
     diagnosis::{DeclaredPlugin, try_undeclared},
     kms::{check_seals, seals},
-    launcher::{LAUNCHER, confinement_gaps, launch},
+    launcher::{LAUNCHER, confinement_gaps, digest_of, launch},
     programs::ExternalPlugins,
 };
 

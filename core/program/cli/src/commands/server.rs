@@ -141,6 +141,12 @@ const FLAGS: &[Flag] = &[
     ),
     Flag::new(&["dev-no-kv"], FlagType::Bool, "Mount nothing at secret/."),
     Flag::new(
+        &["dev-plugin-dir"],
+        FlagType::Text,
+        "A directory of Vault plugins, which a development server registers under their file \
+         names. They run confined, with access to the network.",
+    ),
+    Flag::new(
         &["dev-nodes"],
         FlagType::Number,
         "Start a development cluster of 3 to 9 Raft nodes. The first node listens on \
@@ -210,6 +216,12 @@ fn options(args: &Args) -> Outcome<ServerOptions> {
     if dev.is_none() && config.is_empty() && !has_variable {
         return Err(Failure::local(
             "A configuration is needed: -config=FILE, or -dev for a development server",
+        ));
+    }
+    if dev.as_ref().is_some_and(|dev| dev.plugin_dir.is_some()) && !config.is_empty() {
+        return Err(Failure::local(
+            "-dev-plugin-dir cannot be used if -config has a listener on the same port: declare the \
+             plugins in that configuration, or remove its listener",
         ));
     }
     if dev.as_ref().is_some_and(|dev| dev.tls != DevTls::Off) && !config.is_empty() {
@@ -288,6 +300,7 @@ fn dev_options(args: &Args) -> DevOptions {
             (true, None) => DevTls::Temporary,
             (true, Some(folder)) => DevTls::Folder(PathBuf::from(folder)),
         },
+        plugin_dir: args.flags.non_empty("dev-plugin-dir").map(PathBuf::from),
         tls_names: args.flags.list("dev-tls-san").into_iter().map(str::to_owned).collect(),
         config: Vec::new(),
     }

@@ -1,14 +1,15 @@
 //! `plugin register`, `deregister` and `reload`: the external plugins of a running server.
 
 use client::ApiRequest;
-use serde_json::json;
+use serde_json::{Value, json};
 use terminal::{
     args::Args,
     command::{Arguments, Command},
     failure::{Failure, Outcome},
     flags::{Flag, FlagType},
     globals::Globals,
-    out, show,
+    out,
+    show::{self, Document, table},
 };
 
 use crate::session::Session;
@@ -79,6 +80,47 @@ fn path(args: &Args) -> Result<String, Failure> {
             "Give the type auth, database or secret, and then a name".to_owned(),
         )),
     }
+}
+
+/// Runs `plugin list TYPE`, with the columns of Vault.
+pub(super) fn list(args: &Args) -> Outcome {
+    let kind @ ("auth" | "database" | "secret") = args.argument(0) else {
+        return Err(Failure::local("Give the type auth, database or secret"));
+    };
+    if args.flags.is("running") || args.flags.has("config") {
+        return Err(Failure::local("A type cannot be used with -running or -config; remove one"));
+    }
+    let request = ApiRequest::get("sys/plugins/catalog");
+    let reply = Session::open(args)?.request("Error listing available plugins", &request)?;
+    let catalog = show::data(&reply);
+    let text = |entry: &Value, name: &str| {
+        let text = entry.get(name).and_then(Value::as_str).filter(|it| !it.is_empty());
+        text.unwrap_or("n/a").to_owned()
+    };
+    let all = catalog.get("detailed").and_then(Value::as_array).into_iter().flatten();
+    let mut entries: Vec<&Value> = all.filter(|it| text(it, "type") == kind).collect();
+    entries.sort_by_key(|it| text(it, "name"));
+    let table = if args.flags.is("detailed") {
+        let header = ["Name", "Type", "Version", "Container", "Deprecation Status"];
+        let rows = entries.iter().map(|it| {
+            let (container, status) =
+                (it.get("oci_image").is_some(), text(it, "deprecation_status"));
+            vec![
+                text(it, "name"),
+                kind.to_owned(),
+                text(it, "version"),
+                container.to_string(),
+                status,
+            ]
+        });
+        table::with_header(&header, rows)
+    } else {
+        let rows = entries.iter().map(|it| vec![text(it, "name"), text(it, "version")]);
+        table::with_header(&["Name", "Version"], rows)
+    };
+    let document = json!({ kind: catalog.get(kind), "details": entries });
+    show::output(args, &table, &Document::Leaf(document));
+    Ok(())
 }
 
 /// Runs `plugin info TYPE NAME`.

@@ -12,29 +12,33 @@ use terminal::{
 
 use super::running::{self, RUNNING};
 
-const DETAILED: Flag =
-    Flag::new(&["detailed"], FlagType::Bool, "Has no effect: the table always has all columns.");
+const DETAILED: Flag = Flag::new(&["detailed"], FlagType::Bool, "With TYPE, show more columns.");
 
 pub(super) const COMMAND: Command = Command {
     name: "plugin list",
     summary: "List providers and plugins",
-    usage: "[options]",
+    usage: "[options] [TYPE]",
     about: "Lists the providers that are bundled with this program. With -config, it also lists the \
             plugins of a server's configuration, and whether their files can be loaded. It loads none \
             of them.\n\nWith -running, it asks a server for its plugins, and for the number of their \
-            calls and errors.",
+            calls and errors.\n\nWith the TYPE auth, database or secret, it lists these plugins in the \
+            catalog of a server.",
     examples: &[
         ("List the bundled providers:", "strongroom plugin list"),
         ("Check the plugins of a configuration:", "strongroom plugin list -config=server.hcl"),
         ("List the plugins of the server:", "strongroom plugin list -running"),
+        ("List the auth methods in the catalog:", "strongroom plugin list auth"),
     ],
     flags: &[&[super::CONFIG, RUNNING, DETAILED], globals::FORMAT],
     globals: Globals::Http,
-    arguments: Arguments::Exactly(0),
+    arguments: Arguments::Between(0, 1),
     run: list,
 };
 
 fn list(args: &Args) -> Outcome {
+    if !args.argument(0).is_empty() {
+        return super::catalog::list(args);
+    }
     if args.flags.is("running") {
         return running::list(args);
     }

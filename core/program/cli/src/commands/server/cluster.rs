@@ -17,11 +17,11 @@ const PROXY_VARIABLES: [&str; 6] =
 
 /// Runs a development cluster of `nodes` nodes until a signal stops it.
 pub(super) fn run(args: &Args, nodes: i64) -> Outcome {
-    if args.flags.has("config") {
-        return Err(Failure::local(
-            "-dev-nodes cannot be used with -config, because it generates the configuration of \
-             each node; remove one of the two flags",
-        ));
+    if let Some(flag) = ["config", "dev-plugin-dir"].into_iter().find(|it| args.flags.has(it)) {
+        return Err(Failure::Local(format!(
+            "-dev-nodes cannot be used with -{flag}, because it generates the configuration of \
+             each node; remove one of the two flags"
+        )));
     }
     if log_flags(args)?.log_file != config::LogFileSettings::default() {
         return Err(Failure::local(
