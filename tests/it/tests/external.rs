@@ -8,6 +8,7 @@ mod diagnosis;
 mod faults;
 #[cfg(target_os = "linux")]
 mod kernels;
+mod protocol;
 mod published;
 mod raw;
 mod renewals;

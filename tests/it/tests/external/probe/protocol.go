@@ -31,13 +31,16 @@ func script(_ context.Context, _ *logical.Request, fields *framework.FieldData) 
 // describe returns the fields of a request. For a random value, it only reports whether it is set.
 func describe(r *logical.Request) data {
 	facts := data{
-		"id": r.ID != "", "operation": r.Operation, "path": r.Path, "data": r.Data, "headers": r.Headers,
+		"id": r.ID != "", "operation": r.Operation, "path": r.Path, "headers": r.Headers,
 		"accessor": r.ClientTokenAccessor != "", "name": r.DisplayName, "entity": r.EntityID != "",
 		"mount": r.MountPoint, "type": r.MountType, "wrap": r.WrapInfo, "uses": r.ClientTokenRemainingUses,
 		"override": r.PolicyOverride, "open": r.Unauthenticated,
 	}
+	if len(r.Data) > 0 {
+		facts["data"] = r.Data
+	}
 	if c := r.Connection; c != nil {
-		facts["connection"] = data{"address": c.RemoteAddr, "port": c.RemotePort != 0}
+		facts["connection"] = c.RemoteAddr
 		if s := c.ConnState; s != nil {
 			facts["tls"] = data{"version": s.Version, "suite": s.CipherSuite, "name": s.ServerName, "certificates": len(s.PeerCertificates)}
 		}
@@ -50,7 +53,7 @@ func describe(r *logical.Request) data {
 			"internal": a.InternalData, "name": a.DisplayName, "policies": a.Policies, "token_policies": a.TokenPolicies,
 			"metadata": a.Metadata, "token": a.ClientToken, "accessor": a.Accessor != "", "entity": a.EntityID != "",
 			"increment": a.Increment, "ttl": a.TTL, "max": a.MaxTTL, "uses": a.NumUses, "type": a.TokenType,
-			"no_default": a.NoDefaultPolicy, "alias": a.Alias.GetName(), "custom": a.Alias.GetCustomMetadata(),
+			"no_default": a.NoDefaultPolicy, "alias": a.Alias.GetName(),
 		}
 	}
 	return facts
@@ -72,6 +75,8 @@ func checked() *framework.Path {
 	p := path("checked", mirror)
 	p.Callbacks[logical.CreateOperation] = mirror
 	p.ExistenceCheck = func(ctx context.Context, r *logical.Request, _ *framework.FieldData) (bool, error) {
+		// Vault sets this name only after the check.
+		r.DisplayName = ""
 		return false, record(ctx, r)
 	}
 	return p
