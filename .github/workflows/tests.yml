@@ -19,6 +19,11 @@ concurrency:
 
 jobs:
   tests:
+    strategy:
+      fail-fast: false
+      matrix:
+        # Together, the three parts would not fit into the 14 GB of a runner's disk.
+        part: ${{ fromJSON((github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '["usual", "slow", "builds"]' || '["usual"]') }}
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
@@ -26,8 +31,6 @@ jobs:
       image: rust:1.95-bookworm
       # Tests kill servers, and an init process must reap their children. Others create namespaces and mount disks.
       options: --init --privileged
-    env:
-      STEPS: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 'full' || '' }}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -39,10 +42,20 @@ jobs:
         with:
           micromamba-version: 2.9.0-0
           init-shell: none
-      - uses: Swatinem/rust-cache@v2
+      - if: matrix.part == 'usual'
+        uses: Swatinem/rust-cache@v2
         with:
           cache-directories: target/plugins
-      - run: tests/run ${STEPS:+"$STEPS"}
+      - if: matrix.part == 'usual'
+        run: tests/run
+      - if: matrix.part == 'slow'
+        run: |
+          tests/run tools slow_programs
+          PATH="$PWD/target/tools/bin:$PATH" go clean -cache -modcache
+          rm -rf ~/.cache ~/.m2 ~/.npm
+          tests/run build slow ui_slow schemathesis
+      - if: matrix.part == 'builds'
+        run: tests/run macos from_git outside
 
   quick:
     strategy:
