@@ -57,6 +57,8 @@ use crate::{
 /// Storage key of the claim, a fencing token. A node writes a new value when it becomes active, and
 /// each of its commits checks that this value is still there.
 pub(crate) const ACTIVATION: &str = "core/activation";
+/// Storage key of the active node's addresses.
+pub(crate) const LEADER: &str = "core/leader";
 
 /// Maximum number of attempts when commits keep failing with conflicts.
 pub(crate) const ATTEMPTS_MAX: u32 = 24;

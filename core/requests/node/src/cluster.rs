@@ -6,21 +6,18 @@
 //!
 //! The other modules serve a clustered storage such as Raft. A new node uses `join`, the active node
 //! answers in `admission`, and `autopilot` gives the new member a vote. `monitor` logs changes of the
-//! members. `take_over` lets the survivor of two nodes continue alone. `witness` has the rules for a
-//! voter without a seal.
+//! members. `witness` has the rules for a voter without a seal.
 //!
 //! `enrolled` serves the nodes that join with a peer credential instead of the seal.
 
-mod admission;
+pub(crate) mod admission;
 pub(crate) mod autopilot;
 pub(crate) mod connections;
 pub(crate) mod connectivity;
-mod enrolled;
+pub(crate) mod enrolled;
 pub(crate) mod join;
 pub(crate) mod known_nodes;
 pub(crate) mod leader;
 pub(crate) mod metrics;
-mod monitor;
-mod storage_cluster;
-mod take_over;
+pub(crate) mod monitor;
 pub(crate) mod witness;

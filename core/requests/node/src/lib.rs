@@ -4,33 +4,32 @@
 //! request, writes the audit entries, calls the backend of the mount and commits one transaction.
 //! Background workers revoke expired leases, carry out intents and rotate the encryption key.
 //!
-//! Start with `node` and its `state`, then read `request`. A module imports only from the modules
-//! above it in this table:
+//! Start with `node` and `facts`, then read `request`. A module imports only from its own row of this
+//! table, and from the rows above. The test `tidy::node` checks this, and lists the exceptions.
 //!
 //! | module | content |
 //! |---|---|
-//! | `builtin`, `errors`, `settings` and other single files | shared types and constants |
-//! | `active` | the state that an active node has loaded |
-//! | `background` | lease expiry, intents and maintenance |
+//! | `builtin`, `errors`, `metrics`, `proof`, `settings`, `status`, `storage_calls` | shared types and constants |
+//! | `active`, `data_format` | the state that an active node has loaded, and the format of its commits |
 //! | `performance` | performance replication: applying changes, path filters |
+//! | `background` | lease expiry, intents and maintenance |
 //! | `request` | the request pipeline |
-//! | `node` | the [`Node`], its states and its status |
-//! | `cluster` | other nodes: joining, autopilot |
-//! | `probes` | trials of the plugins, audit devices and databases that the stored data needs |
-//! | `data_format` | the features that older releases would misread; each commit of `active` calls it |
-//! | `health` | the conditions from which all reports of health derive |
-//! | `readiness` | whether another node could replace the active one |
-//! | `links` | the connections to other clusters |
-//! | `roles` | the roles in replication: their changes, their transfers, their status |
 //! | `snapshots` | archives of all data, automatic snapshots |
+//! | `facts` | the configuration of the node, its state, and what its tasks have found out |
+//! | `probes` | trials of the plugins, audit devices and databases that the stored data needs |
+//! | `readiness` | whether another node could replace the active one |
+//! | `health` | the conditions from which all reports of health derive |
+//! | `verify` | finding damaged entries |
+//! | `cluster` | other nodes: joining, autopilot, connectivity |
+//! | `node`, `lifecycle`, `standby`, `recovery`, `links`, `roles`, `replication_metrics` | the [`Node`] |
 //! | `trial` | loading imported data without a node |
-//! | `verify`, `recovery` | finding damaged entries, and recovery mode |
-//! | `standby` | the reads of a standby: its state, and its calls of the active node |
-//! | `lifecycle` | initialization, unsealing, leadership and activation |
 //!
-//! `background` and `request` do not know the [`Node`]. Snapshots (`Archives`), joining (`Joining`)
-//! and links ([`Replication`]) have their own state. `cluster` and `lifecycle` add methods to the
-//! [`Node`], which `node`, `cluster` and `lifecycle` may all call.
+//! `node` has the entry points. `lifecycle` initializes, unseals and activates the node. `standby`
+//! answers reads on a standby, and `recovery` has the recovery mode. `links` connects to other
+//! clusters, and `roles` changes the roles in replication.
+//!
+//! The modules above them do not know the [`Node`]. A new report is a function of the `Facts`. New
+//! state with rules of its own is a part with its own methods, such as `Joining` or `Archives`.
 
 mod builtin;
 mod errors;
@@ -44,6 +43,7 @@ mod active;
 mod background;
 mod cluster;
 mod data_format;
+mod facts;
 mod health;
 mod lifecycle;
 mod links;

@@ -22,11 +22,12 @@ use crate::{
     Node,
     active::Active,
     background::workers::StepResult,
-    cluster::known_nodes,
+    cluster::{known_nodes, leader},
     errors::no_longer_active,
-    node::state::State,
-    readiness::proof,
-    roles::{pause::RequestLock, relay::RelayConnection},
+    facts::state::State,
+    readiness,
+    request::pause::RequestLock,
+    roles::{proof, relay::RelayConnection},
 };
 
 /// Time limit for a standby's reply to another cluster. The standby reads the storage for it.
@@ -140,7 +141,7 @@ impl LinkAcceptor for Acceptor {
 #[async_trait]
 impl Host for ActiveHost {
     fn identity(&self) -> Identity {
-        let release = self.node.upgrade().map(|node| node.settings.identity.version.clone());
+        let release = self.node.upgrade().map(|node| node.facts.settings.identity.version.clone());
         Identity {
             cluster_id: self.active.cluster.id.clone(),
             cluster_name: self.active.cluster.name.clone(),
@@ -172,9 +173,11 @@ impl Host for ActiveHost {
             Some(port) => port.open().await?,
             None => Vec::new(),
         };
-        let mut addresses: Vec<_> =
-            node.cluster_nodes().into_iter().map(|node| node.cluster_address).collect();
-        if node.settings.identity.cluster_addr.is_empty() {
+        let mut addresses: Vec<_> = leader::cluster_nodes(&node.facts)
+            .into_iter()
+            .map(|node| node.cluster_address)
+            .collect();
+        if node.facts.settings.identity.cluster_addr.is_empty() {
             let specific = bound.iter().filter(|address| !address.ip().is_unspecified());
             addresses.extend(specific.map(SocketAddr::to_string));
         }
@@ -215,7 +218,10 @@ impl Host for ActiveHost {
     }
 
     fn profile(&self) -> link::Profile {
-        self.node.upgrade().map(|node| node.cluster_profile()).unwrap_or_default()
+        self.node
+            .upgrade()
+            .map(|node| readiness::cluster_profile(&node.facts, &node.outages()))
+            .unwrap_or_default()
     }
 
     fn probe_again(&self) {
@@ -224,8 +230,13 @@ impl Host for ActiveHost {
 
     async fn prove(&self) -> Result<()> {
         let node = self.node.upgrade().ok_or_else(no_longer_active)?;
-        let probes = Box::pin(node.await_readiness(&self.active, true));
-        futures_util::future::join(probes, Box::pin(proof::check(&node, &self.active))).await.1?;
+        let probes = Box::pin(node.rounds.await_readiness(&self.active, true));
+        futures_util::future::join(
+            probes,
+            Box::pin(proof::check(&node.facts, &node.seal_proofs, &self.active)),
+        )
+        .await
+        .1?;
         node.rounds.check_plugins_started()
     }
 

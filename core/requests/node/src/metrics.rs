@@ -171,3 +171,8 @@ pub(crate) fn leadership_ended(since: Instant) {
 fn milliseconds(since: Instant) -> f64 {
     since.elapsed().as_secs_f64() * 1000.0
 }
+
+#[expect(clippy::cast_precision_loss, reason = "counts and indexes are far below 2^52")]
+pub(crate) fn number(value: u64) -> f64 {
+    value as f64
+}

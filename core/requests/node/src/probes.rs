@@ -25,7 +25,7 @@ use tokio::{
     time::{Instant, timeout, timeout_at},
 };
 
-use crate::{Node, active::Active};
+use crate::{active::Active, facts::Facts, snapshots::Archives};
 
 /// Time for which a call waits for its probes. Slower ones continue.
 const WAIT_MAX: Duration = Duration::from_secs(10);
@@ -128,7 +128,8 @@ impl Probes {
     /// storage cannot be read. The call may be cancelled.
     pub(crate) async fn run(
         &self,
-        node: &Node,
+        facts: &Facts,
+        archives: &Archives,
         barrier: &Barrier,
         is_fresh: bool,
     ) -> Result<Vec<Outcome>> {
@@ -137,8 +138,8 @@ impl Probes {
         let mut deadline = None;
         if self.is_outdated.swap(false, Ordering::Relaxed) || is_fresh || is_due {
             state.next_scan = None;
-            let (found, reads) = scan::scan(node, barrier).await?;
-            self.start_due(&mut state, found, node.clock.now().as_second(), is_fresh);
+            let (found, reads) = scan::scan(facts, archives, barrier).await?;
+            self.start_due(&mut state, found, facts.clock.now().as_second(), is_fresh);
             let pause = (PAUSE_PER_READ * reads).clamp(PAUSE_MIN, PAUSE_MAX);
             state.next_scan = Some(Instant::now() + pause);
             deadline = Some(Instant::now() + WAIT_MAX);

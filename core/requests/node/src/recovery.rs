@@ -17,6 +17,7 @@ use crate::{
     active::{self, ACTIVATION},
     errors::{lock_error, unfinished_restore},
     request::stages::capability,
+    verify,
 };
 
 /// Time for which a write waits for the HA lock.
@@ -31,7 +32,7 @@ impl Node {
     /// Keeps this node sealed for the rest of its life, and lets the key holders repair its entries.
     /// The caller must do this before the node gets a request or unseals itself.
     pub fn enter_recovery_mode(&self) {
-        let (protection, storage) = (self.protection.clone(), self.storage.clone());
+        let (protection, storage) = (self.facts.protection.clone(), self.facts.storage.clone());
         let token = RecoveryToken::new(SealAccess { protection, storage }, self.store.clone());
         self.recovery.get_or_init(|| token);
         tracing::warn!(
@@ -73,7 +74,9 @@ impl Node {
         match (path, operation) {
             ("verify", Operation::Read) => {
                 let after = request.data.get("after").and_then(Value::as_str).unwrap_or_default();
-                let report = self.verify(&barrier, after, None).await?;
+                let report =
+                    verify::verify_batch(&self.facts, &self.seal_proofs, &barrier, after, None)
+                        .await?;
                 Ok(Response::json(serde_json::to_value(report).map_err(Error::internal)?))
             }
             (_, Operation::Update | Operation::Delete) => {
@@ -85,7 +88,7 @@ impl Node {
 
     /// Drops what another node may have changed in the storage.
     async fn forget_cached(&self, barrier: &Barrier) -> Result<()> {
-        if let Some(cache) = &self.cache {
+        if let Some(cache) = &self.facts.cache {
             cache.purge();
         }
         barrier.refresh().await.map(drop).map_err(translate)
@@ -146,7 +149,7 @@ impl Node {
             caller: None,
             view: &TransactionView(transaction),
             grant: &grant,
-            now: self.clock.now(),
+            now: self.facts.clock.now(),
             memo: &Memo::default(),
         };
         sys::recovery_backend().handle(call).await

@@ -14,7 +14,7 @@ use replication::{Kind, Mode, Roles};
 use sys::{Condition, Fault, ReplicationDetails, ReplicationLag, ReplicationStatus};
 use tokio::time::sleep;
 
-use crate::{Node, active::Active, background::workers::StepResult, cluster::metrics::number};
+use crate::{Node, active::Active, background::workers::StepResult, metrics::number};
 
 /// Time between two readings of the status.
 const INTERVAL: Duration = Duration::from_secs(2);

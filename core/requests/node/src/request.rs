@@ -12,6 +12,7 @@
 //! `notices` warns of other clusters and of deletions that find nothing.
 //! `quota_repair` finds the requests that no rate limit rejects.
 //! `live_tokens` counts the tokens that outlive a password, a user or a role.
+//! `pause` makes requests wait during a change of the role in replication.
 //! `wrapping` wraps responses.
 //! `headers` applies the header settings of a mount, and `help` answers requests for help.
 //! On a performance secondary, `placement` finds shared writes, and `forward` sends them to `remote`.
@@ -28,6 +29,7 @@ mod listing;
 mod live_tokens;
 pub(crate) mod locate;
 mod notices;
+pub(crate) mod pause;
 pub(crate) mod pipeline;
 mod placement;
 pub(crate) mod quota_repair;

@@ -13,12 +13,11 @@
 pub(crate) mod archive;
 pub(crate) mod bucket;
 pub(crate) mod checksums;
-mod control;
 pub(crate) mod copy;
 pub(crate) mod folder;
 pub(crate) mod kept;
 mod losses;
-mod recover;
+pub(crate) mod recover;
 pub(crate) mod replace;
 mod save;
 pub(crate) mod schedules;

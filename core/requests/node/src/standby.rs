@@ -8,19 +8,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use arc_swap::ArcSwapOption;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use logical::{Request, Response, Result};
-use parking_lot::Mutex;
 use tokio::time::sleep;
 
 use crate::{
     Node,
     active::read_state::ReadState,
+    facts::state::State,
     metrics,
-    node::state::{State, Unsealed},
     request::standby::{Forward, serve},
     standby::{problem::Problem, session::Session},
 };
@@ -42,14 +40,6 @@ pub trait ActiveLink: Send + Sync {
     async fn call(&self, message: Bytes) -> Result<Bytes>;
 }
 
-/// The present state of the reads of a standby.
-#[derive(Default)]
-pub(crate) struct StandbyReads {
-    state: ArcSwapOption<ReadState>,
-    /// Why the standby forwards all requests, if an operator can change that.
-    problem: Mutex<Option<&'static str>>,
-}
-
 impl Node {
     /// Returns the task that lets this node answer reads whenever it is a standby. The task ends when
     /// the node is dropped. A request with a conflict is retried for at most `catch_up_max`.
@@ -64,12 +54,6 @@ impl Node {
     /// Reports whether this node is a standby that answers reads.
     pub fn reads_on_standby(&self) -> bool {
         self.read_state().is_some()
-    }
-
-    /// Returns why this standby forwards all reads, with the remedy. The text has no details, so that
-    /// everybody may see it.
-    pub fn standby_read_problem(&self) -> Option<&'static str> {
-        self.as_standby().and(*self.standby.problem.lock())
     }
 
     /// Answers a request on a standby, or returns why the active node must do it. The request has
@@ -87,20 +71,25 @@ impl Node {
 
     /// Returns the state with which this standby answers reads.
     pub(crate) fn read_state(&self) -> Option<Arc<ReadState>> {
-        self.standby.state.load_full().filter(|state| self.may_use(state))
+        self.standby_reads.load_full().filter(|state| self.may_use(state))
     }
 
     /// Reports whether this node is still a standby, and has the audit stanzas of a state.
     fn may_use(&self, state: &ReadState) -> bool {
-        matches!(**self.state.load(), State::Standby(_))
-            && Arc::ptr_eq(&self.declared_audit.load(), &state.declared_audit)
+        matches!(**self.facts.state.load(), State::Standby(_))
+            && Arc::ptr_eq(&self.facts.declared_audit.load(), &state.declared_audit)
     }
 
-    fn as_standby(&self) -> Option<Arc<Unsealed>> {
-        match &**self.state.load() {
-            State::Standby(unsealed) if !self.is_removed() => Some(Arc::clone(unsealed)),
-            _ => None,
-        }
+    /// Returns why this standby forwards all reads, with the remedy. The text has no details, so that
+    /// everybody may see it.
+    pub fn standby_read_problem(&self) -> Option<&'static str> {
+        self.facts.standby_read_problem()
+    }
+
+    /// Answers the call of a standby. The error has the code `Standby` if this node is not active, and
+    /// `UnsupportedPath` if the two nodes do not match.
+    pub fn changes_for_standby<'a>(&'a self, message: &'a [u8]) -> BoxFuture<'a, Result<Bytes>> {
+        Box::pin(validation::answer(&self.facts, message))
     }
 }
 
@@ -108,7 +97,8 @@ impl Node {
 async fn run(weak: Weak<Node>, link: Arc<dyn ActiveLink>, catch_up_max: Duration) {
     let (mut last, mut repeats) = (None, 0);
     while let Some(node) = weak.upgrade() {
-        let session = node.as_standby().map(|it| Session::new(&node, it, &*link, catch_up_max));
+        let session =
+            node.facts.as_standby().map(|it| Session::new(&node, it, &*link, catch_up_max));
         drop(node);
         let Some(session) = session else {
             sleep(STANDBY_CHECK_PERIOD).await;
@@ -129,7 +119,7 @@ async fn run(weak: Weak<Node>, link: Arc<dyn ActiveLink>, catch_up_max: Duration
 fn report(node: &Weak<Node>, problem: &Problem, repeats: u32) {
     let advice = problem.advice().filter(|_| repeats >= problem.repeats_min());
     if let Some(node) = node.upgrade() {
-        *node.standby.problem.lock() = advice;
+        *node.facts.standby_problem.lock() = advice;
     }
     match advice.filter(|_| repeats == problem.repeats_min()) {
         Some(advice) if problem.is_expected() => tracing::info!("{advice}"),

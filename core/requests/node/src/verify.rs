@@ -15,7 +15,9 @@ use storage::KeyScan;
 use sys::{DamagedEntry, NamespaceRecord, VerifyReport};
 
 use crate::{
-    HEARTBEAT_KEY, Node, RESTORE_MARKER,
+    HEARTBEAT_KEY, RESTORE_MARKER,
+    facts::Facts,
+    health::seals::SealProofs,
     storage_calls::{op, storage_error},
 };
 
@@ -88,28 +90,27 @@ pub async fn verify(
     }
 }
 
-impl Node {
-    /// Checks as many entries after a key as one request may. The first request also proves the seals.
-    pub(crate) async fn verify(
-        &self,
-        barrier: &Barrier,
-        after: &str,
-        limits: Option<EntryLimits>,
-    ) -> Result<VerifyReport> {
-        // The cache would hide damage that is newer than its copy of an entry.
-        if let Some(cache) = self.cache.as_ref().filter(|_| after.is_empty()) {
-            cache.purge();
-        }
-        let mut report = verify(barrier, &self.storage, after, REQUEST_TIME_MAX, limits).await?;
-        if after.is_empty() && limits.is_none() {
-            for SealFailure { seal, key, cause, .. } in self.prove_seals(barrier).await? {
-                let problem = format!("the seal \"{seal}\" cannot unseal: {cause}; {RESCUE}");
-                report.damaged.push(describe(barrier, key, problem).await?);
-            }
-            report.damaged.sort_by(|one, other| one.key.cmp(&other.key));
-        }
-        Ok(report)
+/// Checks as many entries after a key as one request may. The first request also proves the seals.
+pub(crate) async fn verify_batch(
+    facts: &Facts,
+    seals: &SealProofs,
+    barrier: &Barrier,
+    after: &str,
+    limits: Option<EntryLimits>,
+) -> Result<VerifyReport> {
+    // The cache would hide damage that is newer than its copy of an entry.
+    if let Some(cache) = facts.cache.as_ref().filter(|_| after.is_empty()) {
+        cache.purge();
     }
+    let mut report = verify(barrier, &facts.storage, after, REQUEST_TIME_MAX, limits).await?;
+    if after.is_empty() && limits.is_none() {
+        for SealFailure { seal, key, cause, .. } in seals.prove_seals(barrier).await? {
+            let problem = format!("the seal \"{seal}\" cannot unseal: {cause}; {RESCUE}");
+            report.damaged.push(describe(barrier, key, problem).await?);
+        }
+        report.damaged.sort_by(|one, other| one.key.cmp(&other.key));
+    }
+    Ok(report)
 }
 
 /// Decrypts an entry, and returns the length of its value.

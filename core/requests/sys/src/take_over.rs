@@ -1,7 +1,7 @@
 //! `sys/storage/raft/take-over`: the survivor of two voters continues as the only voter.
 //!
 //! Without a majority, no node is active. So the node that gets the request runs these handlers on
-//! a preview of its data (`cluster/take_over.rs` in the crate `node`).
+//! a preview of its data (`node/take_over.rs` in the crate `node`).
 
 use crypto::Secret;
 use sdk::{Context, Error, Flag, JsonSchema, PathAuth, Reply, Result, Routes, Writes};

@@ -4,16 +4,13 @@
 //! So the active node replaces a plain entry regularly, and deletes it when it is sealed. The entry
 //! does not check the claim: its value means nothing, and its failure must not end an activation.
 
-use std::{
-    sync::{Arc, Weak},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use logical::Result;
-use plugin_api::Op;
+use plugin_api::{Op, Storage};
 use tokio::time::sleep;
 
-use crate::{Node, active::Active, background::workers::StepResult, storage_calls::op};
+use crate::{active::Active, background::workers::StepResult, storage_calls::op};
 
 /// Storage key of the heartbeat. Its value is random.
 pub const HEARTBEAT_KEY: &str = "core/in-use";
@@ -23,12 +20,9 @@ pub const HEARTBEAT_PERIOD: Duration = Duration::from_secs(10);
 const DELETION_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// Writes one heartbeat, and waits until the next one is due.
-pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
-    let Some(node) = node.upgrade().filter(|node| node.needs_heartbeat()) else {
-        return Ok(StepResult::Done);
-    };
+pub(crate) async fn run(active: Arc<Active>, storage: Arc<dyn Storage>) -> Result<StepResult> {
     let value = crypto::random::uuid().into();
-    let failure = node.storage.put(op(), HEARTBEAT_KEY, value).await.err();
+    let failure = storage.put(op(), HEARTBEAT_KEY, value).await.err();
     // Other log lines report a storage that fails.
     if let Some(error) = &failure {
         tracing::debug!(%error, "cannot write the heartbeat to the storage, retrying");
@@ -37,24 +31,13 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
     *active.health.write_failure.lock() = failure.filter(|error| !error.retryable).map(|error| {
         format!("the storage accepts no writes: {error}; check its space and its permissions")
     });
-    drop(node);
     sleep(HEARTBEAT_PERIOD).await;
     Ok(StepResult::Repeat)
 }
 
-impl Node {
-    /// Reports whether another process could open the storage. A local folder has a file lock.
-    fn needs_heartbeat(&self) -> bool {
-        self.settings.storage_placement == plugin_api::Placement::Shared
-    }
-
-    /// Deletes the heartbeat. If it stays, a migration only waits before it begins.
-    pub(crate) async fn remove_heartbeat(&self) {
-        if self.needs_heartbeat()
-            && let Err(error) =
-                self.storage.delete(Op::within(DELETION_TIME_MAX), HEARTBEAT_KEY).await
-        {
-            tracing::debug!(%error, "cannot delete the heartbeat from the storage");
-        }
+/// Deletes the heartbeat. If it stays, a migration only waits before it begins.
+pub(crate) async fn remove(storage: &dyn Storage) {
+    if let Err(error) = storage.delete(Op::within(DELETION_TIME_MAX), HEARTBEAT_KEY).await {
+        tracing::debug!(%error, "cannot delete the heartbeat from the storage");
     }
 }

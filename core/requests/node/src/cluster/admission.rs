@@ -13,10 +13,11 @@ use seal::SealConfig;
 use tokio::{sync::MutexGuard, time::timeout};
 
 use crate::{
-    Node,
     active::Active,
     errors::{no_longer_active, seal_error},
+    facts::Facts,
     proof::{Challenge, IssuedSecret, JoinSecret, SecretCache},
+    snapshots::Archives,
     storage_calls::{STORAGE_TIMEOUT, member_error, op, storage_error},
 };
 
@@ -29,108 +30,119 @@ const LIFETIME: Duration = Duration::from_secs(120);
 /// without calling a KMS.
 const FAILURE_PAUSE: Duration = Duration::from_secs(2);
 
-impl Node {
-    /// Returns a challenge for a node that wants to join the cluster.
-    pub(crate) async fn challenge(&self, server_id: &str, nonce: &str) -> Result<Challenge> {
-        let clustered = self.clustered()?;
-        let state = self.state.load_full();
-        let active = state.active().ok_or_else(no_longer_active)?;
-        let mut cache = lock_secret(active).await?;
-        let members = clustered.members(op()).await.map_err(storage_error)?;
-        let issued = self.current_secret(active, &mut cache, &members).await?;
-        let sealed = issued.secret.seal_members(&members, [server_id, nonce]);
-        Ok(Challenge {
-            challenge: STANDARD.encode(&issued.wrapped),
-            seal_config: issued.seal_config.clone(),
-            members: sealed.map_err(Error::internal)?,
-        })
-    }
+/// Returns a challenge for a node that wants to join the cluster.
+pub(crate) async fn challenge(
+    facts: &Facts,
+    archives: &Archives,
+    server_id: &str,
+    nonce: &str,
+) -> Result<Challenge> {
+    let clustered = facts.clustered()?;
+    let state = facts.state.load_full();
+    let active = state.active().ok_or_else(no_longer_active)?;
+    let mut cache = lock_secret(active).await?;
+    let members = clustered.members(op()).await.map_err(storage_error)?;
+    let issued = current_secret(facts, archives, active, &mut cache, &members).await?;
+    let sealed = issued.secret.seal_members(&members, [server_id, nonce]);
+    Ok(Challenge {
+        challenge: STANDARD.encode(&issued.wrapped),
+        seal_config: issued.seal_config.clone(),
+        members: sealed.map_err(Error::internal)?,
+    })
+}
 
-    /// Returns the wrapped secret for a node that enrolls without a peer credential, in base64.
-    pub(super) async fn enrollment_challenge(&self) -> Result<String> {
-        let state = self.state.load_full();
-        let active = state.active().ok_or_else(no_longer_active)?;
-        let mut cache = lock_secret(active).await?;
-        let members = self.storage_members().await?.unwrap_or_default();
-        Ok(STANDARD.encode(&self.current_secret(active, &mut cache, &members).await?.wrapped))
-    }
+/// Returns the wrapped secret for a node that enrolls without a peer credential, in base64.
+pub(crate) async fn enrollment_challenge(facts: &Facts, archives: &Archives) -> Result<String> {
+    let state = facts.state.load_full();
+    let active = state.active().ok_or_else(no_longer_active)?;
+    let mut cache = lock_secret(active).await?;
+    let members = storage_members(facts).await?.unwrap_or_default();
+    Ok(STANDARD
+        .encode(&current_secret(facts, archives, active, &mut cache, &members).await?.wrapped))
+}
 
-    /// Returns the key that a node derives from the wrapped secret, as long as this is valid.
-    pub(super) async fn enrollment_key(&self) -> Result<Option<SharedKey>> {
-        let state = self.state.load_full();
-        let active = state.active().ok_or_else(no_longer_active)?;
-        let cache = lock_secret(active).await?;
-        let members = self.storage_members().await?.unwrap_or_default();
-        let issued = cache.issued.as_ref().filter(|issued| issued.is_valid(LIFETIME, &members));
-        Ok(issued.map(|issued| issued.secret.enrollment_key()))
-    }
+/// Returns the key that a node derives from the wrapped secret, as long as this is valid.
+pub(crate) async fn enrollment_key(facts: &Facts) -> Result<Option<SharedKey>> {
+    let state = facts.state.load_full();
+    let active = state.active().ok_or_else(no_longer_active)?;
+    let cache = lock_secret(active).await?;
+    let members = storage_members(facts).await?.unwrap_or_default();
+    let issued = cache.issued.as_ref().filter(|issued| issued.is_valid(LIFETIME, &members));
+    Ok(issued.map(|issued| issued.secret.enrollment_key()))
+}
 
-    /// Returns the members of a clustered storage, or `None` if the nodes share a storage.
-    pub(super) async fn storage_members(&self) -> Result<Option<Vec<Member>>> {
-        let Some(clustered) = self.storage.clustered() else { return Ok(None) };
-        clustered.members(op()).await.map(Some).map_err(storage_error)
-    }
+/// Returns the members of a clustered storage, or `None` if the nodes share a storage.
+pub(crate) async fn storage_members(facts: &Facts) -> Result<Option<Vec<Member>>> {
+    let Some(clustered) = facts.storage.clustered() else { return Ok(None) };
+    clustered.members(op()).await.map(Some).map_err(storage_error)
+}
 
-    /// Returns the cached secret for joining nodes, after replacing it if it is outdated.
-    async fn current_secret<'c>(
-        &self,
-        active: &Active,
-        cache: &'c mut SecretCache,
-        members: &[Member],
-    ) -> Result<&'c IssuedSecret> {
-        let seal_config = self.protection.config();
-        let seal_config = seal_config.ok_or_else(|| seal_error(seal::Error::NotInitialized))?;
-        let issued = cache.issued.take().filter(|issued| {
-            issued.is_valid(RENEWAL, members) && issued.seal_config == seal_config
-        });
-        let issued = match issued {
-            Some(issued) => issued,
-            None if cache.failed.is_some_and(|at| at.elapsed() < FAILURE_PAUSE) => {
-                let why = "no seal of the cluster works at present; retry the request";
-                return Err(Error::unavailable(
-                    why,
-                    "no seal could encrypt the challenge for a joining node",
-                ));
-            }
-            None => {
-                let issued = self.issue_secret(active, seal_config).await;
-                cache.failed = issued.is_err().then(Instant::now);
-                issued?
-            }
-        };
-        let issued = cache.issued.insert(issued);
-        issued.members.extend(members.iter().map(|member| member.node.id.clone()));
-        Ok(issued)
-    }
+/// Returns the cached secret for joining nodes, after replacing it if it is outdated.
+async fn current_secret<'c>(
+    facts: &Facts,
+    archives: &Archives,
+    active: &Active,
+    cache: &'c mut SecretCache,
+    members: &[Member],
+) -> Result<&'c IssuedSecret> {
+    let seal_config = facts.protection.config();
+    let seal_config = seal_config.ok_or_else(|| seal_error(seal::Error::NotInitialized))?;
+    let issued = cache
+        .issued
+        .take()
+        .filter(|issued| issued.is_valid(RENEWAL, members) && issued.seal_config == seal_config);
+    let issued = match issued {
+        Some(issued) => issued,
+        None if cache.failed.is_some_and(|at| at.elapsed() < FAILURE_PAUSE) => {
+            let why = "no seal of the cluster works at present; retry the request";
+            return Err(Error::unavailable(
+                why,
+                "no seal could encrypt the challenge for a joining node",
+            ));
+        }
+        None => {
+            let issued = issue_secret(facts, archives, active, seal_config).await;
+            cache.failed = issued.is_err().then(Instant::now);
+            issued?
+        }
+    };
+    let issued = cache.issued.insert(issued);
+    issued.members.extend(members.iter().map(|member| member.node.id.clone()));
+    Ok(issued)
+}
 
-    /// Adds a new node to the cluster, if its answer to the join challenge is correct. Nodes are
-    /// added one at a time.
-    pub(crate) async fn admit(
-        &self,
-        node: NodeIdentity,
-        candidate: Candidate,
-        answer: &str,
-    ) -> Result<()> {
-        let clustered = self.clustered()?;
-        let state = self.state.load_full();
-        let active = state.active().ok_or_else(no_longer_active)?;
-        let mut cache = lock_secret(active).await?;
-        let members = clustered.members(op()).await.map_err(storage_error)?;
-        let issued = cache.issued.as_mut().filter(|issued| {
-            issued.is_valid(LIFETIME, &members) && issued.secret.accepts(&node, candidate, answer)
-        });
-        let issued = issued.ok_or_else(|| Error::invalid("invalid answer given"))?;
-        issued.members.insert(node.id.clone());
-        clustered.add(op(), node, candidate).await.map_err(member_error)
-    }
+/// Adds a new node to the cluster, if its answer to the join challenge is correct. Nodes are
+/// added one at a time.
+pub(crate) async fn admit(
+    facts: &Facts,
+    node: NodeIdentity,
+    candidate: Candidate,
+    answer: &str,
+) -> Result<()> {
+    let clustered = facts.clustered()?;
+    let state = facts.state.load_full();
+    let active = state.active().ok_or_else(no_longer_active)?;
+    let mut cache = lock_secret(active).await?;
+    let members = clustered.members(op()).await.map_err(storage_error)?;
+    let issued = cache.issued.as_mut().filter(|issued| {
+        issued.is_valid(LIFETIME, &members) && issued.secret.accepts(&node, candidate, answer)
+    });
+    let issued = issued.ok_or_else(|| Error::invalid("invalid answer given"))?;
+    issued.members.insert(node.id.clone());
+    clustered.add(op(), node, candidate).await.map_err(member_error)
+}
 
-    async fn issue_secret(&self, active: &Active, seal_config: SealConfig) -> Result<IssuedSecret> {
-        let (secret, bytes) = JoinSecret::generate();
-        let kek = self.archives.combined_key(active).await?;
-        let wrapped = self.protection.wrap(kek.as_ref(), &bytes).await.map_err(seal_error)?;
-        let created = Instant::now();
-        Ok(IssuedSecret { secret, wrapped, seal_config, created, members: BTreeSet::new() })
-    }
+async fn issue_secret(
+    facts: &Facts,
+    archives: &Archives,
+    active: &Active,
+    seal_config: SealConfig,
+) -> Result<IssuedSecret> {
+    let (secret, bytes) = JoinSecret::generate();
+    let kek = archives.combined_key(active).await?;
+    let wrapped = facts.protection.wrap(kek.as_ref(), &bytes).await.map_err(seal_error)?;
+    let created = Instant::now();
+    Ok(IssuedSecret { secret, wrapped, seal_config, created, members: BTreeSet::new() })
 }
 
 /// Locks the cached secret for joining nodes. Waits for a limited time, so that requests do not

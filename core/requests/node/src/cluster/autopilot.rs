@@ -28,9 +28,12 @@ use sys::{AutopilotConfig, Condition, MemberChange, MemberState, ReadinessState}
 use tokio::time::sleep;
 
 use crate::{
-    Node,
     active::Active,
     background::workers::StepResult,
+    cluster::leader,
+    facts::Facts,
+    health,
+    readiness::standbys,
     storage_calls::{member_error, op, storage_error},
 };
 
@@ -42,77 +45,75 @@ mod tests;
 const PERIOD: Duration = Duration::from_secs(2);
 
 /// Waits until the next autopilot check, and then promotes or removes cluster members as needed.
-pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
-    let progress = node.upgrade().and_then(|node| Some(node.clustered().ok()?.progress()));
+pub(crate) async fn run(active: Arc<Active>, facts: Weak<Facts>) -> Result<StepResult> {
+    let progress = facts.upgrade().and_then(|facts| Some(facts.clustered().ok()?.progress()));
     let Some(previous) = progress else { return Ok(StepResult::Done) };
     sleep(PERIOD).await;
-    let Some(node) = node.upgrade() else { return Ok(StepResult::Done) };
+    let Some(facts) = facts.upgrade() else { return Ok(StepResult::Done) };
     let config = {
         let transaction = active.begin();
         AutopilotConfig::read(&TransactionView(&transaction)).await?
     };
     loop {
-        let members = node.member_states(&active, &config).await?;
+        let members = member_states(&facts, &active, &config).await?;
         let next = next_change(&members, &config, active.clock.now(), previous.committed);
         let Some((id, change)) = next else { return Ok(StepResult::Repeat) };
-        node.change_member(id, change).await?;
+        change_member(&facts, id, change).await?;
         tracing::info!("autopilot has {} the cluster member {id:?}", change.verb());
     }
 }
 
-impl Node {
-    /// Returns the cluster members with their health.
-    pub(crate) async fn member_states(
-        &self,
-        active: &Active,
-        config: &AutopilotConfig,
-    ) -> Result<Vec<MemberState>> {
-        let clustered = self.clustered()?;
-        let members = clustered.members(op()).await.map_err(storage_error)?;
-        let (now, committed) = (active.clock.now(), clustered.progress().committed);
-        let nodes = self.cluster_nodes();
-        let witnesses = clustered.witnesses();
-        let find = |address: &str| {
-            nodes.iter().find(|node| node.cluster_address.strip_prefix("https://") == Some(address))
+/// Returns the cluster members with their health.
+pub(crate) async fn member_states(
+    facts: &Facts,
+    active: &Active,
+    config: &AutopilotConfig,
+) -> Result<Vec<MemberState>> {
+    let clustered = facts.clustered()?;
+    let members = clustered.members(op()).await.map_err(storage_error)?;
+    let (now, committed) = (active.clock.now(), clustered.progress().committed);
+    let nodes = leader::cluster_nodes(facts);
+    let witnesses = clustered.witnesses();
+    let find = |address: &str| {
+        nodes.iter().find(|node| node.cluster_address.strip_prefix("https://") == Some(address))
+    };
+    let has_outage = !health::outages(facts).is_empty();
+    let mut health = active.member_health.lock();
+    let MemberHealth { states: known, stalls } = &mut *health;
+    stalls.update(&members, committed, Instant::now());
+    let state = |member: Member| {
+        let node = find(&member.node.address);
+        let current = node.filter(|node| member.leader || facts.has_fresh_heartbeat(node));
+        let is_disabled = (member.leader && has_outage)
+            || current.is_some_and(|it| it.conditions.iter().any(Condition::disables_node));
+        let healthy = !is_disabled
+            && is_healthy(&member, committed, config)
+            && stalls.duration(&member, Instant::now()) < config.last_contact_threshold;
+        let since = match known.iter().find(|it| it.member.node.id == member.node.id) {
+            Some(before) if before.healthy == healthy => before.since.min(now),
+            _ => now,
         };
-        let has_outage = !self.outages().is_empty();
-        let mut health = active.member_health.lock();
-        let MemberHealth { states: known, stalls } = &mut *health;
-        stalls.update(&members, committed, Instant::now());
-        let state = |member: Member| {
-            let node = find(&member.node.address);
-            let current = node.filter(|node| member.leader || self.has_fresh_heartbeat(node));
-            let is_disabled = (member.leader && has_outage)
-                || current.is_some_and(|it| it.conditions.iter().any(Condition::disables_node));
-            let healthy = !is_disabled
-                && is_healthy(&member, committed, config)
-                && stalls.duration(&member, Instant::now()) < config.last_contact_threshold;
-            let since = match known.iter().find(|it| it.member.node.id == member.node.id) {
-                Some(before) if before.healthy == healthy => before.since.min(now),
-                _ => now,
-            };
-            let version = node.map(|node| node.version.clone()).unwrap_or_default();
-            let is_unsealed = member.leader || current.is_some();
-            let is_witness = !member.leader && witnesses.contains(&member.node.id);
-            let is_unready = current.is_some_and(|it| {
-                !it.active && self.readiness_of(it).state == ReadinessState::NotReady
-            });
-            MemberState { member, healthy, since, version, is_witness, is_unsealed, is_unready }
-        };
-        let states: Vec<MemberState> = members.into_iter().map(state).collect();
-        known.clone_from(&states);
-        Ok(states)
-    }
+        let version = node.map(|node| node.version.clone()).unwrap_or_default();
+        let is_unsealed = member.leader || current.is_some();
+        let is_witness = !member.leader && witnesses.contains(&member.node.id);
+        let is_unready = current.is_some_and(|it| {
+            !it.active && standbys::readiness_of(facts, it).state == ReadinessState::NotReady
+        });
+        MemberState { member, healthy, since, version, is_witness, is_unsealed, is_unready }
+    };
+    let states: Vec<MemberState> = members.into_iter().map(state).collect();
+    known.clone_from(&states);
+    Ok(states)
+}
 
-    pub(crate) async fn change_member(&self, id: &str, change: MemberChange) -> Result<()> {
-        let clustered = self.clustered()?;
-        let changed = match change {
-            MemberChange::Promote => clustered.promote(op(), id).await,
-            MemberChange::Demote => clustered.demote(op(), id).await,
-            MemberChange::Remove => clustered.remove(op(), id).await,
-        };
-        changed.map_err(member_error)
-    }
+pub(crate) async fn change_member(facts: &Facts, id: &str, change: MemberChange) -> Result<()> {
+    let clustered = facts.clustered()?;
+    let changed = match change {
+        MemberChange::Promote => clustered.promote(op(), id).await,
+        MemberChange::Demote => clustered.demote(op(), id).await,
+        MemberChange::Remove => clustered.remove(op(), id).await,
+    };
+    changed.map_err(member_error)
 }
 
 /// What the active node remembers between two checks of the members.

@@ -5,9 +5,9 @@
 //! only the configuration names. `findings` has the checks of all nodes, and `verdict` the result
 //! for the cluster.
 
-mod description;
+pub(crate) mod description;
 mod findings;
-mod join_targets;
+pub(crate) mod join_targets;
 mod members;
 mod shared;
 mod verdict;
@@ -17,15 +17,21 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures_util::future::BoxFuture;
 use logical::Result;
 use plugin_api::Membership;
 use sys::{Connectivity, NodeConnection, NodeRole, NodeStatus};
+use tokio::sync::Mutex;
 
 use crate::{
-    ActiveNode, Node,
-    cluster::known_nodes::{self, KnownNode},
+    ActiveNode,
+    cluster::{
+        known_nodes::{self, KnownNode},
+        leader,
+    },
     errors::no_longer_active,
+    facts::Facts,
+    health,
+    readiness::rounds::Rounds,
 };
 
 /// Time for which a node repeats its local report. Clients need no token for it, so they must not
@@ -41,78 +47,79 @@ pub struct LocalConnectivity {
     created: Instant,
 }
 
-impl Node {
-    /// Tests all nodes from this active node.
-    pub(crate) async fn test_connections(&self, is_fresh: bool) -> Result<Connectivity> {
-        let active = self.state.load().active().cloned().ok_or_else(no_longer_active)?;
-        let is_late = !Box::pin(self.await_readiness(&active, is_fresh)).await;
-        let report = |mut nodes: Vec<NodeConnection>, notes: Vec<String>| {
-            if is_late && is_fresh {
-                let all = nodes.iter_mut().filter_map(|it| it.readiness.as_mut());
-                all.for_each(|it| it.mark_incomplete("some probes have not ended in time"));
-            }
-            verdict::of_active_node(nodes, self.cluster_conditions(), notes)
-        };
-        let Some(clustered) = self.storage.clustered() else {
-            let present = self.cluster_nodes().iter().map(KnownNode::from).collect();
-            let known = known_nodes::remember(&active, present).await?;
-            let nodes = self.test_shared(&known).await?;
-            return Ok(report(nodes, Vec::new()));
-        };
-        let mut nodes = self.test_members(clustered, true).await?;
-        let described = nodes.iter().filter(|it| !it.node.api_address.is_empty());
-        let present = described.map(|NodeConnection { node, .. }| KnownNode {
-            hostname: node.hostname.clone(),
-            api_address: node.api_address.clone(),
-            cluster_address: node.cluster_address.clone(),
-        });
-        let present: Vec<KnownNode> = present.collect();
-        let known = known_nodes::remember(&active, present).await?;
-        for NodeConnection { node, .. } in &mut nodes {
-            if let Some(known) = known.iter().find(|it| it.cluster_address == node.cluster_address)
-            {
-                node.hostname.clone_from(&known.hostname);
-                node.api_address.clone_from(&known.api_address);
-            }
+/// Tests all nodes from this active node.
+pub(crate) async fn test_connections(
+    facts: &Facts,
+    rounds: &Rounds,
+    is_fresh: bool,
+) -> Result<Connectivity> {
+    let active = facts.state.load().active().cloned().ok_or_else(no_longer_active)?;
+    let is_late = !Box::pin(rounds.await_readiness(&active, is_fresh)).await;
+    let report = |mut nodes: Vec<NodeConnection>, notes: Vec<String>| {
+        if is_late && is_fresh {
+            let all = nodes.iter_mut().filter_map(|it| it.readiness.as_mut());
+            all.for_each(|it| it.mark_incomplete("some probes have not ended in time"));
         }
-        let (outside, notes) = self.test_join_targets(&nodes, &known).await;
-        nodes.extend(outside);
-        Ok(report(nodes, notes))
+        verdict::of_active_node(nodes, health::cluster_conditions(facts), notes)
+    };
+    let Some(clustered) = facts.storage.clustered() else {
+        let present = leader::cluster_nodes(facts).iter().map(KnownNode::from).collect();
+        let known = known_nodes::remember(&active, present).await?;
+        let nodes = shared::test_shared(facts, &known).await?;
+        return Ok(report(nodes, Vec::new()));
+    };
+    let mut nodes = members::test_members(facts, clustered, true).await?;
+    let described = nodes.iter().filter(|it| !it.node.api_address.is_empty());
+    let present = described.map(|NodeConnection { node, .. }| KnownNode {
+        hostname: node.hostname.clone(),
+        api_address: node.api_address.clone(),
+        cluster_address: node.cluster_address.clone(),
+    });
+    let present: Vec<KnownNode> = present.collect();
+    let known = known_nodes::remember(&active, present).await?;
+    for NodeConnection { node, .. } in &mut nodes {
+        if let Some(known) = known.iter().find(|it| it.cluster_address == node.cluster_address) {
+            node.hostname.clone_from(&known.hostname);
+            node.api_address.clone_from(&known.api_address);
+        }
     }
+    let (outside, notes) = join_targets::test_join_targets(facts, &nodes, &known).await;
+    nodes.extend(outside);
+    Ok(report(nodes, notes))
+}
 
-    /// Tests the nodes that this node can reach without an active node, and without its keys.
-    pub fn local_connectivity(&self) -> BoxFuture<'_, Result<Arc<LocalConnectivity>>> {
-        Box::pin(async move {
-            let mut last = self.local_connectivity.lock().await;
-            if let Some(last) = last.as_ref().filter(|it| it.created.elapsed() < LOCAL_AGE_MAX) {
-                return Ok(Arc::clone(last));
-            }
-            let clustered =
-                self.storage.clustered().filter(|it| it.membership() == Membership::Member);
-            let mut nodes = match clustered {
-                Some(clustered) => self.test_members(clustered, false).await?,
-                None => vec![self.test_alone()],
-            };
-            let active = nodes.iter().find(|it| it.role == NodeRole::Active).map(|it| ActiveNode {
-                api_addr: it.node.api_address.clone(),
-                cluster_addr: it.node.cluster_address.clone(),
-                since: self.clock.now(),
-            });
-            for tested in &mut nodes {
-                tested.node = NodeStatus::default();
-                tested.node.active_node = tested.role == NodeRole::Active;
-            }
-            let report = verdict::of_other_node(nodes, self.is_witness());
-            let local = Arc::new(LocalConnectivity { report, active, created: Instant::now() });
-            *last = Some(Arc::clone(&local));
-            Ok(local)
-        })
+/// Tests the nodes that this node can reach without an active node, and without its keys.
+pub(crate) async fn test_locally(
+    facts: &Facts,
+    cached: &Mutex<Option<Arc<LocalConnectivity>>>,
+) -> Result<Arc<LocalConnectivity>> {
+    let mut last = cached.lock().await;
+    if let Some(last) = last.as_ref().filter(|it| it.created.elapsed() < LOCAL_AGE_MAX) {
+        return Ok(Arc::clone(last));
     }
+    let clustered = facts.storage.clustered().filter(|it| it.membership() == Membership::Member);
+    let mut nodes = match clustered {
+        Some(clustered) => members::test_members(facts, clustered, false).await?,
+        None => vec![test_alone(facts)],
+    };
+    let active = nodes.iter().find(|it| it.role == NodeRole::Active).map(|it| ActiveNode {
+        api_addr: it.node.api_address.clone(),
+        cluster_addr: it.node.cluster_address.clone(),
+        since: facts.clock.now(),
+    });
+    for tested in &mut nodes {
+        tested.node = NodeStatus::default();
+        tested.node.active_node = tested.role == NodeRole::Active;
+    }
+    let report = verdict::of_other_node(nodes, facts.is_witness());
+    let local = Arc::new(LocalConnectivity { report, active, created: Instant::now() });
+    *last = Some(Arc::clone(&local));
+    Ok(local)
+}
 
-    /// Returns the state of this node, which knows no other nodes.
-    fn test_alone(&self) -> NodeConnection {
-        let mut tested = NodeConnection::default();
-        self.description().check(&mut tested, false);
-        tested
-    }
+/// Returns the state of this node, which knows no other nodes.
+fn test_alone(facts: &Facts) -> NodeConnection {
+    let mut tested = NodeConnection::default();
+    description::describe(facts).check(&mut tested, false);
+    tested
 }

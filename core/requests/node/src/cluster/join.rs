@@ -12,12 +12,11 @@
 //! active node, and `proof` the proofs of both sides.
 
 use std::{
-    sync::{Arc, atomic::Ordering},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use futures_util::future::BoxFuture;
 use logical::{Code, Error, Result};
 use parking_lot::Mutex;
 use plugin_api::{Candidate, Membership, Secret};
@@ -25,10 +24,10 @@ use serde_json::{Value, json};
 use tokio::{sync::Notify, time::timeout};
 
 use crate::{
-    JoinRequest, JoinResult, Node,
+    JoinRequest, JoinResult,
     cluster::witness,
     errors::{removed, seal_error},
-    node::state::State,
+    facts::{Facts, JoinKey, state::State, transition::Transitions},
     proof::{Challenge, JoinSecret},
     settings::{ClusterContact, JoinTarget},
     storage_calls::{op, storage_error},
@@ -54,92 +53,74 @@ pub(crate) enum JoinOutcome {
 }
 
 /// Progress of a node in joining a cluster.
-#[derive(Default)]
 pub(crate) struct Joining {
+    pub(super) facts: Arc<Facts>,
+    pub(super) transition: Arc<Transitions>,
     /// Time at which a cluster has accepted this node. The mutex is held during a join attempt, so
     /// that the node does not join two clusters.
     accepted: tokio::sync::Mutex<Option<Instant>>,
     /// A cluster that a client has asked this node to join.
     pub(crate) requested: Mutex<Option<JoinTarget>>,
-    /// Unseal key of a Shamir seal. `None` until the node has found a cluster.
-    key: Mutex<Option<JoinKey>>,
     /// Ends the pause before the next attempt to join a cluster.
     wake: Notify,
 }
 
-/// State of the unseal key of a node that joins a cluster: still missing, or combined.
-enum JoinKey {
-    /// The joining node waits for an operator to enter the unseal keys. Holds the cluster's wrapped
-    /// secret, which these keys must unwrap.
-    Missing(Vec<u8>),
-    /// The combined unseal key.
-    Combined(Secret<Vec<u8>>),
-}
-
-impl Node {
-    /// Joins the cluster that a client describes. Does nothing if this node already belongs to a
-    /// cluster, and fails if it was removed from one. The client needs no token, so a cluster of the
-    /// configuration takes precedence.
-    pub fn join<'a>(&'a self, request: &'a JoinRequest) -> BoxFuture<'a, Result<JoinResult>> {
-        Box::pin(self.joining.join(self, request))
-    }
-}
-
 impl Joining {
+    pub(crate) fn new(facts: &Arc<Facts>, transition: &Arc<Transitions>) -> Self {
+        Self {
+            facts: Arc::clone(facts),
+            transition: Arc::clone(transition),
+            accepted: tokio::sync::Mutex::default(),
+            requested: Mutex::default(),
+            wake: Notify::new(),
+        }
+    }
+
     /// Returns the combined unseal key, if an operator has entered the unseal keys.
     pub(crate) fn combined_key(&self) -> Option<Secret<Vec<u8>>> {
-        match &*self.key.lock() {
+        match &*self.facts.join_key.lock() {
             Some(JoinKey::Combined(key)) => Some(key.clone()),
             Some(JoinKey::Missing(_)) | None => None,
         }
     }
 
     pub(crate) fn forget_key(&self) {
-        *self.key.lock() = None;
+        *self.facts.join_key.lock() = None;
     }
 
     pub(crate) fn needs_keys(&self) -> bool {
-        matches!(&*self.key.lock(), Some(JoinKey::Missing(_)))
+        matches!(&*self.facts.join_key.lock(), Some(JoinKey::Missing(_)))
     }
 
-    /// Waits until the storage is initialized and this node can read it. Meanwhile, the node tries
-    /// to join a cluster. A single server does not wait, and neither does a removed node.
-    pub(crate) async fn wait_for_data(&self, node: &Node) {
-        let mut logged = String::new();
-        loop {
-            if let Err(error) = node.find_initialization().await {
-                tracing::warn!(%error, "cannot read whether the storage is initialized, retrying");
-            }
-            if !node.has_ha() || node.has_data() || node.is_removed() {
-                return;
-            }
-            let pause = match self.try_to_join(node).await {
-                Ok(Some(JoinOutcome::Accepted)) => DATA_PERIOD,
-                Ok(Some(JoinOutcome::NeedsKeys) | None) => RETRY,
-                Err(error) => {
-                    // One line is enough as long as the reason is the same.
-                    if error.public != logged {
-                        let pause = RETRY.as_secs();
-                        tracing::warn!("cannot join a cluster, retrying every {pause} s: {error}");
-                        logged = error.public.into_owned();
-                    }
-                    RETRY
+    /// Logs the failure of an attempt unless it is `logged` already, and waits until the next one is due.
+    pub(crate) async fn pause_after(
+        &self,
+        attempt: Result<Option<JoinOutcome>>,
+        logged: &mut String,
+    ) {
+        let pause = match attempt {
+            Ok(Some(JoinOutcome::Accepted)) => DATA_PERIOD,
+            Ok(Some(JoinOutcome::NeedsKeys) | None) => RETRY,
+            Err(error) => {
+                // One line is enough as long as the reason is the same.
+                if error.public != *logged {
+                    let pause = RETRY.as_secs();
+                    tracing::warn!("cannot join a cluster, retrying every {pause} s: {error}");
+                    *logged = error.public.into_owned();
                 }
-            };
-            // A client or an operator can end the pause.
-            let _ = timeout(pause, self.wake.notified()).await;
-        }
+                RETRY
+            }
+        };
+        // A client or an operator can end the pause.
+        let _ = timeout(pause, self.wake.notified()).await;
     }
 
     /// Tries to join each known cluster once, until one accepts this node. Returns `None` if there
     /// is nothing to try.
-    pub(crate) async fn try_to_join(&self, node: &Node) -> Result<Option<JoinOutcome>> {
-        if node.is_initializing.load(Ordering::SeqCst) {
-            return Ok(None);
-        }
+    pub(crate) async fn try_to_join(&self) -> Result<Option<JoinOutcome>> {
         let mut failures = Vec::new();
-        for target in self.join_targets(node) {
-            match self.join_cluster(node, &target).await {
+        for target in self.join_targets() {
+            match self.join_cluster(&target).await {
                 Ok(joined) => return Ok(Some(joined)),
                 Err(error) => failures.push(error.to_string()),
             }
@@ -150,25 +131,24 @@ impl Joining {
         }
     }
 
-    async fn join(&self, node: &Node, request: &JoinRequest) -> Result<JoinResult> {
-        node.clustered()?;
-        node.refuse_in_recovery_mode()?;
-        node.refuse_on_witness(witness::NEEDS_CREDENTIAL)?;
-        if node.is_removed() {
+    /// Joins the cluster that a client describes, unless a configured cluster accepts this node.
+    pub(crate) async fn join(&self, request: &JoinRequest) -> Result<JoinResult> {
+        witness::refuse(&self.facts, witness::NEEDS_CREDENTIAL)?;
+        if self.facts.is_removed() {
             // Clients would repeat the request after the status of a sealed node.
             return Err(Error::invalid(removed().public));
         }
-        if node.has_data() {
+        if self.facts.has_data() {
             return Ok(JoinResult::HasData);
         }
-        let target = (node.settings.join.requested)(request)?;
-        for configured in &node.settings.join.targets {
-            if self.join_cluster(node, configured).await.is_ok() {
+        let target = (self.facts.settings.join.requested)(request)?;
+        for configured in &self.facts.settings.join.targets {
+            if self.join_cluster(configured).await.is_ok() {
                 self.wake.notify_one();
                 return Ok(JoinResult::Joined);
             }
         }
-        let result = match self.join_cluster(node, &target).await {
+        let result = match self.join_cluster(&target).await {
             Ok(_) => JoinResult::Joined,
             Err(error) if request.retry => JoinResult::Retrying(error.to_string()),
             Err(error) => return Err(error),
@@ -180,10 +160,12 @@ impl Joining {
 
     /// Enters an unseal key on a node that has no data yet. The last required key lets the node
     /// join its cluster.
-    pub(crate) fn enter_key_to_join(&self, node: &Node, entered: Secret<Vec<u8>>) -> Result<()> {
-        let mut key = self.key.lock();
+    pub(crate) fn enter_key_to_join(&self, entered: Secret<Vec<u8>>) -> Result<()> {
+        let mut key = self.facts.join_key.lock();
         let combined = match &*key {
-            Some(JoinKey::Missing(wrapped)) => node.protection.enter_key_early(wrapped, entered),
+            Some(JoinKey::Missing(wrapped)) => {
+                self.facts.protection.enter_key_early(wrapped, entered)
+            }
             Some(JoinKey::Combined(_)) => Ok(None),
             None => {
                 let why = "this node has not received the data of its cluster yet; retry in a few \
@@ -199,16 +181,16 @@ impl Joining {
     }
 
     /// Returns the clusters that this node can join. The clusters of the configuration come first.
-    fn join_targets(&self, node: &Node) -> Vec<JoinTarget> {
+    fn join_targets(&self) -> Vec<JoinTarget> {
         let requested = self.requested.lock().clone();
-        node.settings.join.targets.iter().cloned().chain(requested).collect()
+        self.facts.settings.join.targets.iter().cloned().chain(requested).collect()
     }
 
     /// Asks the nodes of a cluster to accept this node, until one of them responds as expected.
-    async fn join_cluster(&self, node: &Node, target: &JoinTarget) -> Result<JoinOutcome> {
+    async fn join_cluster(&self, target: &JoinTarget) -> Result<JoinOutcome> {
         let mut accepted = self.accepted.lock().await;
-        let is_member = node.clustered()?.membership() != Membership::None;
-        if is_member && !node.is_initialized() {
+        let is_member = self.facts.clustered()?.membership() != Membership::None;
+        if is_member && !self.facts.is_initialized() {
             return Err(Error::invalid(
                 "an interrupted initialization has created a cluster on this node; initialize it \
                  again, or stop it and delete the folder of its storage to join another cluster",
@@ -219,7 +201,7 @@ impl Joining {
         }
         let mut failures = Vec::new();
         for address in target.contact.nodes().await? {
-            match self.join_through(node, target, &address).await {
+            match self.join_through(target, &address).await {
                 Ok(joined) => {
                     *accepted = (joined == JoinOutcome::Accepted).then(Instant::now);
                     return Ok(joined);
@@ -233,25 +215,19 @@ impl Joining {
         Err(Error::new(Code::Upstream, failures.join("; ")))
     }
 
-    async fn join_through(
-        &self,
-        node: &Node,
-        target: &JoinTarget,
-        address: &str,
-    ) -> Result<JoinOutcome> {
+    async fn join_through(&self, target: &JoinTarget, address: &str) -> Result<JoinOutcome> {
         let JoinTarget { contact, candidate } = target;
         if let Some(ticket) = contact.ticket() {
-            self.join_with_ticket(node, contact.as_ref(), address, ticket).await?;
+            self.join_with_ticket(contact.as_ref(), address, ticket).await?;
             return Ok(JoinOutcome::Accepted);
         }
-        let this = node.clustered()?.this_node();
+        let this = self.facts.clustered()?.this_node();
         let nonce = crypto::random::uuid();
         let request = json!({ "server_id": this.id, "nonce": nonce });
-        node.refuse_on_witness(witness::NEEDS_CREDENTIAL)?;
-        let challenge =
-            self.send_to_member(node, contact.as_ref(), address, CHALLENGE, request).await?;
+        witness::refuse(&self.facts, witness::NEEDS_CREDENTIAL)?;
+        let challenge = self.send_to_member(contact.as_ref(), address, CHALLENGE, request).await?;
         let is_known = self.needs_keys();
-        let Some(secret) = self.solve(node, address, challenge, [&this.id, &nonce]).await? else {
+        let Some(secret) = self.solve(address, challenge, [&this.id, &nonce]).await? else {
             if !is_known {
                 tracing::info!(
                     node = address,
@@ -267,7 +243,7 @@ impl Joining {
             "non_voter": *candidate == Candidate::NonVoter,
             "answer": secret.answer(&this, *candidate),
         });
-        self.send_to_member(node, contact.as_ref(), address, ANSWER, answer).await?;
+        self.send_to_member(contact.as_ref(), address, ANSWER, answer).await?;
         tracing::info!(
             node = address,
             "the cluster has accepted this node and replicates data to it"
@@ -279,7 +255,6 @@ impl Joining {
     /// cluster's members. Returns `None` if the unseal keys are missing.
     async fn solve(
         &self,
-        node: &Node,
         address: &str,
         challenge: Value,
         request: [&str; 2],
@@ -292,35 +267,35 @@ impl Joining {
         let challenge: Challenge = serde_json::from_value(challenge).map_err(|_| unexpected())?;
         let wrapped = STANDARD.decode(&challenge.challenge).map_err(|_| unexpected())?;
         // No initialization can begin before this has ended.
-        let _transition = node.transition.lock().await;
-        let clustered = node.clustered()?;
+        let transition = self.transition.lock().await;
+        let clustered = self.facts.clustered()?;
         if clustered.membership() != Membership::None {
             return Err(Error::invalid("cannot join: this node was initialized in the meantime"));
         }
         let kek = self.combined_key();
-        let secret = match node.protection.unwrap(kek.as_ref(), &wrapped).await {
+        let secret = match self.facts.protection.unwrap(kek.as_ref(), &wrapped).await {
             Ok(bytes) => JoinSecret::parse(&bytes).ok_or_else(unexpected)?,
             Err(error) => {
-                node.protection.check_kind(&challenge.seal_config).map_err(seal_error)?;
+                self.facts.protection.check_kind(&challenge.seal_config).map_err(seal_error)?;
                 if challenge.seal_config.kind != seal::SHAMIR {
                     return Err(seal_error(error));
                 }
                 // The unseal keys are missing, or a rekey of the cluster has replaced them.
-                node.protection.adopt(challenge.seal_config).map_err(seal_error)?;
-                let mut key = self.key.lock();
+                self.facts.protection.adopt(challenge.seal_config).map_err(seal_error)?;
+                let mut key = self.facts.join_key.lock();
                 // An operator may have entered the last key in the meantime.
                 if kek.is_some() || !matches!(&*key, Some(JoinKey::Combined(_))) {
                     *key = Some(JoinKey::Missing(wrapped));
                 }
-                node.state.store(Arc::new(State::Joining));
+                transition.enter(Arc::new(State::Joining));
                 return Ok(None);
             }
         };
         let members = secret.open_members(&challenge.members, request).ok_or_else(unexpected)?;
         // Only the seal status needs the main seal, which this node may not have.
-        let _ = node.protection.adopt(challenge.seal_config);
+        let _ = self.facts.protection.adopt(challenge.seal_config);
         clustered.join(op(), members).await.map_err(storage_error)?;
-        node.state.store(Arc::new(State::Joining));
+        transition.enter(Arc::new(State::Joining));
         Ok(Some(secret))
     }
 
@@ -328,13 +303,12 @@ impl Joining {
     /// node that has not joined yet.
     async fn send_to_member(
         &self,
-        node: &Node,
         contact: &dyn ClusterContact,
         address: &str,
         path: &str,
         body: Value,
     ) -> Result<Value> {
-        for _ in 1..node.settings.join.tries() {
+        for _ in 1..self.facts.settings.join.tries() {
             match contact.send(address, path, Some(body.clone())).await {
                 Err(error) if error.code == Code::Sealed => {}
                 result => return result,

@@ -16,7 +16,10 @@ use serde::{Deserialize, Serialize};
 use sys::HaNode;
 use tokio::time::sleep;
 
-use crate::{Node, active::Active, background::workers::StepResult, errors::no_longer_active};
+use crate::{
+    active::Active, background::workers::StepResult, cluster::leader, errors::no_longer_active,
+    facts::Facts,
+};
 
 /// Storage key of the list.
 const KEY: &str = "core/cluster/local/nodes";
@@ -41,12 +44,12 @@ impl From<&HaNode> for KnownNode {
 }
 
 /// Waits until the next comparison, and stores the nodes that are new.
-pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
-    if !node.upgrade().is_some_and(|node| node.has_ha()) {
+pub(crate) async fn run(active: Arc<Active>, facts: Weak<Facts>) -> Result<StepResult> {
+    if !facts.upgrade().is_some_and(|facts| facts.has_ha()) {
         return Ok(StepResult::Done);
     }
     sleep(PERIOD).await;
-    let Some(nodes) = node.upgrade().map(|node| node.cluster_nodes()) else {
+    let Some(nodes) = facts.upgrade().map(|facts| leader::cluster_nodes(&facts)) else {
         return Ok(StepResult::Done);
     };
     // Other log lines report a storage that fails.
@@ -89,31 +92,28 @@ pub(crate) async fn remember(active: &Active, present: Vec<KnownNode>) -> Result
     Ok(nodes)
 }
 
-impl Node {
-    /// Removes a node from the list. If the node still runs, its next heartbeat adds it again.
-    pub(crate) async fn forget_node(&self, address: &str) -> Result<()> {
-        if self.storage.clustered().is_some() {
-            return Err(Error::invalid(
-                "the storage raft has its own list of members; use \"strongroom operator raft \
-                 remove-peer\"",
-            ));
-        }
-        let active = self.state.load().active().cloned().ok_or_else(no_longer_active)?;
-        let transaction = active.begin();
-        let mut nodes = read(&transaction).await?;
-        let matches =
-            |node: &KnownNode| node.api_address == address || node.cluster_address == address;
-        if !nodes.iter().any(matches) {
-            return Err(Error::invalid(format!(
-                "no known node has the address {address:?}; use an address that \"strongroom \
-                 operator connectivity\" prints"
-            )));
-        }
-        nodes.retain(|node| !matches(node));
-        self.peers.lock().retain(|_, peer| !matches(&KnownNode::from(&*peer)));
-        write(&transaction, &nodes)?;
-        active.commit(transaction).await
+/// Removes a node from the list. If the node still runs, its next heartbeat adds it again.
+pub(crate) async fn forget_node(facts: &Facts, address: &str) -> Result<()> {
+    if facts.storage.clustered().is_some() {
+        return Err(Error::invalid(
+            "the storage raft has its own list of members; use \"strongroom operator raft \
+             remove-peer\"",
+        ));
     }
+    let active = facts.state.load().active().cloned().ok_or_else(no_longer_active)?;
+    let transaction = active.begin();
+    let mut nodes = read(&transaction).await?;
+    let matches = |node: &KnownNode| node.api_address == address || node.cluster_address == address;
+    if !nodes.iter().any(matches) {
+        return Err(Error::invalid(format!(
+            "no known node has the address {address:?}; use an address that \"strongroom \
+             operator connectivity\" prints"
+        )));
+    }
+    nodes.retain(|node| !matches(node));
+    facts.peers.lock().retain(|_, peer| !matches(&KnownNode::from(&*peer)));
+    write(&transaction, &nodes)?;
+    active.commit(transaction).await
 }
 
 pub(crate) async fn read(transaction: &Transaction) -> Result<Vec<KnownNode>> {

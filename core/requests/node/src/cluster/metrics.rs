@@ -4,48 +4,45 @@ use metrics::{Label, counter, gauge, histogram};
 use plugin_api::Member;
 use sys::{MemberState, failure_tolerance};
 
-use crate::Node;
+use crate::{facts::Facts, health, metrics::number};
 
-impl Node {
-    /// Sets the gauges that describe the cluster at present. Some of them exist only on the leader,
-    /// or only for present members. A recorder never forgets a gauge, so each scrape needs a new one.
-    pub fn set_cluster_gauges(&self) {
-        self.set_condition_gauges();
-        let state = self.state.load();
-        if let Some(active) = state.active() {
-            let irrevocable = active.namespaces.irrevocable_count();
-            gauge!("vault.expire.num_irrevocable_leases").set(count(irrevocable));
-            gauge!("vault.audit.devices").set(count(active.audit.list().len()));
-            autopilot_gauges(&active.member_health.lock().states);
-            active.schedules.set_gauges(self.clock.now());
-            active.replication_metrics.set_gauges(active.roles);
-        }
-        let Some(clustered) = self.storage.clustered() else { return };
-        let (this, progress) = (clustered.this_node().id, clustered.progress());
-        let mut labels = Vec::new();
-        if let Some(cluster) = state.unsealed().and_then(|unsealed| unsealed.cluster.get()) {
-            labels.push(Label::new("cluster", cluster.name.clone()));
-        }
-        labels.push(Label::new("peer_id", this.clone()));
-        for (name, value) in [
-            ("vault.raft_storage.stats.term", progress.term),
-            ("vault.raft_storage.stats.commit_index", progress.committed),
-            ("vault.raft_storage.stats.applied_index", progress.applied),
-            (
-                "vault.raft_storage.stats.fsm_pending",
-                progress.committed.saturating_sub(progress.applied),
-            ),
-        ] {
-            gauge!(name, labels.clone()).set(number(value));
-        }
-        gauge!("vault.raft.split_brain").set(u8::from(clustered.has_split_brain()));
-        let members = self.members.load();
-        gauge!("vault.raft.peers").set(count(members.len()));
-        let own = members.iter().find(|member| member.node.id == this);
-        if let Some(leader) = own.filter(|own| own.leader) {
-            for follower in members.iter().filter(|member| !member.leader) {
-                follower_gauges(leader, follower);
-            }
+/// Sets the gauges that describe the cluster at present.
+pub(crate) fn set_gauges(facts: &Facts) {
+    health::set_condition_gauges(facts);
+    let state = facts.state.load();
+    if let Some(active) = state.active() {
+        let irrevocable = active.namespaces.irrevocable_count();
+        gauge!("vault.expire.num_irrevocable_leases").set(count(irrevocable));
+        gauge!("vault.audit.devices").set(count(active.audit.list().len()));
+        autopilot_gauges(&active.member_health.lock().states);
+        active.schedules.set_gauges(facts.clock.now());
+        active.replication_metrics.set_gauges(active.roles);
+    }
+    let Some(clustered) = facts.storage.clustered() else { return };
+    let (this, progress) = (clustered.this_node().id, clustered.progress());
+    let mut labels = Vec::new();
+    if let Some(cluster) = state.unsealed().and_then(|unsealed| unsealed.cluster.get()) {
+        labels.push(Label::new("cluster", cluster.name.clone()));
+    }
+    labels.push(Label::new("peer_id", this.clone()));
+    for (name, value) in [
+        ("vault.raft_storage.stats.term", progress.term),
+        ("vault.raft_storage.stats.commit_index", progress.committed),
+        ("vault.raft_storage.stats.applied_index", progress.applied),
+        (
+            "vault.raft_storage.stats.fsm_pending",
+            progress.committed.saturating_sub(progress.applied),
+        ),
+    ] {
+        gauge!(name, labels.clone()).set(number(value));
+    }
+    gauge!("vault.raft.split_brain").set(u8::from(clustered.has_split_brain()));
+    let members = facts.members.load();
+    gauge!("vault.raft.peers").set(count(members.len()));
+    let own = members.iter().find(|member| member.node.id == this);
+    if let Some(leader) = own.filter(|own| own.leader) {
+        for follower in members.iter().filter(|member| !member.leader) {
+            follower_gauges(leader, follower);
         }
     }
 }
@@ -92,9 +89,4 @@ fn follower_gauges(leader: &Member, follower: &Member) {
 
 fn count(value: usize) -> f64 {
     number(value as u64)
-}
-
-#[expect(clippy::cast_precision_loss, reason = "counts and indexes are far below 2^52")]
-pub(crate) fn number(value: u64) -> f64 {
-    value as f64
 }

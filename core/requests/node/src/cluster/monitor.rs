@@ -1,15 +1,15 @@
-//! Watches the members of a clustered storage on every node, sealed or not. Logs their changes,
-//! detects a missing majority, and seals a node that was removed.
+//! Watches the members of a clustered storage on every node, sealed or not. Logs their changes
+//! and detects a missing majority.
 
 use std::{sync::Arc, time::Duration};
 
-use futures_util::future::BoxFuture;
-use plugin_api::Member;
+use plugin_api::{ClusteredStorage, Member};
 use tokio::time::sleep;
 
 use crate::{
-    Node,
     cluster::{metrics, witness},
+    facts::Facts,
+    health,
     storage_calls::op,
 };
 
@@ -24,59 +24,45 @@ pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// Number of checks in a row without a majority after which the node warns. An election needs fewer.
 const CHECKS_WITHOUT_MAJORITY: u32 = 10;
 
-impl Node {
-    /// Watches the members of a clustered storage until this node is removed from its cluster.
-    /// Returns at once with any other storage.
-    pub fn monitor_cluster(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            let Some(clustered) = self.storage.clustered() else { return };
-            let this = clustered.this_node().id;
-            let mut failed_checks = 0u32;
-            while !self.is_removed() {
-                if let Ok(members) = clustered.members(op()).await {
-                    let members = Arc::new(members);
-                    let before = self.members.swap(Arc::clone(&members));
-                    for change in changes(&before, &members) {
-                        tracing::info!("{change}");
-                    }
-                    metrics::record_check(&before, &members, &this);
-                    failed_checks = log_majority(self.missing_majority(), failed_checks);
-                    self.checks.lock().lacks_majority = failed_checks > CHECKS_WITHOUT_MAJORITY;
-                }
-                sleep(PERIOD).await;
+/// Watches the members of a clustered storage until this node is removed from its cluster.
+pub(crate) async fn run(facts: &Facts, clustered: &dyn ClusteredStorage) {
+    let this = clustered.this_node().id;
+    let mut failed_checks = 0u32;
+    while !facts.is_removed() {
+        if let Ok(members) = clustered.members(op()).await {
+            let members = Arc::new(members);
+            let before = facts.members.swap(Arc::clone(&members));
+            for change in changes(&before, &members) {
+                tracing::info!("{change}");
             }
-            self.members.store(Arc::default());
-            // A removed node has no use for the keys. The only error is that it is sealed already.
-            let _ = self.seal().await;
-        })
+            metrics::record_check(&before, &members, &this);
+            failed_checks = log_majority(majority_problem(facts), failed_checks);
+            facts.checks.lock().lacks_majority = failed_checks > CHECKS_WITHOUT_MAJORITY;
+        }
+        sleep(PERIOD).await;
     }
+    facts.members.store(Arc::default());
+}
 
-    /// Explains that no node can be active because this node does not reach a majority of a
-    /// clustered storage. Returns `None` in all other cases. The text names no node, because clients
-    /// without a token get it.
-    pub fn missing_majority(&self) -> Option<String> {
-        let this = self.storage.clustered()?.this_node().id;
-        missing_majority(&self.members.load(), &this, self.is_witness())
-    }
+/// Explains that no node can be active because this node does not reach a majority of a
+/// clustered storage.
+pub(crate) fn majority_problem(facts: &Facts) -> Option<String> {
+    let this = facts.storage.clustered()?.this_node().id;
+    missing_majority(&facts.members.load(), &this, facts.is_witness())
+}
 
-    /// Explains why this node of a clustered storage cannot become active, such as a full disk.
-    pub fn storage_problem(&self) -> Option<String> {
-        self.storage.clustered()?.problem()
-    }
-
-    /// Returns all known reasons why no node is active, or `None` if there is none.
-    pub fn outage_cause(&self) -> Option<String> {
-        // Any client gets this text, so it must not contain the error of a storage service.
-        let failing = || {
-            let fails = self.own_conditions().iter().any(|it| it.is(sys::Fault::STORAGE));
-            fails.then(|| "the storage is full or fails; the node's log names the cause".to_owned())
-        };
-        let causes = [
-            self.storage_problem().map(|it| format!("on this node, {it}")).or_else(failing),
-            self.missing_majority(),
-        ];
-        causes.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
-    }
+/// Returns all known reasons why no node is active, or `None` if there is none.
+pub(crate) fn outage_cause(facts: &Facts) -> Option<String> {
+    // Any client gets this text, so it must not contain the error of a storage service.
+    let failing = || {
+        let fails = health::own_conditions(facts).iter().any(|it| it.is(sys::Fault::STORAGE));
+        fails.then(|| "the storage is full or fails; the node's log names the cause".to_owned())
+    };
+    let causes = [
+        facts.storage_problem().map(|it| format!("on this node, {it}")).or_else(failing),
+        majority_problem(facts),
+    ];
+    causes.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
 }
 
 /// Reports whether the leader has recently heard from a member.

@@ -5,7 +5,7 @@
 
 use logical::{Code, Error, Result};
 
-use crate::{Node, status::WitnessState};
+use crate::facts::Facts;
 
 /// Reason why a witness cannot answer the challenge of a cluster, which needs the seal.
 pub(crate) const NEEDS_CREDENTIAL: &str = "it joins only with a peer credential; run \"strongroom \
@@ -17,31 +17,17 @@ pub(crate) const TAKE_OVER: &str = "if it is lost, remove the key witness from t
                                     one, restart and unseal the node, and run \"strongroom \
                                     operator raft take-over\"";
 
-impl Node {
-    /// Reports whether the configuration makes this node a witness.
-    pub fn is_witness(&self) -> bool {
-        self.settings.is_witness
-    }
+/// Reports whether this node votes.
+pub(crate) fn is_voter(facts: &Facts) -> Option<bool> {
+    let this = facts.storage.clustered()?.this_node().id;
+    Some(facts.members.load().iter().any(|member| member.voter && member.node.id == this))
+}
 
-    /// Reports whether this node votes. Returns `None` if the storage is not clustered.
-    pub fn is_voter(&self) -> Option<bool> {
-        let this = self.storage.clustered()?.this_node().id;
-        Some(self.members.load().iter().any(|member| member.voter && member.node.id == this))
-    }
-
-    pub(crate) fn witness_state(&self) -> Option<WitnessState> {
-        self.is_witness().then(|| match self.has_data() && !self.is_removed() {
-            true => WitnessState::Member,
-            false => WitnessState::Outside,
-        })
-    }
-
-    /// Fails on a witness. `consequence` completes the sentence "this node is a witness, so …".
-    pub(crate) fn refuse_on_witness(&self, consequence: &str) -> Result<()> {
-        match self.is_witness() {
-            true => Err(Error::invalid(format!("this node is a witness, so {consequence}"))),
-            false => Ok(()),
-        }
+/// Fails on a witness. `consequence` completes the sentence "this node is a witness, so …".
+pub(crate) fn refuse(facts: &Facts, consequence: &str) -> Result<()> {
+    match facts.is_witness() {
+        true => Err(Error::invalid(format!("this node is a witness, so {consequence}"))),
+        false => Ok(()),
     }
 }
 

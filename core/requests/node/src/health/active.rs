@@ -14,7 +14,7 @@ use quota::Kind;
 use sys::{Condition, Fault};
 use tokio::time::{Instant, sleep};
 
-use crate::{Node, active::Active, background::workers::StepResult};
+use crate::{active::Active, background::workers::StepResult, facts::Facts, health::successor};
 
 /// Time between two tests of what has failed.
 const PERIOD: Duration = Duration::from_secs(2);
@@ -114,9 +114,13 @@ fn damage(active: &Active) -> Vec<Condition> {
 
 /// Tests what has failed, because no request may come that would notice a repair. Lets a standby
 /// take over while the audit log of this node fails.
-pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
+pub(crate) async fn run(
+    active: Arc<Active>,
+    facts: Weak<Facts>,
+    step_down: impl Fn(&str),
+) -> Result<StepResult> {
     // What has stopped the previous active node may stop this one too.
-    if node.upgrade().is_some_and(|node| node.take_audit_doubt()) {
+    if facts.upgrade().is_some_and(|facts| successor::take_audit_doubt(&facts)) {
         active.audit.suspect_devices();
     }
     let mut audit_worked = Instant::now();
@@ -126,9 +130,9 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
         if !active.audit.health().refuses_requests {
             audit_worked = Instant::now();
         } else if audit_worked.elapsed() > AUDIT_OUTAGE_MAX
-            && let Some(node) = node.upgrade()
+            && let Some(facts) = facts.upgrade()
         {
-            node.make_way();
+            successor::make_way(&facts, &step_down);
         }
         sleep(PERIOD).await;
     }

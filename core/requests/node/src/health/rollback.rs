@@ -4,9 +4,12 @@
 //! The node that notices a rollback stores a marker, which all nodes read. The marker is not
 //! encrypted, because the storage may have lost the keys of that node.
 
-use std::{sync::Weak, time::Duration};
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
-use barrier::{Barrier, Claim, GuardOptions};
+use barrier::{Barrier, Claim, GuardOptions, Store};
 use jiff::Timestamp;
 use logical::Result;
 use mount::translate;
@@ -14,47 +17,43 @@ use sys::Fault;
 use tokio::{sync::Mutex, time::sleep};
 
 use crate::{
-    Node,
     active::{ACTIVATION, gate::Invalidation},
+    facts::Facts,
     storage_calls::{op, storage_error},
 };
 
-/// Start of the unencrypted keys that describe the storage, and belong to no snapshot.
-pub(crate) const CHECK_KEYS: &str = "core/check-";
 /// Storage key of the time of the last rollback.
 const ROLLBACK_MARKER: &str = "core/check-rollback";
 /// Time between two checks.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// The time at which this node has noticed a rollback, until the storage has the marker.
-#[derive(Default)]
-pub(crate) struct UnstoredRollback(Mutex<Option<Timestamp>>);
+/// Compares the storage with the commits that this node has seen.
+pub(crate) struct RollbackDetector {
+    facts: Arc<Facts>,
+    store: Store,
+    /// The time at which this node has noticed a rollback, until the storage has the marker.
+    unstored: Mutex<Option<Timestamp>>,
+}
 
 /// Checks the storage of an unsealed node regularly.
-pub(crate) async fn watch(node: Weak<Node>, barrier: &Barrier) {
-    while let Some(node) = node.upgrade().filter(|node| node.watches_for_rollback()) {
+pub(crate) async fn watch(detector: Weak<RollbackDetector>, barrier: &Barrier) {
+    while let Some(detector) = detector.upgrade().filter(|it| it.facts.watches_for_rollback()) {
         // Other log lines report a storage that fails.
-        if let Err(error) = node.check_for_rollback(barrier).await {
+        if let Err(error) = detector.check_for_rollback(barrier).await {
             tracing::debug!(error = error.with_cause(), "cannot check for a rollback, retrying");
         }
-        drop(node);
+        drop(detector);
         sleep(PERIOD).await;
     }
 }
 
-impl Node {
-    /// Reports whether the storage can lose commits without this process, and can prove that it has
-    /// not. A clustered storage detects lost writes itself.
-    pub(crate) fn watches_for_rollback(&self) -> bool {
-        let capabilities = self.storage.capabilities();
-        capabilities.atomic_batch()
-            && capabilities.checks
-            && self.storage.clustered().is_none()
-            && self.settings.storage_placement != plugin_api::Placement::Memory
+impl RollbackDetector {
+    pub(crate) fn new(facts: &Arc<Facts>, store: Store) -> Self {
+        Self { facts: Arc::clone(facts), store, unstored: Mutex::default() }
     }
 
     async fn check_for_rollback(&self, barrier: &Barrier) -> Result<()> {
-        let active = self.state.load().active().cloned();
+        let active = self.facts.state.load().active().cloned();
         let claim = active.as_ref().and_then(|active| Some((active, active.claim.as_ref()?)));
         match claim {
             None => self.look_for_rollback(barrier).await?,
@@ -71,7 +70,7 @@ impl Node {
     /// Compares the storage with the memory of this node. An activation calls this before its claim
     /// replaces the evidence.
     pub(crate) async fn look_for_rollback(&self, barrier: &Barrier) -> Result<()> {
-        if !self.watches_for_rollback() {
+        if !self.facts.watches_for_rollback() {
             return Ok(());
         }
         match barrier.look_for_rollback(ACTIVATION).await {
@@ -88,30 +87,33 @@ impl Node {
 
     /// Makes the commits of an activation fail if the storage loses what they depend on.
     pub(crate) async fn guard_claim(&self, barrier: &Barrier, claim: Option<&Claim>) -> Result<()> {
-        let Some(claim) = claim.filter(|_| self.watches_for_rollback()) else { return Ok(()) };
+        let Some(claim) = claim.filter(|_| self.facts.watches_for_rollback()) else {
+            return Ok(());
+        };
         let is_structure = |key: &str| {
             mount::keys::mount_record(key).is_some()
                 || key.starts_with("core/namespaces/")
                 || seal::StoredKeys::includes(key)
         };
-        let options = GuardOptions { is_structure, is_alone: !self.has_ha() };
+        let options = GuardOptions { is_structure, is_alone: !self.facts.has_ha() };
         barrier.guard_claim(claim, options).await.map_err(translate)
     }
 
     /// Stores a rollback that this node has noticed, and updates the condition from the marker.
     async fn report_rollback(&self, is_new: bool) -> Result<()> {
-        let mut unstored = self.observed.rollback.0.lock().await;
+        let mut unstored = self.unstored.lock().await;
         if is_new {
-            *unstored = Some(self.clock.now());
+            *unstored = Some(self.facts.clock.now());
         }
         if let Some(time) = *unstored {
             self.show_rollback(Some(time));
-            if self.storage.put(op(), ROLLBACK_MARKER, time.to_string().into()).await.is_ok() {
+            if self.facts.storage.put(op(), ROLLBACK_MARKER, time.to_string().into()).await.is_ok()
+            {
                 *unstored = None;
             }
             return Ok(());
         }
-        let marker = self.storage.get(op(), ROLLBACK_MARKER).await.map_err(storage_error)?;
+        let marker = self.facts.storage.get(op(), ROLLBACK_MARKER).await.map_err(storage_error)?;
         let time = marker.map(|it| String::from_utf8_lossy(&it.value).parse().unwrap_or_default());
         self.show_rollback(time);
         Ok(())
@@ -120,17 +122,17 @@ impl Node {
     fn show_rollback(&self, time: Option<Timestamp>) {
         let fault = Fault::STORAGE_ROLLBACK;
         let found = time.map(|time| fault.about(format!("Noticed at {time:.0}"), fault.public));
-        self.report("rollback", Vec::from_iter(found));
+        self.facts.observed.replace("rollback", Vec::from_iter(found));
     }
 
     /// Ends the report of a rollback on all nodes. Returns whether there was one.
     pub(crate) async fn acknowledge_rollback(&self) -> Result<bool> {
-        let mut unstored = self.observed.rollback.0.lock().await;
-        let marker = self.storage.get(op(), ROLLBACK_MARKER).await.map_err(storage_error)?;
+        let mut unstored = self.unstored.lock().await;
+        let marker = self.facts.storage.get(op(), ROLLBACK_MARKER).await.map_err(storage_error)?;
         if marker.is_none() && unstored.is_none() {
             return Ok(false);
         }
-        self.storage.delete(op(), ROLLBACK_MARKER).await.map_err(storage_error)?;
+        self.facts.storage.delete(op(), ROLLBACK_MARKER).await.map_err(storage_error)?;
         *unstored = None;
         self.show_rollback(None);
         tracing::info!("an operator has acknowledged the rollback of the storage");

@@ -1,18 +1,23 @@
 //! Proves on an unsealed node that its seals could unseal it again, and rescues those that could not.
 
-use std::{sync::Weak, time::Duration};
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use barrier::Barrier;
 use futures_util::future::join_all;
 use logical::{Error, Result};
 use mount::translate;
-use seal::{RESCUE, SealFailure, SealName, StoredKeys};
+use plugin_api::Storage;
+use seal::{Protection, RESCUE, SealFailure, SealName, StoredKeys};
 use tokio::time::sleep;
 
 use crate::{
-    Node,
     active::Active,
     errors::{seal_error, unfinished_restore},
+    facts::Facts,
+    snapshots::Archives,
 };
 
 /// Time between two looks for due proofs. A look uses only the memory.
@@ -20,37 +25,52 @@ const PERIOD: Duration = Duration::from_millis(250);
 /// Time between two reads of the stored keys while a seal fails. Another node may rewrap them.
 const FAILING_PERIOD: Duration = Duration::from_secs(1);
 
+/// Tests the seals of a node against the stored keys.
+pub(crate) struct SealProofs {
+    storage: Arc<dyn Storage>,
+    protection: Arc<Protection>,
+    archives: Arc<Archives>,
+}
+
 /// Runs each proof when it is due.
-pub(crate) async fn watch(node: Weak<Node>, barrier: &Barrier) {
+pub(crate) async fn watch(proofs: Weak<SealProofs>, barrier: &Barrier) {
     let mut proved = StoredKeys::default();
     loop {
         sleep(PERIOD).await;
-        let Some(node) = node.upgrade() else { return };
-        let (mut due, failures) = (node.protection.take_due(), node.protection.failures());
+        let Some(proofs) = proofs.upgrade() else { return };
+        let (mut due, failures) = (proofs.protection.take_due(), proofs.protection.failures());
         if due.is_empty() && failures.is_empty() {
             continue;
         }
-        let keys = node.stored_keys().await;
+        let keys = proofs.stored_keys().await;
         let is_idle = keys.is_err() || due.is_empty();
         match keys {
             Ok(keys) => {
                 if keys != proved && !failures.is_empty() {
-                    due = node.protection.names();
+                    due = proofs.protection.names();
                 }
-                node.prove(&due, &keys, barrier).await;
+                proofs.prove(&due, &keys, barrier).await;
                 proved = keys;
             }
             // Other conditions report a storage that fails.
-            Err(_) => node.protection.doubt(),
+            Err(_) => proofs.protection.doubt(),
         }
-        drop(node);
+        drop(proofs);
         if is_idle {
             sleep(FAILING_PERIOD).await;
         }
     }
 }
 
-impl Node {
+impl SealProofs {
+    pub(crate) fn new(facts: &Facts, archives: &Arc<Archives>) -> Self {
+        Self {
+            storage: Arc::clone(&facts.storage),
+            protection: Arc::clone(&facts.protection),
+            archives: Arc::clone(archives),
+        }
+    }
+
     /// Proves all seals now, and returns those that do not work.
     pub(crate) async fn prove_seals(&self, barrier: &Barrier) -> Result<Vec<SealFailure>> {
         self.prove(&self.protection.names(), &self.stored_keys().await?, barrier).await;

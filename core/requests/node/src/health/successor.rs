@@ -3,81 +3,70 @@
 //! The log may fail on all nodes, and failovers would then only interrupt the background work. So
 //! during such an outage the standbys test their own devices, and report the result.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use audit::Broker;
 use sys::{Condition, Fault};
 use tokio::time::Instant;
 
-use crate::{Node, active::served_view, node::state::State};
+use crate::{
+    active::served_view,
+    facts::{Facts, state::State},
+};
 
 /// Minimum time between two step-downs of a node. Older versions report no tests.
 const PAUSE: Duration = Duration::from_mins(1);
 
-/// What a node knows about its audit devices during an outage of the audit log.
-#[derive(Default)]
-pub(super) struct Succession {
-    /// Whether the devices of this standby work. `None` unless the active node has the outage.
-    would_log: Option<bool>,
-    is_testing: bool,
-    /// Time when this node last made way.
-    stepped_down: Option<Instant>,
-    /// Time when this node last logged that it has no successor.
-    warned: Option<Instant>,
+/// Starts a test of this standby's audit devices, if those of the active node fail.
+pub(super) fn follow_audit_outage(facts: &Arc<Facts>, has_outage: bool) {
+    let succession = &mut facts.checks.lock().succession;
+    succession.would_log = has_outage.then(|| succession.would_log.unwrap_or(false));
+    if !has_outage || succession.is_testing {
+        return;
+    }
+    let facts = Arc::clone(facts);
+    succession.is_testing = true;
+    tokio::spawn(async move {
+        let would_log = would_log(&facts).await;
+        let succession = &mut facts.checks.lock().succession;
+        succession.is_testing = false;
+        succession.would_log = succession.would_log.map(|_| would_log);
+    });
 }
 
-impl Node {
-    /// Starts a test of this standby's audit devices, if those of the active node fail.
-    pub(super) fn follow_audit_outage(&self, has_outage: bool) {
-        let succession = &mut self.checks.lock().succession;
-        succession.would_log = has_outage.then(|| succession.would_log.unwrap_or(false));
-        let needs_test = has_outage && !succession.is_testing;
-        let Some(node) = needs_test.then(|| self.weak_self.upgrade()).flatten() else { return };
-        succession.is_testing = true;
-        tokio::spawn(async move {
-            let would_log = node.would_log().await;
-            let succession = &mut node.checks.lock().succession;
-            succession.is_testing = false;
-            succession.would_log = succession.would_log.map(|_| would_log);
-        });
-    }
+async fn would_log(facts: &Facts) -> bool {
+    let state = facts.state.load_full();
+    let State::Standby(unsealed) = &*state else { return false };
+    let (transaction, roles) = (unsealed.barrier.begin(), *unsealed.roles.lock());
+    let broker = Broker::new(facts.clock.clone(), facts.settings.audit_restrictions.clone());
+    let (view, declared) = (served_view(&transaction, roles), facts.declared_audit.load_full());
+    broker.would_log(&view, &declared).await.unwrap_or(false)
+}
 
-    async fn would_log(&self) -> bool {
-        let state = self.state.load_full();
-        let State::Standby(unsealed) = &*state else { return false };
-        let (transaction, roles) = (unsealed.barrier.begin(), *unsealed.roles.lock());
-        let broker = Broker::new(self.clock.clone(), self.settings.audit_restrictions.clone());
-        let (view, declared) = (served_view(&transaction, roles), self.declared_audit.load_full());
-        broker.would_log(&view, &declared).await.unwrap_or(false)
-    }
+/// Returns the condition of a standby that has not passed the test.
+pub(super) fn standby_audit_condition(facts: &Facts) -> Option<Condition> {
+    let has_failed = facts.checks.lock().succession.would_log == Some(false);
+    let message = "no audit device of this standby has accepted a test entry; repair one";
+    has_failed.then(|| Fault::AUDIT_DEVICE.because(message))
+}
 
-    /// Returns the condition of a standby that has not passed the test.
-    pub(super) fn standby_audit_condition(&self) -> Option<Condition> {
-        let has_failed = self.checks.lock().succession.would_log == Some(false);
-        let message = "no audit device of this standby has accepted a test entry; repair one";
-        has_failed.then(|| Fault::AUDIT_DEVICE.because(message))
-    }
+/// Reports whether the last active node had an outage of the audit log, and forgets that.
+pub(super) fn take_audit_doubt(facts: &Facts) -> bool {
+    facts.checks.lock().succession.would_log.take().is_some()
+}
 
-    /// Reports whether the last active node had an outage of the audit log, and forgets that.
-    pub(super) fn take_audit_doubt(&self) -> bool {
-        self.checks.lock().succession.would_log.take().is_some()
-    }
-
-    /// Steps down if a standby could serve, unless this node has done so recently.
-    pub(super) fn make_way(&self) {
-        let is_unfit = |it: &Condition| it.disables_node() || it.is(Fault::AUDIT_DEVICE);
-        let has_successor = self.cluster_nodes().iter().any(|standby| {
-            self.has_fresh_heartbeat(standby)
-                && self.may_become_active(standby)
-                && !standby.conditions.iter().any(is_unfit)
-        });
-        if has_successor {
-            if is_due(&mut self.checks.lock().succession.stepped_down) {
-                self.step_down("it cannot write the audit log");
-            }
-        } else if self.has_ha() && is_due(&mut self.checks.lock().succession.warned) {
-            tracing::warn!("this node cannot write the audit log, and no standby can take over");
+/// Steps down if a standby could serve, unless this node has done so recently.
+pub(super) fn make_way(facts: &Facts, step_down: impl Fn(&str)) {
+    let is_unfit = |it: &Condition| it.disables_node() || it.is(Fault::AUDIT_DEVICE);
+    let has_successor = facts.current_standbys().iter().any(|standby| {
+        facts.may_become_active(standby) && !standby.conditions.iter().any(is_unfit)
+    });
+    if has_successor {
+        if is_due(&mut facts.checks.lock().succession.stepped_down) {
+            step_down("it cannot write the audit log");
         }
+    } else if facts.has_ha() && is_due(&mut facts.checks.lock().succession.warned) {
+        tracing::warn!("this node cannot write the audit log, and no standby can take over");
     }
 }
 

@@ -17,16 +17,17 @@ use crate::{
     active::{self, Active},
     background::{
         intents, keyring, namespaces, periodic, presence,
-        workers::{Workers, start},
+        workers::{StepResult, Workers, start},
     },
     cluster::{autopilot, known_nodes, leader},
     errors::{seal_error, unfinished_restore},
-    health,
-    lifecycle::{hold, reopen, seals},
-    node::{
-        control::NodeControl,
+    facts::{
+        HoldFlag,
         state::{Activation, LeadershipCommand, SealedBy, State, Unsealed},
     },
+    health,
+    lifecycle::{hold, reopen, seals},
+    node::control::NodeControl,
     replication_metrics, roles,
     snapshots::{schedules, stage},
 };
@@ -41,31 +42,32 @@ impl Node {
         previous: Option<&Claim>,
     ) -> Result<Arc<Active>> {
         let barrier = unsealed.barrier.clone();
-        self.look_for_rollback(&barrier).await?;
+        self.rollback.look_for_rollback(&barrier).await?;
         // The next claim must not be encrypted with a key that the storage has lost.
-        if self.observed.has(sys::Fault::STORAGE_ROLLBACK) {
+        if self.facts.observed.has(sys::Fault::STORAGE_ROLLBACK) {
             drop(barrier.refresh().await);
         }
         // The claim must come before all reads. Late writes of an earlier activation then either
         // took effect before the claim or are rejected.
         let claim = active::claim(&barrier, lease, previous).await?;
         self.archives.finish_restore(None).await.map_err(unfinished_restore)?;
-        if let Some(cache) = &self.cache {
+        if let Some(cache) = &self.facts.cache {
             cache.purge();
         }
-        barrier.reset_parsed_values(self.cache.is_some());
+        barrier.reset_parsed_values(self.facts.cache.is_some());
         self.refresh_keys(unsealed).await?;
         let claim = active::keep_claim_readable(&barrier, lease, claim).await?;
-        self.guard_claim(&barrier, claim.as_ref()).await?;
+        self.rollback.guard_claim(&barrier, claim.as_ref()).await?;
         let claim = roles::begin::start_stream(&barrier, claim, self.has_ha()).await?;
         let control = Arc::new(NodeControl::new(self.weak_self.clone()));
-        let (lease, clock) = (Arc::clone(lease), self.clock.clone());
-        let audit = self.declared_audit.load_full();
+        let (lease, clock) = (Arc::clone(lease), self.facts.clock.clone());
+        let audit = self.facts.declared_audit.load_full();
         let active =
-            Active::start(barrier, claim, lease, &self.settings, &audit, control, clock).await?;
+            Active::start(barrier, claim, lease, &self.facts.settings, &audit, control, clock)
+                .await?;
         let active = Arc::new(active);
-        self.begin_hold(&active).await?;
-        Box::pin(active.load_format(&self.storage)).await?;
+        hold::begin(&self.facts, &self.archives, &active).await?;
+        Box::pin(active.load_format(&self.facts.storage)).await?;
         active.namespaces.shared.active.get_or_init(|| Arc::downgrade(&active));
         crate::performance::start(&active).await?;
         roles::begin::complete(&active, &self.replication.links(&active)).await?;
@@ -74,7 +76,7 @@ impl Node {
             unsealed.forget_seal_key();
         }
         if self.has_ha() {
-            leader::announce(&active, &self.id, &self.settings).await?;
+            leader::announce(&active, &self.facts.id, &self.facts.settings).await?;
         }
         Ok(active)
     }
@@ -93,7 +95,7 @@ impl Node {
         let workers = self.start_workers(&active);
         let activation = Activation { active, workers, unsealed: Arc::clone(unsealed) };
         let next = Arc::new(State::Active(activation));
-        let replaced = self.replace_state(&next, |state| match (state, before) {
+        let replaced = self.transition.replace_state(&next, |state| match (state, before) {
             (State::Standby(current), None) => Arc::ptr_eq(current, unsealed),
             (State::Active(current), Some(before)) => Arc::ptr_eq(&current.active, before),
             _ => false,
@@ -107,6 +109,8 @@ impl Node {
 
     fn start_workers(&self, active: &Arc<Active>) -> Workers {
         let node = &self.weak_self;
+        let facts = &Arc::downgrade(&self.facts);
+        let archives = &Arc::downgrade(&self.archives);
         let mut workers = roles::workers::start_all(active, node);
         // A DR secondary must not revoke the leases of its primary, or run its tasks.
         if !active.roles.is_dr_secondary() && active.performance.has_data() {
@@ -119,41 +123,36 @@ impl Node {
             ]);
         }
         workers.extend([
-            start(active, "replication links", with_node(node, crate::links::run)),
-            start(active, "the heartbeat in the storage", with_node(node, presence::run)),
+            start(active, "replication links", with(node, crate::links::run)),
             start(active, "watching the stream of commits", crate::background::stream::watch),
             start(
                 active,
                 "deleting old records of the commit log",
                 crate::background::stream::trim,
             ),
-            start(active, "the hold on work", with_node(node, hold::run)),
-            start(active, "testing what has failed", with_node(node, health::active::run)),
+            start(active, "the hold on work", with(node, hold::run)),
+            start(active, "testing what has failed", with(node, watch_health)),
             start(active, "finding the data format", crate::data_format::search::run),
             start(active, "keyring maintenance", keyring::run),
-            start(active, "updating the seals", with_node(node, seals::run)),
-            start(active, "metrics of replication", with_node(node, replication_metrics::run)),
-            start(active, "autopilot", with_node(node, autopilot::run)),
-            start(active, "storing the known nodes", with_node(node, known_nodes::run)),
-            start(active, "automatic snapshots", with_node(node, schedules::run)),
-            start(
-                active,
-                "deleting the copy of a restored snapshot",
-                with_node(node, stage::clean),
-            ),
-            start(
-                active,
-                "reloading the server state from the storage",
-                with_node(node, reopen::run),
-            ),
+            start(active, "updating the seals", with(node, seals::run)),
+            start(active, "metrics of replication", with(node, replication_metrics::run)),
+            start(active, "autopilot", with(facts, autopilot::run)),
+            start(active, "storing the known nodes", with(facts, known_nodes::run)),
+            start(active, "automatic snapshots", with(archives, schedules::run)),
+            start(active, "deleting the copy of a restored snapshot", with(archives, stage::clean)),
+            start(active, "reloading the server state from the storage", with(node, reopen::run)),
         ]);
+        if self.facts.needs_heartbeat() {
+            let step = with(&self.facts.storage, presence::run);
+            workers.push(start(active, "the heartbeat in the storage", step));
+        }
         Workers(workers)
     }
 
     /// Makes an active node a standby. From then on, the node answers no requests from memory.
     pub(crate) fn become_standby(&self, unsealed: &Arc<Unsealed>) {
         let standby = Arc::new(State::Standby(Arc::clone(unsealed)));
-        let before = self.replace_state(&standby, |state| {
+        let before = self.transition.replace_state(&standby, |state| {
             matches!(state, State::Active(current) if Arc::ptr_eq(&current.unsealed, unsealed))
         });
         if let Some(State::Active(activation)) = before.as_deref() {
@@ -168,7 +167,7 @@ impl Node {
     /// the previous state. Never blocks. The caller must seal the barrier.
     pub(crate) fn become_sealed(&self, by: SealedBy) -> Option<Arc<State>> {
         let sealed = Arc::new(State::Sealed(by));
-        let before = self.replace_state(&sealed, |state| state.unsealed().is_some())?;
+        let before = self.transition.replace_state(&sealed, |state| state.unsealed().is_some())?;
         if let State::Active(activation) = &*before {
             activation.end();
             if self.has_ha() {
@@ -181,7 +180,7 @@ impl Node {
     /// Reads the keyring and the configuration of the seal again. If the storage contains the data
     /// of another cluster, because a snapshot was restored, this node seals itself and then fails.
     pub(crate) async fn refresh_keys(&self, unsealed: &Unsealed) -> Result<()> {
-        if let Err(error) = self.protection.reload(self.storage.as_ref()).await {
+        if let Err(error) = self.facts.protection.reload(self.facts.storage.as_ref()).await {
             tracing::warn!(
                 %error,
                 "cannot read the configuration of the seal; keeping the previous one"
@@ -201,7 +200,7 @@ impl Node {
         if (error.is_damage() || matches!(error, WrongRootKey | NotInitialized))
             && unsealed.barrier.has_stored_keys().await.map_err(translate)?
         {
-            self.protection.doubt();
+            self.facts.protection.doubt();
             return Ok(());
         }
         let has_other_keys = matches!(
@@ -221,15 +220,32 @@ impl Node {
         }
         Err(translate(error))
     }
+
+    /// Holds all work on other systems until an operator releases it. Call this before the unseal.
+    pub fn hold_work(&self) {
+        *self.facts.hold_flag.lock() =
+            Some(HoldFlag { since: self.facts.clock.now(), has_served: false });
+    }
 }
 
-/// Adapts a function that needs the node, so that a background worker can call it repeatedly.
-fn with_node<F>(
-    node: &Weak<Node>,
-    step: fn(Arc<Active>, Weak<Node>) -> F,
-) -> impl Fn(Arc<Active>) -> F + Send + use<F> {
-    let node = node.clone();
-    move |active| step(active, node.clone())
+/// Adapts a function with a second argument, so that a background worker can call it repeatedly.
+fn with<T: Clone + Send, F>(
+    part: &T,
+    step: fn(Arc<Active>, T) -> F,
+) -> impl Fn(Arc<Active>) -> F + Send + use<T, F> {
+    let part = part.clone();
+    move |active| step(active, part.clone())
+}
+
+/// Tests what has failed, and steps down if the health of this node calls for that.
+async fn watch_health(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
+    let facts = node.upgrade().map(|node| Arc::downgrade(&node.facts)).unwrap_or_default();
+    let step_down = |reason: &str| {
+        if let Some(node) = node.upgrade() {
+            node.step_down(reason);
+        }
+    };
+    health::active::run(active, facts, step_down).await
 }
 
 async fn store_seal_key(active: &Active, key: &Secret<Vec<u8>>) -> Result<()> {

@@ -17,7 +17,7 @@ impl Node {
     pub fn configure_audit(&self, declared: Vec<DeclaredDevice>) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             self.rounds.outdate();
-            let before = self.declared_audit.load_full();
+            let before = self.facts.declared_audit.load_full();
             if *before == declared {
                 return Ok(());
             }
@@ -28,7 +28,7 @@ impl Node {
             }
             // An activation must not read the previous devices and become effective afterwards.
             let _transition = self.transition.lock().await;
-            let active = self.state.load().active().cloned();
+            let active = self.facts.state.load().active().cloned();
             match active {
                 Some(active) => replace_devices(&active, &declared).await?,
                 None => tracing::info!(
@@ -36,7 +36,7 @@ impl Node {
                     "the changed audit stanzas apply when this node becomes active or answers reads"
                 ),
             }
-            self.declared_audit.store(Arc::new(declared));
+            self.facts.declared_audit.store(Arc::new(declared));
             Ok(())
         })
     }
@@ -44,7 +44,7 @@ impl Node {
     /// Reopens the audit files, so that log rotation can move them away.
     pub fn reopen_audit(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let state = self.state.load_full();
+            let state = self.facts.state.load_full();
             if let Some(active) = state.active() {
                 active.audit.reopen().await;
             }

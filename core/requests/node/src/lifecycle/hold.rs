@@ -24,7 +24,11 @@ use crate::{
         hold::{Reasons, Restored, Succession},
     },
     background::workers::StepResult,
-    snapshots::copy::{COPY_ID, HOLD_MARKER},
+    facts::{Facts, HoldFlag},
+    snapshots::{
+        Archives,
+        copy::{COPY_ID, HOLD_MARKER},
+    },
 };
 
 /// Storage key of the time of the last release. It ends the flag on the other nodes too.
@@ -40,14 +44,6 @@ const ASKING_PAUSE: Duration = Duration::from_millis(250);
 /// Pause between two questions after the first has shown another primary.
 const WATCHING_PAUSE: Duration = Duration::from_secs(2);
 
-/// The flag `-hold` of this process.
-#[derive(Clone, Copy)]
-pub(crate) struct HoldFlag {
-    since: Timestamp,
-    /// Whether this node has been active while the cluster was no DR secondary.
-    has_served: bool,
-}
-
 impl HoldFlag {
     /// Reports whether the content of [`RELEASED`] ends this flag.
     fn is_released(self, stored: &[u8], now: Timestamp) -> bool {
@@ -55,78 +51,71 @@ impl HoldFlag {
     }
 }
 
-impl Node {
-    /// Holds all work on other systems until an operator releases it. Call this before the unseal.
-    pub fn hold_work(&self) {
-        *self.hold_flag.lock() = Some(HoldFlag { since: self.clock.now(), has_served: false });
+/// Finds the reasons for a hold, before an activation does any work.
+pub(crate) async fn begin(facts: &Facts, archives: &Archives, active: &Active) -> Result<()> {
+    let mut restored = archives.restored().await?;
+    // The restore could not read the roles. A primary replaces its original, as it must.
+    let is_secondary = Kind::ALL.into_iter().any(|kind| active.roles.is_secondary(kind));
+    if restored == Some(Restored::Secondary) && !is_secondary {
+        restored = None;
+        if active.claim.is_some() {
+            let transaction = active.begin();
+            transaction.delete(HOLD_MARKER);
+            transaction.put(COPY_ID, crypto::random::uuid());
+            active.commit(transaction).await?;
+        }
     }
+    let has_flag = has_hold_flag(facts, active).await?;
+    let mut reasons = Reasons { restored, has_flag, succession: None };
+    for reason in reasons.sentences() {
+        tracing::warn!("{reason}");
+    }
+    // A cluster that is promoted at this moment has the latest epoch.
+    let is_new = Role::read(&active.begin(), Kind::Dr).await?.unfinished.is_some();
+    if active.roles.is_primary(Kind::Dr) && restored.is_none() {
+        reasons.succession =
+            Some(if is_new { Succession::JustPromoted } else { Succession::Unknown });
+    }
+    active.hold().0.send_replace(reasons);
+    Ok(())
+}
 
-    /// Finds the reasons for a hold, before an activation does any work.
-    pub(crate) async fn begin_hold(&self, active: &Active) -> Result<()> {
-        let mut restored = self.archives.restored().await?;
-        // The restore could not read the roles. A primary replaces its original, as it must.
-        let is_secondary = Kind::ALL.into_iter().any(|kind| active.roles.is_secondary(kind));
-        if restored == Some(Restored::Secondary) && !is_secondary {
-            restored = None;
-            if active.claim.is_some() {
-                let transaction = active.begin();
-                transaction.delete(HOLD_MARKER);
-                transaction.put(COPY_ID, crypto::random::uuid());
-                active.commit(transaction).await?;
-            }
-        }
-        let has_flag = self.has_hold_flag(active).await?;
-        let mut reasons = Reasons { restored, has_flag, succession: None };
-        for reason in reasons.sentences() {
-            tracing::warn!("{reason}");
-        }
-        // A cluster that is promoted at this moment has the latest epoch.
-        let is_new = Role::read(&active.begin(), Kind::Dr).await?.unfinished.is_some();
-        if active.roles.is_primary(Kind::Dr) && restored.is_none() {
-            reasons.succession =
-                Some(if is_new { Succession::JustPromoted } else { Succession::Unknown });
-        }
-        active.hold().0.send_replace(reasons);
-        Ok(())
+/// Reports whether the flag still applies. A release on any node ends it, and so does a demotion.
+async fn has_hold_flag(facts: &Facts, active: &Active) -> Result<bool> {
+    let Some(flag) = *facts.hold_flag.lock() else { return Ok(false) };
+    let is_secondary = active.roles.is_dr_secondary();
+    if flag.has_served && is_secondary {
+        store_release(active, false).await?;
+        *facts.hold_flag.lock() = None;
+        return Ok(false);
     }
+    let stored = TransactionView(&active.begin()).get(RELEASED).await;
+    let stored = Error::unless_damaged(stored)?.flatten();
+    let applies = !stored.is_some_and(|it| flag.is_released(&it, facts.clock.now()));
+    *facts.hold_flag.lock() = applies.then_some(HoldFlag { has_served: !is_secondary, ..flag });
+    Ok(applies)
+}
 
-    /// Reports whether the flag still applies. A release on any node ends it, and so does a demotion.
-    async fn has_hold_flag(&self, active: &Active) -> Result<bool> {
-        let Some(flag) = *self.hold_flag.lock() else { return Ok(false) };
-        let is_secondary = active.roles.is_dr_secondary();
-        if flag.has_served && is_secondary {
-            store_release(active, false).await?;
-            *self.hold_flag.lock() = None;
-            return Ok(false);
-        }
-        let stored = TransactionView(&active.begin()).get(RELEASED).await;
-        let stored = Error::unless_damaged(stored)?.flatten();
-        let applies = !stored.is_some_and(|it| flag.is_released(&it, self.clock.now()));
-        *self.hold_flag.lock() = applies.then_some(HoldFlag { has_served: !is_secondary, ..flag });
-        Ok(applies)
+/// Ends the flag of a standby after a release. A restore may remove that record before this node
+/// becomes active.
+pub(crate) async fn follow_release(facts: &Facts, barrier: &Barrier) {
+    let Some(flag) = *facts.hold_flag.lock() else { return };
+    if let Ok(Some(stored)) = barrier.get(RELEASED).await
+        && flag.is_released(&stored, facts.clock.now())
+    {
+        *facts.hold_flag.lock() = None;
     }
+}
 
-    /// Ends the flag of a standby after a release. A restore may remove that record before this node
-    /// becomes active.
-    pub(crate) async fn follow_release(&self, barrier: &Barrier) {
-        let Some(flag) = *self.hold_flag.lock() else { return };
-        if let Ok(Some(stored)) = barrier.get(RELEASED).await
-            && flag.is_released(&stored, self.clock.now())
-        {
-            *self.hold_flag.lock() = None;
-        }
+/// Ends the hold for all its reasons.
+pub(crate) async fn release(facts: &Facts, active: &Active) -> Result<()> {
+    active.release_mounts().await?;
+    store_release(active, true).await?;
+    *facts.hold_flag.lock() = None;
+    if !active.hold().0.send_replace(Reasons::default()).sentences().is_empty() {
+        tracing::info!("an operator has released the hold on work and links");
     }
-
-    /// Ends the hold for all its reasons.
-    pub(crate) async fn release_hold(&self, active: &Active) -> Result<()> {
-        active.release_mounts().await?;
-        store_release(active, true).await?;
-        *self.hold_flag.lock() = None;
-        if !active.hold().0.send_replace(Reasons::default()).sentences().is_empty() {
-            tracing::info!("an operator has released the hold on work and links");
-        }
-        Ok(())
-    }
+    Ok(())
 }
 
 async fn store_release(active: &Active, ends_copy: bool) -> Result<()> {

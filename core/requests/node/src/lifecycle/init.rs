@@ -1,12 +1,6 @@
 //! Initialization: creates the unseal keys, the barrier and the first root token.
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use barrier::{Barrier, Claim};
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -21,12 +15,13 @@ use tokio::time::timeout;
 use crate::{
     ClusterContact, Node, StartError,
     active::{ACTIVATION, Active},
+    cluster::witness,
     errors::{barrier_error, seal_error},
-    node::{
-        cleanup::Cleanup,
+    facts::{
         state::{SealedBy, State, Unsealed},
-        stored,
+        transition::Transition,
     },
+    node::{cleanup::Cleanup, stored},
     status::{InitRequest, InitResult, InitStatus},
     storage_calls::{op, storage_error},
 };
@@ -47,9 +42,9 @@ impl Node {
     pub fn initialize(&self, request: InitRequest) -> BoxFuture<'_, Result<InitResult>> {
         Box::pin(async move {
             self.refuse_in_recovery_mode()?;
-            self.refuse_on_witness("it cannot be initialized; initialize another node")?;
+            witness::refuse(&self.facts, "it cannot be initialized; initialize another node")?;
             self.refuse_beside_self_initialization()?;
-            let _transition = self.transition.lock().await;
+            let transition = self.transition.lock().await;
             if self.is_initialized() {
                 return Err(already_initialized());
             }
@@ -58,13 +53,14 @@ impl Node {
             self.store.check_origin().await.map_err(barrier_error)?;
             // The other nodes must see this flag before this node asks them. Otherwise two nodes could
             // be initialized at the same time, and create two clusters.
-            let _flag = FlagGuard::new(&self.is_initializing);
+            let _flag = self.initialization.begin();
             self.refuse_second_cluster().await?;
             let mut prepared =
-                self.protection.prepare(&params(&request)).await.map_err(seal_error)?;
+                self.facts.protection.prepare(&params(&request)).await.map_err(seal_error)?;
             self.create_cluster().await?;
             let lock = self.acquire_free_lock().await?;
-            let write = self.write_under_lock(&mut prepared, token_key.as_ref(), lock.lease());
+            let write =
+                self.write_under_lock(&transition, &mut prepared, token_key.as_ref(), lock.lease());
             let InitialState { unsealed, active, root_token } = match lock.renew_during(write).await
             {
                 Ok(written) => written,
@@ -73,7 +69,7 @@ impl Node {
                     return Err(error);
                 }
             };
-            self.enter_first_state(&unsealed, active, lock).await;
+            self.enter_first_state(&transition, &unsealed, active, lock).await;
             tracing::info!("the storage is initialized");
             Ok(InitResult {
                 unseal_keys: prepared.unseal_keys,
@@ -86,19 +82,20 @@ impl Node {
     /// Makes the node active after its initialization if it has an auto seal, and otherwise sealed.
     pub(super) async fn enter_first_state(
         &self,
+        transition: &Transition<'_>,
         unsealed: &Arc<Unsealed>,
         active: Arc<Active>,
         lock: HeldLock,
     ) {
-        if self.protection.is_auto() {
-            self.state.store(Arc::new(State::Standby(Arc::clone(unsealed))));
+        if self.facts.protection.is_auto() {
+            transition.enter(Arc::new(State::Standby(Arc::clone(unsealed))));
             unsealed.set_held_lock(Arc::new(lock));
             self.install(unsealed, active, None);
             self.start_leadership(unsealed);
         } else {
             unsealed.barrier.seal();
             lock.release().await;
-            self.state.store(Arc::new(State::Sealed(SealedBy::Start)));
+            transition.enter(Arc::new(State::Sealed(SealedBy::Start)));
         }
     }
 
@@ -106,14 +103,14 @@ impl Node {
     /// cluster instead of creating another one. Nodes that do not respond are ignored.
     async fn refuse_second_cluster(&self) -> Result<()> {
         // Only the configured clusters count. An initialization overrides a join request.
-        let targets = &self.settings.join.targets;
+        let targets = &self.facts.settings.join.targets;
         let checks = targets.iter().map(|target| self.check_nodes(target.contact.as_ref()));
         join_all(checks).await.into_iter().collect()
     }
 
     async fn check_nodes(&self, contact: &dyn ClusterContact) -> Result<()> {
         let Ok(Ok(nodes)) = timeout(STATUS_TIMEOUT, contact.nodes()).await else { return Ok(()) };
-        let tries = self.settings.join.tries().max(nodes.len());
+        let tries = self.facts.settings.join.tries().max(nodes.len());
         let checks = nodes.iter().cycle().take(tries).map(|node| self.check_node(contact, node));
         join_all(checks).await.into_iter().collect()
     }
@@ -129,7 +126,7 @@ impl Node {
             )));
         }
         // The address may lead back to this node.
-        if status.initializing.is_some_and(|id| id != self.id) {
+        if status.initializing.is_some_and(|id| id != self.facts.id) {
             return Err(Error::invalid(format!(
                 "{node} is being initialized at the same time; this node joins its cluster \
                  afterwards. If both nodes return this error, initialize one of them again"
@@ -141,7 +138,7 @@ impl Node {
     /// Creates the cluster of a clustered storage, with this node as its only member. An
     /// interrupted initialization may have done this already.
     pub(super) async fn create_cluster(&self) -> Result<()> {
-        match self.storage.clustered() {
+        match self.facts.storage.clustered() {
             Some(clustered) if clustered.membership() == Membership::None => {
                 clustered.bootstrap(op()).await.map_err(storage_error)
             }
@@ -153,14 +150,15 @@ impl Node {
     /// after a failure. The caller holds the HA lock.
     async fn write_under_lock(
         &self,
+        transition: &Transition<'_>,
         prepared: &mut seal::InitialKeys,
         token_key: Option<&PgpKey>,
         lease: &Arc<LeaderLease>,
     ) -> Result<InitialState> {
-        if !self.clear_unless_initialized(lease).await? {
+        if !self.clear_unless_initialized(transition, lease).await? {
             return Err(already_initialized());
         }
-        let storage = self.storage.as_ref();
+        let storage = self.facts.storage.as_ref();
         let cleanup =
             Cleanup::prepare(storage, &mut prepared.records).await.map_err(storage_error)?;
         let written = match self.write_initial_state(prepared, token_key, &cleanup, lease).await {
@@ -187,7 +185,7 @@ impl Node {
             );
         }
         self.store.forget_commits();
-        *self.pending_cleanup.lock().await = Some(cleanup);
+        *self.initialization.pending_cleanup.lock().await = Some(cleanup);
     }
 
     /// Removes the marker of the unfinished initialization, unless another node has taken over.
@@ -196,7 +194,7 @@ impl Node {
         Cleanup::remove_marker_in(&transaction, self.require_marker(cleanup).await?);
         let Err(error) = active.commit(transaction).await else { return Ok(()) };
         // A missing marker proves no takeover, because the commit may have taken effect.
-        if matches!(Cleanup::interrupted(self.storage.as_ref()).await, Ok(Some(_))) {
+        if matches!(Cleanup::interrupted(self.facts.storage.as_ref()).await, Ok(Some(_))) {
             self.require_marker(cleanup).await?;
         }
         Err(error)
@@ -204,7 +202,8 @@ impl Node {
 
     /// Fails if another server has replaced the marker of this node's initialization.
     async fn require_marker(&self, cleanup: &Cleanup) -> Result<Check> {
-        let marker = cleanup.own_marker(self.storage.as_ref()).await.map_err(storage_error)?;
+        let marker =
+            cleanup.own_marker(self.facts.storage.as_ref()).await.map_err(storage_error)?;
         marker.ok_or_else(|| if self.has_ha() { lost_lock() } else { Error::invalid(SHARED) })
     }
 
@@ -219,12 +218,16 @@ impl Node {
     /// Deletes the data of an unfinished initialization. Returns `false` if the storage is
     /// initialized. Without an HA lock, only data that this process has written or has found at its
     /// start is deleted. Other data proves that a second server is running.
-    pub(super) async fn clear_unless_initialized(&self, lease: &LeaderLease) -> Result<bool> {
+    pub(super) async fn clear_unless_initialized(
+        &self,
+        transition: &Transition<'_>,
+        lease: &LeaderLease,
+    ) -> Result<bool> {
         if self.is_initialized() {
             return Ok(false);
         }
-        let storage = self.storage.as_ref();
-        let mut pending = self.pending_cleanup.lock().await;
+        let storage = self.facts.storage.as_ref();
+        let mut pending = self.initialization.pending_cleanup.lock().await;
         if let Some(cleanup) = pending.as_ref() {
             if cleanup.own_marker(storage).await.map_err(storage_error)?.is_some() {
                 tracing::warn!("{DELETING}");
@@ -232,15 +235,16 @@ impl Node {
             self.clean_up(cleanup, lease).await?;
             *pending = None;
         }
-        let found = stored::state(&self.store, storage, &self.protection, &self.settings).await;
+        let found =
+            stored::state(&self.store, storage, &self.facts.protection, &self.facts.settings).await;
         let (state, unfinished) = found.map_err(StartError::into_logical)?;
         if !matches!(state, State::Uninitialized) {
             // A node of a cluster is already waiting for the data. A rejected `sys/init` must not make
             // a single server take the storage away from another one.
             if self.has_ha() {
-                self.state.store(Arc::new(state));
+                transition.enter(Arc::new(state));
             } else if self.initializes_itself() {
-                self.state.store(Arc::new(state));
+                transition.enter(Arc::new(state));
                 self.start_auto_unseal();
             }
             return Ok(false);
@@ -259,7 +263,7 @@ impl Node {
         tokio::select! {
             biased;
             () = lease.ended() => Err(lost_lock()),
-            cleared = cleanup.run(self.storage.as_ref()) => cleared.map_err(storage_error),
+            cleared = cleanup.run(self.facts.storage.as_ref()) => cleared.map_err(storage_error),
         }
     }
 
@@ -273,7 +277,7 @@ impl Node {
         cleanup: &Cleanup,
         lease: &Arc<LeaderLease>,
     ) -> Result<InitialState> {
-        let (records, now) = (prepared.records.clone(), self.clock.now());
+        let (records, now) = (prepared.records.clone(), self.facts.clock.now());
         let store = self.store.clone();
         let barrier = Barrier::initialize_with(store, &prepared.root_key, records, now)
             .await
@@ -295,7 +299,7 @@ impl Node {
         cleanup: &Cleanup,
         lease: &Arc<LeaderLease>,
     ) -> Result<InitialState> {
-        let now = self.clock.now();
+        let now = self.facts.clock.now();
         let claim = match self.has_ha() {
             true => None,
             false => Some(self.claim_without_lock(&barrier, cleanup).await?),
@@ -313,7 +317,7 @@ impl Node {
             }
         };
         active.commit(transaction).await?;
-        self.protection.load(self.storage.as_ref()).await.map_err(seal_error)?;
+        self.facts.protection.load(self.facts.storage.as_ref()).await.map_err(seal_error)?;
         Ok(InitialState { unsealed, active, root_token })
     }
 }
@@ -323,22 +327,6 @@ pub(super) struct InitialState {
     pub(super) unsealed: Arc<Unsealed>,
     pub(super) active: Arc<Active>,
     pub(super) root_token: Secret<String>,
-}
-
-/// A flag that is set until this value is dropped.
-pub(super) struct FlagGuard<'f>(&'f AtomicBool);
-
-impl<'f> FlagGuard<'f> {
-    pub(super) fn new(flag: &'f AtomicBool) -> Self {
-        flag.store(true, Ordering::SeqCst);
-        Self(flag)
-    }
-}
-
-impl Drop for FlagGuard<'_> {
-    fn drop(&mut self) {
-        self.0.store(false, Ordering::SeqCst);
-    }
 }
 
 pub(super) fn params(request: &InitRequest) -> InitParams {

@@ -14,8 +14,11 @@ use tokio::time::sleep;
 use crate::{
     Node,
     errors::{explain_damage, lock_error},
-    health, metrics,
-    node::state::{LeadershipCommand, State, Unsealed},
+    facts::{
+        state::{LeadershipCommand, State, Unsealed},
+        transition::Transition,
+    },
+    health, metrics, readiness,
     storage_calls::STORAGE_TIMEOUT,
 };
 
@@ -31,7 +34,7 @@ impl Node {
     /// each unsealed node runs.
     pub(crate) fn start_leadership(&self, unsealed: &Arc<Unsealed>) {
         tokio::spawn(run(self.weak_self.clone(), Arc::clone(unsealed)));
-        tokio::spawn(health::watch(self.weak_self.clone(), Arc::clone(unsealed)));
+        tokio::spawn(run_checks(self.weak_self.clone(), Arc::clone(unsealed)));
     }
 
     /// Acquires the HA lock when no other node is expected to hold it.
@@ -45,24 +48,24 @@ impl Node {
     /// Activates the node if it gets the HA lock within [`LOCK_WAIT`].
     async fn try_to_lead(&self, unsealed: &Arc<Unsealed>) -> Result<()> {
         // The active node may have replaced the unseal keys. This node reports their number.
-        if let Err(error) = self.protection.reload(self.storage.as_ref()).await {
+        if let Err(error) = self.facts.protection.reload(self.facts.storage.as_ref()).await {
             tracing::debug!(%error, "cannot read the configuration of the seal");
         }
         let acquired = self.lock.acquire(LOCK_WAIT).await.map_err(lock_error)?;
         let Some(held_lock) = acquired else {
-            self.checks.lock().note_activation(false);
+            self.facts.checks.lock().note_activation(false);
             return Ok(());
         };
         let held_lock = Arc::new(held_lock);
         let lead = async {
-            let _transition = self.transition.lock().await;
-            self.lead(unsealed, &held_lock).await
+            let transition = self.transition.lock().await;
+            self.lead(&transition, unsealed, &held_lock).await
         };
         // The activation may take longer than the time for which the lock was granted.
         tokio::select! {
             biased;
             done = lead => {
-                self.checks.lock().note_activation(done.is_err());
+                self.facts.checks.lock().note_activation(done.is_err());
                 done
             }
             loss = held_lock.renew_until_lost() => {
@@ -72,10 +75,10 @@ impl Node {
         }
     }
 
-    /// Activates the node with the HA lock that it has just acquired. The caller holds the mutex
-    /// `transition`.
+    /// Activates the node with the HA lock that it has just acquired.
     pub(crate) async fn lead(
         &self,
+        _transition: &Transition<'_>,
         unsealed: &Arc<Unsealed>,
         held_lock: &Arc<HeldLock>,
     ) -> Result<()> {
@@ -95,7 +98,7 @@ impl Node {
     /// Makes this node a standby, so that another node can become active. Returns before that has
     /// happened. A single server stays active.
     pub(crate) fn step_down(&self, reason: &str) {
-        if let State::Active(activation) = &**self.state.load()
+        if let State::Active(activation) = &**self.facts.state.load()
             && self.has_ha()
         {
             tracing::info!("this node steps down, because {reason}");
@@ -159,7 +162,7 @@ async fn run(node: Weak<Node>, unsealed: Arc<Unsealed>) {
 
 /// Logs why an active node has lost the HA lock. The lock of a clustered storage is its leadership.
 fn log_loss(node: &Weak<Node>, loss: &LockLoss) {
-    let is_clustered = node.upgrade().is_some_and(|node| node.storage.clustered().is_some());
+    let is_clustered = node.upgrade().is_some_and(|node| node.facts.storage.clustered().is_some());
     let reason = match loss {
         LockLoss::Taken if is_clustered => {
             "it is no longer the leader of the storage cluster".to_owned()
@@ -173,5 +176,24 @@ fn describe(loss: &LockLoss) -> String {
     match loss {
         LockLoss::Taken => "another node holds the HA lock".to_owned(),
         LockLoss::Expired(error) => format!("the HA lock has expired: {error}"),
+    }
+}
+
+/// Runs the checks of an unsealed node until it is sealed.
+async fn run_checks(node: Weak<Node>, unsealed: Arc<Unsealed>) {
+    let Some(parts) = node.upgrade() else { return };
+    let seals = health::seals::watch(Arc::downgrade(&parts.seal_proofs), &unsealed.barrier);
+    let rollback = health::rollback::watch(Arc::downgrade(&parts.rollback), &unsealed.barrier);
+    let probes = readiness::rounds::watch(Arc::downgrade(&parts.rounds));
+    drop(parts);
+    tokio::select! {
+        biased;
+        () = unsealed.wait_for_seal() => {}
+        () = probes => {}
+        _ = futures_util::future::join(seals, rollback) => {}
+    }
+    if let Some(node) = node.upgrade() {
+        node.facts.protection.end_proofs();
+        node.rounds.forget();
     }
 }

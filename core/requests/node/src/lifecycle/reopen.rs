@@ -11,7 +11,10 @@ use crate::{
     active::{Active, gate::Invalidation},
     background::workers::StepResult,
     errors::is_deposed,
-    node::state::{Activation, LeadershipCommand, SealedBy, State},
+    facts::{
+        state::{Activation, LeadershipCommand, SealedBy, State},
+        transition::Transition,
+    },
 };
 
 /// Reloads the node's state in memory as soon as it is unreliable, even if no request arrives.
@@ -26,12 +29,12 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
 impl Node {
     /// Returns the state of the node. Reloads it from the storage first if it is unreliable.
     pub(crate) async fn valid_state(&self) -> Result<Arc<State>> {
-        let state = self.state.load_full();
+        let state = self.facts.state.load_full();
         if let Some(active) = state.active()
             && let Some(reason) = active.gate.invalidation()
         {
             Box::pin(self.replace_invalid(active, reason)).await?;
-            return Ok(self.state.load_full());
+            return Ok(self.facts.state.load_full());
         }
         Ok(state)
     }
@@ -55,7 +58,9 @@ impl Node {
         match reason {
             Invalidation::Outdated | Invalidation::NewRole => self.reopen(invalid).await,
             // A rollback also replaces the claim. The reload tells the two causes apart.
-            Invalidation::TakenOver if self.watches_for_rollback() => self.reopen(invalid).await,
+            Invalidation::TakenOver if self.facts.watches_for_rollback() => {
+                self.reopen(invalid).await
+            }
             Invalidation::TakenOver => {
                 self.yield_to_other_node(invalid);
                 Ok(())
@@ -64,7 +69,7 @@ impl Node {
     }
 
     fn yield_to_other_node(&self, invalid: &Arc<Active>) {
-        let state = self.state.load_full();
+        let state = self.facts.state.load_full();
         let State::Active(activation) = &*state else { return };
         if !Arc::ptr_eq(&activation.active, invalid) {
             return;
@@ -92,14 +97,14 @@ impl Node {
     /// After a failure the node serves no requests until a later attempt succeeds. Each request
     /// tries again.
     async fn reopen(&self, invalid: &Arc<Active>) -> Result<()> {
-        let _transition = self.transition.lock().await;
-        let state = self.state.load_full();
+        let transition = self.transition.lock().await;
+        let state = self.facts.state.load_full();
         let State::Active(activation) = &*state else { return Ok(()) };
         if !Arc::ptr_eq(&activation.active, invalid) {
             return Ok(());
         }
         invalid.gate.retire().await;
-        if self.reload(activation, invalid.claim.as_ref()).await?
+        if self.reload(&transition, activation, invalid.claim.as_ref()).await?
             && invalid.gate.invalidation() == Some(Invalidation::Outdated)
         {
             tracing::warn!(
@@ -110,10 +115,11 @@ impl Node {
     }
 
     /// Reloads the active node's in-memory state, and replaces its claim (fencing token) if that is
-    /// still stored. Returns `false` if this node is no longer active afterwards. The caller holds
-    /// `transition` and has retired the commit gate.
+    /// still stored. Returns `false` if this node is no longer active afterwards. The caller has
+    /// retired the commit gate.
     pub(crate) async fn reload(
         &self,
+        _transition: &Transition<'_>,
         activation: &Activation,
         claim: Option<&Claim>,
     ) -> Result<bool> {

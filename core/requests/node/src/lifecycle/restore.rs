@@ -10,7 +10,10 @@ use crate::{
     Node,
     active::{Active, gate::Invalidation},
     errors::no_longer_active,
-    node::state::{Activation, State},
+    facts::{
+        state::{Activation, State},
+        transition::Transition,
+    },
     snapshots::{
         archive::ArchiveEntries,
         kept::Kept,
@@ -25,7 +28,7 @@ impl Node {
     /// state from it. If the archive comes from a cluster with other keys, this node is sealed
     /// afterwards.
     pub(crate) async fn restore(&self, archive: Arc<File>) -> Result<()> {
-        let reloaded = match self.storage.clustered() {
+        let reloaded = match self.facts.storage.clustered() {
             Some(clustered) => self.import(clustered, archive).await?,
             None => self.restore_in_steps(archive).await?,
         };
@@ -43,8 +46,8 @@ impl Node {
         clustered: &dyn ClusteredStorage,
         archive: Arc<File>,
     ) -> Result<Result<bool>> {
-        let _transition = self.transition.lock().await;
-        let state = self.state.load_full();
+        let transition = self.transition.lock().await;
+        let state = self.facts.state.load_full();
         let State::Active(activation) = &*state else { return Err(no_longer_active()) };
         let active = &activation.active;
         // Writes would be lost from now on. They fail, and clients repeat them.
@@ -54,7 +57,7 @@ impl Node {
         active.gate.invalidate(Invalidation::Outdated);
         // The import has deleted the claim. After a failure, the claim is still there.
         let claim = active.claim.as_ref().filter(|_| imported.is_err());
-        let reloaded = self.reload(activation, claim).await;
+        let reloaded = self.reload(&transition, activation, claim).await;
         imported.map(|()| reloaded)
     }
 
@@ -70,14 +73,16 @@ impl Node {
             Ok(staged) => staged,
             Err(error) => {
                 // If this fails too, the next activation deletes the parts.
-                drop(stage::remove_parts(&self.storage, active).await);
+                drop(stage::remove_parts(&self.facts.storage, active).await);
                 return Err(not_restored(error));
             }
         };
-        let _transition = self.transition.lock().await;
+        let transition = self.transition.lock().await;
         active.gate.retire().await;
         // A commit with an unknown outcome could take effect in the middle of the new data.
-        if active.gate.invalidation().is_some() || !Arc::ptr_eq(&state, &self.state.load_full()) {
+        if active.gate.invalidation().is_some()
+            || !Arc::ptr_eq(&state, &self.facts.state.load_full())
+        {
             return Err(interrupted());
         }
         active.gate.refuse_reads();
@@ -90,11 +95,11 @@ impl Node {
             Ok::<(), Error>(())
         };
         if let Err(error) = again.await {
-            drop(self.reload(activation, active.claim.as_ref()).await);
+            drop(self.reload(&transition, activation, active.claim.as_ref()).await);
             return Err(not_restored(error));
         }
         let (stage, archive) = staged;
-        self.replace_data(activation, &stage, archive).await
+        self.replace_data(&transition, activation, &stage, archive).await
     }
 
     /// Adds the kept entries to an archive, and copies the result into the storage.
@@ -106,22 +111,24 @@ impl Node {
         is_retired: bool,
     ) -> Result<(Stage, Arc<File>)> {
         let archive = kept.apply(&active.barrier, archive).await?;
-        let stage = Stage::upload(self.storage.as_ref(), active, &archive, is_retired).await?;
+        let stage =
+            Stage::upload(self.facts.storage.as_ref(), active, &archive, is_retired).await?;
         Ok((stage, archive))
     }
 
-    /// Stores the marker, replaces the entries, and loads the state. The caller holds `transition`.
+    /// Stores the marker, replaces the entries, and loads the state.
     async fn replace_data(
         &self,
+        transition: &Transition<'_>,
         activation: &Activation,
         stage: &Stage,
         archive: Arc<File>,
     ) -> Result<Result<bool>> {
         let active = &activation.active;
         self.store.expect_restore();
-        let marked = stage.mark(self.storage.as_ref(), active).await;
+        let marked = stage.mark(self.facts.storage.as_ref(), active).await;
         if matches!(&marked, Err(barrier::Error::Storage(error)) if error.maybe_applied)
-            && !self.storage.capabilities().checks
+            && !self.facts.storage.capabilities().checks
         {
             self.archives.doubt_marker().await;
         }
@@ -133,7 +140,7 @@ impl Node {
             }
         }
         // The new activation replaces the claim, and then finishes the restore if the marker exists.
-        let reloaded = self.reload(activation, active.claim.as_ref()).await;
+        let reloaded = self.reload(transition, activation, active.claim.as_ref()).await;
         match marked {
             Err(barrier::Error::Storage(error)) if error.maybe_applied => Err(unconfirmed(error)),
             Err(error) => Err(not_restored(translate(error))),

@@ -42,8 +42,8 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
         }
     };
     // The records may also have come with a restore or a rollback.
-    node.protection.doubt();
-    let protection = Arc::clone(&node.protection);
+    node.facts.protection.doubt();
+    let protection = Arc::clone(&node.facts.protection);
     drop(node);
     let _ = timeout(pause, protection.changed()).await;
     Ok(StepResult::Repeat)
@@ -53,16 +53,16 @@ impl Node {
     /// Checks that the node could unseal again with these seals in its configuration. A sealed
     /// node accepts any seals, because it has nothing to lose.
     pub async fn check_seals(&self, seals: &[ConfiguredSeal]) -> seal::Result<()> {
-        let Some(unsealed) = self.state.load().unsealed().cloned() else { return Ok(()) };
+        let Some(unsealed) = self.facts.state.load().unsealed().cloned() else { return Ok(()) };
         // A key that was replaced since the last proof must not count as one that is configured now.
-        drop(timeout(PROOF_TIME_MAX, self.prove_seals(&unsealed.barrier)).await);
-        self.protection.check_key(seals).await
+        drop(timeout(PROOF_TIME_MAX, self.seal_proofs.prove_seals(&unsealed.barrier)).await);
+        self.facts.protection.check_key(seals).await
     }
 
     /// Replaces the seals in the configuration. The active node then updates the stored records.
     pub fn configure_seals(&self, seals: Vec<ConfiguredSeal>) {
-        let could_unseal = !self.protection.providers().is_empty();
-        self.protection.configure(seals);
+        let could_unseal = !self.facts.protection.providers().is_empty();
+        self.facts.protection.configure(seals);
         if !could_unseal {
             self.start_auto_unseal();
         }
@@ -78,13 +78,13 @@ impl Node {
         if self.is_witness() {
             return ("none".to_owned(), false);
         }
-        let stored = self.protection.seals();
+        let stored = self.facts.protection.seals();
         let usable = stored.iter().filter(|seal| seal.is_configured);
         if let Some(seal) = usable.min_by_key(|seal| seal.config.kind == SHAMIR) {
             let is_auto = seal.config.kind != SHAMIR;
-            return (seal.config.kind.clone(), is_auto && self.protection.is_auto());
+            return (seal.config.kind.clone(), is_auto && self.facts.protection.is_auto());
         }
-        match self.protection.providers().first() {
+        match self.facts.protection.providers().first() {
             Some((_, provider)) => (provider.kind().to_owned(), true),
             None => (SHAMIR.to_owned(), false),
         }
@@ -93,11 +93,12 @@ impl Node {
     /// Updates the records of the seals once. Returns the pause until the next time. Fails with a
     /// conflict if the records have changed in the meantime.
     pub(crate) async fn maintain_seals(&self, active: &Active) -> Result<Duration> {
-        let storage = self.storage.as_ref();
-        let unsealed = self.state.load().unsealed().cloned();
+        let storage = self.facts.storage.as_ref();
+        let unsealed = self.facts.state.load().unsealed().cloned();
         let migration_key = unsealed.as_ref().and_then(|unsealed| unsealed.migration_key());
         let transaction = active.begin();
-        let maintained = self.protection.maintain(storage, &transaction, migration_key.as_ref());
+        let maintained =
+            self.facts.protection.maintain(storage, &transaction, migration_key.as_ref());
         let maintained = maintained.await.map_err(seal_error)?;
         active.commit(transaction).await?;
         for (seal, error) in &maintained.failures {
@@ -110,13 +111,14 @@ impl Node {
             );
         }
         if let Some(unsealed) = unsealed
-            && !self.protection.is_migrating()
+            && !self.facts.protection.is_migrating()
         {
             unsealed.set_migration_key(None);
         }
         if maintained.next == NextStep::NewRootKey {
             let transaction = active.begin();
-            let changed = self.protection.change_keys(storage, &transaction, KeyChange::RootKey);
+            let changed =
+                self.facts.protection.change_keys(storage, &transaction, KeyChange::RootKey);
             changed.await.map_err(seal_error)?;
             active.commit(transaction).await?;
         }

@@ -10,7 +10,7 @@
 mod founder;
 
 use std::{
-    sync::{Arc, Weak, atomic::Ordering},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
@@ -22,11 +22,12 @@ use plugin_api::Secret;
 use tokio::time::sleep;
 
 pub use self::founder::FounderRule;
-use super::init::{FlagGuard, InitialState, SHARED, lost_lock, params};
+use super::init::{InitialState, SHARED, lost_lock, params};
 use crate::{
     InitRequest, Node,
     active::Active,
     errors::{barrier_error, seal_error},
+    facts::transition::Transition,
     node::cleanup::Cleanup,
     request::pipeline,
     storage_calls::storage_error,
@@ -106,26 +107,26 @@ impl Node {
     /// Makes the node refuse `sys/init`, which would skip the stanzas and give a root token to any
     /// client. Call this before the listeners serve requests.
     pub fn reserve_for_self_initialization(&self) {
-        self.initializes_itself.store(true, Ordering::SeqCst);
+        self.initialization.reserve();
     }
 
     /// Reports whether the node is reserved for self-initialization, and has the auto seal for it.
     pub fn initializes_itself(&self) -> bool {
-        self.initializes_itself.load(Ordering::SeqCst) && self.protection.is_auto()
+        self.initialization.is_reserved() && self.facts.protection.is_auto()
     }
 
     /// Sets the warning that `sys/seal-status` shows to all clients while the node is uninitialized.
     pub fn set_self_init_status(&self, status: String) {
-        *self.self_init_status.lock() = Some(status);
+        self.initialization.set_status(status);
     }
 
     /// Returns the ID of this node in a clustered storage.
     pub fn storage_node_id(&self) -> Option<String> {
-        self.storage.clustered().map(|clustered| clustered.this_node().id)
+        self.facts.storage.clustered().map(|clustered| clustered.this_node().id)
     }
 
     pub(super) fn refuse_beside_self_initialization(&self) -> Result<()> {
-        if self.is_initialized() || !self.initializes_itself.load(Ordering::SeqCst) {
+        if self.is_initialized() || !self.initialization.is_reserved() {
             return Ok(());
         }
         Err(Error::invalid(
@@ -143,13 +144,13 @@ impl Node {
         rule: FounderRule,
     ) -> BoxFuture<'a, Result<SelfInitOutcome>> {
         Box::pin(async move {
-            let _flag = FlagGuard::new(&self.is_initializing);
-            if self.is_initialized() || !founder::is_founder(self, rule).await? {
+            let _flag = self.initialization.begin();
+            if self.is_initialized() || !founder::is_founder(&self.facts, rule).await? {
                 return Ok(SelfInitOutcome::NotNeeded);
             }
             self.store.check_origin().await.map_err(barrier_error)?;
             let without_keys = params(&InitRequest::default());
-            let keys = self.protection.prepare(&without_keys).await.map_err(seal_error)?;
+            let keys = self.facts.protection.prepare(&without_keys).await.map_err(seal_error)?;
             self.set_self_init_status("self-initialization is waiting for the HA lock".to_owned());
             let Some(lock) = self.lock_for_initialization().await? else {
                 return Ok(SelfInitOutcome::NotNeeded);
@@ -157,12 +158,13 @@ impl Node {
             self.set_self_init_status("self-initialization is running".to_owned());
             let work = async {
                 let transition = self.transition.lock().await;
-                (transition, self.write_configured(keys, script, lock.lease()).await)
+                let written = self.write_configured(&transition, keys, script, lock.lease()).await;
+                (transition, written)
             };
-            let (_transition, written) = lock.renew_during(work).await;
+            let (transition, written) = lock.renew_during(work).await;
             match written {
                 Ok(Ok(InitialState { unsealed, active, .. })) => {
-                    self.enter_first_state(&unsealed, active, lock).await;
+                    self.enter_first_state(&transition, &unsealed, active, lock).await;
                     Ok(SelfInitOutcome::Done)
                 }
                 Ok(Err(outcome)) => {
@@ -203,14 +205,15 @@ impl Node {
     /// outcome of an attempt that has not initialized the storage, and must not be repeated.
     async fn write_configured(
         &self,
+        transition: &Transition<'_>,
         mut keys: seal::InitialKeys,
         script: &dyn InitScript,
         lease: &Arc<LeaderLease>,
     ) -> Result<Result<InitialState, SelfInitOutcome>> {
-        if !self.clear_unless_initialized(lease).await? {
+        if !self.clear_unless_initialized(transition, lease).await? {
             return Ok(Err(SelfInitOutcome::NotNeeded));
         }
-        let storage = self.storage.as_ref();
+        let storage = self.facts.storage.as_ref();
         let mut cleanup =
             Cleanup::prepare(storage, &mut keys.records).await.map_err(storage_error)?;
         cleanup.keep_if_finished();
@@ -235,9 +238,9 @@ impl Node {
     ) -> Result<Result<InitialState, String>> {
         let state = self.write_initial_state(keys, None, cleanup, lease).await?;
         let session = InitSession { active: &state.active, root_token: &state.root_token };
-        *self.configuring.lock() = Arc::downgrade(&state.active);
+        self.initialization.set_configuring(Arc::downgrade(&state.active));
         let configured = session.configure(script).await;
-        *self.configuring.lock() = Weak::new();
+        self.initialization.set_configuring(Weak::new());
         let finished = match configured {
             Ok(()) => self.finish(&state.active, cleanup).await.map(|()| None),
             // The script is not at fault if another node has taken over.
@@ -250,7 +253,7 @@ impl Node {
         state.active.namespaces.close();
         state.unsealed.barrier.seal();
         let message = finished?.unwrap_or_default();
-        match cleanup.own_marker(self.storage.as_ref()).await {
+        match cleanup.own_marker(self.facts.storage.as_ref()).await {
             Ok(None) if self.has_ha() => Err(lost_lock()),
             Ok(None) => Ok(Err(SHARED.to_owned())),
             Ok(Some(_)) | Err(_) => Ok(Err(message)),

@@ -12,9 +12,14 @@ use seal::{SealName, UnsealOutcome};
 
 use crate::{
     Node, active,
+    background::presence,
+    cluster::{join::JoinOutcome, witness},
     errors::{barrier_error, removed, seal_error, sealed, unfinished_restore},
+    facts::{
+        state::{LeadershipCommand, SealedBy, State, Unsealed},
+        transition::Transition,
+    },
     lifecycle::activation::has_seal_key,
-    node::state::{LeadershipCommand, SealedBy, State, Unsealed},
     status::{NodeSealStatus, UnsealRequest},
 };
 
@@ -35,24 +40,27 @@ impl Node {
     pub fn unseal(&self, request: UnsealRequest) -> BoxFuture<'_, Result<NodeSealStatus>> {
         Box::pin(async move {
             self.refuse_in_recovery_mode()?;
-            self.refuse_on_witness("it stays sealed; enter unseal keys only on the other nodes")?;
+            witness::refuse(
+                &self.facts,
+                "it stays sealed; enter unseal keys only on the other nodes",
+            )?;
             self.find_initialization().await?;
             if !self.is_initialized() {
                 // Operators unseal the other nodes right after they have initialized the first one. An
                 // error is logged by `wait_for_data`.
-                let _ = self.joining.try_to_join(self).await;
+                let _ = self.try_to_join().await;
             }
-            let _transition = self.transition.lock().await;
-            if self.is_removed() {
+            let transition = self.transition.lock().await;
+            if self.facts.is_removed() {
                 return Err(removed());
             }
-            let state = self.state.load_full();
+            let state = self.facts.state.load_full();
             match (request, &*state) {
                 (UnsealRequest::Reset, State::Standby(_) | State::Active(_)) => {
                     Err(Error::invalid("vault is unsealed"))
                 }
                 (UnsealRequest::Reset, _) => {
-                    self.protection.reset();
+                    self.facts.protection.reset();
                     Ok(self.seal_status())
                 }
                 (UnsealRequest::Key { .. }, State::Uninitialized) => {
@@ -62,7 +70,7 @@ impl Node {
                     Ok(self.seal_status())
                 }
                 (UnsealRequest::Key { key, .. }, State::Joining) => {
-                    self.joining.enter_key_to_join(self, key)?;
+                    self.joining.enter_key_to_join(key)?;
                     Ok(self.seal_status())
                 }
                 (UnsealRequest::Key { key, migrate, seal }, State::Sealed(_)) => {
@@ -71,10 +79,10 @@ impl Node {
                     let seal =
                         seal.as_deref().map(SealName::new).transpose().map_err(seal_error)?;
                     self.check_migration(migrate, seal.as_ref())?;
-                    let (storage, seal) = (self.storage.as_ref(), seal.as_ref());
-                    let given = self.protection.enter_key(storage, seal, key).await;
+                    let (storage, seal) = (self.facts.storage.as_ref(), seal.as_ref());
+                    let given = self.facts.protection.enter_key(storage, seal, key).await;
                     if let UnsealOutcome::Unsealed(unsealed) = given.map_err(seal_error)? {
-                        self.activate_unsealed(unsealed, migrate).await?;
+                        self.activate_unsealed(&transition, unsealed, migrate).await?;
                     }
                     self.unseal_status(seal)
                 }
@@ -88,13 +96,13 @@ impl Node {
         self.await_committed_writes().await;
         self.archives.finish_restore(None).await.map_err(unfinished_restore)?;
         self.store.check_origin().await.map_err(barrier_error)?;
-        self.protection.load(self.storage.as_ref()).await.map(drop).map_err(seal_error)
+        self.facts.protection.load(self.facts.storage.as_ref()).await.map(drop).map_err(seal_error)
     }
 
     /// Waits until this node's copy of a clustered storage has applied the writes that it has
     /// received. A node that joins passes through all former seals and keys of its cluster.
     async fn await_committed_writes(&self) {
-        let Some(clustered) = self.storage.clustered() else { return };
+        let Some(clustered) = self.facts.storage.clustered() else { return };
         let (committed, begun) = (clustered.progress().committed, Instant::now());
         while clustered.progress().applied < committed && begun.elapsed() < APPLYING_MAX {
             tokio::time::sleep(APPLYING_PAUSE).await;
@@ -103,7 +111,7 @@ impl Node {
 
     /// Checks whether operators have to confirm that another seal replaces the main seal.
     fn check_migration(&self, migrate: bool, seal: Option<&SealName>) -> Result<()> {
-        match (migrate, self.protection.is_migrating()) {
+        match (migrate, self.facts.protection.is_migrating()) {
             (true, false) => {
                 Err(Error::invalid("migrate option passed, but seal migration is not possible"))
             }
@@ -122,7 +130,7 @@ impl Node {
         if seal.is_none() {
             return Ok(status);
         }
-        let (keys, progress) = self.protection.unseal_keys(seal).map_err(seal_error)?;
+        let (keys, progress) = self.facts.protection.unseal_keys(seal).map_err(seal_error)?;
         Ok(NodeSealStatus {
             kind: keys.kind,
             threshold: keys.threshold,
@@ -143,7 +151,7 @@ impl Node {
             if self.is_in_recovery_mode() {
                 return;
             }
-            self.joining.wait_for_data(self).await;
+            self.wait_for_data().await;
             let mut logged = String::new();
             while let Err(error) = self.try_auto_unseal().await {
                 // The text about a damaged entry has the remedy.
@@ -160,9 +168,32 @@ impl Node {
         })
     }
 
+    /// Waits until the storage is initialized and this node can read it. Meanwhile, the node tries
+    /// to join a cluster. A single server does not wait, and neither does a removed node.
+    async fn wait_for_data(&self) {
+        let mut logged = String::new();
+        loop {
+            if let Err(error) = self.find_initialization().await {
+                tracing::warn!(%error, "cannot read whether the storage is initialized, retrying");
+            }
+            if !self.has_ha() || self.facts.has_data() || self.facts.is_removed() {
+                return;
+            }
+            self.joining.pause_after(self.try_to_join().await, &mut logged).await;
+        }
+    }
+
+    /// Tries to join each known cluster once, unless this node is being initialized.
+    pub(crate) async fn try_to_join(&self) -> Result<Option<JoinOutcome>> {
+        if self.initialization.is_running() {
+            return Ok(None);
+        }
+        self.joining.try_to_join().await
+    }
+
     /// Waits before the next attempt to unseal.
     async fn wait_for_seals(&self) {
-        let providers = self.protection.providers();
+        let providers = self.facts.protection.providers();
         let answers = providers.iter().map(|(_, provider)| provider.wait_for_answer(RETRY));
         if answers.collect::<FuturesUnordered<_>>().next().await.is_none() {
             tokio::time::sleep(RETRY).await;
@@ -170,26 +201,30 @@ impl Node {
     }
 
     async fn try_auto_unseal(&self) -> Result<()> {
-        let is_sealed = || matches!(&**self.state.load(), State::Sealed(SealedBy::Start));
+        let is_sealed = || matches!(&**self.facts.state.load(), State::Sealed(SealedBy::Start));
         if !is_sealed() || self.is_witness() {
             return Ok(());
         }
-        if self.is_removed() {
+        if self.facts.is_removed() {
             tracing::error!("{}", removed());
             return Ok(());
         }
-        let storage = self.storage.as_ref();
+        let storage = self.facts.storage.as_ref();
         // Another node may have migrated to the seal of this node.
         self.load_seals().await?;
         let unsealed = match self.joining.combined_key() {
-            Some(kek) => self.protection.unseal_with(storage, kek).await,
-            None if self.protection.providers().is_empty() => return Ok(()),
-            None => self.protection.auto_unseal(storage).await,
+            Some(kek) => self.facts.protection.unseal_with(storage, kek).await,
+            None if self.facts.protection.providers().is_empty() => return Ok(()),
+            None => self.facts.protection.auto_unseal(storage).await,
         };
         let unsealed = unsealed.map_err(seal_error)?;
         // Operators can enter unseal keys while a KMS does not answer.
-        let _transition = self.transition.lock().await;
-        if is_sealed() { self.activate_unsealed(unsealed, false).await } else { Ok(()) }
+        let transition = self.transition.lock().await;
+        if is_sealed() {
+            self.activate_unsealed(&transition, unsealed, false).await
+        } else {
+            Ok(())
+        }
     }
 
     /// Seals the node. The keys are wiped and requests are rejected at once, even if the storage
@@ -215,8 +250,8 @@ impl Node {
                     );
                 }
             }
-            if before.active().is_some() {
-                self.remove_heartbeat().await;
+            if before.active().is_some() && self.facts.needs_heartbeat() {
+                presence::remove(self.facts.storage.as_ref()).await;
             }
             unsealed.release_lock().await;
             Ok(())
@@ -226,7 +261,12 @@ impl Node {
     /// Unseals the node with the root key. A single server is active afterwards. A node of a
     /// cluster is a standby, and becomes active as soon as it gets the HA lock. With `migrate`, the
     /// active node then replaces the main seal.
-    async fn activate_unsealed(&self, opened: seal::UnsealedKeys, migrate: bool) -> Result<()> {
+    async fn activate_unsealed(
+        &self,
+        transition: &Transition<'_>,
+        opened: seal::UnsealedKeys,
+        migrate: bool,
+    ) -> Result<()> {
         let barrier = Barrier::open(self.store.clone(), &opened.root_key).await;
         let unsealed = Unsealed::new(barrier.map_err(barrier_error)?, opened.seal_key);
         unsealed.set_migration_key(opened.entered.filter(|_| migrate));
@@ -234,7 +274,8 @@ impl Node {
         // activation sets them.
         if self.has_ha()
             && let Ok(Some(cluster)) =
-                active::cluster_record::stored_cluster(&unsealed.barrier, &self.settings).await
+                active::cluster_record::stored_cluster(&unsealed.barrier, &self.facts.settings)
+                    .await
         {
             unsealed.cluster.get_or_init(|| cluster);
         }
@@ -248,12 +289,12 @@ impl Node {
         {
             unsealed.forget_seal_key();
         }
-        let before = self.state.swap(Arc::new(State::Standby(Arc::clone(&unsealed))));
+        let before = transition.enter(Arc::new(State::Standby(Arc::clone(&unsealed))));
         if !self.has_ha()
-            && let Err(error) = self.lead_alone(&unsealed).await
+            && let Err(error) = self.lead_alone(transition, &unsealed).await
         {
             unsealed.barrier.seal();
-            self.state.store(before);
+            transition.enter(before);
             return Err(error);
         }
         tracing::info!("the node is unsealed");
@@ -262,8 +303,12 @@ impl Node {
     }
 
     /// Acquires the HA lock and makes a standalone server active.
-    async fn lead_alone(&self, unsealed: &Arc<Unsealed>) -> Result<()> {
-        self.lead(unsealed, &Arc::new(self.acquire_free_lock().await?)).await
+    async fn lead_alone(
+        &self,
+        transition: &Transition<'_>,
+        unsealed: &Arc<Unsealed>,
+    ) -> Result<()> {
+        self.lead(transition, unsealed, &Arc::new(self.acquire_free_lock().await?)).await
     }
 
     /// Unseals a node with an auto seal in the background.

@@ -1,6 +1,6 @@
 //! The checks that the HTTP layer makes before it parses a request: rate limits and CORS.
 
-use std::{borrow::Cow, net::IpAddr, sync::Arc};
+use std::{net::IpAddr, sync::Arc};
 
 use audit::{AuditedRequest, AuditedResult, Permission};
 use futures_util::future::BoxFuture;
@@ -12,7 +12,10 @@ use sys::Cors;
 use crate::{
     Node,
     active::{Active, namespaces::NamespaceState},
-    request::{locate, quota_repair, role},
+    request::{
+        locate::{self, counted_path},
+        quota_repair, role,
+    },
 };
 
 /// A request whose body is not parsed yet.
@@ -41,7 +44,7 @@ pub struct RateOutcome {
 impl Node {
     /// Reports whether this node is active, and has a rate limit.
     pub fn has_rate_limits(&self) -> bool {
-        let state = self.state.load();
+        let state = self.facts.state.load();
         state.active().is_some_and(|it| it.namespaces.shared.quotas.has_any(Kind::RateLimit))
     }
 
@@ -51,7 +54,7 @@ impl Node {
         request: Unparsed<'a>,
     ) -> BoxFuture<'a, Result<Option<RateOutcome>>> {
         Box::pin(async move {
-            match self.state.load_full().active() {
+            match self.facts.state.load_full().active() {
                 Some(active) => limit_rate(active, request).await,
                 None => Ok(None),
             }
@@ -62,7 +65,7 @@ impl Node {
     /// this node is not active.
     pub fn cors(&self) -> BoxFuture<'_, Result<Option<Arc<Cors>>>> {
         Box::pin(async move {
-            let state = self.state.load_full();
+            let state = self.facts.state.load_full();
             let Some(transaction) = state.active().map(|active| active.begin()) else {
                 return Ok(None);
             };
@@ -115,14 +118,6 @@ async fn limit_rate(active: &Active, request: Unparsed<'_>) -> Result<Option<Rat
         let _ = audit_refusal(active, &bare, error).await;
     }
     Ok(Some(RateOutcome { shown: config.sends_headers.then_some(decision), refusal }))
-}
-
-/// Returns a path as quotas judge it. It ends in a slash only for a list, whatever the client has sent.
-pub(crate) fn counted_path(path: &str, lists: bool) -> Cow<'_, str> {
-    match path.trim_end_matches('/') {
-        folder if lists && !folder.is_empty() => format!("{folder}/").into(),
-        bare => bare.into(),
-    }
 }
 
 async fn login_role(

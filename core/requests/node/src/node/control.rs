@@ -1,5 +1,9 @@
 //! Access of the `sys/` endpoints to the node.
 
+mod peers;
+mod snapshots;
+mod storage_cluster;
+
 use std::sync::{Arc, Weak};
 
 use async_trait::async_trait;
@@ -16,7 +20,11 @@ use sys::{
 use crate::{
     Node,
     active::{Active, namespaces::NamespaceState},
+    cluster::{admission, connectivity, known_nodes, leader},
     errors::no_longer_active,
+    lifecycle::hold,
+    readiness::standbys,
+    verify,
 };
 
 /// Implements [`Control`] with a weak reference, because the node owns the `sys/` backend.
@@ -41,8 +49,8 @@ impl NodeControl {
 
     pub(crate) fn active(&self) -> Result<(Arc<Node>, Arc<Active>)> {
         let node = self.node()?;
-        let active = node.state.load().active().cloned();
-        let active = active.or_else(|| node.configuring.lock().upgrade());
+        let active = node.facts.state.load().active().cloned();
+        let active = active.or_else(|| node.initialization.configuring());
         let active = active.ok_or_else(no_longer_active)?;
         Ok((node, active))
     }
@@ -51,11 +59,11 @@ impl NodeControl {
 #[async_trait]
 impl Control for NodeControl {
     fn nodes(&self) -> Vec<HaNode> {
-        self.node.upgrade().map(|node| node.cluster_nodes()).unwrap_or_default()
+        self.node.upgrade().map(|node| leader::cluster_nodes(&node.facts)).unwrap_or_default()
     }
 
     fn has_unready_standby(&self) -> bool {
-        let conditions = self.node.upgrade().map(|node| node.standby_conditions());
+        let conditions = self.node.upgrade().map(|node| standbys::conditions(&node.facts));
         conditions.iter().flatten().any(|it| it.is(Fault::STANDBY_NOT_READY))
     }
 
@@ -64,15 +72,17 @@ impl Control for NodeControl {
     }
 
     async fn test_connections(&self, is_fresh: bool) -> Result<Connectivity> {
-        self.node()?.test_connections(is_fresh).await
+        let node = self.node()?;
+        connectivity::test_connections(&node.facts, &node.rounds, is_fresh).await
     }
 
     async fn forget_node(&self, address: &str) -> Result<()> {
-        self.node()?.forget_node(address).await
+        known_nodes::forget_node(&self.node()?.facts, address).await
     }
 
     async fn challenge(&self, server_id: &str, nonce: &str) -> Result<Data> {
-        let challenge = self.node()?.challenge(server_id, nonce).await?;
+        let node = self.node()?;
+        let challenge = admission::challenge(&node.facts, &node.archives, server_id, nonce).await?;
         match serde_json::to_value(challenge).map_err(Error::internal)? {
             Value::Object(data) => Ok(data),
             _ => Ok(Data::new()),
@@ -80,7 +90,7 @@ impl Control for NodeControl {
     }
 
     async fn admit(&self, node: NodeIdentity, candidate: Candidate, answer: &str) -> Result<()> {
-        self.node()?.admit(node, candidate, answer).await
+        admission::admit(&self.node()?.facts, node, candidate, answer).await
     }
 
     fn hold_reasons(&self) -> Result<Vec<String>> {
@@ -90,16 +100,16 @@ impl Control for NodeControl {
 
     async fn release_hold(&self) -> Result<()> {
         let (node, active) = self.active()?;
-        node.release_hold(&active).await
+        hold::release(&node.facts, &active).await
     }
 
     async fn rewrap_seals(&self) -> Result<Vec<String>> {
         let (node, active) = self.active()?;
-        node.rewrap_seals(&active).await
+        node.seal_proofs.rewrap_seals(&active).await
     }
 
     async fn acknowledge_rollback(&self) -> Result<bool> {
-        self.active()?.0.acknowledge_rollback().await
+        self.active()?.0.rollback.acknowledge_rollback().await
     }
 
     async fn verify(
@@ -108,7 +118,7 @@ impl Control for NodeControl {
         limits: Option<barrier::EntryLimits>,
     ) -> Result<sys::VerifyReport> {
         let (node, active) = self.active()?;
-        node.verify(&active.barrier, after, limits).await
+        verify::verify_batch(&node.facts, &node.seal_proofs, &active.barrier, after, limits).await
     }
 
     fn peers(&self) -> Result<&dyn PeerAccess> {
@@ -137,22 +147,25 @@ impl Control for NodeControl {
 
     fn seal(&self) -> Result<SealAccess> {
         let node = self.node()?;
-        let storage = Arc::clone(self.preview.as_ref().unwrap_or(&node.storage));
-        Ok(SealAccess { protection: Arc::clone(&node.protection), storage })
+        let storage = Arc::clone(self.preview.as_ref().unwrap_or(&node.facts.storage));
+        Ok(SealAccess { protection: Arc::clone(&node.facts.protection), storage })
     }
 
     fn config_state(&self) -> Data {
-        self.node.upgrade().map(|node| node.settings.sanitized_config.clone()).unwrap_or_default()
+        self.node
+            .upgrade()
+            .map(|node| node.facts.settings.sanitized_config.clone())
+            .unwrap_or_default()
     }
 
     fn programs(&self) -> Option<Arc<dyn logical::Programs>> {
-        self.node.upgrade()?.settings.programs.clone()
+        self.node.upgrade()?.facts.settings.programs.clone()
     }
 
     fn plugins(&self) -> Vec<Data> {
         let Some(node) = self.node.upgrade() else { return Vec::new() };
-        let mut all = (node.settings.plugins)();
-        if let Some(active) = node.state.load().active() {
+        let mut all = (node.facts.settings.plugins)();
+        if let Some(active) = node.facts.state.load().active() {
             all.extend(crate::health::plugins::status(active));
         }
         all
@@ -171,7 +184,7 @@ impl Control for NodeControl {
     }
 
     fn versions(&self) -> Vec<InstalledVersion> {
-        let state = self.node.upgrade().map(|node| node.state.load_full());
+        let state = self.node.upgrade().map(|node| node.facts.state.load_full());
         state.and_then(|state| Some(state.active()?.versions.clone())).unwrap_or_default()
     }
 
@@ -180,7 +193,7 @@ impl Control for NodeControl {
     }
 
     fn storage_cluster(&self) -> Result<&dyn StorageCluster> {
-        self.node()?.clustered()?;
+        self.node()?.facts.clustered()?;
         Ok(self)
     }
 }

@@ -1,6 +1,6 @@
 //! Describes the state of a node for an operator who looks for a fault.
 
-use crate::Node;
+use crate::{Node, cluster::leader, health};
 
 impl Node {
     /// Returns lines that describe the node, its seals, its audit devices and its cluster. They
@@ -14,11 +14,11 @@ impl Node {
             let failing = seal.unhealthy_since.map(|time| format!("fails since {time}"));
             lines.push(format!("seal {:?}: {}", seal.name, failing.as_deref().unwrap_or("works")));
         }
-        if let Some(active) = self.state.load().active() {
+        if let Some(active) = self.facts.state.load().active() {
             let devices: Vec<_> = active.audit.list().into_iter().map(|it| it.path).collect();
             lines.push(format!("audit devices: {devices:?}"));
             lines.push(format!("leases: {}", active.namespaces.lease_count()));
-            for standby in self.cluster_nodes() {
+            for standby in leader::cluster_nodes(&self.facts) {
                 let Some(time) = standby.last_echo else { continue };
                 lines.push(format!("standby {}: last heartbeat at {time}", standby.api_address));
             }
@@ -27,7 +27,7 @@ impl Node {
             let (term, committed, applied) = (progress.term, progress.committed, progress.applied);
             lines.push(format!("storage: term {term}, committed {committed}, applied {applied}"));
         }
-        for member in self.members.load().iter() {
+        for member in self.facts.members.load().iter() {
             let role = match (member.leader, member.voter) {
                 (true, _) => "leader",
                 (false, true) => "voter",
@@ -40,7 +40,7 @@ impl Node {
                 .push(format!("member {id:?}: {role} at {address}{}", contact.unwrap_or_default()));
         }
         lines.extend(self.missing_majority());
-        let conditions = self.conditions().into_iter();
+        let conditions = health::conditions(&self.facts).into_iter();
         lines.extend(conditions.map(|it| format!("condition {}: {}", it.code, it.sentence())));
         lines
     }

@@ -16,7 +16,7 @@ pub struct ExpectedInput {
 impl Node {
     /// Returns what the endpoint of a path takes, or `None` if this node is not active.
     pub async fn expected_input(&self, namespace: &Namespace, path: &str) -> Option<ExpectedInput> {
-        let state = self.state.load_full();
+        let state = self.facts.state.load_full();
         let located = state.active()?.locate(namespace, path).await.ok();
         let found = located.and_then(|(namespace, path)| namespace.mounts.resolve(path));
         Some(found.map_or_else(ExpectedInput::default, |(mount, path)| ExpectedInput {

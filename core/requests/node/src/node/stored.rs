@@ -8,12 +8,13 @@ use seal::Protection;
 use storage::Cache;
 use tokio::time::{Instant, sleep};
 
-use super::{
-    StartError,
-    cleanup::Cleanup,
-    state::{SealedBy, State},
+use super::{StartError, cleanup::Cleanup};
+use crate::{
+    facts::state::{SealedBy, State},
+    settings::NodeSettings,
+    snapshots::replace,
+    storage_calls::op,
 };
-use crate::{settings::NodeSettings, snapshots::replace, storage_calls::op};
 
 /// Time between two attempts to read the state.
 const PERIOD: Duration = Duration::from_secs(1);

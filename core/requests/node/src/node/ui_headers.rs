@@ -2,13 +2,15 @@
 
 use std::{sync::Arc, time::Duration};
 
-use futures_util::future::BoxFuture;
 use logical::{Error, Result};
 use mount::view::translate;
 use sys::UiHeaders;
-use tokio::time::{Instant, timeout};
+use tokio::{
+    sync::Mutex,
+    time::{Instant, timeout},
+};
 
-use crate::Node;
+use crate::facts::transition::CurrentState;
 
 /// Time for which a node uses the headers without another read. Requests for the web UI need no
 /// token, so each of them must not cause a read of the storage.
@@ -16,34 +18,34 @@ const FRESH_TIME: Duration = Duration::from_secs(1);
 /// Time limit of the read. The web UI must also load while the storage does not answer.
 const READ_TIMEOUT: Duration = Duration::from_millis(500);
 
+#[derive(Default)]
+pub(super) struct UiHeaderCache(Mutex<CachedUiHeaders>);
+
 /// The last headers that could be read, and the end of the last attempt.
 #[derive(Default)]
-pub(crate) struct CachedUiHeaders {
+struct CachedUiHeaders {
     headers: Arc<UiHeaders>,
     read_at: Option<Instant>,
 }
 
-impl Node {
-    /// Returns the further headers for the files of the web UI. A node that cannot read them, such as
-    /// a sealed one, returns those that it has last read.
-    pub fn ui_headers(&self) -> BoxFuture<'_, Arc<UiHeaders>> {
-        Box::pin(async move {
-            let mut cached = self.ui_headers.lock().await;
-            let unsealed = self.state.load().unsealed().cloned();
-            if let Some(unsealed) = unsealed
-                && cached.read_at.is_none_or(|at| at.elapsed() >= FRESH_TIME)
-            {
-                match read(&unsealed.barrier).await {
-                    Ok(headers) => cached.headers = Arc::new(headers),
-                    Err(error) => tracing::debug!(
-                        error = error.with_cause(),
-                        "cannot read the headers of the web UI; keeping the previous ones"
-                    ),
-                }
-                cached.read_at = Some(Instant::now());
+impl UiHeaderCache {
+    /// Returns the headers. Reads them again if they are outdated, and the node is unsealed.
+    pub(super) async fn get(&self, state: &CurrentState) -> Arc<UiHeaders> {
+        let mut cached = self.0.lock().await;
+        let unsealed = state.load().unsealed().cloned();
+        if let Some(unsealed) = unsealed
+            && cached.read_at.is_none_or(|at| at.elapsed() >= FRESH_TIME)
+        {
+            match read(&unsealed.barrier).await {
+                Ok(headers) => cached.headers = Arc::new(headers),
+                Err(error) => tracing::debug!(
+                    error = error.with_cause(),
+                    "cannot read the headers of the web UI; keeping the previous ones"
+                ),
             }
-            Arc::clone(&cached.headers)
-        })
+            cached.read_at = Some(Instant::now());
+        }
+        Arc::clone(&cached.headers)
     }
 }
 

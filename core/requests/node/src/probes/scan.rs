@@ -24,7 +24,12 @@ use mount::{BackendCatalog, MountClass, MountRecord, TransactionView, Unsupporte
 use sys::{NAMESPACE_RECORDS, NamespaceRecord};
 
 use super::{Key, Probe, Verdict, view::ScanView};
-use crate::{Node, active::hold::Restored, builtin::catalog, node::state::State};
+use crate::{
+    active::hold::Restored,
+    builtin::catalog,
+    facts::{Facts, state::State},
+    snapshots::Archives,
+};
 
 const PROBES_MAX: usize = 511;
 /// Number of probes from which no resource is added, so that databases cannot displace plugins.
@@ -40,7 +45,7 @@ const PLUGIN_SECONDS: i64 = 60 * 60;
 type Mounts = Vec<(MountClass, MountRecord)>;
 
 struct Scan<'a> {
-    node: &'a Node,
+    facts: &'a Facts,
     root: &'a dyn View,
     catalog: Arc<BackendCatalog>,
     is_held: bool,
@@ -49,22 +54,26 @@ struct Scan<'a> {
 
 /// Returns the probes, and the number of storage calls. All nodes read in the same order, so they choose
 /// the same subjects.
-pub(super) async fn scan(node: &Node, barrier: &Barrier) -> Result<(BTreeMap<Key, Probe>, u32)> {
-    let is_standby = matches!(**node.state.load(), State::Standby(_));
+pub(super) async fn scan(
+    facts: &Facts,
+    archives: &Archives,
+    barrier: &Barrier,
+) -> Result<(BTreeMap<Key, Probe>, u32)> {
+    let is_standby = matches!(**facts.state.load(), State::Standby(_));
     let (transaction, outdated_cache) =
-        (barrier.begin(), node.cache.as_deref().filter(|_| is_standby));
+        (barrier.begin(), facts.cache.as_deref().filter(|_| is_standby));
     let view = ScanView {
         barrier,
         inner: TransactionView(&transaction),
         outdated_cache,
         reads: AtomicU32::new(0),
     };
-    let has_flag = node.hold_flag.lock().is_some();
-    let is_held = has_flag || node.archives.restored().await? == Some(Restored::TestCopy);
+    let has_flag = facts.hold_flag.lock().is_some();
+    let is_held = has_flag || archives.restored().await? == Some(Restored::TestCopy);
     let unused = || -> Arc<dyn Backend> { Arc::new(UnsupportedBackend) };
     let catalog =
-        catalog(unused(), unused(), unused(), (node.settings.backend_types)(), Vec::new());
-    let mut scan = Scan { node, root: &view, catalog, is_held, found: BTreeMap::new() };
+        catalog(unused(), unused(), unused(), (facts.settings.backend_types)(), Vec::new());
+    let mut scan = Scan { facts, root: &view, catalog, is_held, found: BTreeMap::new() };
     scan.add_audit_devices().await?;
     scan.add_mounts(&Namespace::root(), read_mounts(&view).await?).await?;
     let uuids = view.list(NAMESPACE_RECORDS, "", 0).await?.keys;
@@ -105,7 +114,7 @@ async fn read_mounts(view: &dyn View) -> Result<Mounts> {
 impl Scan<'_> {
     async fn add_audit_devices(&mut self) -> Result<()> {
         let (declared, limits) =
-            (self.node.declared_audit.load_full(), &self.node.settings.audit_restrictions);
+            (self.facts.declared_audit.load_full(), &self.facts.settings.audit_restrictions);
         for trial in DeviceTrial::all(self.root, &declared, limits).await? {
             let record = &trial.record;
             let probe = Probe {
@@ -121,8 +130,8 @@ impl Scan<'_> {
     }
 
     async fn add_mounts(&mut self, namespace: &Namespace, mounts: Mounts) -> Result<()> {
-        let ttls = self.node.settings.ttls;
-        let is_denied = self.node.settings.disable_server_identity_in_namespaces;
+        let ttls = self.facts.settings.ttls;
+        let is_denied = self.facts.settings.disable_server_identity_in_namespaces;
         for (class, record) in mounts {
             let info = MountInfo {
                 path: format!("{}{}{}", namespace.path, class.prefix(), record.path),
@@ -198,7 +207,7 @@ impl Scan<'_> {
             return Ok(());
         }
         let subject = format!("{} of the mount {}", name.trim_end(), mount.path);
-        match find_program(self.node, self.root, &plugin).await {
+        match find_program(self.facts, self.root, &plugin).await {
             Ok((programs, program, file)) => {
                 let fingerprint = hash((file, &mount.options, self.is_held));
                 let check = try_plugin(programs, program, mount.clone(), self.is_held).boxed();
@@ -267,12 +276,12 @@ pub(super) fn plugin_revision(plugin: &PluginId, is_in_root: bool) -> String {
 
 /// Looks a plugin up as its mount would. Also returns the fingerprint of its program.
 async fn find_program(
-    node: &Node,
+    facts: &Facts,
     root: &dyn View,
     plugin: &PluginId,
 ) -> Result<(Arc<dyn Programs>, Program, u64)> {
     let PluginId { kind, name, version } = plugin;
-    let programs = node.settings.programs.clone();
+    let programs = facts.settings.programs.clone();
     let programs = programs.ok_or_else(|| Program::not_found(*kind, name, version))?;
     let program = mount::programs::find(root, &*programs, *kind, name, version).await?;
     let fingerprint = programs.fingerprint(&program).await?;

@@ -12,7 +12,6 @@ use std::{
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use logical::{Error, PeekView, Result, budget};
-use parking_lot::Mutex;
 use replication::{
     Kind, Phase,
     link::{Failure, Profile},
@@ -24,9 +23,14 @@ use tokio::{
 };
 
 use crate::{
-    Node,
     active::Active,
+    facts::{
+        Facts,
+        probes::{Depth, ProbeProgress},
+    },
     probes::{Outcome, Probes, Verdict, accept_running_plugins},
+    readiness,
+    snapshots::Archives,
 };
 
 /// Time between two looks for a due round. A look uses only the memory.
@@ -42,49 +46,28 @@ const POLL: Duration = Duration::from_millis(25);
 /// Amount by which a fresh round raises [`Profile::asked`]. A scan raises it by 1.
 const FRESH_STEP: u64 = 1 << 32;
 
-/// How much a round repeats.
-#[derive(Clone, Copy, Default, Eq, Ord, PartialEq, PartialOrd)]
-enum Depth {
-    /// The probes that are due.
-    Routine,
-    /// Also the search for new and changed probes.
-    #[default]
-    Scan,
-    /// All probes.
-    Fresh,
-}
-
-/// The probes of a node, and their results.
-#[derive(Default)]
+/// Runs the probes of a node, and adds their results to its facts.
 pub(crate) struct Rounds {
+    facts: Arc<Facts>,
+    archives: Arc<Archives>,
     /// Locked during a round.
     probes: tokio::sync::Mutex<Probes>,
-    progress: Mutex<Progress>,
-    has_news: Arc<Notify>,
-}
-
-#[derive(Default)]
-struct Progress {
-    /// The part of the profile that the rounds find out.
-    results: Profile,
-    /// The number in the last response to a heartbeat of this standby, or 0.
-    heard: u64,
-    /// Minimum depth of the next round. It completes a round that was cancelled or has failed.
-    owed: Depth,
-    /// The subject of a plugin probe that has no result yet.
-    starting_plugin: Option<String>,
-    /// The servers that only a standby fails to reach: its address, and the subject of the probe.
-    disputed: BTreeSet<(String, String)>,
+    pub(crate) has_news: Arc<Notify>,
 }
 
 impl Rounds {
-    pub(super) fn results(&self) -> Profile {
-        self.progress.lock().results.clone()
+    pub(crate) fn new(facts: &Arc<Facts>, archives: &Arc<Archives>) -> Self {
+        Self {
+            facts: Arc::clone(facts),
+            archives: Arc::clone(archives),
+            probes: tokio::sync::Mutex::default(),
+            has_news: Arc::default(),
+        }
     }
 
     /// Fails while the probe of a plugin has no result, because the plugin may hang.
     pub(crate) fn check_plugins_started(&self) -> Result<()> {
-        let Some(subject) = self.progress.lock().starting_plugin.clone() else { return Ok(()) };
+        let Some(subject) = self.facts.probes.lock().starting_plugin.clone() else { return Ok(()) };
         Err(Error::invalid(format!(
             "the plugin {subject} is still starting; try again in a minute"
         )))
@@ -92,7 +75,7 @@ impl Rounds {
 
     /// Drops the results, because the node is sealed or its data is being replaced.
     pub(crate) fn forget(&self) {
-        *self.progress.lock() = Progress::default();
+        *self.facts.probes.lock() = ProbeProgress::default();
         if let Ok(mut probes) = self.probes.try_lock() {
             *probes = Probes::default();
         }
@@ -100,13 +83,13 @@ impl Rounds {
 
     /// Makes the next round notice a reloaded configuration.
     pub(crate) fn outdate(&self) {
-        let owed = &mut self.progress.lock().owed;
+        let owed = &mut self.facts.probes.lock().owed;
         *owed = Depth::Scan.max(*owed);
     }
 
     /// Returns the depth of a new round, and the request that it answers.
     fn begin(&self, active: Option<&Active>, is_demanded: bool) -> (Depth, u64) {
-        let Progress { results, heard, owed, .. } = &mut *self.progress.lock();
+        let ProbeProgress { results, heard, owed, .. } = &mut *self.facts.probes.lock();
         let is_outdated = active.is_some_and(|it| !it.health.is_probed.swap(true, SeqCst));
         if is_outdated {
             results.tried = None;
@@ -125,60 +108,26 @@ impl Rounds {
         }
         (*owed, *heard)
     }
-}
-
-/// Runs the rounds of an unsealed node.
-pub(crate) async fn watch(node: Weak<Node>) {
-    let mut last = Instant::now();
-    loop {
-        sleep(TICK).await;
-        let Some(node) = node.upgrade() else { return };
-        if node.is_round_due(last.elapsed() >= PERIOD) {
-            let start = Instant::now();
-            node.run_round(false).await;
-            drop(node);
-            last = Instant::now();
-            // A series of new mounts must not keep the node busy with probes.
-            sleep((start.elapsed() * 4).min(PERIOD)).await;
-        }
-    }
-}
-
-impl Node {
-    /// Returns the number with which this active node asks its standbys for a round, or 0.
-    pub fn probes_asked(&self) -> u64 {
-        self.rounds.progress.lock().results.asked
-    }
-
-    /// Records the number that the active node has sent to this standby.
-    pub fn note_probes_asked(&self, number: u64) {
-        self.rounds.progress.lock().heard = number;
-    }
-
-    /// Returns the signal for a new result of the probes, which a heartbeat should carry at once.
-    pub fn probe_news(&self) -> Arc<Notify> {
-        Arc::clone(&self.rounds.has_news)
-    }
 
     fn has_candidates(&self, active: &Active) -> bool {
         active.roles.is_enabled()
-            || self.peers.lock().values().any(|it| self.has_fresh_heartbeat(it))
+            || self.facts.peers.lock().values().any(|it| self.facts.has_fresh_heartbeat(it))
     }
 
     fn is_round_due(&self, is_time: bool) -> bool {
-        if let Some(active) = self.state.load().active() {
+        if let Some(active) = self.facts.state.load().active() {
             return (is_time || !active.health.is_probed.load(SeqCst))
                 && self.has_candidates(active);
         }
-        let progress = self.rounds.progress.lock();
+        let progress = self.facts.probes.lock();
         progress.heard != 0 && (is_time || progress.heard != progress.results.answered)
     }
 
     /// Reports whether a standby newly fails to reach a server that this active node has reached.
     /// One of the two results may be older than the start or the end of an outage.
     fn has_new_dispute(&self) -> bool {
-        let (own, mut disputed) = (self.rounds.results(), BTreeSet::new());
-        for standby in self.current_standbys() {
+        let (own, mut disputed) = (self.facts.probe_results(), BTreeSet::new());
+        for standby in self.facts.current_standbys() {
             let Some(profile) = &standby.profile else { continue };
             for failure in profile.failures_beyond(&own) {
                 if matches!(failure.kind.as_str(), "database" | "ldap") {
@@ -186,7 +135,7 @@ impl Node {
                 }
             }
         }
-        let known = &mut self.rounds.progress.lock().disputed;
+        let known = &mut self.facts.probes.lock().disputed;
         let is_new = !disputed.is_subset(known);
         *known = disputed;
         is_new
@@ -194,23 +143,24 @@ impl Node {
 
     /// Runs the probes of this node. With `is_demanded`, the round is a fresh one.
     pub(crate) async fn run_round(&self, is_demanded: bool) {
-        let probes = self.rounds.probes.lock().await;
-        let state = self.state.load_full();
+        let probes = self.probes.lock().await;
+        let state = self.facts.state.load_full();
         let Some(unsealed) = state.unsealed() else { return };
         let active = state.active().map(|active| &**active);
         if let Some(active) = active
             && !has_data(active).await
         {
-            return self.rounds.forget();
+            return self.forget();
         }
         let is_disputed = active.is_some() && self.has_new_dispute();
-        let (depth, answered) = self.rounds.begin(active, is_demanded || is_disputed);
+        let (depth, answered) = self.begin(active, is_demanded || is_disputed);
         if depth == Depth::Scan {
             probes.outdate();
         }
-        let before = self.rounds.results();
+        let before = self.facts.probe_results();
+        let is_fresh = depth == Depth::Fresh;
         let mut outcomes =
-            Box::pin(probes.run(self, &unsealed.barrier, depth == Depth::Fresh)).await;
+            Box::pin(probes.run(&self.facts, &self.archives, &unsealed.barrier, is_fresh)).await;
         if let (Some(active), Ok(outcomes)) = (active, &mut outcomes)
             && active.roles.owns_shared_data()
         {
@@ -228,7 +178,7 @@ impl Node {
             },
         };
         let results = Profile { default_issuer, asked: before.asked, answered, ..found }.bounded();
-        let (mut progress, is_new) = (self.rounds.progress.lock(), results != before);
+        let (mut progress, is_new) = (self.facts.probes.lock(), results != before);
         progress.results = results;
         let mut plugins = outcomes.iter().flatten().filter(|it| it.kind == "plugin");
         progress.starting_plugin =
@@ -237,7 +187,7 @@ impl Node {
             progress.owed = Depth::Routine;
         }
         if is_new {
-            self.rounds.has_news.notify_one();
+            self.has_news.notify_one();
         }
     }
 
@@ -248,22 +198,39 @@ impl Node {
             return true;
         }
         let waiting = async {
-            if is_fresh || self.profile().tried.is_none() {
+            if is_fresh || readiness::profile(&self.facts).tried.is_none() {
                 Box::pin(self.run_round(is_fresh)).await;
             }
-            let first = self.probes_asked();
+            let first = self.facts.probes.lock().results.asked;
             let is_late = |standby: &HaNode| {
-                let own = self.rounds.results();
+                let own = self.facts.probe_results();
                 standby.profile.as_ref().is_some_and(|it| {
                     (is_fresh || it.tried != own.tried)
                         && !(first..=own.asked).contains(&it.answered)
                 })
             };
-            while first != 0 && self.current_standbys().iter().any(is_late) {
+            while first != 0 && self.facts.current_standbys().iter().any(is_late) {
                 sleep(POLL).await;
             }
         };
         timeout(if is_fresh { FRESH_MAX } else { CURRENT_MAX }, waiting).await.is_ok()
+    }
+}
+
+/// Runs the rounds of an unsealed node.
+pub(crate) async fn watch(rounds: Weak<Rounds>) {
+    let mut last = Instant::now();
+    loop {
+        sleep(TICK).await;
+        let Some(rounds) = rounds.upgrade() else { return };
+        if rounds.is_round_due(last.elapsed() >= PERIOD) {
+            let start = Instant::now();
+            rounds.run_round(false).await;
+            drop(rounds);
+            last = Instant::now();
+            // A series of new mounts must not keep the node busy with probes.
+            sleep((start.elapsed() * 4).min(PERIOD)).await;
+        }
     }
 }
 

@@ -7,99 +7,87 @@ use replication::link::{Profile, supported_format};
 use sys::{Condition, Difference, Fault, HaNode, Readiness, ReadinessState};
 
 use super::compare::{Candidate, MISSING, compare, stanzas};
-use crate::Node;
+use crate::{facts::Facts, readiness};
 
 /// Maximum number of conditions about one standby.
 const CONDITIONS_MAX: usize = 8;
 
-impl Node {
-    /// Returns the standbys that have sent a heartbeat in the last seconds.
-    pub(super) fn current_standbys(&self) -> Vec<HaNode> {
-        self.peers.lock().values().filter(|it| self.has_fresh_heartbeat(it)).cloned().collect()
+/// Compares a standby with this active node.
+pub(crate) fn readiness_of(facts: &Facts, standby: &HaNode) -> Readiness {
+    let mut readiness = compare_profiles(facts, standby);
+    let format = facts.state.load().active().map_or(0, |active| active.format.get());
+    if supported_format(standby.data_format, &standby.version) < format {
+        readiness.state = ReadinessState::NotReady;
+        let message = format!(
+            "the standby cannot become active, because its release lacks data format {format}; \
+             upgrade or stop it"
+        );
+        let (kind, subject) = ("outage".to_owned(), "data format".to_owned());
+        readiness.differences.insert(0, Difference { kind, subject, message });
     }
+    readiness
+}
 
-    /// Reports whether a standby is a voter, or the storage backend has no voters.
-    pub(crate) fn may_become_active(&self, standby: &HaNode) -> bool {
-        let members = self.members.load();
-        let address = standby.cluster_address.trim_start_matches("https://");
-        members.is_empty() || members.iter().any(|it| it.voter && it.node.address == address)
+fn compare_profiles(facts: &Facts, standby: &HaNode) -> Readiness {
+    let (own, kind, who) = (readiness::profile(facts), Candidate::Standby, "the standby");
+    if let Some(profile) = &standby.profile {
+        return compare(&own, profile, kind, who);
     }
+    let own = settings_for_older_releases(facts, &own);
+    compare(&partial(&own), &partial(standby.settings.as_ref().unwrap_or(&own)), kind, who)
+}
 
-    /// Compares a standby with this active node.
-    pub(crate) fn readiness_of(&self, standby: &HaNode) -> Readiness {
-        let mut readiness = self.compare_profiles(standby);
-        let format = self.state.load().active().map_or(0, |active| active.format.get());
-        if supported_format(standby.data_format, &standby.version) < format {
-            readiness.state = ReadinessState::NotReady;
-            let message = format!(
-                "the standby cannot become active, because its release lacks data format {format}; \
-                 upgrade or stop it"
-            );
-            let (kind, subject) = ("outage".to_owned(), "data format".to_owned());
-            readiness.differences.insert(0, Difference { kind, subject, message });
-        }
-        readiness
-    }
-
-    fn compare_profiles(&self, standby: &HaNode) -> Readiness {
-        let (own, kind, who) = (self.profile(), Candidate::Standby, "the standby");
-        if let Some(profile) = &standby.profile {
-            return compare(&own, profile, kind, who);
-        }
-        let own = self.settings_for_older_releases(&own);
-        compare(&partial(&own), &partial(standby.settings.as_ref().unwrap_or(&own)), kind, who)
-    }
-
-    /// Returns a condition for each difference of a standby.
-    pub(crate) fn standby_conditions(&self) -> Vec<Condition> {
-        let mut all = Vec::new();
-        for standby in self.current_standbys() {
-            let Readiness { state, differences, .. } = self.readiness_of(&standby);
-            let fault = match state {
-                ReadinessState::NotReady if self.may_become_active(&standby) => {
-                    Fault::STANDBY_NOT_READY
-                }
-                _ => Fault::STANDBY_DIFFERS,
-            };
-            let subject = format!("Standby {}", standby.api_address);
-            let shown = differences.iter().take(CONDITIONS_MAX);
-            all.extend(shown.map(|it| fault.about(subject.as_str(), &it.message)));
-        }
-        all
-    }
-
-    /// Logs the differences of a standby that its previous heartbeat did not show.
-    pub(crate) fn warn_of_differences(&self, standby: &HaNode, before: Option<&HaNode>) {
-        if before.is_some_and(|it| it.profile == standby.profile && it.settings == standby.settings)
-        {
-            return;
-        }
-        let known = before.map(|it| self.readiness_of(it).differences).unwrap_or_default();
-        for new in self.readiness_of(standby).differences {
-            if !known.iter().any(|it| it.kind == new.kind && it.subject == new.subject) {
-                let text = new.message;
-                tracing::warn!(
-                    standby = standby.api_address,
-                    "a failover would change the service: {text}"
-                );
+/// Returns a condition for each difference of a standby.
+pub(crate) fn conditions(facts: &Facts) -> Vec<Condition> {
+    let mut all = Vec::new();
+    for standby in facts.current_standbys() {
+        let Readiness { state, differences, .. } = readiness_of(facts, &standby);
+        let fault = match state {
+            ReadinessState::NotReady if facts.may_become_active(&standby) => {
+                Fault::STANDBY_NOT_READY
             }
+            _ => Fault::STANDBY_DIFFERS,
+        };
+        let subject = format!("Standby {}", standby.api_address);
+        let shown = differences.iter().take(CONDITIONS_MAX);
+        all.extend(shown.map(|it| fault.about(subject.as_str(), &it.message)));
+    }
+    all
+}
+
+/// Logs the differences of a standby that its previous heartbeat did not show.
+pub(crate) fn warn_of_differences(facts: &Facts, standby: &HaNode, before: Option<&HaNode>) {
+    if before.is_some_and(|it| it.profile == standby.profile && it.settings == standby.settings) {
+        return;
+    }
+    let known = before.map(|it| readiness_of(facts, it).differences).unwrap_or_default();
+    for new in readiness_of(facts, standby).differences {
+        if !known.iter().any(|it| it.kind == new.kind && it.subject == new.subject) {
+            let text = new.message;
+            tracing::warn!(
+                standby = standby.api_address,
+                "a failover would change the service: {text}"
+            );
         }
     }
+}
 
-    /// Returns the settings that releases without profiles compare, in their spelling.
-    pub(crate) fn settings_for_older_releases(&self, own: &Profile) -> BTreeMap<String, String> {
-        let (settings, audit) = (&self.settings, &self.settings.audit_restrictions);
-        let keys = [
-            ("default_lease_ttl", duration::text(settings.ttls.default)),
-            ("max_lease_ttl", duration::text(settings.ttls.max)),
-            ("raw_storage_endpoint", settings.sys.raw.to_string()),
-            ("unsafe_allow_api_audit_creation", audit.allowed.to_string()),
-            ("unsafe_allow_api_audit_log_raw", audit.raw.to_string()),
-            ("audit_destinations", format!("{} entries", audit.destinations.len())),
-            ("audit_directory", if audit.folder.is_some() { "set" } else { MISSING }.to_owned()),
-        ];
-        keys.into_iter().map(|(key, value)| (key.to_owned(), value)).chain(stanzas(own)).collect()
-    }
+/// Returns the settings that releases without profiles compare, in their spelling.
+pub(crate) fn settings_for_older_releases(
+    facts: &Facts,
+    own: &Profile,
+) -> BTreeMap<String, String> {
+    let (settings, audit) = (&facts.settings, &facts.settings.audit_restrictions);
+    let keys = [
+        ("default_lease_ttl", duration::text(settings.ttls.default)),
+        ("max_lease_ttl", duration::text(settings.ttls.max)),
+        ("raw_storage_endpoint", settings.sys.raw.to_string()),
+        ("unsafe_allow_api_audit_creation", audit.allowed.to_string()),
+        ("unsafe_allow_api_audit_log_raw", audit.raw.to_string()),
+        ("audit_destinations", format!("{} entries", audit.destinations.len())),
+        ("audit_directory", if audit.folder.is_some() { "set" } else { MISSING }.to_owned()),
+    ];
+    keys.into_iter().map(|(key, value)| (key.to_owned(), value)).chain(stanzas(own)).collect()
 }
 
 /// Converts the settings in the heartbeat of an older release.

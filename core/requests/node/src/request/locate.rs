@@ -131,3 +131,11 @@ async fn check_unlocked(root: &dyn View, namespace: &NamespaceState, path: &str)
     }
     Ok(())
 }
+
+/// Returns a path as quotas judge it. It ends in a slash only for a list, whatever the client has sent.
+pub(crate) fn counted_path(path: &str, lists: bool) -> Cow<'_, str> {
+    match path.trim_end_matches('/') {
+        folder if lists && !folder.is_empty() => format!("{folder}/").into(),
+        bare => bare.into(),
+    }
+}

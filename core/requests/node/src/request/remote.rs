@@ -21,11 +21,12 @@ use crate::{
         messages::{Origin, PrimaryAnswer, PrimaryCall, decode, encode},
     },
     request::{
-        identity_change, pipeline,
+        identity_change,
+        pause::RequestLock,
+        pipeline,
         placement::{self, Placement},
         stages::{Authorized, Identified, Routed},
     },
-    roles::pause::RequestLock,
 };
 
 /// The secondary that has forwarded a request, and what it says about the request.

@@ -15,11 +15,10 @@ use crate::{
         namespaces::NamespaceState,
         read_state::{Confirmation, Conflict, ReadState, Reads},
     },
-    node::admission::counted_path,
     request::{
         execute::execute,
         headers,
-        locate::locate,
+        locate::{counted_path, locate},
         pipeline::{
             RequestAudit, authorize, for_client, route, write_request_entry, write_response_entry,
         },

@@ -17,18 +17,14 @@ use replication::{
 use sys::{Handover, PathFilters, Replication, ReplicationCommand, ReplicationStatus};
 use tokio::time::timeout;
 
-use super::{
-    begin::failed,
-    pause::{Pause, RequestLock},
-    status,
-    transfers::log_of,
-};
+use super::{begin::failed, status, transfers::log_of};
 use crate::{
     Node,
     active::{Active, gate::Invalidation},
     background::namespaces,
     node::control::NodeControl,
     performance,
+    request::pause::{Pause, RequestLock},
 };
 
 /// Time for which a planned switch waits until the successor has the commits so far.
@@ -268,7 +264,7 @@ impl<'a> Command<'a> {
         }
         // What fails on this node too is no difference, so its results must be as new as the proof.
         if let Some(node) = self.node.upgrade() {
-            let _ = timeout(PROBES_MAX, Box::pin(node.run_round(true))).await;
+            let _ = timeout(PROBES_MAX, Box::pin(node.rounds.run_round(true))).await;
         }
         let checks = async {
             self.catch_up(id, CATCH_UP_MAX).await?;

@@ -31,19 +31,23 @@ pub struct RelayConnection {
 impl Node {
     /// Reports whether this is the active node of a cluster that has moved.
     pub fn relays(&self) -> bool {
-        self.state.load().active().is_some_and(|active| active.roles.relays)
+        self.facts.state.load().active().is_some_and(|active| active.roles.relays)
     }
 
     /// Reports whether this node relays a request with this path.
     pub fn relays_request(&self, is_in_root: bool, path: &str, is_read: bool) -> bool {
-        self.state.load().active().is_some_and(|it| it.relays_request(is_in_root, path, is_read))
+        self.facts
+            .state
+            .load()
+            .active()
+            .is_some_and(|it| it.relays_request(is_in_root, path, is_read))
     }
 
     /// Connects to the active node of the primary. Returns `None` if the activation has ended, or
     /// relays no requests. The error is a sentence with the remedy.
     pub fn connect_relay(&self) -> BoxFuture<'_, Result<Option<Stream>, String>> {
         Box::pin(async move {
-            let state = self.state.load_full();
+            let state = self.facts.state.load_full();
             let Some(active) = state.active().filter(|it| it.roles.relays) else { return Ok(None) };
             if active.hold().closes_links() {
                 return Err(active.hold().0.borrow().sentences().join("; "));
@@ -63,7 +67,7 @@ impl Node {
     /// Reports whether this node serves a relayed request. Otherwise the other cluster must connect
     /// again.
     pub fn accepts_relayed(&self, permit: &RelayPermit) -> bool {
-        self.state.load().active().is_some_and(|active| permit.is_valid_for(&active.links))
+        self.facts.state.load().active().is_some_and(|active| permit.is_valid_for(&active.links))
     }
 }
 

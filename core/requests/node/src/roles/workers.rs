@@ -22,7 +22,8 @@ const RELEASE_PERIOD: Duration = Duration::from_secs(1);
 
 /// Creates the receivers of a secondary, and starts the workers of the roles.
 pub(crate) fn start_all(active: &Arc<Active>, node: &Weak<Node>) -> Vec<JoinHandle<()>> {
-    let (mut workers, cache) = (Vec::new(), node.upgrade().and_then(|node| node.cache.clone()));
+    let (mut workers, cache) =
+        (Vec::new(), node.upgrade().and_then(|node| node.facts.cache.clone()));
     for kind in Kind::ALL.into_iter().filter(|kind| active.roles.is_secondary(*kind)) {
         let Some(receiver) = active.replication.open_receiver(active, kind, cache.clone()) else {
             continue;

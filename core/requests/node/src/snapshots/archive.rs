@@ -15,10 +15,11 @@ use crate::{
     HEARTBEAT_KEY,
     active::{ACTIVATION, Active},
     errors::seal_error,
-    health::rollback::CHECK_KEYS,
     storage_calls::{op, storage_error},
 };
 
+/// Start of the unencrypted keys that describe the storage, and belong to no snapshot.
+const CHECK_KEYS: &str = "core/check-";
 /// Number of bytes that are passed on at once when a snapshot is restored.
 const BATCH_BYTES: usize = 1 << 20;
 /// Maximum number of characters of a storage key in an error message.

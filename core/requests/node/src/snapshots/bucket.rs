@@ -44,7 +44,7 @@ impl Archives {
     }
 
     /// Checks a schedule that a client writes.
-    pub(super) async fn check_bucket(&self, schedule: &SnapshotSchedule) -> Result<()> {
+    pub(crate) async fn check_bucket(&self, schedule: &SnapshotSchedule) -> Result<()> {
         if self.is_in_storage(schedule) {
             return Err(Error::invalid(IN_STORAGE));
         }

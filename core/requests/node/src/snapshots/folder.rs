@@ -41,7 +41,7 @@ pub(super) async fn count_recent(
 }
 
 /// Writes and deletes a test file in the folder of a schedule.
-pub(super) async fn check(schedule: &SnapshotSchedule) -> Result<()> {
+pub(crate) async fn check(schedule: &SnapshotSchedule) -> Result<()> {
     refuse_temporary(schedule).await?;
     let name = format!("{}.{}.test", schedule.file_prefix, crypto::random::uuid());
     let path = Path::new(&schedule.path_prefix).join(name);

@@ -64,7 +64,7 @@ type Prefixes = BTreeMap<(String, String), String>;
 impl Archives {
     /// Returns a warning for each kind of loss, or none for the snapshot of another cluster. If the
     /// restore `proceeds` and may discard the only copy of a credential, saves a snapshot first.
-    pub(super) async fn losses(
+    pub(crate) async fn losses(
         &self,
         active: &Active,
         archive: Arc<File>,

@@ -11,22 +11,22 @@ use sys::RecoveryHost;
 
 use super::{archive::ArchiveEntries, blocking, checksums};
 use crate::{
-    Node,
     active::{Active, cluster_record::CLUSTER, namespaces::NamespaceState},
     errors::seal_error,
+    snapshots::Archives,
 };
 
 /// The activation and the namespace in which a recovery runs.
-pub(super) struct Host {
-    pub(super) node: Arc<Node>,
-    pub(super) active: Arc<Active>,
-    pub(super) namespace: Arc<NamespaceState>,
+pub(crate) struct Host {
+    pub(crate) archives: Arc<Archives>,
+    pub(crate) active: Arc<Active>,
+    pub(crate) namespace: Arc<NamespaceState>,
 }
 
 impl Host {
     /// Compares the checksums that a seal has encrypted. Returns `None` if no seal decrypts them.
     async fn matches_seal(&self, summary: &snapshot::Summary) -> Result<Option<bool>> {
-        let archives = &self.node.archives;
+        let archives = &self.archives;
         let key = archives.combined_key(&self.active).await?;
         match archives.protection.unwrap(key.as_ref(), &summary.sealed).await {
             Ok(checksums) => Ok(Some(summary.has_checksums(checksums.expose()))),

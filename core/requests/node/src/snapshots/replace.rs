@@ -19,7 +19,7 @@ use super::{
     archive::{ArchiveEntries, is_skipped},
     stage::{PARTS, RESTORE_MARKER, Stage},
 };
-use crate::{cluster::leader::LEADER, storage_calls::op};
+use crate::{active::LEADER, storage_calls::op};
 
 /// Maximum number of writes in one batch.
 const BATCH_WRITES_MAX: usize = 128;

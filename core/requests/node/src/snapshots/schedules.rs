@@ -23,9 +23,9 @@ use tokio::{
 
 use super::{bucket, folder};
 use crate::{
-    Node,
     active::Active,
     background::workers::{StepResult, catch_panic},
+    snapshots::Archives,
 };
 
 /// Time between two checks whether a snapshot is due.
@@ -42,7 +42,7 @@ pub(crate) struct Schedules {
     /// Signal that the saved snapshots need a key that is lost, so each schedule is due.
     pub(crate) outdated: watch::Sender<()>,
     /// Start of the last snapshot that was created for a client.
-    pub(super) last_download: Mutex<Option<Timestamp>>,
+    pub(crate) last_download: Mutex<Option<Timestamp>>,
 }
 
 #[derive(Clone)]
@@ -106,11 +106,11 @@ impl Schedules {
 }
 
 /// Runs one task for each schedule, and restarts the task when its schedule changes.
-pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
+pub(crate) async fn run(active: Arc<Active>, archives: Weak<Archives>) -> Result<StepResult> {
     let mut tasks = Tasks::default();
     loop {
         // The running uploads continue after a failure.
-        let pause = match tasks.update(&active, &node).await {
+        let pause = match tasks.update(&active, &archives).await {
             Ok(()) => RETRY,
             Err(error) => {
                 let error = error.with_cause();
@@ -131,7 +131,7 @@ struct Tasks {
 
 impl Tasks {
     /// Stops and starts tasks, so that they match the stored schedules.
-    async fn update(&mut self, active: &Arc<Active>, node: &Weak<Node>) -> Result<()> {
+    async fn update(&mut self, active: &Arc<Active>, archives: &Weak<Archives>) -> Result<()> {
         while self.all.try_join_next().is_some() {}
         let schedules = SnapshotSchedule::read_all(&TransactionView(&active.begin())).await?;
         self.by_name.retain(|name, (schedule, task)| {
@@ -146,7 +146,7 @@ impl Tasks {
             let Entry::Vacant(entry) = self.by_name.entry(name.clone()) else { continue };
             let state = load(active, &name, &schedule).await?;
             active.schedules.states.lock().insert(name.clone(), state.clone());
-            let task = follow(Arc::clone(active), node.clone(), name, state);
+            let task = follow(Arc::clone(active), archives.clone(), name, state);
             entry.insert((schedule, self.all.spawn(task)));
         }
         Ok(())
@@ -177,7 +177,12 @@ pub(crate) async fn status(
 }
 
 /// Saves the snapshots of one schedule, until the task is stopped.
-async fn follow(active: Arc<Active>, node: Weak<Node>, name: String, mut state: ScheduleState) {
+async fn follow(
+    active: Arc<Active>,
+    archives: Weak<Archives>,
+    name: String,
+    mut state: ScheduleState,
+) {
     let mut outdated = active.schedules.outdated.subscribe();
     // The last snapshot of an earlier release is known only from its file.
     let (found, _) = state.last_and_next(active.clock.now()).await;
@@ -191,9 +196,9 @@ async fn follow(active: Arc<Active>, node: Weak<Node>, name: String, mut state: 
     loop {
         let (_, next) = state.last_and_next(active.clock.now()).await;
         if next.is_none_or(|next| next <= active.clock.now()) {
-            let Some(node) = node.upgrade() else { return };
+            let Some(archives) = archives.upgrade() else { return };
             state.retry = Some(after(active.clock.now(), RETRY));
-            match catch_panic(state.save(&node, &active, &name)).await {
+            match catch_panic(state.save(&archives, &active, &name)).await {
                 Ok(()) => (state.errors, state.last_error) = (0, String::new()),
                 Err(error) => {
                     let error = error.with_cause();
@@ -238,15 +243,12 @@ impl ScheduleState {
     }
 
     /// Saves a snapshot and deletes old ones. Clears `retry` once the snapshot is saved.
-    async fn save(&mut self, node: &Node, active: &Active, name: &str) -> Result<()> {
+    async fn save(&mut self, archives: &Archives, active: &Active, name: &str) -> Result<()> {
         let (saved, bucket) = if self.schedule.is_local() {
-            (node.archives.save_in_folder(active, &self.schedule).await?, None)
+            (archives.save_in_folder(active, &self.schedule).await?, None)
         } else {
-            let bucket = node.archives.open_bucket(&self.schedule).await?;
-            (
-                node.archives.save_in_bucket(active, &self.schedule, bucket.as_ref()).await?,
-                Some(bucket),
-            )
+            let bucket = archives.open_bucket(&self.schedule).await?;
+            (archives.save_in_bucket(active, &self.schedule, bucket.as_ref()).await?, Some(bucket))
         };
         let time = saved.time;
         self.history = with_snapshot(&self.history, saved);

@@ -24,9 +24,9 @@ use storage::KeyScan;
 
 use super::{KEYRING, archive, blocking};
 use crate::{
-    Node,
     active::Active,
     background::workers::StepResult,
+    snapshots::Archives,
     storage_calls::{op, storage_error},
 };
 
@@ -136,11 +136,11 @@ impl Stage {
 }
 
 /// Deletes the parts that a finished or interrupted restore has left. Each activation does this.
-pub(crate) async fn clean(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
+pub(crate) async fn clean(active: Arc<Active>, archives: Weak<Archives>) -> Result<StepResult> {
     // Without a claim, the storage accepts no writes.
-    if let Some(node) = node.upgrade().filter(|_| active.claim.is_some()) {
-        let _restoring = node.archives.lock_stage().await;
-        remove_parts(&node.storage, &active).await?;
+    if let Some(archives) = archives.upgrade().filter(|_| active.claim.is_some()) {
+        let _restoring = archives.lock_stage().await;
+        remove_parts(&archives.storage, &active).await?;
     }
     Ok(StepResult::Done)
 }

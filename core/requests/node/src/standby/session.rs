@@ -34,8 +34,9 @@ use crate::{
         read_state::{Commits, Confirmation, ReadState, keys},
     },
     errors::lock_error,
+    facts::state::Unsealed,
     metrics,
-    node::{control::NodeControl, state::Unsealed},
+    node::control::NodeControl,
     storage_calls::STORAGE_TIMEOUT,
 };
 
@@ -77,10 +78,10 @@ impl<'a> Session<'a> {
             unsealed,
             link,
             catch_up_max,
-            settings: Comparable::of(&node.settings),
-            clock: node.clock.clone(),
-            storage: Arc::clone(&node.storage),
-            cache: node.cache.clone(),
+            settings: Comparable::of(&node.facts.settings),
+            clock: node.facts.clock.clone(),
+            storage: Arc::clone(&node.facts.storage),
+            cache: node.facts.cache.clone(),
         }
     }
 
@@ -118,7 +119,8 @@ impl<'a> Session<'a> {
         }
         self.reset_parsed_values();
         node.refresh_keys(&self.unsealed).await?;
-        let (barrier, audit) = (self.unsealed.barrier.read_only(), node.declared_audit.load_full());
+        let (barrier, audit) =
+            (self.unsealed.barrier.read_only(), node.facts.declared_audit.load_full());
         if Roles::load(&barrier).await?.is_dr_secondary() {
             return Err(Problem::NotServing);
         }
@@ -129,7 +131,8 @@ impl<'a> Session<'a> {
         lease.end();
         let (control, clock) = (Arc::new(NodeControl::new(self.node.clone())), self.clock.clone());
         let active =
-            Active::start(barrier, None, lease, &node.settings, &audit, control, clock).await?;
+            Active::start(barrier, None, lease, &node.facts.settings, &audit, control, clock)
+                .await?;
         Ok(ReadState::new(active, audit, position, self.catch_up_max))
     }
 
@@ -232,8 +235,8 @@ async fn check_audit_stanzas(
 impl<'a> Offer<'a> {
     fn new(session: &'a Session<'a>, state: ReadState) -> Result<Self, Problem> {
         let (node, state) = (session.node()?, Arc::new(state));
-        node.standby.state.store(Some(Arc::clone(&state)));
-        *node.standby.problem.lock() = None;
+        node.standby_reads.store(Some(Arc::clone(&state)));
+        *node.facts.standby_problem.lock() = None;
         tracing::info!("this standby answers reads now");
         Ok(Self { session, state })
     }
@@ -242,7 +245,7 @@ impl<'a> Offer<'a> {
 impl Drop for Offer<'_> {
     fn drop(&mut self) {
         if let Some(node) = self.session.node.upgrade() {
-            node.standby.state.store(None);
+            node.standby_reads.store(None);
         }
         self.state.close();
         self.session.reset_parsed_values();

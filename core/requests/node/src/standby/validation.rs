@@ -3,13 +3,12 @@
 
 use barrier::{ChangedKeys, Cursor};
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
 use jiff::Timestamp;
 use logical::{Code, Error, Result};
 use mount::translate;
 use serde::{Deserialize, Serialize};
 
-use crate::{Node, errors::no_longer_active, settings::NodeSettings};
+use crate::{errors::no_longer_active, facts::Facts, settings::NodeSettings};
 
 #[derive(Deserialize, Serialize)]
 pub(super) struct Question {
@@ -46,32 +45,27 @@ impl Comparable {
     }
 }
 
-impl Node {
-    /// Answers the call of a standby. The error has the code `Standby` if this node is not active, and
-    /// `UnsupportedPath` if the two nodes do not match.
-    pub fn changes_for_standby<'a>(&'a self, message: &'a [u8]) -> BoxFuture<'a, Result<Bytes>> {
-        Box::pin(async move {
-            let question = serde_json::from_slice::<Question>(message).ok();
-            let question = question.filter(|it| it.settings == Comparable::of(&self.settings));
-            let Some(Question { since, .. }) = question else {
-                let text = "the standby has another build or other settings than this node";
-                return Err(Error::new(Code::UnsupportedPath, text));
-            };
-            let state = self.state.load_full();
-            let active = state.active().ok_or_else(no_longer_active)?;
-            let stream = active.stream().ok_or_else(no_longer_active)?;
-            let changes = loop {
-                // A standby must not confirm half of a change set of the performance primary.
-                let mark = active.performance.enter().await?;
-                let changes = stream.changed_keys(since).map_err(translate)?;
-                if active.performance.check(mark).is_ok() {
-                    break changes;
-                }
-            };
-            // The lease must still be valid after the keys were collected. Then no other node has
-            // committed anything that they lack.
-            let answer = active.confirm(Ok(Answer { changes, now: active.clock.now() })).await?;
-            Ok(serde_json::to_vec(&answer).map_err(Error::internal)?.into())
-        })
-    }
+/// Answers the call of a standby.
+pub(crate) async fn answer(facts: &Facts, message: &[u8]) -> Result<Bytes> {
+    let question = serde_json::from_slice::<Question>(message).ok();
+    let question = question.filter(|it| it.settings == Comparable::of(&facts.settings));
+    let Some(Question { since, .. }) = question else {
+        let text = "the standby has another build or other settings than this node";
+        return Err(Error::new(Code::UnsupportedPath, text));
+    };
+    let state = facts.state.load_full();
+    let active = state.active().ok_or_else(no_longer_active)?;
+    let stream = active.stream().ok_or_else(no_longer_active)?;
+    let changes = loop {
+        // A standby must not confirm half of a change set of the performance primary.
+        let mark = active.performance.enter().await?;
+        let changes = stream.changed_keys(since).map_err(translate)?;
+        if active.performance.check(mark).is_ok() {
+            break changes;
+        }
+    };
+    // The lease must still be valid after the keys were collected. Then no other node has
+    // committed anything that they lack.
+    let answer = active.confirm(Ok(Answer { changes, now: active.clock.now() })).await?;
+    Ok(serde_json::to_vec(&answer).map_err(Error::internal)?.into())
 }

@@ -198,10 +198,10 @@ async fn a_standby_remembers_a_release_that_a_restore_removes() {
     let Cluster { first, second, .. } = &Cluster::start(false).await;
     second.node.hold_work();
     second.node.active_node().await.unwrap();
-    assert!(second.node.hold_flag.lock().is_some());
+    assert!(second.node.facts.hold_flag.lock().is_some());
     first.write("sys/hold/release", json!({})).await;
     second.node.active_node().await.unwrap();
-    assert!(second.node.hold_flag.lock().is_none());
+    assert!(second.node.facts.hold_flag.lock().is_none());
 }
 
 #[tokio::test]

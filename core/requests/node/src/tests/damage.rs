@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use storage::{EntryScan, InmemLock};
 
 use crate::{
-    Fault, HealthState, Lock,
+    Fault, HealthState, Lock, health,
     storage_calls::op,
     tests::{
         READ, WRITE,
@@ -210,14 +210,17 @@ async fn a_damaged_restriction_refuses_until_it_is_replaced() {
         let outage = end.starts_with("rate").then_some(Fault::DAMAGED_RATE_LIMIT);
         assert_eq!(server.node.health().faults, Vec::from_iter(outage));
         send(&server, repair).await.unwrap();
-        assert_eq!(server.node.conditions(), []);
+        assert_eq!(health::conditions(&server.node.facts), []);
         call(&server, &token, READ, "kv/a").await.unwrap();
         assert_eq!(verify(&server, "").await, [""; 0]);
     }
     let server = unsealed(&original, "lease-count/l").await;
     let create = write("auth/token/create", json!({"ttl": "1h"}));
     server.check(create.clone(), Err(Code::Unavailable)).await;
-    assert!(server.node.conditions()[0].is(Fault::DAMAGE) && server.node.outages().is_empty());
+    assert!(
+        health::conditions(&server.node.facts)[0].is(Fault::DAMAGE)
+            && server.node.outages().is_empty()
+    );
     call(&server, &token, READ, "kv/a").await.unwrap();
     call(&server, "", DELETE, "sys/quotas/lease-count/l").await.unwrap();
     send(&server, create).await.unwrap();

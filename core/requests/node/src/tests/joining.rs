@@ -208,7 +208,7 @@ async fn a_node_with_an_auto_seal_joins_by_itself() {
     let setup = Setup::with_auto_seal();
     // This node starts before there is a cluster.
     let node = setup.node("b").await;
-    assert!(node.joining.try_to_join(&node).await.is_err());
+    assert!(node.try_to_join().await.is_err());
     setup.first_node().await;
     run(&node);
     until(&node, HealthState::Standby).await;
@@ -225,11 +225,11 @@ async fn nodes_without_a_valid_proof_are_refused() {
     assert_eq!(refused.public, "invalid answer given");
     setup.contact.has_relay.store(true, SeqCst);
     let node = setup.node("b").await;
-    let refused = node.joining.try_to_join(&node).await.unwrap_err();
+    let refused = node.try_to_join().await.unwrap_err();
     assert!(refused.public.contains("invalid answer given"), "{refused}");
     assert_eq!(setup.cluster.member_ids(), ["a"]);
     setup.contact.has_relay.store(false, SeqCst);
-    node.joining.try_to_join(&node).await.unwrap();
+    node.try_to_join().await.unwrap();
     assert_eq!(setup.cluster.member_ids(), ["a", "b"]);
 }
 
@@ -242,9 +242,9 @@ async fn a_second_cluster_is_refused() {
         assert!(refused.public.contains(want), "{refused}");
         assert!(!second.is_initialized());
     };
-    first.is_initializing.store(true, SeqCst);
+    let running = first.initialization.begin();
     check("at the same time").await;
-    first.is_initializing.store(false, SeqCst);
+    drop(running);
     first.initialize(InitRequest::default()).await.unwrap();
     check("belongs to a cluster").await;
 }
@@ -264,7 +264,7 @@ async fn a_member_waits_for_its_data() {
     let setup = Setup::with_auto_seal();
     setup.first_node().await;
     let node = setup.node("b").await;
-    node.joining.try_to_join(&node).await.unwrap();
+    node.try_to_join().await.unwrap();
     setup.cluster.set_late("b");
     let restarted = setup.node("b").await;
     assert_eq!(restarted.health_state(), HealthState::Sealed);
@@ -284,10 +284,10 @@ async fn the_checksums_of_a_snapshot_are_no_challenge() {
     let setup = Setup::with_auto_seal();
     let (first, _) = setup.first_node().await;
     let checksums = format!("{}  state.bin\n", "07".repeat(32)).into_bytes();
-    let wrapped = first.protection.wrap(None, &Secret::new(checksums.clone())).await.unwrap();
+    let wrapped = first.facts.protection.wrap(None, &Secret::new(checksums.clone())).await.unwrap();
     *setup.contact.forged.lock() = Some((wrapped, checksums));
     let node = setup.node("b").await;
-    let refused = node.joining.try_to_join(&node).await.unwrap_err();
+    let refused = node.try_to_join().await.unwrap_err();
     assert!(refused.public.contains("does not prove"), "{refused}");
     assert_eq!(node.health_state(), HealthState::Uninitialized);
 }
@@ -297,7 +297,7 @@ async fn a_node_with_an_auto_seal_refuses_a_shamir_cluster() {
     let attacker = Setup::default();
     attacker.first_node().await;
     let node = Setup { has_auto_seal: true, ..attacker }.node("b").await;
-    let refused = node.joining.try_to_join(&node).await.unwrap_err();
+    let refused = node.try_to_join().await.unwrap_err();
     assert!(refused.public.contains("the seal \"shamir\""), "{refused}");
     assert_eq!(node.health_state(), HealthState::Uninitialized);
 }
@@ -312,11 +312,11 @@ async fn the_configured_cluster_takes_precedence() {
     node.join(&request).await.unwrap();
     let target = JoinTarget { contact: attacker.contact.clone(), candidate: Candidate::Voter };
     *node.joining.requested.lock() = Some(target);
-    node.joining.try_to_join(&node).await.unwrap();
+    node.try_to_join().await.unwrap();
     for key in &keys[..2] {
         enter(&node, key).await.unwrap();
     }
-    node.joining.try_to_join(&node).await.unwrap();
+    node.try_to_join().await.unwrap();
     assert_eq!(setup.cluster.member_ids(), ["a", "b"]);
 }
 
@@ -324,11 +324,12 @@ async fn the_configured_cluster_takes_precedence() {
 async fn challenges_do_not_use_the_seals_for_a_while_after_a_failure() {
     let setup = Setup::with_auto_seal();
     let (first, _) = setup.first_node().await;
-    let (_, provider) = first.protection.providers().remove(0);
-    first.protection.configure(Vec::new());
-    assert!(first.challenge("b", "").await.is_err());
-    first.protection.configure(vec![ConfiguredSeal::auto(provider)]);
-    assert_eq!(first.challenge("b", "").await.err().unwrap().code, Code::Unavailable);
+    let (_, provider) = first.facts.protection.providers().remove(0);
+    first.facts.protection.configure(Vec::new());
+    let challenge = || crate::cluster::admission::challenge(&first.facts, &first.archives, "b", "");
+    assert!(challenge().await.is_err());
+    first.facts.protection.configure(vec![ConfiguredSeal::auto(provider)]);
+    assert_eq!(challenge().await.err().unwrap().code, Code::Unavailable);
     let node = setup.node("b").await;
     run(&node);
     until(&node, HealthState::Standby).await;

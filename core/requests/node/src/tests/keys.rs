@@ -65,7 +65,7 @@ async fn a_rotation_takes_effect_despite_a_timeout() {
 async fn the_upgrade_entry_of_a_rotation_is_deleted() {
     let server = Server::start().await;
     server.write("sys/rotate", json!({})).await;
-    let active = server.node.state.load().active().cloned().unwrap();
+    let active = server.node.facts.state.load().active().cloned().unwrap();
     let has_entry = async || {
         let op = Op::within(Duration::from_secs(10));
         server.storage.get(op, "core/upgrade/1").await.unwrap().is_some()
@@ -161,7 +161,7 @@ async fn stored_keys_are_rewrapped_in_the_background() {
 
     // Concurrent changes of the stored keys take precedence.
     kms.version.store(RACING, SeqCst);
-    let active = Arc::clone(node.state.load().active().unwrap());
+    let active = Arc::clone(node.facts.state.load().active().unwrap());
     assert!(node.maintain_seals(&active).await.unwrap_err().is_conflict());
     assert_eq!(stored().await, "of a rekey");
 }

@@ -50,7 +50,7 @@ async fn the_plaintext_of_a_secret_leaves_the_memory() {
         let server = start(true).await;
         let plaintext = Arc::downgrade(&encoded(&server).await);
         assert_eq!(plaintext.strong_count(), 1);
-        let unsealed = Arc::clone(server.node.state.load().unsealed().unwrap());
+        let unsealed = Arc::clone(server.node.facts.state.load().unsealed().unwrap());
         let delete = |path| server.send(TestRequest::new(Operation::Delete, path));
         match event {
             "destroy" => server.write("kv/destroy/a", json!({"versions": [1]})).await,

@@ -50,8 +50,8 @@ async fn a_standby_proves_the_records_that_it_reloads() {
     let _held = lock.acquire(Duration::from_secs(10)).await.unwrap();
     let standby = node(&server, Protection::shamir(), Some(lock)).await;
     standby.unseal(key(&server, false, None)).await.unwrap();
-    let unsealed = standby.state.load().unsealed().cloned().unwrap();
-    assert!(standby.prove_seals(&unsealed.barrier).await.unwrap().is_empty());
+    let unsealed = standby.facts.state.load().unsealed().cloned().unwrap();
+    assert!(standby.seal_proofs.prove_seals(&unsealed.barrier).await.unwrap().is_empty());
     server.storage.put(op(), "core/hsm/barrier-unseal-keys", "other".into()).await.unwrap();
     standby.refresh_keys(&unsealed).await.unwrap();
     until("the seal is reported", || !standby.health().has_healthy_seals).await;
@@ -77,7 +77,7 @@ async fn a_cluster_migrates_to_another_seal() {
     // The other node has the old configuration, and remains usable.
     first.write("sys/mounts/kv", json!({"type": "kv"})).await;
     first.node.seal().await.unwrap();
-    until("the second node has migrated", || second.protection.kind() == "static").await;
+    until("the second node has migrated", || second.facts.protection.kind() == "static").await;
     assert!(second.seal_status().recovery_seal);
     assert!(!second.seal_status().migration);
 
@@ -114,7 +114,7 @@ async fn another_node_resumes_an_interrupted_migration() {
         until(entry, || third.node.health_state() == HealthState::Active).await;
         until(entry, || !third.active().barrier.verify_root_key(&old_root_key).unwrap()).await;
         assert_eq!(third.node.seal_status().kind, "static");
-        assert_eq!(third.node.protection.seals().len(), 1);
+        assert_eq!(third.node.facts.protection.seals().len(), 1);
         third.write("sys/mounts/kv", json!({"type": "kv"})).await;
         // The unseal key is a recovery key now.
         third.unseal_again().await.unwrap();

@@ -24,7 +24,7 @@ use crate::{
     DeviceRestrictions, InitRequest, JoinSettings, Lock, Node, NodeAddresses, NodeComponents,
     NodeSealStatus, NodeSettings, SysSettings, SystemTtls, UnsealRequest,
     active::{Active, namespaces::NamespaceState},
-    node::state::State,
+    facts::state::State,
     tests::topology::Standby,
 };
 
@@ -214,7 +214,7 @@ impl Server {
     }
 
     pub(super) fn active(&self) -> Arc<Active> {
-        Arc::clone(self.node.state.load().active().unwrap())
+        Arc::clone(self.node.facts.state.load().active().unwrap())
     }
 
     pub(super) fn namespace(&self) -> Arc<NamespaceState> {
@@ -223,7 +223,7 @@ impl Server {
 
     /// Stops the background workers, so that a test can run their steps itself.
     pub(super) fn stop_workers(&self) {
-        if let State::Active(activation) = &**self.node.state.load() {
+        if let State::Active(activation) = &**self.node.facts.state.load() {
             activation.workers.stop();
         }
     }

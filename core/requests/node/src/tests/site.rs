@@ -117,10 +117,10 @@ impl Site {
     /// Ends the node and its links. Nothing reaches the storage any more.
     pub(super) async fn kill(&self) {
         self.links.send_replace(None);
-        if let Some(state) = self.node.become_sealed(crate::node::state::SealedBy::Operator) {
+        if let Some(state) = self.node.become_sealed(crate::facts::state::SealedBy::Operator) {
             let unsealed = state.unsealed().unwrap();
             unsealed.barrier.seal();
-            unsealed.send(crate::node::state::LeadershipCommand::Stop);
+            unsealed.send(crate::facts::state::LeadershipCommand::Stop);
             unsealed.release_lock().await;
         }
         self.connection.cut().await;
@@ -200,7 +200,7 @@ impl Site {
     pub(super) async fn catch_up(&self, kind: Kind, primary: &Self) {
         let is_in_step = async || {
             // The end of a first copy begins a new activation, which connects again.
-            let Some(active) = self.node.state.load().active().cloned() else { return false };
+            let Some(active) = self.node.facts.state.load().active().cloned() else { return false };
             let (own, theirs) = (self.status(kind).await, primary.status(kind).await);
             let mut listed = theirs["secondaries"].as_array().into_iter().flatten();
             let listed = listed.find(|it| it["node_id"] == self.name).unwrap_or(&Value::Null);

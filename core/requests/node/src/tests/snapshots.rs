@@ -127,7 +127,8 @@ async fn a_snapshot_restores_local_data() {
     let lease_id =
         server.send(READ, "db/session", Content::Data(json!({}))).await.unwrap().lease_id;
     let has_local_data = async || {
-        let page = server.node.storage.list(crate::storage_calls::op(), logical::LOCAL, "", 0);
+        let page =
+            server.node.facts.storage.list(crate::storage_calls::op(), logical::LOCAL, "", 0);
         !page.await.unwrap().keys.is_empty()
     };
     let archive = server.snapshot().await;
@@ -207,7 +208,7 @@ async fn a_snapshot_from_the_future_neither_delays_nor_replaces_others() {
         path_prefix: folder.path().to_str().unwrap().to_owned(),
         ..SnapshotSchedule::default()
     };
-    let active = Arc::clone(server.node.state.load().active().unwrap());
+    let active = Arc::clone(server.node.facts.state.load().active().unwrap());
     let future = active.clock.now() + std::time::Duration::from_hours(24);
     std::fs::write(folder.path().join(schedule.file_name(future)), "").unwrap();
     assert_eq!(schedules::status(&active, "hourly", &schedule).await.unwrap().next, None);
@@ -227,7 +228,7 @@ async fn old_automatic_snapshots_are_deleted() {
         path_prefix: folder.path().to_str().unwrap().to_owned(),
         ..SnapshotSchedule::default()
     };
-    let active = Arc::clone(server.node.state.load().active().unwrap());
+    let active = Arc::clone(server.node.facts.state.load().active().unwrap());
     for saved in [1, 2, 2] {
         server.node.archives.save_in_folder(&active, &schedule).await.unwrap();
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), saved);

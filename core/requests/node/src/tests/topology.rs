@@ -68,7 +68,7 @@ async fn through_standby(test: &impl AsyncFn(&Server)) {
 /// Starts a standby beside an active node. From then on, the standby gets each request first.
 pub(super) async fn add_standby(server: &mut Server, lock: Lock) -> Arc<Standby> {
     let mut components = Server::components(server.storage.clone(), Protection::shamir());
-    (components.lock, components.clock) = (Some(lock), server.node.clock.clone());
+    (components.lock, components.clock) = (Some(lock), server.node.facts.clock.clone());
     let node = Node::start(components).await.unwrap();
     server.with_node(Arc::clone(&node)).unseal().await.unwrap();
     tokio::spawn(node.read_on_standby(Arc::new(DirectLink(Arc::clone(&server.node))), PATIENCE));
@@ -143,7 +143,7 @@ impl Standby {
 
     /// Reports whether the standby has seen all commits, as far as that matters for a request.
     fn is_current(&self, active: &Node, request: &Request) -> bool {
-        let state = active.state.load();
+        let state = active.facts.state.load();
         let stream = state.active().and_then(|active| active.stream()).unwrap();
         let last = stream.changed_keys(None).unwrap().cursor.number;
         let position = self.node.read_state().and_then(|state| state.position());

@@ -10,9 +10,11 @@ use sys::{Condition, Fault, NodeConnection, NodeRole};
 
 use super::findings::{Findings, SEALED};
 use crate::{
-    Node,
-    health::{NO_RENEWAL, SPLIT_BRAIN},
-    node::state::{SealedBy, State},
+    facts::{
+        Facts, JoinKey,
+        state::{SealedBy, State},
+    },
+    health::{self, NO_RENEWAL, SPLIT_BRAIN},
 };
 
 /// The state of a node. Nodes of different versions exchange it, so all fields have defaults.
@@ -79,45 +81,43 @@ impl Description {
     }
 }
 
-impl Node {
-    /// Tells a clustered storage the role of this node, and how to describe it to other members.
-    pub(crate) fn describe_to_storage(&self) {
-        let Some(clustered) = self.storage.clustered() else { return };
-        clustered.set_witness(self.is_witness());
-        let node = self.weak_self.clone();
-        clustered.set_description(Arc::new(move || {
-            let description = node.upgrade().map(|node| node.description()).unwrap_or_default();
-            serde_json::to_vec(&description).unwrap_or_default().into()
-        }));
-    }
+/// Tells a clustered storage the role of this node, and how to describe it to other members.
+pub(crate) fn describe_to_storage(facts: &Arc<Facts>) {
+    let Some(clustered) = facts.storage.clustered() else { return };
+    clustered.set_witness(facts.is_witness());
+    let facts = Arc::downgrade(facts);
+    clustered.set_description(Arc::new(move || {
+        let description = facts.upgrade().map(|facts| describe(&facts)).unwrap_or_default();
+        serde_json::to_vec(&description).unwrap_or_default().into()
+    }));
+}
 
-    pub(super) fn description(&self) -> Description {
-        let (state, is_removed) = (self.state.load(), self.is_removed());
-        let role = match &**state {
-            State::Active(_) => NodeRole::Active,
-            _ if is_removed => NodeRole::Outside,
-            State::Uninitialized => NodeRole::Outside,
-            State::Joining => NodeRole::Joining,
-            State::Sealed(_) if self.is_witness() => NodeRole::Witness,
-            State::Sealed(_) => NodeRole::Sealed,
-            State::Standby(_) => NodeRole::Standby,
-        };
-        let has_key =
-            self.joining.combined_key().is_some() || !self.protection.providers().is_empty();
-        let (identity, conditions) = (&self.settings.identity, self.own_conditions());
-        Description {
-            role,
-            is_unsealing: has_key && matches!(&**state, State::Sealed(SealedBy::Start)),
-            is_removed,
-            has_split_brain: self.has_split_brain(),
-            is_renewal_refused: conditions.iter().any(|it| it.is(Fault::RENEWAL_REFUSED)),
-            storage_problem: self.storage_problem(),
-            conditions: Some(conditions),
-            time: Some(self.clock.now()),
-            applied: self.storage_progress().unwrap_or_default().applied,
-            hostname: identity.hostname.clone(),
-            api_address: identity.api_addr.clone(),
-            version: identity.version.clone(),
-        }
+pub(super) fn describe(facts: &Facts) -> Description {
+    let (state, is_removed) = (facts.state.load(), facts.is_removed());
+    let role = match &**state {
+        State::Active(_) => NodeRole::Active,
+        _ if is_removed => NodeRole::Outside,
+        State::Uninitialized => NodeRole::Outside,
+        State::Joining => NodeRole::Joining,
+        State::Sealed(_) if facts.is_witness() => NodeRole::Witness,
+        State::Sealed(_) => NodeRole::Sealed,
+        State::Standby(_) => NodeRole::Standby,
+    };
+    let has_key = matches!(*facts.join_key.lock(), Some(JoinKey::Combined(_)))
+        || !facts.protection.providers().is_empty();
+    let (identity, conditions) = (&facts.settings.identity, health::own_conditions(facts));
+    Description {
+        role,
+        is_unsealing: has_key && matches!(&**state, State::Sealed(SealedBy::Start)),
+        is_removed,
+        has_split_brain: facts.has_split_brain(),
+        is_renewal_refused: conditions.iter().any(|it| it.is(Fault::RENEWAL_REFUSED)),
+        storage_problem: facts.storage_problem(),
+        conditions: Some(conditions),
+        time: Some(facts.clock.now()),
+        applied: facts.storage_progress().unwrap_or_default().applied,
+        hostname: identity.hostname.clone(),
+        api_address: identity.api_addr.clone(),
+        version: identity.version.clone(),
     }
 }

@@ -6,7 +6,7 @@ use jiff::SignedDuration;
 use logical::duration;
 use sys::{Condition, Fault, HaNode, NodeConnection, Severity};
 
-use crate::{Node, Profile};
+use crate::{Profile, facts::Facts, readiness::standbys};
 
 /// Largest difference of two clocks that is not a problem. The round trip is added to it.
 const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(5);
@@ -77,35 +77,37 @@ impl Findings for NodeConnection {
     }
 }
 
-impl Node {
-    /// Checks that a standby reaches this active node, and that it could replace it.
-    pub(super) fn check_heartbeat(&self, tested: &mut NodeConnection, heartbeat: Option<&HaNode>) {
-        let Some(heartbeat) = heartbeat.filter(|it| self.has_fresh_heartbeat(it)) else {
-            tested.wait(
-                "the node sends no heartbeats to the active node; send this command to it with \
-                 -address to learn why",
-            );
-            return tested.mark_disconnected();
+/// Checks that a standby reaches this active node, and that it could replace it.
+pub(super) fn check_heartbeat(
+    facts: &Facts,
+    tested: &mut NodeConnection,
+    heartbeat: Option<&HaNode>,
+) {
+    let Some(heartbeat) = heartbeat.filter(|it| facts.has_fresh_heartbeat(it)) else {
+        tested.wait(
+            "the node sends no heartbeats to the active node; send this command to it with \
+             -address to learn why",
+        );
+        return tested.mark_disconnected();
+    };
+    let readiness = standbys::readiness_of(facts, heartbeat);
+    let essential = standbys::settings_for_older_releases(facts, &Profile::default());
+    for difference in &readiness.differences {
+        let is_warning = match difference.kind.as_str() {
+            // The addresses of the nodes must differ, so the node itself has no problem.
+            "issuer" => true,
+            // Scripts change the other settings node by node, and run this test in between.
+            "setting" => !essential.contains_key(&difference.subject),
+            "seal" | "audit-stanza" | "outage" => false,
+            // A non-voter cannot become active, so it needs no plugins and databases.
+            _ => tested.voter == Some(false),
         };
-        let readiness = self.readiness_of(heartbeat);
-        let essential = self.settings_for_older_releases(&Profile::default());
-        for difference in &readiness.differences {
-            let is_warning = match difference.kind.as_str() {
-                // The addresses of the nodes must differ, so the node itself has no problem.
-                "issuer" => true,
-                // Scripts change the other settings node by node, and run this test in between.
-                "setting" => !essential.contains_key(&difference.subject),
-                "seal" | "audit-stanza" | "outage" => false,
-                // A non-voter cannot become active, so it needs no plugins and databases.
-                _ => tested.voter == Some(false),
-            };
-            if is_warning {
-                tested.conditions.push(Fault::STANDBY_DIFFERS.because(&difference.message));
-            } else {
-                tested.fail(&difference.message);
-                tested.differences.push(difference.message.clone());
-            }
+        if is_warning {
+            tested.conditions.push(Fault::STANDBY_DIFFERS.because(&difference.message));
+        } else {
+            tested.fail(&difference.message);
+            tested.differences.push(difference.message.clone());
         }
-        tested.readiness = Some(readiness);
     }
+    tested.readiness = Some(readiness);
 }

@@ -4,13 +4,13 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::join_all;
 use serde::Deserialize;
 use sys::{Condition, Fault, HaNode, NodeConnection, NodeRole};
 use tokio::time::{sleep, timeout};
 
 use super::{findings::Findings, shared::TIMEOUT};
-use crate::{ClusterContact, Node, cluster::known_nodes::KnownNode};
+use crate::{ClusterContact, cluster::known_nodes::KnownNode, facts::Facts};
 
 /// Maximum number of addresses that are tested.
 const ADDRESSES_MAX: usize = 64;
@@ -30,106 +30,100 @@ struct SealStatus {
     witness: bool,
 }
 
-impl Node {
-    /// Reports a condition while this node is active, and `retry_join` leads to another cluster.
-    /// Returns when this node is removed from its cluster.
-    pub fn watch_for_second_cluster(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            let mut pause = PAUSE_MIN;
-            while !self.is_removed() {
-                let own_id = self.state.load().active().map(|active| active.cluster.id.clone());
-                let found = match &own_id {
-                    Some(id) => self.find_other_clusters(id).await,
-                    None => Vec::new(),
-                };
-                self.report("second cluster", found);
-                sleep(pause).await;
-                pause = if own_id.is_some() { PAUSE_MAX.min(pause * 2) } else { PAUSE_MIN };
-            }
-        })
+/// Reports a condition while this node is active, and `retry_join` leads to another cluster.
+pub(crate) async fn watch_for_second_cluster(facts: &Facts) {
+    let mut pause = PAUSE_MIN;
+    while !facts.is_removed() {
+        let own_id = facts.state.load().active().map(|active| active.cluster.id.clone());
+        let found = match &own_id {
+            Some(id) => find_other_clusters(facts, id).await,
+            None => Vec::new(),
+        };
+        facts.observed.replace("second cluster", found);
+        sleep(pause).await;
+        pause = if own_id.is_some() { PAUSE_MAX.min(pause * 2) } else { PAUSE_MIN };
     }
+}
 
-    /// Returns a condition for each address that leads to an unsealed node of another cluster. The
-    /// addresses of members count too, because a node that has lost its disk keeps its address.
-    async fn find_other_clusters(&self, own_id: &str) -> Vec<Condition> {
-        let (addresses, _) = self.join_addresses().await;
-        let count = self.settings.join.tries().max(addresses.len()).min(ADDRESSES_MAX);
-        let mut requests = Vec::new();
-        for (url, contact) in addresses.iter().cycle().take(count) {
-            requests.push(seal_status(contact.as_ref(), url));
-        }
-        let answers = join_all(requests).await;
-        let mut others = BTreeSet::new();
-        for ((url, _), answer) in addresses.iter().cycle().zip(answers) {
-            if answer.is_ok_and(|status| status.cluster_id.is_some_and(|id| id != own_id)) {
-                others.insert(url.as_str());
-            }
-        }
-        let fault = Fault::SECOND_CLUSTER;
-        others.into_iter().map(|url| fault.about(url, fault.public)).collect()
+/// Returns a condition for each address that leads to an unsealed node of another cluster. The
+/// addresses of members count too, because a node that has lost its disk keeps its address.
+async fn find_other_clusters(facts: &Facts, own_id: &str) -> Vec<Condition> {
+    let (addresses, _) = join_addresses(facts).await;
+    let count = facts.settings.join.tries().max(addresses.len()).min(ADDRESSES_MAX);
+    let mut requests = Vec::new();
+    for (url, contact) in addresses.iter().cycle().take(count) {
+        requests.push(seal_status(contact.as_ref(), url));
     }
+    let answers = join_all(requests).await;
+    let mut others = BTreeSet::new();
+    for ((url, _), answer) in addresses.iter().cycle().zip(answers) {
+        if answer.is_ok_and(|status| status.cluster_id.is_some_and(|id| id != own_id)) {
+            others.insert(url.as_str());
+        }
+    }
+    let fault = Fault::SECOND_CLUSTER;
+    others.into_iter().map(|url| fault.about(url, fault.public)).collect()
+}
 
-    /// Returns the configured nodes that are not `members`, and notes about other addresses.
-    pub(super) async fn test_join_targets(
-        &self,
-        members: &[NodeConnection],
-        known: &[KnownNode],
-    ) -> (Vec<NodeConnection>, Vec<String>) {
-        let (mut addresses, mut notes) = self.join_addresses().await;
-        // A sealed node does not tell its cluster. It may be a member under another name.
-        let is_named = |it: &NodeConnection| addresses.iter().any(|a| a.0 == it.node.api_address);
-        let unnamed: Vec<_> = members.iter().filter(|it| !is_named(it)).map(|it| it.role).collect();
-        addresses.retain(|(url, _)| !members.iter().any(|member| member.node.api_address == *url));
-        addresses.truncate(ADDRESSES_MAX);
-        let mut requests = Vec::new();
-        for (url, contact) in &addresses {
-            requests.push(seal_status(contact.as_ref(), url));
-        }
-        let answers = join_all(requests).await;
-        let own_id = self.seal_status().cluster.map(|cluster| cluster.id);
-        let mut outside = Vec::new();
-        for ((url, _), answer) in addresses.iter().zip(answers) {
-            let was_member = known.iter().any(|node| node.api_address == *url);
-            if answer.as_ref().map_or(was_member, |status| status.removed_from_cluster) {
-                notes.push(format!("retry_join names {url}, which is no longer a member"));
-                continue;
-            }
-            let node = HaNode { api_address: url.clone(), ..HaNode::default() }.into();
-            let mut tested =
-                NodeConnection { node, role: NodeRole::Outside, ..NodeConnection::default() };
-            check(&mut tested, answer, own_id.as_deref(), &unnamed);
-            if !tested.problems.is_empty() {
-                outside.push(tested);
-            }
-        }
-        (outside, notes)
+/// Returns the configured nodes that are not `members`, and notes about other addresses.
+pub(super) async fn test_join_targets(
+    facts: &Facts,
+    members: &[NodeConnection],
+    known: &[KnownNode],
+) -> (Vec<NodeConnection>, Vec<String>) {
+    let (mut addresses, mut notes) = join_addresses(facts).await;
+    // A sealed node does not tell its cluster. It may be a member under another name.
+    let is_named = |it: &NodeConnection| addresses.iter().any(|a| a.0 == it.node.api_address);
+    let unnamed: Vec<_> = members.iter().filter(|it| !is_named(it)).map(|it| it.role).collect();
+    addresses.retain(|(url, _)| !members.iter().any(|member| member.node.api_address == *url));
+    addresses.truncate(ADDRESSES_MAX);
+    let mut requests = Vec::new();
+    for (url, contact) in &addresses {
+        requests.push(seal_status(contact.as_ref(), url));
     }
+    let answers = join_all(requests).await;
+    let own_id = facts.state.load().cluster().map(|cluster| cluster.id);
+    let mut outside = Vec::new();
+    for ((url, _), answer) in addresses.iter().zip(answers) {
+        let was_member = known.iter().any(|node| node.api_address == *url);
+        if answer.as_ref().map_or(was_member, |status| status.removed_from_cluster) {
+            notes.push(format!("retry_join names {url}, which is no longer a member"));
+            continue;
+        }
+        let node = HaNode { api_address: url.clone(), ..HaNode::default() }.into();
+        let mut tested =
+            NodeConnection { node, role: NodeRole::Outside, ..NodeConnection::default() };
+        check(&mut tested, answer, own_id.as_deref(), &unnamed);
+        if !tested.problems.is_empty() {
+            outside.push(tested);
+        }
+    }
+    (outside, notes)
+}
 
-    /// Returns each address of the `retry_join` blocks once, and a note for each search that fails.
-    async fn join_addresses(&self) -> (Vec<(String, Arc<dyn ClusterContact>)>, Vec<String>) {
-        // A target with a ticket has the addresses of a peer credential, which nobody can change.
-        let targets = self.settings.join.targets.iter();
-        let targets: Vec<_> = targets.filter(|target| target.contact.ticket().is_none()).collect();
-        let mut searches = Vec::new();
-        for target in &targets {
-            searches.push(timeout(TIMEOUT, target.contact.nodes()));
-        }
-        let results = join_all(searches).await;
-        let (mut addresses, mut notes) = (Vec::new(), Vec::new());
-        for (target, found) in targets.iter().zip(results) {
-            match found {
-                Ok(Ok(urls)) => {
-                    addresses
-                        .extend(urls.into_iter().map(|url| (url, Arc::clone(&target.contact))));
-                }
-                Ok(Err(error)) => notes.push(format!("auto_join finds no nodes: {error}")),
-                Err(_) => notes.push("auto_join finds no nodes in time".to_owned()),
-            }
-        }
-        addresses.sort_by(|a, b| a.0.cmp(&b.0));
-        addresses.dedup_by(|a, b| a.0 == b.0);
-        (addresses, notes)
+/// Returns each address of the `retry_join` blocks once, and a note for each search that fails.
+async fn join_addresses(facts: &Facts) -> (Vec<(String, Arc<dyn ClusterContact>)>, Vec<String>) {
+    // A target with a ticket has the addresses of a peer credential, which nobody can change.
+    let targets = facts.settings.join.targets.iter();
+    let targets: Vec<_> = targets.filter(|target| target.contact.ticket().is_none()).collect();
+    let mut searches = Vec::new();
+    for target in &targets {
+        searches.push(timeout(TIMEOUT, target.contact.nodes()));
     }
+    let results = join_all(searches).await;
+    let (mut addresses, mut notes) = (Vec::new(), Vec::new());
+    for (target, found) in targets.iter().zip(results) {
+        match found {
+            Ok(Ok(urls)) => {
+                addresses.extend(urls.into_iter().map(|url| (url, Arc::clone(&target.contact))));
+            }
+            Ok(Err(error)) => notes.push(format!("auto_join finds no nodes: {error}")),
+            Err(_) => notes.push("auto_join finds no nodes in time".to_owned()),
+        }
+    }
+    addresses.sort_by(|a, b| a.0.cmp(&b.0));
+    addresses.dedup_by(|a, b| a.0 == b.0);
+    (addresses, notes)
 }
 
 async fn seal_status(contact: &dyn ClusterContact, url: &str) -> Result<SealStatus, String> {

@@ -11,13 +11,16 @@ use sys::{HaNode, NodeConnection, NodeRole};
 use tokio::time::{Instant, sleep};
 
 use super::{
-    description::Description,
-    findings::{Findings, SEALED},
+    description::{self, Description},
+    findings::{self, Findings, SEALED},
     shared::TIMEOUT,
 };
 use crate::{
-    Node,
-    cluster::monitor::{SILENCE_MAX, responds},
+    cluster::{
+        connections, leader,
+        monitor::{SILENCE_MAX, responds},
+    },
+    facts::Facts,
     storage_calls::{op, storage_error},
 };
 
@@ -37,80 +40,78 @@ struct Probed {
     ahead: Option<SignedDuration>,
 }
 
-impl Node {
-    /// Tests all members. Unless this node `is_active`, the problems contain no addresses.
-    pub(super) async fn test_members(
-        &self,
-        clustered: &dyn ClusteredStorage,
-        is_active: bool,
-    ) -> Result<Vec<NodeConnection>> {
-        let members = clustered.members(op()).await.map_err(storage_error)?;
-        let probes: Vec<_> = members.into_iter().map(|it| self.probe(clustered, it)).collect();
-        let all = join_all(probes).await;
-        let (witnesses, heartbeats) = (clustered.witnesses(), self.cluster_nodes());
-        let mut nodes = Vec::new();
-        for probed in &all {
-            let url = format!("https://{}", probed.member.node.address);
-            let heartbeat = heartbeats.iter().find(|node| node.cluster_address == url);
-            let mut tested = identify(probed, heartbeat, url);
-            if witnesses.contains(&probed.member.node.id) {
-                tested.role = NodeRole::Witness;
-            }
-            check_connections(&mut tested, probed, &all, is_active);
-            match &probed.description {
-                Some(description) => description.check(&mut tested, is_active),
-                None if probed.probe.is_ok() => self.find_role(&mut tested, &probed.member).await,
-                None => {}
-            }
-            if probed.probe.is_ok() {
-                check_vote(&mut tested, &probed.member);
-            }
-            if is_active && tested.role == NodeRole::Standby {
-                self.check_heartbeat(&mut tested, heartbeat);
-            }
-            nodes.push(tested);
+/// Tests all members. Unless this node `is_active`, the problems contain no addresses.
+pub(super) async fn test_members(
+    facts: &Facts,
+    clustered: &dyn ClusteredStorage,
+    is_active: bool,
+) -> Result<Vec<NodeConnection>> {
+    let members = clustered.members(op()).await.map_err(storage_error)?;
+    let probes: Vec<_> = members.into_iter().map(|it| probe(facts, clustered, it)).collect();
+    let all = join_all(probes).await;
+    let (witnesses, heartbeats) = (clustered.witnesses(), leader::cluster_nodes(facts));
+    let mut nodes = Vec::new();
+    for probed in &all {
+        let url = format!("https://{}", probed.member.node.address);
+        let heartbeat = heartbeats.iter().find(|node| node.cluster_address == url);
+        let mut tested = identify(probed, heartbeat, url);
+        if witnesses.contains(&probed.member.node.id) {
+            tested.role = NodeRole::Witness;
         }
-        match is_active {
-            true => check_replication(clustered, &mut nodes, &all).await?,
-            false => compare_progress(&mut nodes, &all),
+        check_connections(&mut tested, probed, &all, is_active);
+        match &probed.description {
+            Some(description) => description.check(&mut tested, is_active),
+            None if probed.probe.is_ok() => find_role(facts, &mut tested, &probed.member).await,
+            None => {}
         }
-        Ok(nodes)
+        if probed.probe.is_ok() {
+            check_vote(&mut tested, &probed.member);
+        }
+        if is_active && tested.role == NodeRole::Standby {
+            findings::check_heartbeat(facts, &mut tested, heartbeat);
+        }
+        nodes.push(tested);
     }
-
-    async fn probe(&self, clustered: &dyn ClusteredStorage, member: Member) -> Probed {
-        let probe = match clustered.probe(Op::within(PROBE_MAX), &member.node.id).await {
-            Err(error) if error.kind == ErrorKind::Unsupported => Ok(Probe::default()),
-            probe => probe,
-        };
-        if member.node.id == clustered.this_node().id {
-            let (description, ahead) = (Some(self.description()), Some(SignedDuration::ZERO));
-            return Probed { member, probe, description, ahead };
-        }
-        let bytes = probe.as_ref().ok().and_then(|probe| probe.description.as_deref());
-        let description: Option<Description> = bytes.and_then(|it| serde_json::from_slice(it).ok());
-        let time = description.as_ref().and_then(|description| description.time);
-        let ahead = time.map(|time| time.duration_since(self.clock.now()));
-        Probed { member, probe, description, ahead }
+    match is_active {
+        true => check_replication(clustered, &mut nodes, &all).await?,
+        false => compare_progress(&mut nodes, &all),
     }
+    Ok(nodes)
+}
 
-    /// Finds the role of a member that has sent no description, such as one of an older version.
-    /// Only an unsealed member accepts connections for forwarded requests.
-    async fn find_role(&self, tested: &mut NodeConnection, member: &Member) {
-        if tested.role == NodeRole::Witness {
-            return;
+async fn probe(facts: &Facts, clustered: &dyn ClusteredStorage, member: Member) -> Probed {
+    let probe = match clustered.probe(Op::within(PROBE_MAX), &member.node.id).await {
+        Err(error) if error.kind == ErrorKind::Unsupported => Ok(Probe::default()),
+        probe => probe,
+    };
+    if member.node.id == clustered.this_node().id {
+        let (description, ahead) = (Some(description::describe(facts)), Some(SignedDuration::ZERO));
+        return Probed { member, probe, description, ahead };
+    }
+    let bytes = probe.as_ref().ok().and_then(|probe| probe.description.as_deref());
+    let description: Option<Description> = bytes.and_then(|it| serde_json::from_slice(it).ok());
+    let time = description.as_ref().and_then(|description| description.time);
+    let ahead = time.map(|time| time.duration_since(facts.clock.now()));
+    Probed { member, probe, description, ahead }
+}
+
+/// Finds the role of a member that has sent no description, such as one of an older version.
+/// Only an unsealed member accepts connections for forwarded requests.
+async fn find_role(facts: &Facts, tested: &mut NodeConnection, member: &Member) {
+    if tested.role == NodeRole::Witness {
+        return;
+    }
+    let Ok(Some(secret)) = connections::cluster_secret(facts).await else { return };
+    match connect(&member.node.address, &secret, TIMEOUT).await {
+        Ok(_) => tested.role = NodeRole::Standby,
+        Err(ConnectError::Closed { .. }) => {
+            (tested.role, tested.sealed) = (NodeRole::Sealed, true);
+            // The member may still be starting.
+            tested.wait(SEALED);
         }
-        let Ok(Some(secret)) = self.cluster_secret().await else { return };
-        match connect(&member.node.address, &secret, TIMEOUT).await {
-            Ok(_) => tested.role = NodeRole::Standby,
-            Err(ConnectError::Closed { .. }) => {
-                (tested.role, tested.sealed) = (NodeRole::Sealed, true);
-                // The member may still be starting.
-                tested.wait(SEALED);
-            }
-            Err(_) => {
-                tested.wait("the node accepts no forwarded requests; check its log");
-                tested.mark_disconnected();
-            }
+        Err(_) => {
+            tested.wait("the node accepts no forwarded requests; check its log");
+            tested.mark_disconnected();
         }
     }
 }

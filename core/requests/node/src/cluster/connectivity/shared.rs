@@ -12,8 +12,11 @@ use tokio::{
     time::timeout,
 };
 
-use super::findings::{Findings, SEALED};
-use crate::{Node, cluster::known_nodes::KnownNode};
+use super::findings::{self, Findings, SEALED};
+use crate::{
+    cluster::{connections, known_nodes::KnownNode, leader},
+    facts::Facts,
+};
 
 /// Time limit for testing the connection to a node.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
@@ -23,67 +26,63 @@ const ALONE: &str = "this server is alone, because its storage has no HA lock; s
 const NO_ADDRESS: &str = "the node accepts no connections of other nodes; remove \
                           disable_clustering from its configuration, or set cluster_addr";
 
-impl Node {
-    /// Tests this active node, its standbys, and the `known` nodes that send no heartbeats.
-    pub(super) async fn test_shared(&self, known: &[KnownNode]) -> Result<Vec<NodeConnection>> {
-        // Data that was migrated from a storage with an HA lock still has the secret.
-        let secret = self.cluster_secret().await?.filter(|_| self.has_ha());
-        let mut nodes = self.cluster_nodes();
-        for KnownNode { hostname, api_address, cluster_address } in known.iter().cloned() {
-            if !nodes.iter().any(|node| node.cluster_address == cluster_address) {
-                nodes.push(HaNode { hostname, api_address, cluster_address, ..HaNode::default() });
-            }
+/// Tests this active node, its standbys, and the `known` nodes that send no heartbeats.
+pub(super) async fn test_shared(facts: &Facts, known: &[KnownNode]) -> Result<Vec<NodeConnection>> {
+    // Data that was migrated from a storage with an HA lock still has the secret.
+    let secret = connections::cluster_secret(facts).await?.filter(|_| facts.has_ha());
+    let mut nodes = leader::cluster_nodes(facts);
+    for KnownNode { hostname, api_address, cluster_address } in known.iter().cloned() {
+        if !nodes.iter().any(|node| node.cluster_address == cluster_address) {
+            nodes.push(HaNode { hostname, api_address, cluster_address, ..HaNode::default() });
         }
-        let tests: Vec<_> =
-            nodes.into_iter().map(|it| self.test_node(it, secret.as_ref())).collect();
-        Ok(join_all(tests).await)
     }
+    let tests: Vec<_> = nodes.into_iter().map(|it| test_node(facts, it, secret.as_ref())).collect();
+    Ok(join_all(tests).await)
+}
 
-    async fn test_node(&self, node: HaNode, secret: Option<&ClusterSecret>) -> NodeConnection {
-        let role = if node.active { NodeRole::Active } else { NodeRole::Unknown };
-        let mut tested =
-            NodeConnection { node: node.clone().into(), role, ..NodeConnection::default() };
-        if node.active || self.has_fresh_heartbeat(&node) {
-            tested.add_conditions(node.conditions.clone());
-        }
-        let (Some(secret), Some(address)) = (secret, node.cluster_address.strip_prefix("https://"))
-        else {
-            tested.fail(if secret.is_none() { ALONE } else { NO_ADDRESS });
-            tested.mark_disconnected();
-            return tested;
-        };
-        match connect(address, secret, TIMEOUT).await.map(drop) {
-            Ok(()) => {
-                let times = node.sent_at.zip(node.last_echo);
-                let ahead = times.map(|(sent, received)| sent.duration_since(received));
-                let ahead = if node.active { Some(SignedDuration::ZERO) } else { ahead };
-                if let Ok(Some(round_trip)) = timeout(TIMEOUT, round_trip(address)).await {
-                    tested.measure(round_trip, ahead);
-                }
-                if !node.active {
-                    tested.role = NodeRole::Standby;
-                    self.check_heartbeat(&mut tested, Some(&node));
-                }
-            }
-            // The node may be unsealing itself, and opens the port a moment after that.
-            Err(error @ ConnectError::Closed { .. }) => {
-                if node.active {
-                    tested.wait(&error.to_string());
-                } else {
-                    (tested.role, tested.sealed) = (NodeRole::Sealed, true);
-                    tested.wait(&format!(
-                        "{SEALED}; behind a proxy, a node that is down looks the same"
-                    ));
-                }
-                tested.connection_error = Some(error.to_string());
-            }
-            Err(error) => {
-                tested.fail(&format!("the node does not respond: {error}"));
-                tested.mark_disconnected();
-            }
-        }
-        tested
+async fn test_node(facts: &Facts, node: HaNode, secret: Option<&ClusterSecret>) -> NodeConnection {
+    let role = if node.active { NodeRole::Active } else { NodeRole::Unknown };
+    let mut tested =
+        NodeConnection { node: node.clone().into(), role, ..NodeConnection::default() };
+    if node.active || facts.has_fresh_heartbeat(&node) {
+        tested.add_conditions(node.conditions.clone());
     }
+    let (Some(secret), Some(address)) = (secret, node.cluster_address.strip_prefix("https://"))
+    else {
+        tested.fail(if secret.is_none() { ALONE } else { NO_ADDRESS });
+        tested.mark_disconnected();
+        return tested;
+    };
+    match connect(address, secret, TIMEOUT).await.map(drop) {
+        Ok(()) => {
+            let times = node.sent_at.zip(node.last_echo);
+            let ahead = times.map(|(sent, received)| sent.duration_since(received));
+            let ahead = if node.active { Some(SignedDuration::ZERO) } else { ahead };
+            if let Ok(Some(round_trip)) = timeout(TIMEOUT, round_trip(address)).await {
+                tested.measure(round_trip, ahead);
+            }
+            if !node.active {
+                tested.role = NodeRole::Standby;
+                findings::check_heartbeat(facts, &mut tested, Some(&node));
+            }
+        }
+        // The node may be unsealing itself, and opens the port a moment after that.
+        Err(error @ ConnectError::Closed { .. }) => {
+            if node.active {
+                tested.wait(&error.to_string());
+            } else {
+                (tested.role, tested.sealed) = (NodeRole::Sealed, true);
+                tested
+                    .wait(&format!("{SEALED}; behind a proxy, a node that is down looks the same"));
+            }
+            tested.connection_error = Some(error.to_string());
+        }
+        Err(error) => {
+            tested.fail(&format!("the node does not respond: {error}"));
+            tested.mark_disconnected();
+        }
+    }
+    tested
 }
 
 /// Measures the time for opening a TCP connection, without the lookup of the host name.

@@ -8,7 +8,7 @@ use logical::{Code, Error, Result};
 use plugin_api::Candidate;
 use tokio::time::timeout;
 
-use crate::{ClusterContact, InitStatus, Node, lifecycle::init::STATUS_TIMEOUT};
+use crate::{ClusterContact, InitStatus, facts::Facts, lifecycle::init::STATUS_TIMEOUT};
 
 const REMEDY: &str = "if this lasts and no cluster exists, name one node in initialize_first_node";
 
@@ -43,16 +43,16 @@ enum Found {
 }
 
 /// Reports whether this node must create the cluster. An error says what the node waits for. The
-/// caller has set the flag `is_initializing`, by which the node recognizes its own answer.
+/// caller has marked the initialization as running, by which the node recognizes its own answer.
 ///
 /// The error has the code `PreconditionFailed` if a cluster may exist that this node cannot ask.
-pub(super) async fn is_founder(node: &Node, rule: FounderRule) -> Result<bool> {
-    let join = &node.settings.join;
+pub(super) async fn is_founder(facts: &Facts, rule: FounderRule) -> Result<bool> {
+    let join = &facts.settings.join;
     let Some(first) = join.targets.first() else { return Ok(true) };
     if first.contact.ticket().is_some() || first.candidate == Candidate::NonVoter {
         return Ok(false);
     }
-    let asked = join.targets.iter().map(|it| ask_all(node, it.contact.as_ref(), join.tries()));
+    let asked = join.targets.iter().map(|it| ask_all(facts, it.contact.as_ref(), join.tries()));
     let (mut obstacle, mut doubt) = (None, None);
     for (index, answers) in join_all(asked).await.into_iter().enumerate() {
         for (address, found) in answers.unwrap_or_else(|error| vec![(String::new(), Err(error))]) {
@@ -88,7 +88,7 @@ pub(super) async fn is_founder(node: &Node, rule: FounderRule) -> Result<bool> {
 
 /// Asks each node of a contact `tries` times, because a load balancer leads to several nodes.
 async fn ask_all(
-    node: &Node,
+    facts: &Facts,
     contact: &dyn ClusterContact,
     tries: usize,
 ) -> Result<Vec<(String, Result<Found>)>> {
@@ -100,7 +100,7 @@ async fn ask_all(
     let ask = |address: &String| {
         let address = address.clone();
         async move {
-            let found = match ask(node, contact, &address).await {
+            let found = match ask(facts, contact, &address).await {
                 // A node never answers `sys/init` with status 503, but an empty load balancer does.
                 Err(error) if matches!(error.code, Code::NotFound | Code::Sealed) => Err(error),
                 Err(error) => Err(match contact.is_listening(&address).await {
@@ -115,14 +115,14 @@ async fn ask_all(
     Ok(join_all(repeated.map(ask).collect::<Vec<_>>()).await)
 }
 
-async fn ask(node: &Node, contact: &dyn ClusterContact, address: &str) -> Result<Found> {
+async fn ask(facts: &Facts, contact: &dyn ClusterContact, address: &str) -> Result<Found> {
     let response = timeout(STATUS_TIMEOUT, contact.send(address, "sys/init", None)).await;
     let response = response.map_err(|_| waiting(address, "does not answer"))??;
     let status: InitStatus = serde_json::from_value(response)
         .map_err(|_| waiting(address, "does not answer like a node"))?;
     Ok(match status.initializing {
         _ if status.initialized => Found::Initialized,
-        Some(id) if id == node.id => Found::ThisNode,
+        Some(id) if id == facts.id => Found::ThisNode,
         Some(_) => Found::Initializing,
         None => Found::Empty,
     })

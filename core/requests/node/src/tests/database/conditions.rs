@@ -7,9 +7,12 @@ use serde_json::json;
 use sys::Fault;
 
 use super::{Database, lease, open_sessions};
-use crate::tests::{
-    server::Server,
-    site::{Site, until},
+use crate::{
+    health,
+    tests::{
+        server::Server,
+        site::{Site, until},
+    },
 };
 
 #[tokio::test]
@@ -24,13 +27,14 @@ async fn a_lease_that_cannot_be_revoked_is_a_warning_until_it_is() {
         site.restart().await;
     };
     for _ in 0..6 {
-        assert_eq!(site.node.conditions(), []);
+        assert_eq!(health::conditions(&site.node.facts), []);
         let before = lease(&site, &id).await.state;
         restart_later(&mut site).await;
         until("an attempt has failed", async || lease(&site, &id).await.state != before).await;
     }
-    let is_reported =
-        |site: &Site| site.node.conditions().iter().any(|it| it.is(Fault::IRREVOCABLE_LEASES));
+    let is_reported = |site: &Site| {
+        health::conditions(&site.node.facts).iter().any(|it| it.is(Fault::IRREVOCABLE_LEASES))
+    };
     until("the lease is reported", async || is_reported(&site)).await;
     database.is_away.store(false, SeqCst);
     restart_later(&mut site).await;

@@ -11,7 +11,8 @@ use super::{Database, create_user, open_sessions};
 use crate::{
     HealthState,
     background::periodic,
-    lifecycle::hold::ASKING_MAX,
+    health,
+    lifecycle::hold::{self, ASKING_MAX},
     tests::{
         server::TestRequest,
         site::{Site, until},
@@ -78,7 +79,7 @@ async fn a_test_copy_changes_no_database_until_its_release() {
     periodic::run_all(&lab.active()).await;
     until("the task is held", async || lab.active().intents.has_held()).await;
     assert_eq!(lab.get("sys/hold", "").await.unwrap()["held"], true);
-    assert!(lab.node.conditions().iter().any(|it| it.is(sys::Fault::HOLD)));
+    assert!(health::conditions(&lab.node.facts).iter().any(|it| it.is(sys::Fault::HOLD)));
     assert_eq!(
         lab.get("auth/token/lookup-self", &token).await.unwrap_err().code,
         Code::PermissionDenied
@@ -168,16 +169,16 @@ async fn the_flag_holds_until_a_release_or_a_demotion() {
     assert_eq!(reasons(&east), "");
 
     // Another node with the flag must honour a release.
-    let flag = |site: &Site| site.node.hold_flag.lock().take();
+    let flag = |site: &Site| site.node.facts.hold_flag.lock().take();
     west.node.hold_work();
     let before = flag(&west);
     west.write("sys/hold/release", json!({})).await;
-    *west.node.hold_flag.lock() = before;
-    west.node.begin_hold(&west.active()).await.unwrap();
+    *west.node.facts.hold_flag.lock() = before;
+    hold::begin(&west.node.facts, &west.node.archives, &west.active()).await.unwrap();
     west.send(create_user()).await.unwrap();
     west.clock.advance(Duration::from_secs(1));
     west.node.hold_work();
-    west.node.begin_hold(&west.active()).await.unwrap();
+    hold::begin(&west.node.facts, &west.node.archives, &west.active()).await.unwrap();
     west.check(create_user(), Err(Code::InvalidRequest)).await;
 }
 

@@ -24,7 +24,7 @@ use super::{Content, FORCE, SNAPSHOT, SingleNode, until};
 use crate::{
     HEARTBEAT_KEY, HealthState, Lock, Node, RESTORE_MARKER, UnsealRequest,
     active::{ACTIVATION, Active},
-    node::state::State,
+    facts::state::State,
     tests::{READ, server::Server},
 };
 
@@ -50,11 +50,11 @@ fn entries_of(archive: &File) -> Entries {
 
 impl SingleNode {
     fn active(&self) -> Arc<Active> {
-        Arc::clone(self.node.state.load().active().unwrap())
+        Arc::clone(self.node.facts.state.load().active().unwrap())
     }
 
     fn stop_workers(&self) {
-        if let State::Active(activation) = &**self.node.state.load() {
+        if let State::Active(activation) = &**self.node.facts.state.load() {
             activation.workers.stop();
         }
     }
@@ -211,7 +211,7 @@ async fn a_standby_finishes_the_restore_and_late_writes_change_nothing() {
         let root_key = active.begin().root_key().unwrap();
         assert!(Barrier::open(storage.clone(), &root_key).await.is_err());
         // The standby does not take the mixture for the data of another cluster.
-        let unsealed = second.node.state.load().unsealed().cloned().unwrap();
+        let unsealed = second.node.facts.state.load().unsealed().cloned().unwrap();
         second.node.refresh_keys(&unsealed).await.unwrap_err();
         first.node.step_down("the test wants it");
         until(|| second.node.health_state() == HealthState::Active).await;

@@ -25,7 +25,8 @@ async fn connect(server: &Server, path: &str, address: &str, user: &str) {
 
 async fn databases(probes: &Probes, server: &Server, is_fresh: bool) -> Vec<Outcome> {
     probes.outdate();
-    let mut all = probes.run(&server.node, &server.active().barrier, is_fresh).await.unwrap();
+    let (facts, archives) = (&server.node.facts, &server.node.archives);
+    let mut all = probes.run(facts, archives, &server.active().barrier, is_fresh).await.unwrap();
     all.retain(|it| it.kind == "database");
     all.sort_by_key(|it| it.subject.clone());
     all

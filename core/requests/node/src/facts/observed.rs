@@ -5,8 +5,6 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 use sys::{Condition, Fault};
 
-use super::rollback::UnstoredRollback;
-
 /// Maximum number of conditions of one check. Heartbeats carry them, and have a limit.
 const CONDITIONS_MAX: usize = 8;
 
@@ -15,7 +13,6 @@ const CONDITIONS_MAX: usize = 8;
 pub(crate) struct Observed {
     /// The last result of each check, by its name.
     results: Mutex<BTreeMap<&'static str, Vec<Condition>>>,
-    pub(super) rollback: UnstoredRollback,
 }
 
 impl Observed {

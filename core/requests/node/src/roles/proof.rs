@@ -8,20 +8,21 @@ use mount::{NamespaceView, TransactionView, translate};
 use sys::{NAMESPACE_RECORDS, NamespaceRecord, PathFilters};
 
 use crate::{
-    Node,
     active::{
         Active,
         namespaces::{NamespaceState, SharedServices},
     },
+    facts::Facts,
+    health::seals::SealProofs,
 };
 
 /// Writes to the audit devices that this secondary would have as the primary, proves a seal, and loads
 /// all namespaces and mounts. Stores nothing.
-pub(crate) async fn check(node: &Node, active: &Active) -> Result<()> {
+pub(crate) async fn check(facts: &Facts, seals: &SealProofs, active: &Active) -> Result<()> {
     let transaction = active.barrier.begin();
     let root: &dyn View = &TransactionView(&transaction);
-    active.audit.try_devices(root, &node.declared_audit.load_full(), true).await?;
-    node.check_restart(&active.barrier).await?;
+    active.audit.try_devices(root, &facts.declared_audit.load_full(), true).await?;
+    seals.check_restart(&active.barrier).await?;
     let shared = SharedServices {
         batch_keys: Arc::new(BatchKeys::new(&active.cluster.id)),
         quotas: Arc::new(quota::Quotas::load(root).await?),

@@ -21,7 +21,7 @@ const ATTEMPTS: [Duration; 3] = [Duration::from_millis(500), WAIT_MAX, Duration:
 pub(crate) struct RequestLock(Arc<RwLock<()>>);
 
 /// No request runs until this value is dropped.
-pub(super) type Pause = OwnedRwLockWriteGuard<()>;
+pub(crate) type Pause = OwnedRwLockWriteGuard<()>;
 
 impl RequestLock {
     /// Waits until no change of role is under way. The request keeps the result while it runs.
@@ -37,12 +37,12 @@ impl RequestLock {
     }
 
     /// Pauses the requests. Returns `None` if some do not end soon.
-    pub(super) async fn try_pause(&self) -> Option<Pause> {
+    pub(crate) async fn try_pause(&self) -> Option<Pause> {
         self.pause_within(WAIT_MAX).await
     }
 
     /// Pauses the requests, or fails.
-    pub(super) async fn pause(&self) -> Result<Pause> {
+    pub(crate) async fn pause(&self) -> Result<Pause> {
         let mut rest = Duration::ZERO;
         for time in ATTEMPTS {
             sleep(std::mem::replace(&mut rest, time)).await;

@@ -25,7 +25,8 @@ use crate::{
     HealthState, Node,
     active::{self, Active},
     errors::{barrier_error, lock_error, removed},
-    node::{control::NodeControl, state::Unsealed},
+    facts::state::Unsealed,
+    node::control::NodeControl,
     request::pipeline,
     storage_calls::{STORAGE_TIMEOUT, member_error, op, storage_error},
 };
@@ -41,13 +42,15 @@ impl Node {
     /// handle the request, because the cluster has a majority or the storage is not clustered.
     pub fn handle_take_over(&self, request: Request) -> BoxFuture<'_, Result<Option<Response>>> {
         Box::pin(async move {
-            if self.storage.clustered().is_none() || !sys::has_flag(&request.path, Flag::TakeOver) {
+            if self.facts.storage.clustered().is_none()
+                || !sys::has_flag(&request.path, Flag::TakeOver)
+            {
                 return Ok(None);
             }
-            if self.is_removed() {
+            if self.facts.is_removed() {
                 return Err(removed());
             }
-            let Some(unsealed) = self.state.load().unsealed().cloned() else {
+            let Some(unsealed) = self.facts.state.load().unsealed().cloned() else {
                 let text = "this node is sealed, so it cannot take over; unseal it, which needs no \
                             majority, and repeat the request (a witness can never take over)";
                 return Err(Error::new(Code::Sealed, text));
@@ -77,7 +80,7 @@ impl Node {
         &self,
         unsealed: &'u Unsealed,
     ) -> Result<Option<(Arc<dyn Storage>, MutexGuard<'u, ()>)>> {
-        let clustered = self.clustered()?;
+        let clustered = self.facts.clustered()?;
         let preview = || clustered.preview_take_over(Op::within(STEP_MAX));
         // It takes a while to confirm a majority, so this must not happen under the mutex.
         if preview().await.map_err(member_error)?.is_none() {
@@ -92,7 +95,7 @@ impl Node {
 
     /// Fails if this node has no vote. The active node would answer for itself instead.
     async fn refuse_non_voter(&self) -> Result<()> {
-        let clustered = self.clustered()?;
+        let clustered = self.facts.clustered()?;
         let (this, members) = (clustered.this_node().id, clustered.members(op()).await);
         match members.map_err(storage_error)?.iter().any(|it| it.node.id == this && it.voter) {
             true => Ok(()),
@@ -113,9 +116,10 @@ impl Node {
         let (barrier, lease) = (barrier.clone(), Arc::clone(lock.lease()));
         let claim = active::claim(&barrier, &lease, None).await?;
         let control = Arc::new(NodeControl::on_preview(self.weak_self.clone(), preview));
-        let (audit, clock) = (self.declared_audit.load_full(), self.clock.clone());
+        let (audit, clock) = (self.facts.declared_audit.load_full(), self.facts.clock.clone());
         let active =
-            Active::start(barrier, claim, lease, &self.settings, &audit, control, clock).await?;
+            Active::start(barrier, claim, lease, &self.facts.settings, &audit, control, clock)
+                .await?;
         let response = pipeline::serve(&active, request).await;
         active.namespaces.close();
         response
@@ -123,7 +127,7 @@ impl Node {
 
     /// Makes this node the only voter, and waits until it is active. The caller has authorized this.
     pub(crate) async fn take_over(&self, dry_run: bool) -> Result<TakeOver> {
-        let clustered = self.clustered()?;
+        let clustered = self.facts.clustered()?;
         let lost = clustered.take_over(Op::within(STEP_MAX), dry_run).await;
         let removed_node_id = lost.map_err(member_error)?.map(|lost| lost.id);
         let start = Instant::now();
@@ -140,7 +144,7 @@ impl Node {
     /// Answers a request for a take-over on the active node. The request succeeds only if there is
     /// nothing to do, so that an operator can repeat an interrupted command.
     pub(crate) async fn take_over_with_majority(&self) -> Result<TakeOver> {
-        let clustered = self.clustered()?;
+        let clustered = self.facts.clustered()?;
         let members = clustered.members(op()).await.map_err(storage_error)?;
         if members.iter().filter(|member| member.voter).count() > 1 {
             return Err(Error::invalid(
@@ -149,10 +153,5 @@ impl Node {
             ));
         }
         Ok(TakeOver { node_id: clustered.this_node().id, removed_node_id: None, active: true })
-    }
-
-    /// Reports whether a former member runs a second cluster, after a take-over or a recovery.
-    pub(crate) fn has_split_brain(&self) -> bool {
-        self.storage.clustered().is_some_and(|clustered| clustered.has_split_brain())
     }
 }

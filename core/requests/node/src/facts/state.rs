@@ -111,6 +111,11 @@ impl State {
             Self::Uninitialized | Self::Joining | Self::Sealed(_) => None,
         }
     }
+
+    /// Returns the name and ID of the cluster, or `None` if the node is sealed.
+    pub(crate) fn cluster(&self) -> Option<Cluster> {
+        self.unsealed().and_then(|unsealed| unsealed.cluster.get().cloned())
+    }
 }
 
 impl Unsealed {

@@ -7,8 +7,8 @@ use jiff::Timestamp;
 use logical::{Error, Namespace, Result};
 use sys::{RecoveryHost, ScheduleStatus, SnapshotSchedule, Snapshots};
 
-use super::{folder, recover::Host, schedules};
 use crate::node::control::NodeControl;
+use crate::snapshots::{folder, recover::Host, schedules};
 
 #[async_trait]
 impl Snapshots for NodeControl {
@@ -51,7 +51,7 @@ impl Snapshots for NodeControl {
         let (node, active) = self.active()?;
         let namespace = active.namespaces.if_loaded(&namespace.uuid);
         let namespace = namespace.ok_or_else(sys::namespace_not_found)?;
-        Ok(Arc::new(Host { node, active, namespace }))
+        Ok(Arc::new(Host { archives: Arc::clone(&node.archives), active, namespace }))
     }
 
     async fn check_bucket(&self, schedule: &SnapshotSchedule) -> Result<()> {

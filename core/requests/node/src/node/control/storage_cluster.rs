@@ -6,7 +6,7 @@ use mount::TransactionView;
 use plugin_api::Progress;
 use sys::{AutopilotConfig, MemberChange, MemberState, StorageCluster};
 
-use crate::{Node, node::control::NodeControl};
+use crate::{cluster::autopilot, node::control::NodeControl};
 
 #[async_trait]
 impl StorageCluster for NodeControl {
@@ -18,11 +18,11 @@ impl StorageCluster for NodeControl {
         let (node, active) = self.active()?;
         let transaction = active.begin();
         let config = AutopilotConfig::read(&TransactionView(&transaction)).await?;
-        node.member_states(&active, &config).await
+        autopilot::member_states(&node.facts, &active, &config).await
     }
 
     async fn change_member(&self, id: &str, change: MemberChange) -> Result<()> {
-        self.node()?.change_member(id, change).await
+        autopilot::change_member(&self.node()?.facts, id, change).await
     }
 
     async fn take_over(&self, dry_run: bool) -> Result<sys::TakeOver> {
@@ -30,12 +30,5 @@ impl StorageCluster for NodeControl {
             Some(_) => self.node()?.take_over(dry_run).await,
             None => self.node()?.take_over_with_majority().await,
         }
-    }
-}
-
-impl Node {
-    /// Returns the indexes of the last committed and the last applied write of a clustered storage.
-    pub fn storage_progress(&self) -> Option<Progress> {
-        self.storage.clustered().map(|clustered| clustered.progress())
     }
 }

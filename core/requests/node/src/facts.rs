@@ -1,0 +1,233 @@
+//! What a node knows about itself and its cluster.
+//!
+//! Health, readiness and connectivity are functions of the [`Facts`]. The facts give no access to the
+//! HA lock, and only `transition` can replace the `state`.
+
+pub(crate) mod checks;
+pub(crate) mod observed;
+pub(crate) mod probes;
+pub(crate) mod state;
+pub(crate) mod transition;
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use arc_swap::ArcSwap;
+use audit::DeclaredDevice;
+use jiff::{SignedDuration, Timestamp};
+use logical::{Clock, Error, Result};
+use parking_lot::Mutex;
+use plugin_api::{ClusteredStorage, Member, Membership, Progress, Secret, Storage};
+use replication::link::Profile;
+use seal::Protection;
+use storage::Cache;
+use sys::HaNode;
+
+use crate::{
+    facts::{
+        checks::Checks,
+        observed::Observed,
+        probes::ProbeProgress,
+        state::{State, Unsealed},
+        transition::CurrentState,
+    },
+    settings::NodeSettings,
+    status::{HealthState, WitnessState},
+};
+
+/// Age up to which a heartbeat shows that a standby is unsealed and reaches the active node.
+const HEARTBEAT_AGE_MAX: SignedDuration = SignedDuration::from_secs(10);
+
+/// The configuration of a node, its state, and what its tasks have last found out.
+pub(crate) struct Facts {
+    /// Random ID of this process, by which it recognizes its own record in the storage.
+    pub(crate) id: String,
+    pub(crate) settings: NodeSettings,
+    /// Audit devices that the configuration declares at present. A reload replaces them.
+    pub(crate) declared_audit: ArcSwap<Vec<DeclaredDevice>>,
+    pub(crate) storage: Arc<dyn Storage>,
+    pub(crate) cache: Option<Arc<Cache>>,
+    pub(crate) protection: Arc<Protection>,
+    pub(crate) clock: Clock,
+    has_ha: bool,
+
+    pub(crate) state: CurrentState,
+    /// The flag `-hold`, as long as it applies.
+    pub(crate) hold_flag: Mutex<Option<HoldFlag>>,
+    /// Unseal key of a Shamir seal. `None` until a joining node has found a cluster.
+    pub(crate) join_key: Mutex<Option<JoinKey>>,
+
+    /// Standbys that have sent a heartbeat to this node, by host name and cluster address.
+    pub(crate) peers: Mutex<BTreeMap<String, HaNode>>,
+    /// Members of a clustered storage, as `cluster::monitor` has last seen them.
+    pub(crate) members: ArcSwap<Vec<Member>>,
+    /// The conditions that the server reports, such as those of its certificates.
+    pub(crate) observed: Observed,
+    pub(crate) checks: Mutex<Checks>,
+    pub(crate) probes: Mutex<ProbeProgress>,
+    /// Why a standby forwards all requests, if an operator can change that.
+    pub(crate) standby_problem: Mutex<Option<&'static str>>,
+}
+
+/// The flag `-hold` of this process.
+#[derive(Clone, Copy)]
+pub(crate) struct HoldFlag {
+    pub(crate) since: Timestamp,
+    /// Whether this node has been active while the cluster was no DR secondary.
+    pub(crate) has_served: bool,
+}
+
+/// State of the unseal key of a node that joins a cluster: still missing, or combined.
+pub(crate) enum JoinKey {
+    /// The joining node waits for an operator to enter the unseal keys. Holds the cluster's wrapped
+    /// secret, which these keys must unwrap.
+    Missing(Vec<u8>),
+    /// The combined unseal key.
+    Combined(Secret<Vec<u8>>),
+}
+
+impl Facts {
+    pub(crate) fn new(
+        settings: NodeSettings,
+        storage: Arc<dyn Storage>,
+        cache: Option<Arc<Cache>>,
+        protection: Protection,
+        clock: Clock,
+        has_ha: bool,
+        state: State,
+    ) -> Self {
+        Self {
+            id: crypto::random::uuid(),
+            declared_audit: ArcSwap::from_pointee(settings.audit_devices.clone()),
+            settings,
+            storage,
+            cache,
+            protection: Arc::new(protection),
+            clock,
+            has_ha,
+            state: CurrentState::new(state),
+            hold_flag: Mutex::default(),
+            join_key: Mutex::default(),
+            peers: Mutex::default(),
+            members: ArcSwap::default(),
+            observed: Observed::default(),
+            checks: Mutex::default(),
+            probes: Mutex::default(),
+            standby_problem: Mutex::default(),
+        }
+    }
+
+    /// Reports whether this node has an HA lock, so that other nodes may use the same storage.
+    pub(crate) fn has_ha(&self) -> bool {
+        self.has_ha
+    }
+
+    /// Reports whether the storage is initialized. This is also true for a node that joins a
+    /// cluster.
+    pub(crate) fn is_initialized(&self) -> bool {
+        !matches!(&**self.state.load(), State::Uninitialized)
+    }
+
+    /// Reports whether this node can read the data of an initialized storage.
+    pub(crate) fn has_data(&self) -> bool {
+        !matches!(&**self.state.load(), State::Uninitialized | State::Joining)
+    }
+
+    pub(crate) fn health_state_of(&self, state: &State) -> HealthState {
+        match state {
+            State::Active(_) => HealthState::Active,
+            _ if self.is_removed() => HealthState::Removed,
+            State::Uninitialized => HealthState::Uninitialized,
+            State::Joining | State::Sealed(_) => HealthState::Sealed,
+            State::Standby(_) => HealthState::Standby,
+        }
+    }
+
+    /// Returns the cluster management of the storage. Fails if the nodes do not store the data
+    /// themselves.
+    pub(crate) fn clustered(&self) -> Result<&dyn ClusteredStorage> {
+        self.storage.clustered().ok_or_else(|| Error::invalid("raft storage is not in use"))
+    }
+
+    /// Reports whether this node was removed from the cluster of its storage.
+    pub(crate) fn is_removed(&self) -> bool {
+        let clustered = self.storage.clustered();
+        clustered.is_some_and(|clustered| clustered.membership() == Membership::Removed)
+    }
+
+    /// Reports whether a former member runs a second cluster, after a take-over or a recovery.
+    pub(crate) fn has_split_brain(&self) -> bool {
+        self.storage.clustered().is_some_and(|clustered| clustered.has_split_brain())
+    }
+
+    /// Returns the indexes of the last committed and the last applied write of a clustered storage.
+    pub(crate) fn storage_progress(&self) -> Option<Progress> {
+        self.storage.clustered().map(|clustered| clustered.progress())
+    }
+
+    /// Explains why this node of a clustered storage cannot become active, such as a full disk.
+    pub(crate) fn storage_problem(&self) -> Option<String> {
+        self.storage.clustered()?.problem()
+    }
+
+    /// Reports whether the storage can lose commits without this process, and can prove that it has
+    /// not. A clustered storage detects lost writes itself.
+    pub(crate) fn watches_for_rollback(&self) -> bool {
+        let capabilities = self.storage.capabilities();
+        capabilities.atomic_batch()
+            && capabilities.checks
+            && self.storage.clustered().is_none()
+            && self.settings.storage_placement != plugin_api::Placement::Memory
+    }
+
+    /// Reports whether another process could open the storage. A local folder has a file lock.
+    pub(crate) fn needs_heartbeat(&self) -> bool {
+        self.settings.storage_placement == plugin_api::Placement::Shared
+    }
+
+    /// Reports whether the configuration makes this node a witness.
+    pub(crate) fn is_witness(&self) -> bool {
+        self.settings.is_witness
+    }
+
+    pub(crate) fn witness_state(&self) -> Option<WitnessState> {
+        self.is_witness().then(|| match self.has_data() && !self.is_removed() {
+            true => WitnessState::Member,
+            false => WitnessState::Outside,
+        })
+    }
+
+    pub(crate) fn as_standby(&self) -> Option<Arc<Unsealed>> {
+        match &**self.state.load() {
+            State::Standby(unsealed) if !self.is_removed() => Some(Arc::clone(unsealed)),
+            _ => None,
+        }
+    }
+
+    /// Returns why this standby forwards all reads, with the remedy. The text has no details, so that
+    /// everybody may see it.
+    pub(crate) fn standby_read_problem(&self) -> Option<&'static str> {
+        self.as_standby().and(*self.standby_problem.lock())
+    }
+
+    /// Reports whether a standby has sent a heartbeat in the last seconds.
+    pub(crate) fn has_fresh_heartbeat(&self, standby: &HaNode) -> bool {
+        standby.last_echo.is_some_and(|at| self.clock.now().duration_since(at) < HEARTBEAT_AGE_MAX)
+    }
+
+    /// Returns the standbys that have sent a heartbeat in the last seconds.
+    pub(crate) fn current_standbys(&self) -> Vec<HaNode> {
+        self.peers.lock().values().filter(|it| self.has_fresh_heartbeat(it)).cloned().collect()
+    }
+
+    /// Reports whether a standby is a voter, or the storage backend has no voters.
+    pub(crate) fn may_become_active(&self, standby: &HaNode) -> bool {
+        let members = self.members.load();
+        let address = standby.cluster_address.trim_start_matches("https://");
+        members.is_empty() || members.iter().any(|it| it.voter && it.node.address == address)
+    }
+
+    /// Returns the part of the profile that the probes have found out.
+    pub(crate) fn probe_results(&self) -> Profile {
+        self.probes.lock().results.clone()
+    }
+}

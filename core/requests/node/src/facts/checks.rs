@@ -1,0 +1,48 @@
+//! The last results of the checks of the storage, the active node and the audit devices.
+
+use std::time::Duration;
+
+use sys::Fault;
+use tokio::time::Instant;
+
+/// Time for which a failed attempt to become active counts. The next one begins after a second.
+pub(crate) const FAILED_ACTIVATION: Duration = Duration::from_secs(3);
+
+/// What the tasks of a server have last found out about the storage and the other nodes.
+#[derive(Default)]
+pub(crate) struct Checks {
+    /// The number of failed checks of the storage in a row, and the last error.
+    pub(crate) storage: Option<(u32, plugin_api::Error)>,
+    /// The time until which a standby expects an active node, and the outages of that node.
+    pub(crate) active_node: Option<(Instant, Vec<Fault>)>,
+    /// Whether a majority has been missing for longer than an election takes.
+    pub(crate) lacks_majority: bool,
+    /// The end of the last failed attempt to become active, and whether the one before has failed too.
+    pub(crate) failed_activation: Option<(Instant, bool)>,
+    pub(crate) succession: Succession,
+}
+
+/// What a node knows about its audit devices during an outage of the audit log.
+#[derive(Default)]
+pub(crate) struct Succession {
+    /// Whether the devices of this standby work. `None` unless the active node has the outage.
+    pub(crate) would_log: Option<bool>,
+    pub(crate) is_testing: bool,
+    /// Time when this node last made way.
+    pub(crate) stepped_down: Option<Instant>,
+    /// Time when this node last logged that it has no successor.
+    pub(crate) warned: Option<Instant>,
+}
+
+impl Checks {
+    /// Reports whether this node gets the HA lock, but cannot become active. Then no node is active.
+    pub(crate) fn cannot_activate(&self) -> bool {
+        self.failed_activation.is_some_and(|(at, again)| again && at.elapsed() < FAILED_ACTIVATION)
+    }
+
+    /// Records the result of an attempt to become active with the HA lock.
+    pub(crate) fn note_activation(&mut self, has_failed: bool) {
+        let again = self.failed_activation.is_some();
+        self.failed_activation = has_failed.then(|| (Instant::now(), again));
+    }
+}

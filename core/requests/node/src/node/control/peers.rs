@@ -1,0 +1,53 @@
+//! Access of `sys/peers` to the cluster.
+
+use async_trait::async_trait;
+use logical::Result;
+use peering::{SharedKey, StorageMember};
+use plugin_api::Candidate;
+use sys::{ClusterState, PeerAccess};
+
+use crate::{
+    cluster::{
+        admission,
+        enrolled::{identity, member},
+        leader,
+    },
+    errors::no_longer_active,
+    node::control::NodeControl,
+    storage_calls::{member_error, op},
+};
+
+#[async_trait]
+impl PeerAccess for NodeControl {
+    async fn cluster(&self) -> Result<ClusterState> {
+        let node = self.node()?;
+        let id = node.health().cluster.ok_or_else(no_longer_active)?.id;
+        let members = admission::storage_members(&node.facts).await?;
+        Ok(ClusterState {
+            id,
+            has_ha: node.has_ha(),
+            storage_kind: node.facts.settings.storage_kind.clone(),
+            seal_kind: node.facts.protection.config().map(|config| config.kind).unwrap_or_default(),
+            members: members.map(|all| all.into_iter().map(|it| member(it.node)).collect()),
+            nodes: leader::cluster_nodes(&node.facts),
+        })
+    }
+
+    async fn add_member(&self, member: StorageMember) -> Result<()> {
+        let node = self.node()?;
+        node.facts
+            .clustered()?
+            .add(op(), identity(member), Candidate::Voter)
+            .await
+            .map_err(member_error)
+    }
+
+    async fn seal_challenge(&self) -> Result<String> {
+        let node = self.node()?;
+        admission::enrollment_challenge(&node.facts, &node.archives).await
+    }
+
+    async fn challenge_key(&self) -> Result<Option<SharedKey>> {
+        admission::enrollment_key(&self.node()?.facts).await
+    }
+}

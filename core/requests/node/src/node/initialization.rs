@@ -1,0 +1,73 @@
+//! Progress of the initialization of a node.
+
+use std::sync::{
+    Arc, Weak,
+    atomic::{AtomicBool, Ordering},
+};
+
+use parking_lot::Mutex;
+
+use crate::{active::Active, node::cleanup::Cleanup};
+
+/// What a node remembers during an initialization, and between two attempts.
+#[derive(Default)]
+pub(crate) struct Initialization {
+    is_running: AtomicBool,
+    is_reserved: AtomicBool,
+    status: Mutex<Option<String>>,
+    configuring: Mutex<Weak<Active>>,
+    /// Pending cleanup after a failed initialization.
+    pub(crate) pending_cleanup: tokio::sync::Mutex<Option<Cleanup>>,
+}
+
+/// A flag that is set until this value is dropped.
+pub(crate) struct FlagGuard<'f>(&'f AtomicBool);
+
+impl Initialization {
+    pub(crate) fn new(pending_cleanup: Option<Cleanup>) -> Self {
+        Self { pending_cleanup: pending_cleanup.into(), ..Self::default() }
+    }
+
+    /// Marks the initialization as running until the guard is dropped.
+    pub(crate) fn begin(&self) -> FlagGuard<'_> {
+        self.is_running.store(true, Ordering::SeqCst);
+        FlagGuard(&self.is_running)
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        self.is_running.load(Ordering::SeqCst)
+    }
+
+    pub(crate) fn reserve(&self) {
+        self.is_reserved.store(true, Ordering::SeqCst);
+    }
+
+    /// Reports whether the `initialize` stanzas initialize the cluster, so that clients must not do it.
+    pub(crate) fn is_reserved(&self) -> bool {
+        self.is_reserved.load(Ordering::SeqCst)
+    }
+
+    /// Returns what the self-initialization waits for.
+    pub(crate) fn status(&self) -> Option<String> {
+        self.status.lock().clone()
+    }
+
+    pub(crate) fn set_status(&self, status: String) {
+        *self.status.lock() = Some(status);
+    }
+
+    /// Returns the activation on which a self-initialization runs its requests, before the node is active.
+    pub(crate) fn configuring(&self) -> Option<Arc<Active>> {
+        self.configuring.lock().upgrade()
+    }
+
+    pub(crate) fn set_configuring(&self, active: Weak<Active>) {
+        *self.configuring.lock() = active;
+    }
+}
+
+impl Drop for FlagGuard<'_> {
+    fn drop(&mut self) {
+        self.0.store(false, Ordering::SeqCst);
+    }
+}

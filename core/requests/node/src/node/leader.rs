@@ -1,0 +1,97 @@
+//! Finds the active node. A standby also follows its keys, its roles and the release of a hold.
+
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use logical::{Error, Result};
+use mount::view::translate;
+use tokio::time::timeout;
+
+use crate::{
+    Node,
+    active::LEADER,
+    cluster::leader::Record,
+    errors::{removed, sealed},
+    facts::state::{State, Unsealed},
+    lifecycle::hold,
+    status::{ActiveNode, Leader},
+};
+
+/// Time after which a standby whose storage does not respond reports that it knows no active node.
+/// A Raft leader that has lost its majority answers no reads.
+const LOOKUP_MAX: Duration = Duration::from_secs(2);
+
+impl Node {
+    /// Returns the active node of the cluster, as reported by `sys/leader`. Fails if this node is
+    /// sealed.
+    pub fn leader(&self) -> BoxFuture<'_, Result<Leader>> {
+        Box::pin(async move {
+            if !self.has_ha() {
+                return Ok(Leader::NoHa);
+            }
+            let state = self.facts.state.load_full();
+            let unsealed = state.unsealed().ok_or_else(sealed)?;
+            let is_active = state.active().is_some();
+            if !is_active && self.facts.is_removed() {
+                return Err(removed());
+            }
+            let lookup = self.leader_record(unsealed);
+            let record = match is_active {
+                true => lookup.await?,
+                false if self.facts.checks.lock().cannot_activate() => None,
+                false => timeout(LOOKUP_MAX, lookup).await.unwrap_or(Ok(None))?,
+            };
+            // After a node has stepped down, the record is still its own until another node is active.
+            Ok(match record.filter(|record| is_active == (record.node == self.facts.id)) {
+                Some(Record { api_addr, cluster_addr, since, .. }) if is_active => {
+                    Leader::ThisNode { since, api_addr, cluster_addr }
+                }
+                Some(Record { api_addr, cluster_addr, .. }) => {
+                    Leader::Other { api_addr, cluster_addr }
+                }
+                None => Leader::Other { api_addr: String::new(), cluster_addr: String::new() },
+            })
+        })
+    }
+
+    /// Returns the active node, if this node is a standby and knows another one that is active.
+    /// Each call reads the storage.
+    pub fn active_node(&self) -> BoxFuture<'_, Result<Option<ActiveNode>>> {
+        Box::pin(async move {
+            let state = self.facts.state.load_full();
+            let State::Standby(unsealed) = &*state else { return Ok(None) };
+            if self.facts.is_removed() || self.facts.checks.lock().cannot_activate() {
+                return Ok(None);
+            }
+            let record =
+                self.leader_record(unsealed).await?.filter(|record| record.node != self.facts.id);
+            if let Some(record) = &record {
+                *unsealed.roles.lock() = record.roles;
+                hold::follow_release(&self.facts, &unsealed.barrier).await;
+            }
+            Ok(record.map(|Record { api_addr, cluster_addr, since, .. }| ActiveNode {
+                api_addr,
+                cluster_addr,
+                since,
+            }))
+        })
+    }
+
+    /// Reads the addresses of the active node. If the active node has rotated the encryption key or
+    /// restored a snapshot, this reads the new keyring first.
+    async fn leader_record(&self, unsealed: &Unsealed) -> Result<Option<Record>> {
+        let stored = match unsealed.barrier.get(LEADER).await {
+            Err(barrier::Error::UnknownTerm { .. } | barrier::Error::Corrupt { .. }) => {
+                self.refresh_keys(unsealed).await?;
+                unsealed.barrier.get(LEADER).await
+            }
+            other => other,
+        };
+        match stored.map_err(translate)? {
+            None => Ok(None),
+            Some(value) => serde_json::from_slice(&value).map(Some).map_err(|cause| {
+                Error::internal(format!("the active node record {LEADER} is corrupt: {cause}"))
+            }),
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! The entry points of `health` and `readiness` for the server and the HTTP layer.
+
+use std::{sync::Arc, time::Duration};
+
+use sys::{Condition, Fault};
+use tokio::sync::Notify;
+
+use crate::{
+    Health, Node,
+    health::{self, NO_RENEWAL},
+};
+
+impl Node {
+    /// Replaces the conditions of this node that the check `source` has found.
+    pub fn report(&self, source: &'static str, found: Vec<Condition>) {
+        self.facts.observed.replace(source, found);
+    }
+
+    /// Records whether the cluster refuses to renew this node's certificate.
+    pub fn set_renewal_refused(&self, is_refused: bool) {
+        let found = is_refused.then(|| Fault::RENEWAL_REFUSED.because(NO_RENEWAL));
+        self.report("enrollment", Vec::from_iter(found));
+    }
+
+    /// Returns the number with which this active node asks its standbys for a round, or 0.
+    pub fn probes_asked(&self) -> u64 {
+        self.facts.probes.lock().results.asked
+    }
+
+    /// Records the number that the active node has sent to this standby.
+    pub fn note_probes_asked(&self, number: u64) {
+        self.facts.probes.lock().heard = number;
+    }
+
+    /// Returns the signal for a new result of the probes, which a heartbeat should carry at once.
+    pub fn probe_news(&self) -> Arc<Notify> {
+        Arc::clone(&self.rounds.has_news)
+    }
+
+    /// Records the result of a health check of the storage.
+    pub fn note_storage_health(&self, result: &plugin_api::Result<()>) {
+        health::note_storage_health(&self.facts, result);
+    }
+
+    /// Records that this node needs no active node, or has reached one with these outages. Without
+    /// another call within `patience`, a standby counts as having no active node.
+    pub fn note_active_node(&self, patience: Duration, outages: Vec<Fault>) {
+        health::note_active_node(&self.facts, patience, outages);
+    }
+
+    /// Returns the reasons why this node refuses nearly all clients, although it is unsealed.
+    pub fn outages(&self) -> Vec<Fault> {
+        health::outages(&self.facts)
+    }
+
+    /// Returns the health of this node, as reported by `sys/health`.
+    pub fn health(&self) -> Health {
+        health::summary(&self.facts)
+    }
+}
