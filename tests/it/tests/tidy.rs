@@ -6,6 +6,7 @@ mod files;
 mod layers;
 mod links;
 mod maps;
+mod node;
 mod pins;
 mod provider_names;
 mod providers;
