@@ -70,7 +70,7 @@ jobs:
           persist-credentials: false
       - run: rustup default 1.95
       - uses: Swatinem/rust-cache@v2
-      - run: tests/run quick
+      - run: tests/run quick features
 
   advisories:
     runs-on: ubuntu-24.04
