@@ -67,8 +67,7 @@ fn log_start(config: &Config, commit: &str) {
 }
 
 async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Result {
-    let generated = dev_config(options)?;
-    let (config, log) = load_config_and_start_log(options, generated.as_ref())?;
+    let (config, generated, log) = load_config_and_start_log(options)?;
     let (open_files, telemetry) = (process::prepare(&config), Telemetry::start()?);
     let (mut signals, upkeep) = (Signals::listen()?, telemetry.upkeep());
     systemd::starting();
@@ -142,11 +141,9 @@ fn dev_config(options: &ServerOptions) -> Result<Option<DevConfig>> {
     dev.map(|dev| DevConfig::generate(dev, options.providers.clustered_labels())).transpose()
 }
 
-fn load_config_and_start_log(
-    options: &ServerOptions,
-    generated: Option<&DevConfig>,
-) -> Result<(Config, Log)> {
-    let LoadedConfig { config, warnings } = match generated {
+fn load_config_and_start_log(options: &ServerOptions) -> Result<(Config, Option<DevConfig>, Log)> {
+    let generated = dev_config(options)?;
+    let LoadedConfig { config, warnings } = match &generated {
         Some(generated) => generated.loaded.clone(),
         None => reload::load_config(options)?,
     };
@@ -154,7 +151,7 @@ fn load_config_and_start_log(
     for warning in warnings {
         tracing::warn!("{warning}");
     }
-    Ok((config, log))
+    Ok((config, generated, log))
 }
 
 /// Prepares a development server. Warns if any other server keeps its data only in memory.
