@@ -74,6 +74,7 @@ async fn incomplete_requests_do_not_block_new_clients() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs the address 127.0.0.2")]
 async fn client_with_many_connections_displaces_only_its_own() {
     let fixture = with_few_connections().await;
     let mut other = connect_from(&fixture, "127.0.0.2").await;
@@ -92,6 +93,7 @@ async fn client_with_many_connections_displaces_only_its_own() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs the address 127.0.0.2")]
 async fn large_bodies_do_not_block_small_requests() {
     const SIZE: usize = 1 << 20;
     let limits = RequestLimits {

@@ -103,6 +103,7 @@ async fn a_deleted_file_is_created_again_or_the_write_fails() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
 async fn a_full_disk_is_an_error() {
     let device = open_at("/dev/full", None).unwrap();
     device.write(b"one\n").await.unwrap_err();
