@@ -1,5 +1,6 @@
 //! The catalog of providers: bundled ones and loaded plugins.
 
+mod namesake;
 mod tolerant;
 
 use std::sync::Arc;
@@ -8,6 +9,7 @@ use plugin_api::{
     Existing, HaLock, Opened, Placement, Properties, Provider, Seal, Settings, Storage, Transport,
 };
 
+use self::namesake::Namesake;
 use crate::{Error, LoadedPlugin, PluginSpec, ProviderKind};
 
 /// All providers of a server, identified by kind and label.
@@ -82,8 +84,10 @@ impl Catalog {
 
     /// Adds a plugin or replaces the provider of the same kind and name.
     pub(crate) fn replace(&mut self, spec: PluginSpec, loaded: LoadedPlugin) {
+        let replaced = self.properties(&spec.name);
+        let provider = Namesake::new(loaded.provider.clone(), &spec.name, loaded.loader, replaced);
         self.providers.retain(|(kind, name, _)| (*kind, name) != (spec.kind, &spec.name));
-        self.providers.push((spec.kind, spec.name.clone(), loaded.provider.clone()));
+        self.providers.push((spec.kind, spec.name.clone(), Arc::new(provider)));
         self.loaded.retain(|(it, _)| (it.kind, &it.name) != (spec.kind, &spec.name));
         self.loaded.push((spec, loaded));
     }
