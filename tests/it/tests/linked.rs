@@ -217,3 +217,11 @@ fn the_manual_shows_the_example() {
     let example = read("plugins/examples/custom-binary/src/main.rs");
     assert!(read("docs/plugins/custom-binary.md").contains(&example));
 }
+
+#[test]
+fn plugin_list_reads_the_configuration_of_a_witness() {
+    let folder = TempDir::new().unwrap();
+    let config = "witness = true\nstorage \"quorum\" { path = \"data\" }\n";
+    fs::write(folder.path().join("server.hcl"), config).unwrap();
+    check(&mut command(folder.path(), "plugin list -config=server.hcl"), &[0], &["quorum"]);
+}

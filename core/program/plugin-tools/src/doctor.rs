@@ -4,7 +4,7 @@ mod programs;
 
 use std::path::Path;
 
-use plugin_host::{PluginSpec, ProviderKind, SandboxGrant};
+use plugin_host::{Catalog, PluginSpec, ProviderKind, SandboxGrant};
 
 use crate::{
     error::Result,
@@ -50,8 +50,13 @@ fn problem(text: impl Into<String>) -> Finding {
 /// With a configuration, the checks include the stanza of the plugin. A component is also loaded,
 /// which runs none of its code. A native library is loaded only if `load` is true: its code runs
 /// then. An external plugin is started confined; one with full trust needs `load`.
-pub fn diagnose(path: &str, config: Option<&Path>, load: bool) -> Result<Vec<Finding>> {
-    let config = config.map(subject::load_config).transpose()?;
+pub fn diagnose(
+    bundled: &Catalog,
+    path: &str,
+    config: Option<&Path>,
+    load: bool,
+) -> Result<Vec<Finding>> {
+    let config = config.map(|it| subject::load_config_for(it, bundled)).transpose()?;
     let declared = programs::declared(Path::new(path), config.as_ref(), load)?;
     if !declared.is_empty() {
         return Ok(declared);

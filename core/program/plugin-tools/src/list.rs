@@ -38,7 +38,8 @@ pub fn list(bundled: &Catalog, config: Option<&Path>) -> Result<Vec<ListedProvid
             state: "ready".to_owned(),
         }));
     }
-    let Some(config) = config.map(subject::load_config).transpose()? else { return Ok(all) };
+    let Some(path) = config else { return Ok(all) };
+    let config = subject::load_config_for(path, bundled)?;
     let folder = config.plugin_directory.as_deref();
     for stanza in &config.plugins {
         all.push(match PluginSpec::from_stanza(stanza, folder) {

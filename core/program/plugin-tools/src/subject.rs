@@ -276,7 +276,8 @@ pub(crate) fn load_config(path: &Path) -> Result<Config> {
     load_config_for(path, &Catalog::default())
 }
 
-fn load_config_for(path: &Path, catalog: &Catalog) -> Result<Config> {
+/// Loads the configuration of a server whose clustered storage backends are those of `catalog`.
+pub(crate) fn load_config_for(path: &Path, catalog: &Catalog) -> Result<Config> {
     let clustered = catalog.clustered_labels();
     let environment = |name: &str| std::env::var(name).ok();
     let loaded =

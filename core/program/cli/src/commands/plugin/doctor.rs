@@ -42,9 +42,13 @@ pub(super) const COMMAND: Command = Command {
 
 fn doctor(args: &Args) -> Outcome {
     let config = super::config(args);
-    let findings =
-        plugin_tools::diagnose(args.argument(0), config.as_deref(), args.flags.is("load"))
-            .map_err(Failure::of)?;
+    let findings = plugin_tools::diagnose(
+        &args.providers,
+        args.argument(0),
+        config.as_deref(),
+        args.flags.is("load"),
+    )
+    .map_err(Failure::of)?;
     let word = |severity| match severity {
         Severity::Ok => "ok",
         Severity::Note => "note",
