@@ -36,7 +36,6 @@ lacking_space() {
 report_space() {
   local size
   [[ " ${STEPS[*]} " == " ${USUAL[*]} "* ]] || return 0
-  touch "$COMPLETE"
   size=$(megabytes "$TARGET")
   say "$TARGET has $size MB"
   if [[ -n ${CI:-} && -n $IS_FIRST && -z $IS_FULL && $size -gt ${GB_TARGET}000 ]]; then
