@@ -10,7 +10,7 @@ pub use crate::seal::{
 };
 use crate::{
     Class, Options, Random, Report,
-    case::{Stop, Verdict, ensure},
+    case::{Stop, Verdict, ensure, skip},
     recorder::Recorder,
     runner::Runner,
 };
@@ -54,6 +54,8 @@ struct Context<'a> {
     seed: u64,
     recorder: Arc<Recorder>,
     seal: Arc<dyn Seal>,
+    /// The instance behind `seal`, as the factory has returned it.
+    instance: Arc<dyn Seal>,
 }
 
 impl Suite<'_> {
@@ -66,8 +68,9 @@ impl Suite<'_> {
         let (factory, recorder) = (self.factory, self.runner.recorder.clone());
         let (class, seed) = (self.runner.options.class, self.runner.seed(id));
         let attempt = async move {
-            let seal = recorder.seal(factory.open().await?);
-            body(&Context { factory, class, seed, recorder, seal }).await
+            let instance = factory.open().await?;
+            let seal = recorder.seal(instance.clone());
+            body(&Context { factory, class, seed, recorder, seal, instance }).await
         };
         self.runner.case(id, title, attempt).await;
     }
@@ -76,6 +79,15 @@ impl Suite<'_> {
 impl Context<'_> {
     fn random(&self) -> Random {
         Random::new(self.seed)
+    }
+
+    /// Opens a new instance. Skips the case if the factory has only one.
+    async fn second(&self) -> Verdict<Arc<dyn Seal>> {
+        let second = self.factory.second().await?;
+        if Arc::ptr_eq(&second, &self.instance) {
+            return skip("the factory has only one instance; implement Factory::second");
+        }
+        Ok(second)
     }
 
     async fn wrap(&self, plaintext: &[u8], aad: &[u8]) -> Result<Blob> {

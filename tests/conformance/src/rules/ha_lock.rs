@@ -53,7 +53,8 @@ pub(super) const RULES: &[Rule] = &[
     ),
     Rule::tested(
         "Returns `None` if another owner still holds the lock.",
-        "H02 H07",
+        // If H20 is skipped, the other cases have used only one instance.
+        "H02 H07 H20",
         "NeverExcludes FailsIfHeld",
     ),
     Rule::note("The provider may return `None` earlier; the server then calls again."),

@@ -91,7 +91,8 @@ pub(super) const RULES: &[Rule] = &[
     ),
     Rule::tested(
         "All checks hold at the instant at which the writes become visible.",
-        "B04 B05 B10 B11 B15 B16 F11 F12",
+        // If S05 is skipped, the other cases have used only one instance.
+        "B04 B05 B10 B11 B15 B16 F11 F12 S05",
         "ChecksFirst ComparesItself ChecksAbsenceFirst ChecksDeletionsFirst \
          ChecksMixedBatchesFirst LocksInProcess CachesChecks",
     ),
@@ -126,6 +127,11 @@ pub(super) const RULES: &[Rule] = &[
          storage has lost its service, and succeeds again when the service is back.",
         "S10 F18",
         "IsAlwaysHealthy StaysUnhealthy",
+    ),
+    Rule::untested(
+        "The check fails at most 30 seconds after the storage has lost its service, and succeeds \
+         again when the service is back.",
+        "the suite waits for this only after closed connections, not for a silent service",
     ),
     Rule::tested(
         "The error `corrupt` means that the open storage is unreliable, for example after a \

@@ -70,8 +70,8 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
 
 async fn instances(cx: &Context<'_>) -> Verdict {
     // One after the other, because each `open` may seed a generator that all instances share.
-    let first = Sample::of(&*cx.factory.second().await?).await?;
-    let second = Sample::of(&*cx.factory.second().await?).await?;
+    let first = Sample::of(&*cx.second().await?).await?;
+    let second = Sample::of(&*cx.second().await?).await?;
     ensure_unrelated(&first, &second, "two new instances")
 }
 

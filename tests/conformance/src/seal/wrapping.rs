@@ -201,7 +201,7 @@ async fn parallel(cx: &Context<'_>) -> Verdict {
 async fn instances(cx: &Context<'_>) -> Verdict {
     const SECRET: &[u8] = b"wrapped by another instance";
     let first = cx.wrap(SECRET, b"aad").await?;
-    let other = cx.recorder.seal(cx.factory.second().await?);
+    let other = cx.recorder.seal(cx.second().await?);
     ensure_decrypts(&other, &first, b"aad", SECRET, "a blob of the first instance").await?;
     let second = other.wrap(op(), &Secret::new(SECRET.to_vec()), b"aad").await?;
     equal("the key ID of the second instance", &second.key_id, &first.key_id)?;

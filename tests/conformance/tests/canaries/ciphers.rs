@@ -250,6 +250,23 @@ async fn a_correct_cipher_passes() {
     assert_conforms(&report, &["K07", "K11", "K13", "K16", "K17"]);
 }
 
+struct OneInstance(Arc<dyn Seal>);
+
+#[async_trait]
+impl Factory for OneInstance {
+    async fn open(&self) -> Result<Arc<dyn Seal>> {
+        Ok(self.0.clone())
+    }
+}
+
+#[tokio::test]
+async fn one_instance_passes_no_case_for_two() {
+    let process = Process { fault: Some(Fault::CountsPerInstance), ..Process::default() };
+    let factory = OneInstance(process.open().await.unwrap());
+    let cases = ["K15", "K18"];
+    assert_conforms(&seal::run(&factory, &options(&cases)).await, &cases);
+}
+
 #[tokio::test]
 async fn faults_of_ciphers_are_found() {
     for (fault, id, words) in [
