@@ -161,7 +161,9 @@ typedef struct sr_storage {
 
   /* Checks that the storage can be used. SR_CORRUPT means that the open storage is unreliable, for example after a
    * failed fsync. The server then exits, because only a newly opened storage knows which data is stored. A storage never
-   * ends the process itself. It refuses writes until the server has exited. May be NULL. Result: nothing. */
+   * ends the process itself. It refuses writes until the server has exited.
+   * The check fails at most 30 seconds after the storage has lost its service, and succeeds again when the service is
+   * back. May be NULL if the storage has no service. Result: nothing. */
   void (*health)(void *h, const sr_call *call);
 } sr_storage;
 

@@ -15,7 +15,7 @@ import (
 // A call must succeed once the network works again. So check that the service has not closed an
 // idle connection before you reuse it. You may repeat a read.
 //
-// A storage can also implement [HealthChecker].
+// A storage with a service must also implement [HealthChecker].
 type Storage interface {
 	// Capabilities returns what the storage can do. It is called once for each instance.
 	Capabilities() Capabilities
@@ -100,6 +100,8 @@ type Write struct {
 type HealthChecker interface {
 	// Health checks that the storage can be used. The kind [Corrupt] means that this instance is
 	// unreliable, for example after a failed fsync. The server then exits.
+	// The check fails at most 30 seconds after the storage has lost its service, and succeeds
+	// again when the service is back.
 	Health(ctx context.Context) error
 }
 
