@@ -18,6 +18,10 @@ use tempfile::TempDir;
 use super::{PROBE, assert_error, confinement::may, diagnosis::run, mount, program, put, stanza};
 use crate::support::{INMEM, TestServer, binary, free_address};
 
+/// Lines of a stanza whose plugin starts only if it can use `ioctl` on its granted device.
+const DEVICE: &str =
+    "env = [\"PROBE_START=ioctl\"]\ngrant \"dir\" \"a\" { path = \"/dev/urandom\" }";
+
 /// Builds a program in `folder` that runs `strongroom` with this ABI of Landlock.
 fn with_landlock(version: u8, folder: &Path) -> PathBuf {
     let (path, mut cc) = (folder.join("strongroom"), Command::new("cc"));
@@ -33,6 +37,7 @@ async fn is_confined_or_reported(version: u8) {
     fs::write(&file, "a").unwrap();
     let config = [
         INMEM.to_owned(),
+        stanza("secret", "device", PROBE, DEVICE),
         stanza("secret", "probe", PROBE, &format!("grant \"dir\" \"a\" {{ path = {file:?} }}")),
         stanza(
             "secret",
@@ -64,6 +69,10 @@ async fn is_confined_or_reported(version: u8) {
     server.logged("connect to Unix socket files").await;
     let is_reported = server.log().contains("abstract Unix sockets");
     assert_eq!(may(&root, "connect-unix", format!("@{name}")).await, is_reported);
+
+    let with_device = put(&root, "sys/mounts/device", json!({"type": "device"})).await;
+    assert_eq!(with_device.status == 204, version < 5, "{}", with_device.text);
+    assert_eq!(server.log().contains("a grant for a device"), version < 5);
 }
 
 #[tokio::test]

@@ -5,13 +5,13 @@
 //! | 2 | moves between directories | Landlock denies all of them |
 //! | 3 | truncation | seccomp denies it, unless the file is open for writing |
 //! | 4 | TCP | seccomp denies the sockets, or a grant of single ports is refused; [`gaps`] names `bind` |
-//! | 5 | `ioctl` on devices | seccomp permits only a list of requests |
+//! | 5 | `ioctl` on devices | seccomp permits only a list of requests, unless a device is granted; [`gaps`] names that |
 //! | 6 | signals | seccomp denies them |
 //! | 6, 9 | abstract and named Unix sockets | [`gaps`] names them |
 //!
 //! A plugin needs `bind` and `connect` to talk to the server, and seccomp cannot read their addresses.
 
-use std::path::Path;
+use std::{fs::FileType, os::unix::fs::FileTypeExt, path::Path};
 
 use landlock::{
     ABI, Access, AccessFs, AccessNet, CompatLevel, Compatible, NetPort, Ruleset, RulesetAttr,
@@ -23,6 +23,8 @@ use super::{Confinement, RESOLVER_FILES, RESOLVER_FOLDERS};
 /// The latest version of Landlock whose rights to files this module knows.
 const LATEST: ABI = ABI::V9;
 const DNS_PORT: u16 = 53;
+/// Maximum number of entries of a granted directory that are searched for a device.
+const ENTRIES_MAX: usize = 1000;
 
 /// Folders with the loader and the libraries of programs that use C.
 const LIBRARIES: [&str; 5] = ["/lib", "/lib64", "/usr/lib", "/usr/lib64", "/usr/local/lib"];
@@ -51,15 +53,32 @@ fn strict() -> Ruleset {
     Ruleset::default().set_compatibility(CompatLevel::HardRequirement)
 }
 
-/// Reports whether Landlock restricts `ioctl` on devices.
-pub(super) fn restricts_devices() -> bool {
-    strict().handle_access(AccessFs::IoctlDev).is_ok()
+/// Reports whether seccomp must restrict `ioctl`, because Landlock cannot.
+///
+/// A plugin with a grant for a device is exempt. Its seal may need `ioctl` on a TPM or an HSM, and
+/// seccomp cannot tell one device from another.
+pub(super) fn needs_ioctl_filter(confinement: &Confinement) -> bool {
+    strict().handle_access(AccessFs::IoctlDev).is_err()
+        && !confinement.folders.iter().any(|(path, _)| covers_device(path))
+}
+
+/// Reports whether a path is a device or a directory of devices.
+fn covers_device(path: &Path) -> bool {
+    let Ok(path) = path.canonicalize() else { return false };
+    let is_device = |kind: FileType| kind.is_char_device() || kind.is_block_device();
+    let mut entries = path.read_dir().into_iter().flatten().take(ENTRIES_MAX).flatten();
+    // In /dev, a device can be nested or appear later. A container can have devices anywhere.
+    (path.starts_with("/dev") && !path.starts_with("/dev/shm"))
+        || path.parent().is_none()
+        || path.metadata().is_ok_and(|it| is_device(it.file_type()))
+        || entries.any(|it| it.file_type().is_ok_and(is_device))
 }
 
 /// Describes what neither this kernel's Landlock nor seccomp can deny.
 pub(super) fn gaps() -> Option<String> {
     let all = [
         (strict().handle_access(AccessNet::BindTcp), "bind TCP ports if it has the grant \"*:*\""),
+        (strict().handle_access(AccessFs::IoctlDev), "use ioctl if it has a grant for a device"),
         (strict().scope(Scope::AbstractUnixSocket), "connect to abstract Unix sockets"),
         (strict().handle_access(AccessFs::ResolveUnix), "connect to Unix socket files"),
     ];

@@ -65,11 +65,12 @@ fn sealed_copy(source: &mut io::Take<File>) -> io::Result<File> {
 }
 
 fn confine(order: &Order, confinement: &Confinement) -> Result<(), String> {
+    let filters_ioctl = files::needs_ioctl_filter(confinement);
     files::restrict(&order.folder, confinement)?;
     for set in [CapSet::Inheritable, CapSet::Effective, CapSet::Permitted] {
         caps::clear(None, set).map_err(|error| format!("cannot drop capabilities: {error}"))?;
     }
-    system_calls::restrict(confinement.has_network(), files::restricts_devices()).map_err(|error| {
+    system_calls::restrict(confinement.has_network(), filters_ioctl).map_err(|error| {
         format!(
             "cannot confine it with seccomp: {error}; permit that call, or write trust = \"full\""
         )

@@ -59,13 +59,10 @@ const OLDER: &[i64] = &[
 const OLDER: &[i64] = &[];
 
 /// Restricts this process. `has_network` tells whether it may create sockets for TCP and UDP.
-/// `are_devices_restricted` tells whether Landlock checks `ioctl`.
-pub(super) fn restrict(
-    has_network: bool,
-    are_devices_restricted: bool,
-) -> Result<(), seccompiler::Error> {
+/// `filters_ioctl` limits `ioctl` to [`HARMLESS_REQUESTS`].
+pub(super) fn restrict(has_network: bool, filters_ioctl: bool) -> Result<(), seccompiler::Error> {
     let mut rules = conditional(has_network)?;
-    if !are_devices_restricted {
+    if filters_ioctl {
         let other = rule(&HARMLESS_REQUESTS.map(|request| (1, Ne, request)))?;
         rules.insert(libc::SYS_ioctl, vec![other]);
     }
