@@ -100,6 +100,7 @@ fn the_commands_name_a_missing_or_old_landlock() {
         let old = with_landlock(version, folder.path());
         let (code, text) = run(&old, "operator diagnose", &config, None);
         assert!(text.contains(wanted) && (code == 1) == (version == 0), "{code}: {text}");
+        assert_eq!(text.contains("[ success ] Check Plugin Confinement"), version == 1, "{text}");
         let (code, text) = run(&old, "plugin doctor", &config, Some(&file));
         assert!(text.contains(wanted) && (code == 2) == (version == 0), "{code}: {text}");
     }

@@ -20,7 +20,7 @@ pub enum Check {
     System,
     /// The plugins load, and the external plugins start.
     Plugins,
-    /// The kernel enforces the whole confinement of external plugins.
+    /// The limits of the confinement of external plugins on this kernel.
     Confinement,
     /// The storage answers.
     Storage,
@@ -192,7 +192,9 @@ impl Run<'_> {
         }
         if has_confined {
             self.check(Check::Confinement, || match server::confinement_gaps() {
-                Some(gaps) => Outcome::warning(gaps),
+                // Most kernels have these documented limits, so they must not change the exit code.
+                // A plugin whose stanza the kernel cannot enforce has already failed to start.
+                Some(gaps) => Outcome::ok(gaps),
                 None => Outcome::ok("the kernel enforces all rules for confined plugins"),
             });
         }
