@@ -6,7 +6,10 @@
 use std::{
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::{Duration, SystemTime},
 };
 
@@ -26,6 +29,8 @@ type Inode = (u64, u64, Option<SystemTime>);
 pub(crate) struct GrantedPaths {
     rules: Arc<[Rule]>,
     checks: Arc<Semaphore>,
+    /// Whether the latest check has timed out.
+    has_timed_out: AtomicBool,
 }
 
 struct Rule {
@@ -46,7 +51,8 @@ impl GrantedPaths {
             |(path, is_writable): (PathBuf, bool)| Rule { inode: inode(&path), path, is_writable };
         let rules = spawn_blocking(move || paths.into_iter().map(rule).collect::<Arc<[Rule]>>());
         let rules = rules.await.map_err(|error| error.to_string())?;
-        Ok(Self { rules, checks: Arc::new(Semaphore::new(CHECKS_MAX)) })
+        let checks = Arc::new(Semaphore::new(CHECKS_MAX));
+        Ok(Self { rules, checks, has_timed_out: AtomicBool::new(false) })
     }
 
     /// Reports whether a granted path did not exist at the start.
@@ -56,7 +62,10 @@ impl GrantedPaths {
 
     /// Returns a path that exists, but that the rules of the process no longer cover.
     pub(crate) async fn replaced(&self) -> Option<PathBuf> {
-        if self.rules.is_empty() {
+        // A hanging file system must not delay each call, because the plugin may not need the path.
+        let hangs =
+            self.has_timed_out.load(Relaxed) && self.checks.available_permits() < CHECKS_MAX;
+        if self.rules.is_empty() || hangs {
             return None;
         }
         let check = async {
@@ -68,7 +77,9 @@ impl GrantedPaths {
             };
             spawn_blocking(find).await
         };
-        timeout(CHECK_TIME_MAX, check).await.ok()?.ok()?
+        let result = timeout(CHECK_TIME_MAX, check).await;
+        self.has_timed_out.store(result.is_err(), Relaxed);
+        result.ok()?.ok()?
     }
 }
 

@@ -30,8 +30,10 @@ async fn a_renewed_path_is_readable_at_once_but_its_siblings_are_not() {
     for (target, link) in [("..1", "..data"), ("..2", "..next"), ("..data/token", "token")] {
         symlink(target, at(link)).unwrap();
     }
-    let (_server, root) =
-        start(&["file", "dir", "token"].map(|it| grant(it, &at(it))).concat()).await;
+    // A plugin can replace a granted file only inside a granted directory, which needs no restart.
+    let inner = grant("inner", &at("dir/a"));
+    let grants = ["file", "dir", "token"].map(|it| grant(it, &at(it))).concat() + &inner;
+    let (_server, root) = start(&grants).await;
     let reads = async |name: &str| may(&root, "read", at(name).display()).await;
     let first = process_of(&root, "probe").await;
     renew(&at("dir/a"));
