@@ -4,7 +4,7 @@ use client::{ApiRequest, Client, InitRequest, Reply};
 use serde_json::{Value, json};
 
 use super::{
-    data, get, probes, put,
+    assert_error, data, get, probes, put, start,
     vault::{essence, vault},
 };
 use crate::{
@@ -20,7 +20,7 @@ const ENGINE: &str = "p/script";
 const LOGIN: &str = "auth/p/open/script";
 
 async fn mount_both(client: &Client) {
-    let config = json!({"passthrough_request_headers": ["X-In"], "allowed_response_headers": ["www-authenticate"]});
+    let config = json!({"passthrough_request_headers": ["X-In"], "allowed_response_headers": ["www-authenticate", "Location"]});
     for path in ["sys/mounts/p", "sys/auth/p"] {
         client.write(path, &json!({"type": "probe", "config": config})).await.unwrap();
     }
@@ -162,5 +162,27 @@ async fn a_plugin_sees_the_tls_session_and_cannot_evade_required_wrapping() {
             play(&courier.with_wrap_ttl("5m"), ENGINE, &json!({ "response": response })).await;
         let seen = observed(&reply);
         assert!(reply.status == status && !seen.contains("hunter2"), "{seen}");
+    }
+}
+
+#[tokio::test]
+async fn a_request_with_a_token_is_redirected_only_if_the_mount_allows_it() {
+    let (_server, root) = start("").await;
+    root.write("sys/auth/p", &json!({"type": "probe"})).await.unwrap();
+    let root = Api::of(root).with(|settings| settings.disable_redirects = true).client;
+    let raw = json!({"data": {"http_status_code": 307}, "headers": {"LOCATION": ["/next"]}});
+    let scripts = [json!({"response": {"redirect": "/next"}}), json!({ "response": raw })];
+    for script in &scripts {
+        for path in ["probe/script", LOGIN] {
+            let reply = play(&root, path, script).await;
+            assert_error(&reply, 400, "add Location to the mount's allowed_response_headers");
+            assert!(!reply.headers.contains_key("location"));
+        }
+        assert_eq!(play(&root.with_token(None), LOGIN, script).await.headers["location"], "/next");
+    }
+    let tune = json!({"allowed_response_headers": ["Location"]});
+    root.write("sys/mounts/probe/tune", &tune).await.unwrap();
+    for script in &scripts {
+        assert_eq!(play(&root, "probe/script", script).await.headers["location"], "/next");
     }
 }

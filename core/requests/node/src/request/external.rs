@@ -14,7 +14,7 @@ use crate::{
     request::{
         execute::{call_backend, deliver},
         forward::commit_tokens,
-        headers::filter_error,
+        headers::{filter_error, redirect_refusal},
         listing,
         pipeline::{RequestAudit, for_client},
         remote, role,
@@ -74,6 +74,10 @@ pub(super) async fn complete(
         };
     }
     let mut response = called.map_err(|error| restrict(request, error))?;
+    let sent = request.identified.routed.request;
+    if let Some(error) = redirect_refusal(&request.target.mount, sent, &response) {
+        return Err(abandon(active, request, &response, error).await);
+    }
     let headers = std::mem::take(&mut response.headers);
     match settle(active, request, &audited.memo, &mut response).await {
         // The headers of a plugin may be as secret as its data.
