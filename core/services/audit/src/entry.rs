@@ -3,7 +3,7 @@
 use std::{borrow::Cow, collections::BTreeMap, time::Duration};
 
 use jiff::Timestamp;
-use logical::{Code, Data, Error, Raw, Request, Response, WrapInfo};
+use logical::{Code, Data, Error, ErrorDetails, Raw, Request, Response, WrapInfo};
 
 pub(crate) use crate::entry::format::EntryFormat;
 use crate::{
@@ -292,7 +292,13 @@ impl EntryFormat {
     fn failure(&self, out: &mut Vec<u8>, info: &AuditedRequest<'_>, error: &Error) {
         let mut object = ObjectWriter::begin(out);
         mount_fields(&mut object, info);
-        if !error.public.is_empty() && has_body(info, error) {
+        let details = error.source.as_ref().and_then(|it| it.downcast_ref::<ErrorDetails>());
+        if let Some(sent) = details.and_then(|it| it.data.as_ref()) {
+            let mut data = Data::new();
+            data.insert("data".to_owned(), sent.clone());
+            data.insert("error".to_owned(), error.public.clone().into());
+            self.response_data(object.key("data"), info, &Response::none(), &data);
+        } else if !error.public.is_empty() && has_body(info, error) {
             let mut data = ObjectWriter::begin(object.key("data"));
             self.text(data.key("error"), &error.public);
             data.end();

@@ -48,6 +48,9 @@ async fn an_audit_entry_has_the_status_and_the_hashed_body() {
     let expected =
         json!({"http_status_code": 201, "http_content_type": "text/plain", "http_raw_body": hash});
     assert_eq!(last(), expected);
+    let script = json!({"response": {"data": {"error": "raw", "data": {"a": "raw"}}}});
+    put(&root, "probe/script", json!({"value": script.to_string()})).await;
+    assert_eq!(last(), json!({"error": hash, "data": {"a": hash}}));
     // A request for wrapping does not hide a refusal.
     let refusal = get(&root.with_wrap_ttl("5m"), "identity/oidc/provider/default/authorize").await;
     assert!(refusal.status == 400 && last()["http_status_code"] == 400, "{}", last());
