@@ -186,3 +186,31 @@ async fn a_request_with_a_token_is_redirected_only_if_the_mount_allows_it() {
         assert_eq!(play(&root, "probe/script", script).await.headers["location"], "/next");
     }
 }
+
+#[tokio::test]
+async fn a_login_that_waits_for_mfa_gets_nothing_from_the_plugin() {
+    let (_server, root) = start("").await;
+    mount_both(&root).await;
+    let root = Api::of(root).with(|settings| settings.disable_redirects = true).client;
+    let auth = json!({"policies": ["a"], "alias": {"name": "u"}});
+    let raw = json!({"http_status_code": 200, "http_content_type": "text/plain", "http_raw_body": "hunter2!"});
+    let scripts = [
+        json!({"response": {"auth": auth, "headers": {"WWW-Authenticate": ["hunter2"]}}}),
+        json!({"response": {"auth": auth, "data": {"a": "hunter2"}}}),
+        json!({"response": {"auth": auth, "data": raw}}),
+        json!({"response": {"auth": auth, "redirect": "/hunter2"}}),
+    ];
+    for script in &scripts {
+        let seen = observed(&play(&root, LOGIN, script).await);
+        assert!(seen.contains("hunter2"), "{seen}");
+    }
+    let method = put(&root, "identity/mfa/method/totp", json!({"issuer": "a"})).await;
+    let rule =
+        json!({"mfa_method_ids": text(&method, "/data/method_id"), "auth_method_types": "probe"});
+    root.write("identity/mfa/login-enforcement/all", &rule).await.unwrap();
+    for script in &scripts {
+        let reply = play(&root, LOGIN, script).await;
+        let seen = observed(&reply);
+        assert!(reply.text.contains("mfa_request_id") && !seen.contains("hunter2"), "{seen}");
+    }
+}
