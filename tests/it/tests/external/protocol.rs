@@ -101,7 +101,8 @@ async fn exchange(api: &Api) -> Vec<String> {
     }
     let auth = json!({
         "lease": 60 * MINUTE, "renewable": true, "internal_data": {"mirror": true}, "num_uses": 9,
-        "display_name": "u", "policies": ["a"], "no_default_policy": true, "alias": {"name": "u"},
+        "display_name": "u", "policies": ["a"], "no_default_policy": true,
+        "alias": {"name": "u", "custom_metadata": {"team": "x"}},
     });
     let login = play(client, LOGIN, &json!({"response": {"auth": auth}})).await;
     let renewal = json!({"token": text(&login, "/auth/client_token"), "increment": 1000});

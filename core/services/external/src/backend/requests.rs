@@ -149,6 +149,7 @@ pub(super) fn of_token(call: &LoginRenewal<'_>, stored: &StoredLogin) -> Result<
     let (ttl, max_ttl, issue_time) =
         (seconds(stored.ttl), seconds(stored.max_ttl), Some(stored.issued.into()));
     let increment = nanos(call.token.increment);
+    let custom_metadata = stored.alias_custom_metadata.clone();
     let auth = Auth {
         lease: Some(Lease { ttl, renewable: true, increment, issue_time, max_ttl }),
         internal_data: json(&stored.internal)?,
@@ -160,7 +161,7 @@ pub(super) fn of_token(call: &LoginRenewal<'_>, stored: &StoredLogin) -> Result<
         token_policies: call.policies.to_vec(),
         metadata: stored.metadata.clone(),
         period: seconds(stored.period),
-        alias: stored.alias.as_ref().map(alias),
+        alias: stored.alias.as_ref().map(|own| Alias { custom_metadata, ..alias(own) }),
         group_aliases: call.groups.iter().map(alias).collect(),
         bound_cidrs: stored.bound_cidrs.clone(),
         explicit_max_ttl: seconds(stored.explicit_max_ttl),

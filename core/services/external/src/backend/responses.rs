@@ -46,6 +46,8 @@ pub(super) struct StoredLogin {
     pub(super) display_name: String,
     pub(super) metadata: BTreeMap<String, String>,
     pub(super) alias: Option<Alias>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) alias_custom_metadata: BTreeMap<String, String>,
     pub(super) bound_cidrs: Vec<String>,
     pub(super) issued: Timestamp,
     pub(super) ttl: u64,
@@ -92,6 +94,7 @@ impl StoredLogin {
             display_name: login.display_name.clone(),
             metadata: login.metadata.clone(),
             alias: login.alias.clone(),
+            alias_custom_metadata: login.alias_custom_metadata.clone(),
             bound_cidrs: login.bound_cidrs.clone(),
             issued,
             ttl: login.ttl.as_secs(),

@@ -53,7 +53,7 @@ func describe(r *logical.Request) data {
 			"internal": a.InternalData, "name": a.DisplayName, "policies": a.Policies, "token_policies": a.TokenPolicies,
 			"metadata": a.Metadata, "token": a.ClientToken, "accessor": a.Accessor != "", "entity": a.EntityID != "",
 			"increment": a.Increment, "ttl": a.TTL, "max": a.MaxTTL, "uses": a.NumUses, "type": a.TokenType,
-			"no_default": a.NoDefaultPolicy, "alias": a.Alias.GetName(),
+			"no_default": a.NoDefaultPolicy, "alias": a.Alias.GetName(), "custom": a.Alias.GetCustomMetadata(),
 		}
 	}
 	return facts
