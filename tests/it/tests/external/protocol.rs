@@ -167,7 +167,7 @@ async fn a_plugin_sees_the_tls_session_and_cannot_evade_required_wrapping() {
 }
 
 #[tokio::test]
-async fn a_request_with_a_token_is_redirected_only_if_the_mount_allows_it() {
+async fn a_request_is_redirected_only_if_the_mount_allows_it() {
     let (_server, root) = start("").await;
     root.write("sys/auth/p", &json!({"type": "probe"})).await.unwrap();
     let root = Api::of(root).with(|settings| settings.disable_redirects = true).client;
@@ -179,7 +179,7 @@ async fn a_request_with_a_token_is_redirected_only_if_the_mount_allows_it() {
             assert_error(&reply, 400, "add Location to the mount's allowed_response_headers");
             assert!(!reply.headers.contains_key("location"));
         }
-        assert_eq!(play(&root.with_token(None), LOGIN, script).await.headers["location"], "/next");
+        assert_eq!(play(&root.with_token(None), LOGIN, script).await.status, 400);
     }
     let tune = json!({"allowed_response_headers": ["Location"]});
     root.write("sys/mounts/probe/tune", &tune).await.unwrap();

@@ -74,8 +74,7 @@ pub(super) async fn complete(
         };
     }
     let mut response = called.map_err(|error| restrict(request, error))?;
-    let sent = request.identified.routed.request;
-    if let Some(error) = redirect_refusal(&request.target.mount, sent, &response) {
+    if let Some(error) = redirect_refusal(&request.target.mount, &response) {
         return Err(abandon(active, request, &response, error).await);
     }
     let headers = std::mem::take(&mut response.headers);

@@ -28,8 +28,6 @@ const RESERVED: [&str; 8] = [
 
 /// Headers that the raw response of an external plugin or of the OIDC provider may always have.
 const OF_RAW: &[&str] = &["cache-control", "pragma", "www-authenticate"];
-/// Headers that the redirect of an external plugin may have once it has passed [`redirect_refusal`].
-const OF_REDIRECT: &[&str] = &["cache-control", "location", "pragma"];
 
 /// Moves the headers that the engine may not see out of a request. Audit devices still get them.
 pub(crate) fn withhold(namespace: Arc<NamespaceState>, mut request: Request) -> Received {
@@ -70,7 +68,6 @@ pub(crate) fn filter_response(mount: &Mount, response: &mut Response) {
         let allowed = &mount.record.config.allowed_response_headers;
         let is_trusted = mount.record.is_external || mount.builtin;
         let always = match &response.raw {
-            Some(_) if is_plugin_redirect(mount, response) => OF_REDIRECT,
             Some(_) if is_trusted => OF_RAW,
             None if !mount.record.is_external => &[IGNORED_HEADER, WARNING_HEADER],
             _ => &[],
@@ -81,27 +78,19 @@ pub(crate) fn filter_response(mount: &Mount, response: &mut Response) {
     }
 }
 
-/// Rejects a plugin's redirect of a request with a token, unless the mount allows `Location`. A
-/// client would send its token to any host that the plugin names.
-pub(super) fn redirect_refusal(
-    mount: &Mount,
-    request: &Request,
-    response: &Response,
-) -> Option<Error> {
+/// Rejects a plugin's redirect, unless the mount allows `Location`. A client would send its token or
+/// password to any host that the plugin names.
+pub(super) fn redirect_refusal(mount: &Mount, response: &Response) -> Option<Error> {
+    let is_redirect = response.raw.as_ref().is_some_and(|raw| raw.status == 307)
+        && response.headers.keys().any(|name| name.eq_ignore_ascii_case("location"));
     let is_allowed = has(&mount.record.config.allowed_response_headers, "location");
-    (request.token.is_some() && !is_allowed && is_plugin_redirect(mount, response)).then(|| {
+    (mount.record.is_external && is_redirect && !is_allowed).then(|| {
         Error::invalid(
             "the plugin has handled the request, but its redirect is withheld, because it could \
-             send your token to another host; to allow it, add Location to the mount's \
+             send your credentials to another host; to allow it, add Location to the mount's \
              allowed_response_headers",
         )
     })
-}
-
-fn is_plugin_redirect(mount: &Mount, response: &Response) -> bool {
-    mount.record.is_external
-        && response.raw.as_ref().is_some_and(|raw| raw.status == 307)
-        && response.headers.keys().any(|name| name.eq_ignore_ascii_case("location"))
 }
 
 /// Removes the headers from a plugin's error that the mount does not allow.
