@@ -38,6 +38,8 @@ fn a_development_server_registers_the_plugins_of_a_directory() {
         log().contains("Never use") && log().contains("cannot register a binary")
     });
     assert!(!terminal.output("plugin list auth").contains("oauth"));
+    assert!(terminal.output("plugin list secret").contains("oauth"), "{}", log());
+    // A developer registers each new build in this way.
     terminal.output(&format!("plugin register -sha256={sha256} secret oauth"));
     terminal.check(&[
         ok("plugin list secret", &["Version", "oauth ", "transit "]),
