@@ -75,3 +75,9 @@ pub(crate) fn untested(report: &Report) -> Vec<UntestedRule> {
     let rules = rules.iter().chain(storage::CLUSTERED.iter().filter(|_| is_clustered));
     rules.flat_map(|rule| rule.gaps(contract, report)).collect()
 }
+
+/// Records that the storage case `D01` has passed without a kill of a process.
+pub(crate) fn add_missing_kill(report: &mut Report) {
+    let gaps = storage::NO_KILL.gaps("storage", report);
+    report.untested_rules.extend(gaps);
+}

@@ -64,13 +64,17 @@ pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
     fencing::run(&mut suite).await;
     undeclared::run(&mut suite).await;
     consistency::run(&mut suite).await;
-    durability::run(&mut suite).await;
+    let lacks_kill = durability::run(&mut suite).await;
     service::run(&mut suite).await;
     changes::run(&mut suite).await;
     faults::run(&mut suite).await;
     // This group is the last one, because it also checks the errors of all other cases.
     lifecycle::run(&mut suite).await;
-    suite.runner.finish()
+    let mut report = suite.runner.finish();
+    if lacks_kill {
+        crate::rules::add_missing_kill(&mut report);
+    }
+    report
 }
 
 /// A run of the storage conformance suite.

@@ -203,6 +203,26 @@ fn linked_providers_pass_the_whole_suite() {
 }
 
 #[test]
+fn the_suite_finds_writes_that_a_kill_loses() {
+    let folder = TempDir::new().unwrap();
+    let path = folder.path().join("test.hcl");
+    let test = |flags: &str| {
+        command(folder.path(), &format!("plugin test -no-service -only=D01,D03 {flags} buffered"))
+    };
+    for (kind, flush) in [("put", false), ("deletion", true)] {
+        let settings = format!("path = {kind:?}\n flush_puts = {flush}");
+        fs::write(&path, format!("storage \"buffered\" {{\n {settings}\n}}\n")).unwrap();
+        let lost = format!("an acknowledged {kind} is lost after a kill");
+        let texts = [lost.as_str(), "D03 pass", "Fit for one node: no, because D01 failed"];
+        check(&mut test("-config=test.hcl"), &[2], &texts);
+    }
+    check(&mut test("-config=test.hcl -volatile"), &[0], &["D01 skip"]);
+    // A new process cannot read this configuration.
+    let texts = ["D01 pass", "no process was killed", "a cluster: no, because only one process"];
+    check(test("-config=/dev/stdin").stdin(fs::File::open(&path).unwrap()), &[0], &texts);
+}
+
+#[test]
 fn a_name_that_is_taken_stops_every_command() {
     let folder = TempDir::new().unwrap();
     for (name, problem) in [("redb", "was already added"), ("raft", "is reserved")] {

@@ -301,7 +301,7 @@ fn a_library_must_not_keep_its_data_in_a_static_variable() {
     changes.push(("store *s = h;", "answer(call, SR_OK, NULL, NULL); return; store *s = h;"));
     let file = projects.modified_storage(&changes);
     let tested = projects.plugin(&format!("test -no-service -only=D {file}")).exits(2);
-    tested.prints(&["D01 pass", "D06 FAIL", "only in the memory"]);
+    tested.prints(&["D01 FAIL", "lost after a kill", "D03 pass", "D06 FAIL", "only in the memory"]);
 }
 
 #[test]

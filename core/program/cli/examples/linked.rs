@@ -1,8 +1,10 @@
 //! The binary of the tests in `tests/it/tests/linked.rs`.
 //!
 //! It has the storage backend of `plugins/examples/custom-binary`, and bundled providers under names
-//! that the server does not know.
+//! that the server does not know. The storage backend `buffered` has a deliberate bug.
 
+#[path = "linked/buffered.rs"]
+mod buffered;
 #[expect(dead_code, reason = "one binary serves all tests, so the example's `main` is not called")]
 #[path = "../../../../plugins/examples/custom-binary/src/main.rs"]
 mod example;
@@ -58,9 +60,11 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
         provider.map(|provider| Renamed(new.to_owned(), Arc::clone(provider)))
     };
     let clustered = env::var("CLUSTERED_NAME").unwrap_or_else(|_| "quorum".to_owned());
+    let memory = renamed(ProviderKind::Storage, "inmem", "memory")?;
     let providers = Providers::new()
         .storage(example::Redb)
         .storage(renamed(ProviderKind::Storage, "raft", &clustered)?)
+        .storage(buffered::Buffered(memory.1))
         .ha_lock(renamed(ProviderKind::Storage, "inmem", "latch")?)
         .seal(renamed(ProviderKind::Seal, "static", "fixed")?);
     Ok(strongroom::main(providers))

@@ -1,28 +1,30 @@
 //! Opens the tested provider for the conformance suite.
 
 use std::{
-    sync::Arc,
-    time::{Duration, Instant},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::SeqCst},
+    },
+    time::Duration,
 };
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use conformance::{Environment, Network, ProcessState, ha_lock, loaded, seal, storage};
-use plugin_api::{Error, ErrorKind, HaLock, Op, Opened, Result, Seal, Secret, Storage};
+use plugin_api::{Error, ErrorKind, HaLock, Op, Opened, Result, Seal, Secret, Storage, Write};
 use plugin_host::{HostVersion, SandboxGrant};
 
 use crate::{
     file::ENTRY,
+    kill,
     log::Log,
     outage::{self, ShellCommand},
     restart::Restart,
     service::ServiceAddress,
-    subject::Subject,
+    subject::{RELEASE_TIMEOUT, Subject},
     test_options::TestOptions,
 };
 
-/// Time limit for a dropped handle to release its files.
-const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time limit for a call that shows whether the service runs.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Storage key for testing whether a second provider instance reads what the first has written.
@@ -37,6 +39,7 @@ pub(crate) struct Factory {
     opened: tokio::sync::Mutex<Option<Opened>>,
     /// Whether a second instance of the provider reads the data that the first has written.
     shared: bool,
+    has_killed: AtomicBool,
 }
 
 impl Factory {
@@ -56,6 +59,7 @@ impl Factory {
             log,
             opened: Some(first.clone()).into(),
             shared: false,
+            has_killed: AtomicBool::new(false),
         };
         factory.shared = factory.is_shared(&first).await;
         Ok(factory)
@@ -67,6 +71,11 @@ impl Factory {
 
     pub(crate) fn options(&self) -> &TestOptions {
         &self.options
+    }
+
+    /// Reports whether a process was killed after it had written to the storage.
+    pub(crate) fn has_killed(&self) -> bool {
+        self.has_killed.load(SeqCst)
     }
 
     /// Reports whether the provider may use a service. The sandbox shows this for a component.
@@ -95,7 +104,7 @@ impl Factory {
     pub(crate) async fn opened(&self) -> Result<Opened> {
         let mut opened = self.opened.lock().await;
         if opened.is_none() {
-            *opened = Some(self.open_with_retries().await?);
+            *opened = Some(self.subject.open_with_retries(RELEASE_TIMEOUT).await?);
         }
         Ok(opened.clone().unwrap_or_default())
     }
@@ -122,18 +131,6 @@ impl Factory {
         // An error does not matter: no case of the suite uses this key.
         let _ = storage.delete(op(), PROBE).await;
         seen
-    }
-
-    /// Opens the provider again, and retries until the previous handle has released its files.
-    async fn open_with_retries(&self) -> Result<Opened> {
-        let start = Instant::now();
-        loop {
-            match self.subject.open(&[]).await {
-                Ok(opened) => return Ok(opened),
-                Err(error) if start.elapsed() > RELEASE_TIMEOUT => return Err(error),
-                Err(_) => tokio::time::sleep(Duration::from_millis(20)).await,
-            }
-        }
     }
 
     /// Opens the provider under test again, and replaces its shared handles.
@@ -274,6 +271,30 @@ impl storage::Factory for Factory {
     async fn reopen(&self, storage: Arc<dyn Storage>) -> Result<Option<Arc<dyn Storage>>> {
         drop(storage);
         if self.options.volatile { Ok(None) } else { Ok(self.open_again().await?.storage) }
+    }
+
+    async fn write_and_kill(
+        &self,
+        storage: Arc<dyn Storage>,
+        writes: &[Write],
+    ) -> Result<Option<Arc<dyn Storage>>> {
+        if self.options.volatile || !self.restart.is_possible {
+            return Ok(None);
+        }
+        // An exclusive backend must release its files or its lease for the new process.
+        *self.opened.lock().await = None;
+        storage.close().await?;
+        drop(storage);
+        kill::after_writes(&self.restart, &self.subject, writes).await.map_err(|error| {
+            Error::new(ErrorKind::Internal, format!("cannot write in a new process: {error}"))
+        })?;
+        self.has_killed.store(true, SeqCst);
+        let opened = self.subject.open_with_retries(kill::LEASE_TIMEOUT).await;
+        let opened = opened.map_err(|error| {
+            Error::new(error.kind, format!("cannot open the storage after a kill: {error}"))
+        })?;
+        *self.opened.lock().await = Some(opened.clone());
+        required("storage", opened.storage).map(Some)
     }
 
     async fn open_with(&self, name: &str, value: &str) -> Option<Result<Arc<dyn Storage>>> {

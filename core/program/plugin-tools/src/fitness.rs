@@ -14,6 +14,10 @@ pub(crate) struct Facts {
     pub(crate) has_service: bool,
     /// Only selected cases have run.
     pub(crate) is_partial: bool,
+    /// The storage backend declares that only one process can open it.
+    pub(crate) is_local: bool,
+    /// The case `D01` has killed no process.
+    pub(crate) lacks_kill: bool,
 }
 
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
@@ -32,6 +36,9 @@ struct Fault {
     /// The cases that cause the fault, each with the least demanding use that depends on it.
     cases: &'static [(&'static str, Use)],
 }
+
+const KILL: &str = "a kill of the process that runs the provider";
+const ADD_CLUSTER: &str = "add -cluster";
 
 const FAULTS: [Fault; 5] = [
     Fault {
@@ -67,7 +74,7 @@ const FAULTS: [Fault; 5] = [
     },
     Fault {
         name: "three real nodes under faults",
-        remedy: "add -cluster",
+        remedy: ADD_CLUSTER,
         needs_service: false,
         cases: &[("N01", Use::Cluster)],
     },
@@ -103,12 +110,15 @@ fn fit(report: &Report, facts: Facts, wanted: Use) -> Fit {
         .filter(|case| matches!(case.outcome, CaseOutcome::Fail(_) | CaseOutcome::Excused { .. }));
     let failed: Vec<&str> = failed.map(|case| case.id).collect();
     let lacks_checks = report.capabilities.is_some_and(|it| !it.checks || !it.atomic_batch());
-    let missing: Vec<&str> =
+    let mut missing: Vec<&str> =
         skipped_faults(report, facts, wanted).map(|fault| fault.name).collect();
+    missing.extend(lacks_kill(report, facts).then_some(KILL));
     if !failed.is_empty() {
         Fit::No(format!("{} failed", failed.join(", ")))
     } else if facts.is_volatile {
         Fit::No("the provider keeps its data in memory (-volatile)".into())
+    } else if wanted == Use::Cluster && facts.is_local {
+        Fit::No("only one process can open a local storage backend".into())
     } else if wanted == Use::Cluster && lacks_checks {
         Fit::No("the storage does not declare batches and checks".into())
     } else if facts.is_partial {
@@ -128,6 +138,11 @@ fn fit(report: &Report, facts: Facts, wanted: Use) -> Fit {
 /// cannot start them.
 fn is_clustered(report: &Report) -> bool {
     report.capabilities.is_some_and(|it| it.clustered)
+}
+
+/// Reports whether the run has tested a storage, but has killed no process that used it.
+fn lacks_kill(report: &Report, facts: Facts) -> bool {
+    report.capabilities.is_some() && facts.lacks_kill && is_skipped(report, "N01")
 }
 
 /// Returns the faults that a use depends on and that the run has not caused.
@@ -151,9 +166,15 @@ fn is_skipped(report: &Report, id: &str) -> bool {
 }
 
 fn untested(report: &Report, facts: Facts) -> Vec<String> {
-    let testable = if is_clustered(report) { Use::OneNode } else { Use::Cluster };
+    let testable = if is_clustered(report) || facts.is_local { Use::OneNode } else { Use::Cluster };
     let faults = skipped_faults(report, facts, testable);
-    let mut all: Vec<String> = faults.map(|it| format!("{}; {}", it.name, it.remedy)).collect();
+    // The file of a plugin declares no placement, but S05 shows whether instances share the data.
+    let is_unshared = facts.is_volatile || is_skipped(report, "S05");
+    let lines = faults.map(|fault| match fault.remedy {
+        ADD_CLUSTER if is_unshared => format!("{}; they need shared data", fault.name),
+        remedy => format!("{}; {remedy}", fault.name),
+    });
+    let mut all: Vec<String> = lines.collect();
     if facts.has_service {
         let skipped =
             OPTIONAL.iter().filter(|(ids, _)| ids.iter().any(|id| is_skipped(report, id)));
@@ -162,9 +183,10 @@ fn untested(report: &Report, facts: Facts) -> Vec<String> {
     }
     if report.capabilities.is_some() {
         if is_clustered(report) {
-            all.push("several nodes, and a kill of the process that runs the provider".to_owned());
-        } else if is_skipped(report, "N01") {
-            all.push("a kill of the process that runs the provider; add -cluster".to_owned());
+            all.push("several nodes".to_owned());
+        }
+        if lacks_kill(report, facts) {
+            all.push(format!("{KILL}; D01 must pass, and -config must not be a pipe"));
         }
         all.push(
             "a loss of power; a killed process keeps what it has not synced to disk".to_owned(),

@@ -20,6 +20,7 @@ mod factory;
 mod file;
 mod fitness;
 mod info;
+mod kill;
 mod list;
 mod log;
 mod new;

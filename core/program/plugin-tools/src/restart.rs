@@ -1,4 +1,4 @@
-//! Takes a sample of a seal in a new process.
+//! Runs the tested provider in a new process, for example to take a sample of a seal.
 //!
 //! A second copy of a library still shares the state of the C library, such as that of `rand`. A
 //! linked provider keeps all its static variables. Only a new process shows what a restart resets.
@@ -8,7 +8,7 @@ use std::{
     ffi::OsString,
     fs, io,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::{Child, Command, ExitStatus, Stdio},
     time::Duration,
 };
 
@@ -28,7 +28,11 @@ const SAMPLE_FILE: &str = "STRONGROOM_SEAL_SAMPLE_FILE";
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The arguments with which a new process opens the tested provider.
-pub(crate) struct Restart(Vec<OsString>);
+pub(crate) struct Restart {
+    arguments: Vec<OsString>,
+    /// Whether a new process can read the configuration again.
+    pub(crate) is_possible: bool,
+}
 
 /// A process that ends when its case times out.
 struct KillOnDrop(Child);
@@ -41,12 +45,12 @@ impl Restart {
             arguments.push(config.into());
         }
         arguments.push(target.name.as_str().into());
-        Self(arguments)
+        Self { arguments, is_possible: target.config.as_deref().is_none_or(can_be_read_again) }
     }
 
     /// Starts this binary again, and returns the sample of its seal.
     pub(crate) async fn sample(&self) -> Result<Sample> {
-        let text = self.run().await.map_err(|error| {
+        let text = self.run(SAMPLE_FILE, "", ExitStatus::success).await.map_err(|error| {
             Error::new(
                 ErrorKind::Internal,
                 format!("cannot use the seal in a new process: {error}"),
@@ -55,15 +59,23 @@ impl Restart {
         Sample::decode(&text)
     }
 
-    async fn run(&self) -> io::Result<String> {
-        let (sample, mut output) = (NamedTempFile::new()?, tempfile::tempfile()?);
+    /// Starts this binary again, with the path of a file that contains `input` in an environment
+    /// variable. Returns the content of the file after the process has ended as expected.
+    pub(crate) async fn run(
+        &self,
+        variable: &str,
+        input: &str,
+        is_expected: fn(&ExitStatus) -> bool,
+    ) -> io::Result<String> {
+        let (file, mut output) = (NamedTempFile::new()?, tempfile::tempfile()?);
+        fs::write(file.path(), input)?;
         let mut command = Command::new(env::current_exe()?);
-        command.args(&self.0).env(SAMPLE_FILE, sample.path()).stdin(Stdio::null());
+        command.args(&self.arguments).env(variable, file.path()).stdin(Stdio::null());
         command.stdout(output.try_clone()?).stderr(output.try_clone()?);
         let mut child = KillOnDrop(command.spawn()?);
         loop {
             match child.0.try_wait()? {
-                Some(status) if status.success() => return fs::read_to_string(sample.path()),
+                Some(status) if is_expected(&status) => return fs::read_to_string(file.path()),
                 Some(status) => {
                     let text = outage::beginning(&mut output)?;
                     return Err(io::Error::other(format!("{status}: {}", text.trim())));
@@ -78,6 +90,12 @@ impl Drop for KillOnDrop {
     fn drop(&mut self) {
         let _ = self.0.kill().and_then(|()| self.0.wait());
     }
+}
+
+/// Reports whether a path is neither a pipe nor a file descriptor of this process.
+fn can_be_read_again(path: &Path) -> bool {
+    let descriptors = ["/dev/stdin", "/dev/fd", "/proc/self/fd"];
+    (path.is_file() || path.is_dir()) && !descriptors.iter().any(|it| path.starts_with(it))
 }
 
 /// Returns the file for the sample, if [`Restart::sample`] has started this process.

@@ -4,6 +4,7 @@ use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
     sync::Arc,
+    time::{Duration, Instant},
 };
 
 use config::{Config, Stanza};
@@ -17,6 +18,9 @@ use crate::{
     service::ServiceAddress,
     single_node,
 };
+
+/// Time limit for a dropped handle to release its files.
+pub(crate) const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Provider that [`test`](crate::test()) and [`bench`](crate::bench()) work on.
 pub struct Target {
@@ -37,7 +41,7 @@ pub(crate) struct Subject {
     pub(crate) settings: BTreeMap<String, String>,
     source: Source,
     /// Directory with the data of a clustered backend. It is deleted on drop.
-    _directory: Option<tempfile::TempDir>,
+    directory: Option<tempfile::TempDir>,
 }
 
 enum Source {
@@ -130,7 +134,7 @@ impl Subject {
         Ok(Self {
             about,
             settings: config.map(|it| settings(&it, spec.kind, &spec.name)).unwrap_or_default(),
-            _directory: None,
+            directory: None,
             source: Source::File(Arc::new(LoadedFile {
                 provider: loaded.provider,
                 spec,
@@ -163,12 +167,33 @@ impl Subject {
             .filter(|_| source.is_clustered(label))
             .map(|setting| single_node::use_temporary_directory(&mut settings, setting))
             .transpose()?;
-        Ok(Some(Self { about, settings, source, _directory: directory }))
+        Ok(Some(Self { about, settings, source, directory }))
     }
 
     /// Reports whether the provider is a storage backend whose nodes replicate the data.
     pub(crate) fn is_clustered(&self) -> bool {
         self.source.is_clustered(&self.about.name)
+    }
+
+    /// Reports whether the provider is a storage backend that only one process can open.
+    pub(crate) fn is_local(&self) -> bool {
+        let Source::Bundled(catalog, ProviderKind::Storage) = &self.source else { return false };
+        catalog.properties(&self.about.name).placement == Placement::Local
+    }
+
+    /// Returns the directory with the data of a clustered backend.
+    pub(crate) fn temporary_directory(&self) -> Option<&Path> {
+        self.directory.as_ref().map(tempfile::TempDir::path)
+    }
+
+    /// Deletes the temporary directory of a clustered backend, and uses that of another process.
+    pub(crate) fn replace_temporary_directory(&mut self, path: &Path) {
+        self.directory = None;
+        if let Source::Bundled(catalog, _) = &self.source
+            && let Some(setting) = catalog.properties(&self.about.name).directory_setting
+        {
+            self.settings.insert(setting.to_owned(), path.display().to_string());
+        }
     }
 
     /// Reports whether the provider is a KMS plugin, whose protocol cannot refuse unknown settings.
@@ -222,6 +247,26 @@ impl Subject {
         let mut values = self.settings.clone();
         values.extend(more.iter().map(|(name, value)| ((*name).into(), (*value).into())));
         Settings::new(values)
+    }
+
+    /// Opens the provider again, and retries until the previous handle has released its files.
+    /// `conflict_timeout` is the time limit for the error `conflict`.
+    pub(crate) async fn open_with_retries(
+        &self,
+        conflict_timeout: Duration,
+    ) -> plugin_api::Result<Opened> {
+        let start = Instant::now();
+        let limit = |kind: ErrorKind| match kind {
+            ErrorKind::Conflict => conflict_timeout,
+            _ => RELEASE_TIMEOUT,
+        };
+        loop {
+            match self.open(&[]).await {
+                Ok(opened) => return Ok(opened),
+                Err(error) if start.elapsed() > limit(error.kind) => return Err(error),
+                Err(_) => tokio::time::sleep(Duration::from_millis(20)).await,
+            }
+        }
     }
 
     /// Opens the provider with its settings and additional ones.

@@ -7,6 +7,7 @@ use crate::{
     error::{Error, Result},
     factory::Factory,
     fitness::{self, Facts},
+    kill,
     log::Log,
     restart::{self, Restart},
     runtime,
@@ -20,7 +21,11 @@ pub fn test(target: &Target, options: &TestOptions) -> Result<Report> {
     check_service_flags(options)?;
     let log = Log::start();
     runtime::block_on(async {
-        let subject = Subject::load(target)?;
+        let mut subject = Subject::load(target)?;
+        if let Some(file) = kill::job_file() {
+            let failed = kill::run_job(&mut subject, &file).await;
+            failed.map_err(|error| Error::new(error.to_string()))?;
+        }
         if let Some(file) = restart::sample_file() {
             return Ok(restart::write_sample(&subject, &file).await);
         }
@@ -37,6 +42,8 @@ pub fn test(target: &Target, options: &TestOptions) -> Result<Report> {
         let facts = Facts {
             is_volatile: options.volatile,
             has_service: factory.has_service(),
+            is_local: factory.subject().is_local(),
+            lacks_kill: !factory.has_killed(),
             is_partial: !suite_options.only.is_empty(),
         };
         report.fitness = fitness::of(&report, facts);

@@ -181,3 +181,10 @@ pub(super) const CLUSTERED: &[Rule] = &[Rule::untested(
     "the suite runs one node of a clustered storage backend; test replication, elections, \
          membership and snapshots yourself",
 )];
+
+/// The gap of a run in which `D01` only drops instances, which can still flush their buffers.
+pub(super) const NO_KILL: &Rule = &Rule::untested(
+    "Acknowledged writes are durable.",
+    "no process was killed in D01; run plugin test with a regular file as -config, or implement \
+     Factory::write_and_kill",
+);

@@ -35,7 +35,11 @@ fn sentences(text: &str) -> impl Iterator<Item = &str> {
 }
 
 fn all_rules() -> impl Iterator<Item = &'static Rule> {
-    CONTRACTS.into_iter().flat_map(|(_, rules)| rules).chain(storage::CLUSTERED)
+    CONTRACTS
+        .into_iter()
+        .flat_map(|(_, rules)| rules)
+        .chain(storage::CLUSTERED)
+        .chain([storage::NO_KILL])
 }
 
 #[test]

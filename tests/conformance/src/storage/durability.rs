@@ -1,6 +1,10 @@
-//! Conformance cases `D01` to `D03`: acknowledged writes survive the end of a storage instance.
+//! Conformance cases `D01` to `D03`: acknowledged writes survive the end of a storage instance
+//! and of its process.
 
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering::SeqCst},
+};
 
 use bytes::Bytes;
 use plugin_api::{Storage, Write};
@@ -13,19 +17,26 @@ use crate::{
 /// Number of writes per batch in conformance case `D02`.
 const BATCH: usize = 30;
 
-pub(super) async fn run(suite: &mut Suite<'_>) {
-    suite
-        .case_with_instances("D01", "acknowledged writes survive a dropped instance", dropped)
-        .await;
+/// Runs the cases, and reports whether `D01` has passed without a kill of a process.
+pub(super) async fn run(suite: &mut Suite<'_>) -> bool {
+    let lacks_kill = AtomicBool::new(false);
+    let ended = async |setup: &Setup<'_>, storage: Arc<dyn Storage>| -> Verdict {
+        let storage = dropped(setup, storage).await?;
+        let was_killed = killed(setup, storage).await?;
+        lacks_kill.store(!was_killed, SeqCst);
+        Ok(())
+    };
+    suite.case_with_instances("D01", "acknowledged writes survive a dropped instance", ended).await;
     suite
         .case_with_instances("D02", "acknowledged batches survive a dropped instance", batches)
         .await;
     suite
         .case_with_instances("D03", "a closed storage can be opened again with all data", closed)
         .await;
+    lacks_kill.load(SeqCst)
 }
 
-async fn dropped(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
+async fn dropped(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict<Arc<dyn Storage>> {
     let mut storage = setup.reopen(storage).await?;
     for round in 0..10 {
         let value = Bytes::from(format!("round {round}"));
@@ -39,7 +50,35 @@ async fn dropped(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
         let names = walk(&*storage, &setup.key("old/"), 0).await?;
         equal("old/", names, vec![round.to_string()])?;
     }
-    Ok(())
+    Ok(storage)
+}
+
+/// Checks the writes of killed processes. Returns `false` if the factory cannot kill one.
+async fn killed(setup: &Setup<'_>, mut storage: Arc<dyn Storage>) -> Verdict<bool> {
+    let keys = ["k", "new"].map(|name| setup.key(name));
+    // Puts and deletions each get a process, because one kind could flush the buffer of the other.
+    for (kind, value) in [("put", Some(Bytes::from("last"))), ("deletion", None)] {
+        let writes = keys.clone().map(|key| match &value {
+            Some(value) => Write::Put(key, value.clone()),
+            None => Write::Delete(key),
+        });
+        let Some(opened) = setup.factory.write_and_kill(storage, &writes).await? else {
+            return Ok(false);
+        };
+        storage = opened;
+        for key in &keys {
+            let found = read(&storage, key).await?;
+            ensure(found == value, || {
+                format!(
+                    "an acknowledged {kind} is lost after a kill of the process; flush and sync \
+                     each write before apply returns"
+                )
+            })?;
+        }
+        let older = walk(&*storage, &setup.key("old/"), 0).await?;
+        equal("the number of older keys after a kill of the process", older.len(), 1)?;
+    }
+    Ok(true)
 }
 
 async fn batches(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use plugin_api::{Result, Storage};
+use plugin_api::{Result, Storage, Write};
 
 use crate::{Environment, Network};
 
@@ -28,6 +28,18 @@ pub trait Factory: Send + Sync {
     /// `None` if the data is lost.
     async fn reopen(&self, storage: Arc<dyn Storage>) -> Result<Option<Arc<dyn Storage>>> {
         drop(storage);
+        Ok(None)
+    }
+
+    /// Closes the instance, and lets a new process apply the writes one by one. That process ends
+    /// with SIGKILL after the last acknowledgement. Returns the storage, opened again, or `None` if
+    /// the factory cannot start a process.
+    async fn write_and_kill(
+        &self,
+        storage: Arc<dyn Storage>,
+        writes: &[Write],
+    ) -> Result<Option<Arc<dyn Storage>>> {
+        drop((storage, writes));
         Ok(None)
     }
 

@@ -7,7 +7,13 @@ use plugin_api::Capabilities;
 
 use super::{Facts, of};
 
-const SERVICE: Facts = Facts { is_volatile: false, has_service: true, is_partial: false };
+const SERVICE: Facts = Facts {
+    is_volatile: false,
+    has_service: true,
+    is_partial: false,
+    is_local: false,
+    lacks_kill: false,
+};
 const STORAGE: &str = "D01 D03 S05 F05 F15 D05 H13 H14 H15 H17";
 
 /// Returns a report of these cases. `?` after an ID marks a skipped case, `!` a failed one, and `~`
@@ -92,4 +98,24 @@ async fn one_node_of_a_clustered_storage_shows_nothing_about_a_cluster() {
     assert_says(&report, Facts::default(), &lines);
     let text = of(&report, Facts::default()).to_string();
     assert!(!text.contains("-cluster") && !text.contains("second instance"), "{text}");
+}
+
+#[tokio::test]
+async fn a_storage_needs_a_kill() {
+    let report = report("storage", STORAGE).await;
+    let lines = ["Fit for one node: not shown, because the run lacks a kill", "Not tested: a kill"];
+    assert_says(&report, Facts { lacks_kill: true, ..SERVICE }, &lines);
+    assert!(!of(&report, SERVICE).to_string().contains("a kill of"));
+}
+
+#[tokio::test]
+async fn three_nodes_are_advised_only_for_shared_data() {
+    let shared = report("storage", STORAGE).await;
+    let exclusive = report("storage", &STORAGE.replace("S05", "S05?")).await;
+    let advises =
+        |report: &Report, facts: Facts| of(report, facts).to_string().contains("-cluster");
+    assert!(advises(&shared, SERVICE));
+    assert!(!advises(&shared, Facts { is_local: true, ..SERVICE }));
+    assert!(!advises(&shared, Facts { is_volatile: true, ..SERVICE }));
+    assert!(!advises(&exclusive, SERVICE));
 }
