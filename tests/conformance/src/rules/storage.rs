@@ -19,7 +19,7 @@ pub(super) const RULES: &[Rule] = &[
         "Two different values of a key never have the same version, not even if the key was \
          deleted in between.",
         "V03 D05",
-        "CountsPerKey ForgetsRevision RecountsVersions",
+        "HashesOnlyTheStart CountsPerKey ForgetsRevision RecountsVersions",
     ),
     Rule::tested(
         "Every call is linearizable: it sees all writes that were acknowledged before, through \
@@ -29,8 +29,8 @@ pub(super) const RULES: &[Rule] = &[
     ),
     Rule::tested(
         "Acknowledged writes are durable.",
-        "D01 D02 D04 D05 F19",
-        "KeepsNothing LosesNewestWrite IgnoresFailedDeletions",
+        "D01 D02 D03 D04 D05 F19",
+        "KeepsNothing ReloadsOnlySmallValues LosesNewestWrite IgnoresFailedDeletions",
     ),
     Rule::untested(
         "Acknowledged writes are durable.",
@@ -82,6 +82,10 @@ pub(super) const RULES: &[Rule] = &[
         "Applies all writes in order, or none of them.",
         "B01 B02 B07 B12 B14 F05 F14 F15",
         "DeletesLast WritesOneByOne SplitsLargeBatches LeavesTransactionsOpen",
+    ),
+    Rule::untested(
+        "Applies all writes in order, or none of them.",
+        "the suite cannot stop a process between two of its writes to a file",
     ),
     Rule::tested(
         "Returns the new version of each written key, in the order of `writes`; a deletion has \

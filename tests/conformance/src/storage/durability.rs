@@ -11,6 +11,7 @@ use plugin_api::{Storage, Write};
 
 use crate::{
     case::{Verdict, ensure, equal},
+    random::Random,
     storage::{Setup, Suite, op, read, walk},
 };
 
@@ -101,7 +102,20 @@ async fn batches(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
 async fn closed(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
     let storage = setup.reopen(storage).await?;
     storage.put(op(), &setup.key("k"), Bytes::from("v")).await?;
+    // A backend that serves from memory reads its own format only when it opens.
+    let mut random = Random::new(setup.seed);
+    let entries = [("empty", 0), ("large", 200_000), ("é日本𝄞", 9), (" a\t=\"\\\n,%2F ", 999)];
+    let entries = entries.map(|(name, size)| {
+        (name, Bytes::from(random.bytes(setup.caps.max_value_bytes.min(size))))
+    });
+    for (name, value) in &entries {
+        storage.put(op(), &setup.key(name), value.clone()).await?;
+    }
     storage.close().await?;
     let storage = setup.reopen(storage).await?;
+    for (name, value) in entries {
+        let is_kept = read(&storage, &setup.key(name)).await? == Some(value);
+        ensure(is_kept, || format!("the entry {name:?} is missing or changed after a restart"))?;
+    }
     equal("k", read(&storage, &setup.key("k")).await?, Some(Bytes::from("v")))
 }

@@ -67,6 +67,7 @@ async fn stable(cx: &Context<'_>) -> Verdict {
 }
 
 async fn unique(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
+    similar_values(setup, &storage).await?;
     let mut seen = HashMap::new();
     let rounds = setup.sized(100, 5_000);
     write_values(setup, &storage, 0..rounds, &mut seen).await?;
@@ -74,6 +75,20 @@ async fn unique(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
         None => Ok(()),
         Some(storage) => write_values(setup, &storage, rounds..2 * rounds, &mut seen).await,
     }
+}
+
+/// Fails if the version depends only on a part of a large value.
+async fn similar_values(setup: &Setup<'_>, storage: &Arc<dyn Storage>) -> Verdict {
+    let (key, size) = (setup.key("large"), setup.caps.max_value_bytes.min(70_000));
+    let first = storage.put(op(), &key, Bytes::from(vec![0; size])).await?;
+    for position in [0, size / 2, size.saturating_sub(1)] {
+        let value: Bytes = (0..size).map(|at| u8::from(at == position)).collect();
+        let version = storage.put(op(), &key, value).await?;
+        ensure(version != first, || {
+            format!("two values that differ in byte {position} both have {version:?}")
+        })?;
+    }
+    Ok(storage.delete(op(), &key).await?)
 }
 
 /// Writes different values to one storage key, and deletes the key after every third write. Fails

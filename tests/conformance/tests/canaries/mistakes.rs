@@ -33,6 +33,8 @@ enum Mistake {
     FoldsCase,
     StoresText,
     TakesEmptyForAbsent,
+    ReloadsOnlySmallValues,
+    HashesOnlyTheStart,
     CachesAbsence,
     CachesListings,
     HidesKeysBesideFolders,
@@ -158,6 +160,9 @@ impl Storage for Mistaken {
                 Entry { value: text.into(), ..entry }
             }),
             Mistake::TakesEmptyForAbsent => entry.filter(|entry| !entry.value.is_empty()),
+            Mistake::ReloadsOnlySmallValues => {
+                entry.filter(|entry| entry.value.len() < 1 << 10 || self.memory.lock().has_written)
+            }
             Mistake::CachesAbsence => entry.filter(|_| !self.memory.lock().absent.contains(key)),
             _ => entry,
         })
@@ -196,6 +201,10 @@ impl Storage for Mistaken {
         }
         let only_deletes = writes.iter().all(is_deletion);
         match (self.mistake, result) {
+            (Mistake::HashesOnlyTheStart, Ok(versions)) => Ok(match writes {
+                [Write::Put(_, value)] => vec![Version::of_value(&value[..value.len().min(64)])],
+                _ => versions,
+            }),
             (Mistake::OmitsVersionsOfDeletions, Ok(_)) if only_deletes => Ok(Vec::new()),
             (Mistake::IgnoresFailedDeletions, Err(_)) if only_deletes => Ok(vec![Version::NONE]),
             (Mistake::RepeatsDeletions, Err(_)) if only_deletes && checks.is_empty() => {
@@ -318,6 +327,8 @@ async fn wrong_results_are_found() {
         check(Mistake::ReportsOneKeyPerBatch, "G01", "not reported"),
         check(Mistake::WaitsTooLong, "G04", "a call with a wait"),
         check(Mistake::ForgetsCursors, "G02", "not reported"),
+        check(Mistake::ReloadsOnlySmallValues, "D03", "\"large\" is missing"),
+        check(Mistake::HashesOnlyTheStart, "V03", "differ in byte"),
         check(Mistake::KeepsFileLock, "D03", "the data is locked"),
         check(Mistake::LearnsLimitsLate, "S03", "the capabilities"),
         check(Mistake::ClaimsCluster, "U05", "cluster management"),

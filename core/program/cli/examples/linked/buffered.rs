@@ -1,4 +1,4 @@
-//! A faulty storage backend for short texts. It acknowledges writes that are still in the buffer of
+//! A faulty storage backend. It acknowledges writes that are still in the buffer of
 //! its log file, which is flushed on drop.
 
 use std::{
@@ -45,9 +45,10 @@ impl Provider for Buffered {
         let file = File::options().create(true).append(true).open(&path).map_err(internal)?;
         let text = fs::read_to_string(&path).map_err(internal)?;
         for line in text.lines() {
-            let write = match line.split_once('=') {
-                Some((key, value)) => Write::Put(key.to_owned(), value.to_owned().into()),
-                None => Write::Delete(line.to_owned()),
+            let write = match serde_json::from_str::<(String, Option<Vec<u8>>)>(line) {
+                Ok((key, Some(value))) => Write::Put(key, value.into()),
+                Ok((key, None)) => Write::Delete(key),
+                Err(error) => return Err(internal(error)),
             };
             memory.apply(Op::within(Duration::from_secs(30)), &[], &[write]).await?;
         }
@@ -62,10 +63,10 @@ impl Store {
         let mut log = self.log.lock().unwrap_or_else(PoisonError::into_inner);
         match write {
             Write::Put(key, value) => {
-                writeln!(log, "{key}={}", String::from_utf8_lossy(value))?;
+                writeln!(log, "{}", serde_json::json!([key, value.to_vec()]))?;
                 if self.flush_puts { log.flush() } else { Ok(()) }
             }
-            Write::Delete(key) => writeln!(log, "{key}"),
+            Write::Delete(key) => writeln!(log, "{}", serde_json::json!([key, null])),
         }
     }
 }
