@@ -44,7 +44,7 @@ const NO_REOPEN: &str =
     "the storage cannot be opened again; run without -volatile, or implement Factory::reopen";
 /// Reason to skip a case that needs two instances.
 const NO_SECOND: &str =
-    "no second instance shares the data; the storage must allow one (Factory::second)";
+    "no second instance shares the data; only a shared backend needs one (Factory::second)";
 
 /// Runs all storage conformance cases, with [`Options::from_environment`].
 pub async fn all(factory: &dyn Factory) -> Report {
