@@ -31,6 +31,10 @@ jobs:
       image: rust:1.95-bookworm
       # Tests kill servers, and an init process must reap their children. Others create namespaces and mount disks.
       options: --init --privileged
+      # The weekly parts need the space of these SDKs.
+      volumes:
+        - /usr/local/lib/android:/unused/android
+        - /usr/share/dotnet:/unused/dotnet
     steps:
       - uses: actions/checkout@v4
         with:
@@ -42,18 +46,17 @@ jobs:
         with:
           micromamba-version: 2.9.0-0
           init-shell: none
-      - if: matrix.part == 'usual'
-        uses: Swatinem/rust-cache@v2
-        with:
-          cache-directories: target/plugins
-      - if: matrix.part == 'usual'
-        run: tests/run
-      - if: matrix.part == 'slow'
+      - if: matrix.part != 'usual'
+        run: rm -rf /unused/*/*
+      - if: matrix.part != 'builds'
         run: |
-          tests/run tools slow_programs
+          tests/run tools format go_lints
           PATH="$PWD/target/tools/bin:$PATH" go clean -cache -modcache
-          rm -rf ~/.cache ~/.m2 ~/.npm
-          tests/run build slow ui_slow schemathesis
+          rm -rf ~/.cache ~/.npm
+      - if: matrix.part == 'usual'
+        run: tests/run build lints units ui hvac replay compare
+      - if: matrix.part == 'slow'
+        run: tests/run build slow ui_slow schemathesis
       - if: matrix.part == 'builds'
         run: tests/run macos from_git outside
 

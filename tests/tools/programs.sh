@@ -29,10 +29,11 @@ tools() {
   debian_programs
   servers
   conda_programs
-  cloud_programs
+  tofu_programs
   vault_plugins
   python_programs
   node_programs
+  rm -rf "$TOOLS/conda"
   if [ -s "$MISSING" ]; then
     echo "The tests that call these programs will be left out: $(cut -f1 "$MISSING" | sed 's|.*/||' | sort -u | xargs)"
   fi
@@ -102,7 +103,6 @@ conda_programs() {
   from_conda helm 4.2.0 kubernetes-helm
   from_conda weed 4.18 seaweedfs
   from_conda valkey-server 9.1.0
-  vault_for_import 1.21.4
   vault_for_import 2.0.1
 }
 
@@ -138,12 +138,17 @@ tofu_provider() {
   fi
 }
 
-# Installs the programs that test the modules in config/opentofu, and the provider for Vault.
+# Installs all programs that test the modules in config/opentofu. The providers of the clouds take 1.2 GB.
 cloud_programs() {
-  local modules=(configobj jinja2 jsonpatch jsonschema requests yaml)
-  from_conda tofu 1.11.5 opentofu
+  tofu_programs
   tofu_provider aws 6.46.0
   tofu_provider azurerm 4.74.0
+}
+
+# Installs OpenTofu, its provider for Vault, and cloud-init.
+tofu_programs() {
+  local modules=(configobj jinja2 jsonpatch jsonschema requests yaml)
+  from_conda tofu 1.11.5 opentofu
   tofu_provider vault 5.9.0
   [ ! -e "$DEBIAN/wrappers/cloud-init" ] || return 0
   # An installation would run cloud-init at each boot.
@@ -271,7 +276,9 @@ slow_programs() {
   portable zbarimg zbar-tools
   from_conda mysqld 9.6.0 mysql-server
   keycloak_program
+  cloud_programs
   vault_for_import 1.19.0
+  vault_for_import 1.21.4
   vault_for_import 2.0.1
   go_program
   has vault-plugin-secrets-kubernetes || go_plugin vault-plugin-secrets-kubernetes

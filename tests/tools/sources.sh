@@ -150,7 +150,7 @@ conda() {
   rm -rf "$3"
   CONDA_PKGS_DIRS="$TOOLS/conda" micromamba create --yes --quiet --prefix "$3" --channel conda-forge "$1=$2" >/dev/null ||
     { echo "error: micromamba cannot install $1 $2; see above" >&2 && exit 1; }
-  # Only the index of the packages stays. Archives and debug information would take 2 GB.
+  # The next installation needs only the index of the packages. No test needs archives or debug information.
   find "$TOOLS/conda" -mindepth 1 -maxdepth 1 ! -name cache -exec rm -rf {} +
   find "$3" -type f -perm -u+x -size +200M -exec strip {} + 2>/dev/null || true
 }

@@ -1,10 +1,10 @@
 # shellcheck shell=bash
 # The disk space that a run needs. tests/run reads this file. On a full disk, the linker crashes without naming the cause.
 
-# Gigabytes for the usual steps: in the target folder, in the caches of cargo, Go and npm, and for temporary files.
-GB_TARGET=8 GB_CACHES=2 GB_TEMPORARY=1
-# Gigabytes that the slow steps add to the target folder.
-GB_SLOW=8
+# Megabytes in the target folder: for the tools, for the build, and what the slow steps add.
+MB_TOOLS=3000 MB_BUILD=6500 MB_SLOW=12000
+# Megabytes in the caches of cargo, Go and npm, and for temporary files.
+MB_CACHES=2500 MB_TEMPORARY=1000
 # Exists once a run has built and installed what the usual steps need.
 COMPLETE="$TOOLS/complete"
 
@@ -12,12 +12,14 @@ megabytes() { du -sc --block-size=1MB "$@" 2>/dev/null | awk 'END { print $1 }' 
 
 # Prints the megabytes that this run may still add to a folder, and the folder.
 needed_space() {
-  echo "${GB_TEMPORARY}000 ${TMPDIR:-/tmp}"
-  [[ " ${STEPS[*]} " != *" slow "* || -e $PASSED/log ]] || echo "${GB_SLOW}000 $TARGET"
+  echo "$MB_TEMPORARY ${TMPDIR:-/tmp}"
+  [[ " ${STEPS[*]} " != *" slow "* || -e $PASSED/log ]] || echo "$MB_SLOW $TARGET"
   [ ! -e "$COMPLETE" ] || return 0
+  local missing=$((MB_TOOLS - $(megabytes "$TOOLS" "$VENV" "$NPM")))
+  echo "$((missing > 0 ? missing : 0)) $TARGET"
   # What `cargo build` has left in the folder does not count, because the tests are built with other options.
-  echo "$((GB_TARGET * 1000 - $(megabytes "$TOOLS" "$VENV" "$NPM"))) $TARGET"
-  echo "${GB_CACHES}000 ${HOME:-/}"
+  [[ " ${STEPS[*]} " != *" build "* ]] || echo "$MB_BUILD $TARGET"
+  echo "$MB_CACHES ${HOME:-/}"
 }
 
 # Prints a line for each file system that has too little space.
@@ -32,14 +34,14 @@ lacking_space() {
         needed[disk] / 1000, disk, free[disk] / 1000 }'
 }
 
-# Prints the size of the target folder after the usual steps. In CI, a first run fails if it has exceeded GB_TARGET.
+# Prints the size of the target folder after the usual steps. In CI, a first run fails if it has needed more than it asked for.
 report_space() {
-  local size
+  local size limit=$((MB_TOOLS + MB_BUILD))
   [[ " ${STEPS[*]} " == " ${USUAL[*]} "* ]] || return 0
   size=$(megabytes "$TARGET")
   say "$TARGET has $size MB"
-  if [[ -n ${CI:-} && -n $IS_FIRST && -z $IS_FULL && $size -gt ${GB_TARGET}000 ]]; then
-    echo "error: a first run must fit into $GB_TARGET GB; reduce it, or correct tests/tools/space.sh and the README" >&2
+  if [[ -n ${CI:-} && -n $IS_FIRST && -z $IS_FULL && $size -gt $limit ]]; then
+    echo "error: a first run must fit into $limit MB; reduce it, or correct tests/tools/space.sh and the README" >&2
     exit 1
   fi
 }

@@ -65,8 +65,9 @@ async fn the_folder_of_vault_1_21_moves() {
 }
 
 #[tokio::test]
-async fn a_snapshot_of_vault_1_21_moves_into_raft() {
-    check_import("1.21.4", Source::Snapshot, RAFT, areas()).await;
+#[ignore = "slow: tests/run full runs it"]
+async fn a_snapshot_of_vault_1_21_moves() {
+    check_import("1.21.4", Source::Snapshot, FILE, areas()).await;
 }
 
 #[tokio::test]
@@ -75,9 +76,8 @@ async fn the_folder_of_vault_2_0_moves() {
 }
 
 #[tokio::test]
-#[ignore = "slow: tests/run full runs it"]
-async fn a_snapshot_of_vault_2_0_moves() {
-    check_import("2.0.1", Source::Snapshot, FILE, areas()).await;
+async fn a_snapshot_of_vault_2_0_moves_into_raft() {
+    check_import("2.0.1", Source::Snapshot, RAFT, areas()).await;
 }
 
 #[tokio::test]

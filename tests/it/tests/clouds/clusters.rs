@@ -146,7 +146,7 @@ impl Operator {
 /// Runs `tofu test`, and checks each kind of user data with cloud-init. Returns the user data by the
 /// name of its `run` block.
 fn plan(module: &str) -> BTreeMap<String, UserData> {
-    let runs = Modules::copy().test(module);
+    let runs = Modules::with_providers().test(module);
     for user_data in runs["pair_with_witness"].values() {
         check_schema(user_data).unwrap();
     }
@@ -189,6 +189,7 @@ fn pair_with_witness(cloud: &Cloud, user_data: &UserData) {
 }
 
 #[test]
+#[ignore = "slow: tests/run full runs it"]
 fn three_nodes_on_aws() {
     let name = "strongroom-0123456789abcdef.elb.us-east-1.amazonaws.example";
     three_nodes(&Cloud::aws(), &plan("aws")["three_nodes"], name);

@@ -70,15 +70,21 @@ fn wait_for_next_second() {
 }
 
 #[test]
-fn modules_and_examples_are_formatted_and_valid() {
-    let modules = Modules::copy();
-    modules.tofu("", &["fmt", "-check", "-diff", "-recursive"]).unwrap();
+#[ignore = "slow: tests/run full runs it"]
+fn the_examples_are_valid() {
+    let modules = Modules::with_providers();
     for example in ["aws/example", "azure/example"] {
         modules.tofu(example, &["get"]).unwrap();
         let printed = modules.tofu(example, &["validate"]).unwrap();
         // The only warning is about the overrides of the providers.
         assert_eq!(printed.matches("Warning").count(), 1, "{printed}");
     }
+}
+
+#[test]
+fn modules_are_formatted_and_keep_their_machines() {
+    let modules = Modules::copy();
+    modules.tofu("", &["fmt", "-check", "-diff", "-recursive"]).unwrap();
     for module in ["aws/main.tf", "azure/main.tf"] {
         let text = fs::read_to_string(modules.path(module)).unwrap();
         assert!(text.contains("ignore_changes = all"), "{module} differs from MACHINES");

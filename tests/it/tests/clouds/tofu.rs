@@ -13,7 +13,7 @@ use tempfile::TempDir;
 
 use crate::support::repository;
 
-const MISSING: &str = "a program is missing; `tests/run tools` installs it";
+const MISSING: &str = "a program is missing; `tests/run tools cloud_programs` installs it";
 
 /// The cloud-init configuration of each node, by the node's name.
 pub(super) type UserData = BTreeMap<String, String>;
@@ -26,6 +26,12 @@ impl Modules {
         let modules = Self(TempDir::new().unwrap());
         let source = repository().join("config/opentofu/.");
         output(Command::new("cp").arg("-r").arg(source).arg(modules.path(""))).unwrap();
+        modules
+    }
+
+    /// Returns a copy that can use the providers of the clouds, which only the slow tests install.
+    pub(super) fn with_providers() -> Self {
+        let modules = Self::copy();
         // With these overrides, OpenTofu needs no `init`, which would ask a registry.
         let overrides = ["aws", "azurerm"].map(|name| {
             let program = format!("terraform-provider-{name}");
