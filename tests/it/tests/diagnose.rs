@@ -113,7 +113,10 @@ fn a_good_configuration_passes_and_nothing_is_created() {
     let text = String::from_utf8(output.stdout).unwrap();
     assert!(text.starts_with("[ success ] Parse Configuration: "), "{text}");
     assert!(text.contains("] Check Disk: ") && text.contains("\nFailures: 0, "), "{text}");
-    assert!(text.lines().all(|line| line.len() <= 80) && !text.contains('\x1b'), "{text}");
+    assert!(
+        text.lines().all(|line| line.chars().count() <= 80) && !text.contains('\x1b'),
+        "{text}"
+    );
     assert_eq!(contents(folder.path()), before);
 }
 

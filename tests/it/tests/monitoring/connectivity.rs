@@ -18,7 +18,8 @@ use crate::{
 async fn test(cluster: &Cluster, number: usize, flags: &str) -> Finished {
     let line = format!("operator connectivity {flags}");
     let result = strongroom(&cluster[number].server, &cluster.keys.root_token, &line).await;
-    let fits = result.text.lines().all(|line| line.len() <= 80 && !line.contains('\u{1b}'));
+    let fits =
+        result.text.lines().all(|line| line.chars().count() <= 80 && !line.contains('\u{1b}'));
     assert!(fits || !result.text.contains("Round Trip"), "{}", result.text);
     result
 }
@@ -84,7 +85,7 @@ async fn a_new_pair_is_connected_as_soon_as_both_nodes_vote() {
     }
     let text = strongroom(&first, &keys.root_token, "operator connectivity").await;
     assert!(text.says(&["Two nodes alone survive no failure", "raft take-over"]), "{text:?}");
-    assert!(text.text.lines().all(|line| line.len() <= 80), "{}", text.text);
+    assert!(text.text.lines().all(|line| line.chars().count() <= 80), "{}", text.text);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
