@@ -31,7 +31,7 @@ jobs:
       image: rust:1.95-bookworm
       # Tests kill servers, and an init process must reap their children. Others create namespaces and mount disks.
       options: --init --privileged
-      # The weekly parts need the space of these SDKs.
+      # The weekly parts need the space of these SDKs, and the usual part gains a margin.
       volumes:
         - /usr/local/lib/android:/unused/android
         - /usr/share/dotnet:/unused/dotnet
@@ -46,8 +46,7 @@ jobs:
         with:
           micromamba-version: 2.9.0-0
           init-shell: none
-      - if: matrix.part != 'usual'
-        run: rm -rf /unused/*/*
+      - run: rm -rf /unused/*/*
       - if: matrix.part != 'builds'
         run: |
           tests/run tools format go_lints

@@ -1,4 +1,4 @@
-//! Runs OpenTofu on a copy of the modules, with the providers that `tests/run tools` has installed.
+//! Runs OpenTofu on a copy of the modules, with the providers that `tests/run cloud_programs` has installed.
 
 use std::{
     collections::BTreeMap,

@@ -85,13 +85,13 @@ impl OldVault {
         vault
     }
 
-    /// Returns the Vault program of a version, which `tests/run tools` installs.
+    /// Returns the Vault program of a version, which `tests/run slow_programs` installs.
     pub(crate) fn program(version: &str) -> PathBuf {
         // target/debug/deps/main-… → target/tools/vault-…
         let own = std::env::current_exe().unwrap();
         let program =
             own.ancestors().nth(3).unwrap().join(format!("tools/vault-{version}/bin/vault"));
-        assert!(program.exists(), "{} is missing; run: tests/run tools", program.display());
+        assert!(program.exists(), "{} is missing; run: tests/run slow_programs", program.display());
         program
     }
 
