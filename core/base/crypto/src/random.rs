@@ -45,8 +45,12 @@ pub fn secret(length: usize) -> Secret<Vec<u8>> {
 pub fn base62(length: usize) -> String {
     let mut out = String::with_capacity(length);
     while out.len() < length {
-        let digit = below(62);
-        out.extend(BASE62.get(usize::from(digit)).map(|&c| char::from(c)));
+        // Six bits select a character, and the two other values are rejected. With the spare
+        // bytes, one call of the generator is nearly always enough.
+        let missing = length - out.len();
+        let drawn = secret(missing + missing / 16 + 7);
+        let digits = drawn.expose().iter().filter_map(|byte| BASE62.get(usize::from(byte % 64)));
+        out.extend(digits.take(missing).map(|&digit| char::from(digit)));
     }
     out
 }
@@ -76,8 +80,19 @@ fn format_uuid(random: [u8; 16]) -> String {
 
 /// Returns a random index into a list of this length, or 0 if the list is empty.
 pub fn index(length: usize) -> usize {
-    // 128 random bits leave no measurable bias.
-    let index = u128::from_le_bytes(bytes()).checked_rem(length as u128);
+    index_from(bytes(), length)
+}
+
+/// Works like [`index`] for each of these lengths, with one call of the generator.
+pub fn indices(lengths: &[usize]) -> Vec<usize> {
+    let drawn = secret(lengths.len() * size_of::<u128>());
+    let numbers = drawn.expose().as_chunks().0.iter();
+    numbers.zip(lengths).map(|(&random, &length)| index_from(random, length)).collect()
+}
+
+/// 128 random bits leave no measurable bias.
+fn index_from(random: [u8; 16], length: usize) -> usize {
+    let index = u128::from_le_bytes(random).checked_rem(length as u128);
     index.and_then(|index| usize::try_from(index).ok()).unwrap_or(0)
 }
 

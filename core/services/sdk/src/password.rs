@@ -114,8 +114,12 @@ impl PasswordPolicy {
         let charsets = required.chain(std::iter::repeat(&self.charset)).take(self.length);
         let mut password = Vec::with_capacity(self.length);
         // Random positions keep the required characters from gathering at the beginning.
-        for character in charsets.filter_map(|charset| charset.get(random::index(charset.len()))) {
-            password.insert(random::index(password.len() + 1), *character);
+        let choices = charsets.clone().zip(1..).flat_map(|(set, positions)| [set.len(), positions]);
+        let drawn = random::indices(&choices.collect::<Vec<_>>());
+        for (charset, &[index, position]) in charsets.zip(drawn.as_chunks::<2>().0) {
+            if let Some(&character) = charset.get(index) {
+                password.insert(position.min(password.len()), character);
+            }
         }
         Secret::new(password.into_iter().collect())
     }

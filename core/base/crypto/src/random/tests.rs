@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{base62, below, bytes, nonce, request_id, secret, uuid};
+use super::{base62, below, bytes, indices, nonce, request_id, secret, uuid};
 
 #[test]
 fn uuids_are_valid() {
@@ -36,14 +36,15 @@ fn random_values_differ() {
 
 #[test]
 fn letters_are_equally_frequent() {
-    // 62,000 draws of 62 letters: 1,000 each, with a standard deviation of 32.
+    // 620,000 draws of 62 letters: 10,000 each, with a standard deviation of 100. The remainder of
+    // a byte would give 12,100 to some letters.
     let mut seen = [0_u32; 128];
-    for c in base62(62_000).bytes() {
+    for c in base62(620_000).bytes() {
         seen[usize::from(c)] += 1;
     }
     let letters = seen.iter().filter(|&&n| n > 0);
     assert_eq!(letters.clone().count(), 62);
-    assert!(letters.into_iter().all(|n| (700..1300).contains(n)));
+    assert!(letters.into_iter().all(|n| (9_000..11_000).contains(n)));
 }
 
 #[test]
@@ -52,4 +53,10 @@ fn random_numbers_are_below_the_bound() {
         assert!((0..50).all(|_| below(bound) < bound));
     }
     assert_eq!(below(0), 0);
+}
+
+#[test]
+fn indices_are_independent_and_cover_their_ranges() {
+    let seen: BTreeSet<_> = (0..1_000).map(|_| indices(&[2, 0, 2])).collect();
+    assert_eq!(Vec::from_iter(seen), [[0, 0, 0], [0, 0, 1], [1, 0, 0], [1, 0, 1]]);
 }
