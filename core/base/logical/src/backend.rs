@@ -119,6 +119,20 @@ pub trait Backend: Send + Sync {
         Ok(())
     }
 
+    /// Returns a name for the system that the revocation of a lease calls. Each name gets its own queue,
+    /// so their number must not grow with the leases. `path` is that of the lease's request.
+    fn lease_destination(&self, path: &str, internal: &Data) -> String {
+        let _ = (path, internal);
+        String::new()
+    }
+
+    /// Returns a name for the system that an intent calls, if the mount has several. Each name gets its
+    /// own queue. Only reads `view`, the backend's part of the storage.
+    async fn intent_destination(&self, work: &[u8], view: &dyn View) -> Result<Option<String>> {
+        let _ = (work, view);
+        Ok(None)
+    }
+
     /// Carries out an intent that this backend has created with [`View::add_intent`]. `work` is the
     /// payload.
     ///

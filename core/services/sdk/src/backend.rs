@@ -195,6 +195,20 @@ impl<E: Engine> Backend for Mounted<E> {
         (self.routes.lease_kind(call.internal)?.revoke)(&self.engine, call).await
     }
 
+    fn lease_destination(&self, _: &str, internal: &logical::Data) -> String {
+        // The revocation reports a corrupt record.
+        let kind = self.routes.lease_kind(internal);
+        kind.and_then(|kind| (kind.destination)(internal)).unwrap_or_default()
+    }
+
+    async fn intent_destination(
+        &self,
+        work: &[u8],
+        view: &dyn logical::View,
+    ) -> Result<Option<String>> {
+        self.engine.task_destination(work, view).await
+    }
+
     async fn resume(&self, work: &[u8], call: BackgroundCall<'_>) -> Result<()> {
         let task = self.routes.task.as_ref();
         let task = task.ok_or_else(|| Error::internal("the engine has no handler for tasks"))?;

@@ -80,7 +80,25 @@ impl<'a, C> Context<'a, C> {
         T: Send + Sync + 'static,
         F: Future<Output = Result<T>> + Send,
     {
-        slow::remember(self.memo, (Location::caller(), input), self.queue.call(call))
+        self.once_at("", input, call)
+    }
+
+    /// Works like [`once`](Self::once) for a mount that calls several systems. Each `destination` has
+    /// its own limit of waiting requests, so one that hangs does not block the others.
+    #[track_caller]
+    pub fn once_at<I, T, F>(
+        &self,
+        destination: &str,
+        input: I,
+        call: F,
+    ) -> impl Future<Output = Result<Arc<T>>> + Send + use<'a, C, I, T, F>
+    where
+        I: PartialEq + Send + Sync + 'static,
+        T: Send + Sync + 'static,
+        F: Future<Output = Result<T>> + Send,
+    {
+        let call = self.queue.call(destination.to_owned(), call);
+        slow::remember(self.memo, (Location::caller(), input), call)
     }
 }
 

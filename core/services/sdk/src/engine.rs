@@ -61,6 +61,17 @@ pub trait Engine: Send + Sync + Sized + 'static {
         async { Ok(()) }
     }
 
+    /// Returns a name for the system that an encoded task calls, if the mount has several. Each name
+    /// gets its own queue. The function only reads `view`.
+    fn task_destination(
+        &self,
+        task: &[u8],
+        view: &dyn View,
+    ) -> impl Future<Output = Result<Option<String>>> + Send {
+        let _ = (task, view);
+        async { Ok(None) }
+    }
+
     /// Returns the state of each external plugin that the mount uses. Must not block.
     fn plugin_states(&self) -> Vec<logical::PluginState> {
         Vec::new()

@@ -23,6 +23,11 @@ pub trait Leased: Record {
     /// The warning of a revocation, if [`revoke`](Self::revoke) cannot end the secret.
     const SURVIVOR: Option<&'static str> = None;
 
+    /// Returns a name for the system that [`revoke`](Self::revoke) calls. Each name gets its own queue.
+    fn destination(&self) -> &str {
+        Self::KIND
+    }
+
     /// Returns the terms for a renewal by `increment`, which is zero if the client has named none.
     /// The node limits them to the mount's maximum.
     fn renew(
@@ -45,6 +50,7 @@ pub trait Leased: Record {
 pub(crate) struct LeaseKind<E> {
     name: &'static str,
     pub(crate) survivor: Option<&'static str>,
+    pub(crate) destination: fn(&Data) -> Result<String>,
     pub(crate) renew: for<'a> fn(&'a E, LeaseCall<'a>, Duration) -> BoxFuture<'a, LeaseTerms>,
     pub(crate) revoke: for<'a> fn(&'a E, LeaseCall<'a>) -> BoxFuture<'a, ()>,
 }
@@ -55,11 +61,14 @@ impl<E: Engine> Routes<E> {
         self.leases.push(LeaseKind {
             name: L::KIND,
             survivor: L::SURVIVOR,
+            destination: |internal| Ok(record::<L>(internal)?.destination().to_owned()),
             renew: |engine, call, increment| {
-                Box::pin(async move { record::<L>(call)?.renew(engine, call, increment).await })
+                Box::pin(
+                    async move { record::<L>(call.internal)?.renew(engine, call, increment).await },
+                )
             },
             revoke: |engine, call| {
-                Box::pin(async move { record::<L>(call)?.revoke(engine, call).await })
+                Box::pin(async move { record::<L>(call.internal)?.revoke(engine, call).await })
             },
         });
     }
@@ -86,7 +95,7 @@ pub fn lease_data<L: Leased>(leased: &L) -> Result<Data> {
     Ok(Data::from_iter([(KIND.into(), L::KIND.into()), (RECORD.into(), record)]))
 }
 
-fn record<L: Leased>(call: LeaseCall<'_>) -> Result<L> {
-    let record = call.internal.get(RECORD).and_then(|record| L::deserialize(record).ok());
+fn record<L: Leased>(internal: &Data) -> Result<L> {
+    let record = internal.get(RECORD).and_then(|record| L::deserialize(record).ok());
     record.ok_or_else(|| Error::internal(format!("a lease of kind \"{}\" is corrupt", L::KIND)))
 }

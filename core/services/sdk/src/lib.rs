@@ -11,6 +11,7 @@
 mod backend;
 mod collection;
 mod context;
+mod destinations;
 mod engine;
 mod flags;
 mod help;
@@ -47,6 +48,7 @@ pub use crate::{
     backend::backend,
     collection::{Collection, Item, NAME_BYTES_MAX, Record, check_name, decode, encode},
     context::{Context, Renewal},
+    destinations::{DestinationPermit, Destinations},
     engine::{Engine, add_task},
     flags::FlagIndex,
     help::Help,

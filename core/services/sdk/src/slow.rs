@@ -16,6 +16,8 @@ use std::{
 use logical::{Code, Error, Memo, Result};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+use crate::Destinations;
+
 /// Maximum number of requests of one mount that do slow work or wait for it.
 const WAITING_MAX: usize = 128;
 
@@ -37,13 +39,19 @@ fn half_of_processors() -> Semaphore {
 pub(crate) struct Queue {
     places: Semaphore,
     rsa_places: Semaphore,
+    destinations: Destinations,
     call_time_max: Duration,
 }
 
 impl Queue {
     pub(crate) fn new() -> Self {
         let (places, rsa_places) = (Semaphore::new(WAITING_MAX), Semaphore::new(WAITING_MAX));
-        Self { places, rsa_places, call_time_max: CALL_TIME_MAX }
+        Self {
+            places,
+            rsa_places,
+            destinations: Destinations::default(),
+            call_time_max: CALL_TIME_MAX,
+        }
     }
 
     /// Runs `work` on a separate thread as soon as one is free.
@@ -65,8 +73,12 @@ impl Queue {
     }
 
     /// Awaits the call of another system, for at most [`CALL_TIME_MAX`].
-    pub(crate) async fn call<T>(&self, call: impl Future<Output = Result<T>>) -> Result<T> {
-        let _place = enter(&self.places, "slow work")?;
+    pub(crate) async fn call<T>(
+        &self,
+        destination: String,
+        call: impl Future<Output = Result<T>>,
+    ) -> Result<T> {
+        let _permit = self.destinations.admit(&destination)?;
         tokio::time::timeout(self.call_time_max, call).await.unwrap_or_else(|_| {
             let text = format!(
                 "the service that this mount calls did not answer within {} s; check the service \
@@ -143,7 +155,7 @@ mod tests {
     #[tokio::test]
     async fn a_call_without_an_answer_is_given_up() {
         let queue = Queue { call_time_max: Duration::from_millis(1), ..Queue::new() };
-        let error = queue.call(std::future::pending::<Result<()>>()).await.unwrap_err();
-        assert_eq!((error.code, queue.places.available_permits()), (Code::Upstream, WAITING_MAX));
+        let hanging = queue.call(String::new(), std::future::pending::<Result<()>>());
+        assert_eq!(hanging.await.unwrap_err().code, Code::Upstream);
     }
 }
