@@ -19,14 +19,14 @@ pub(crate) const CATALOG: Item<Catalog> = Item::new(CATALOG_KEY);
 
 /// Maximum number of lists of a mount.
 const LISTS_MAX: usize = 256;
-/// Maximum number of serial numbers in a list. Each shard then fits into the cache of parsed values.
+/// Maximum number of serial numbers in a list. Each shard then fits into one storage entry.
 const SERIALS_MAX: usize = 200_000;
 /// Maximum number of shards of a list. They must fit into one commit on every storage.
 const SHARDS_MAX: usize = 16;
 /// Number of serial numbers from which a list gets a further shard.
 const SERIALS_PER_SHARD: usize = 1000;
-/// Number of shards that one check reads through the cache. A commit can check only few reads.
-const CACHED_READS_MAX: usize = 6;
+/// Number of shards that a login reads with a check. A commit can check only few reads.
+const CHECKED_READS_MAX: usize = 6;
 
 /// The last 20 bytes of a serial number, which are all that RFC 5280 allows.
 pub(crate) type Serial = [u8; 20];
@@ -182,7 +182,7 @@ pub(crate) async fn serials(
 /// Reports whether a list revokes one of the certificates.
 pub(crate) async fn contains_any(view: &dyn View, path: &[&Certificate]) -> Result<bool> {
     let Some(catalog) = view.get_parsed::<Catalog>(CATALOG_KEY).await? else { return Ok(false) };
-    let (uncached, mut reads) = (PeekView(view), 0);
+    let (unchecked, mut reads) = (PeekView(view), 0);
     for certificate in path {
         // The issuer may write its own name with other spaces than this certificate has.
         let spellings = path.iter().map(|it| &it.subject).filter(|it| **it == certificate.issuer);
@@ -193,7 +193,7 @@ pub(crate) async fn contains_any(view: &dyn View, path: &[&Certificate]) -> Resu
                 continue;
             }
             reads += 1;
-            let view: &dyn View = if reads <= CACHED_READS_MAX { view } else { &uncached };
+            let view: &dyn View = if reads <= CHECKED_READS_MAX { view } else { &unchecked };
             let key = shard_key(name, shard_of(&wanted, list.shards));
             // A missing shard belongs to a list that is being replaced, and must not admit anybody.
             let shard = view.get_parsed::<Shard>(&key).await?.ok_or_else(|| {

@@ -25,6 +25,8 @@ pub struct Parser {
     pub id: TypeId,
     /// Parses the value of a key.
     pub parse: fn(&str, Bytes) -> Result<Parsed>,
+    /// Whether the key is read like [`View::peek`], so that the commit does not check it.
+    pub peeks: bool,
 }
 
 impl dyn View + '_ {
@@ -34,6 +36,7 @@ impl dyn View + '_ {
         let parser = Parser {
             id: TypeId::of::<P>(),
             parse: |key, value| Ok(Arc::new(P::parse(key, value)?)),
+            peeks: false,
         };
         let Some(parsed) = self.get_with(key, parser).await? else { return Ok(None) };
         let typed = parsed.downcast();

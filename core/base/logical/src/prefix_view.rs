@@ -89,10 +89,8 @@ impl View for PrefixView<'_> {
     }
 
     async fn get_with(&self, key: &str, parser: Parser) -> Result<Option<Parsed>> {
-        match self.peeks {
-            true => self.peek(key).await?.map(|value| (parser.parse)(key, value)).transpose(),
-            false => self.inner.get_with(&self.key(key), parser).await,
-        }
+        let peeks = parser.peeks || self.peeks;
+        self.inner.get_with(&self.key(key), Parser { peeks, ..parser }).await
     }
 
     async fn peek(&self, key: &str) -> Result<Option<Bytes>> {

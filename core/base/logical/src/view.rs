@@ -35,7 +35,8 @@ pub trait View: Send + Sync {
     /// Reads a key like [`get`](Self::get), and parses its value. A view may return the result of an
     /// earlier call if the entry is unchanged. Handlers call `get_parsed`, which uses this method.
     async fn get_with(&self, key: &str, parser: Parser) -> Result<Option<Parsed>> {
-        self.get(key).await?.map(|value| (parser.parse)(key, value)).transpose()
+        let value = if parser.peeks { self.peek(key).await? } else { self.get(key).await? };
+        value.map(|value| (parser.parse)(key, value)).transpose()
     }
 
     /// Returns the value of a key without checking at commit whether it has changed. Use this for
@@ -136,6 +137,10 @@ pub struct PeekView<'a>(pub &'a dyn View);
 impl View for PeekView<'_> {
     async fn get(&self, key: &str) -> Result<Option<Bytes>> {
         self.0.peek(key).await
+    }
+
+    async fn get_with(&self, key: &str, parser: Parser) -> Result<Option<Parsed>> {
+        self.0.get_with(key, Parser { peeks: true, ..parser }).await
     }
 
     async fn peek(&self, key: &str) -> Result<Option<Bytes>> {

@@ -3,7 +3,7 @@
 use std::any::Any;
 
 use async_trait::async_trait;
-use barrier::{Found, Transaction};
+use barrier::Transaction;
 use bytes::Bytes;
 use logical::{Code, Error, Page, Parsed, Parser, PrefixView, Result, View, budget};
 use plugin_api::ErrorKind;
@@ -26,12 +26,14 @@ impl TransactionView<'_> {
     }
 
     pub(crate) async fn read_with(&self, key: &str, parser: Parser) -> Result<Option<Parsed>> {
-        let found = self.0.find(key).await.map_err(|it| translate_read(key, it))?;
-        budget::spend(1 + budget::of_bytes(found.as_ref().map_or(0, Found::bytes))).await;
+        let found =
+            self.0.find_or_peek(key, parser.peeks).await.map_err(|it| translate_read(key, it))?;
+        budget::spend(1).await;
         let Some(found) = found else { return Ok(None) };
         if let Some(parsed) = found.cached(parser.id) {
             return Ok(Some(parsed));
         }
+        budget::spend(budget::of_bytes(found.bytes())).await;
         let parsed = (parser.parse)(key, found.plaintext().map_err(translate)?)?;
         found.keep(parser.id, &parsed);
         Ok(Some(parsed))

@@ -20,6 +20,7 @@ use std::{
 use crypto::aead::TAG_BYTES;
 use parking_lot::RwLock;
 use plugin_api::{Entry, Version};
+use storage::LargeValues;
 
 #[cfg(test)]
 mod tests;
@@ -28,8 +29,10 @@ mod tests;
 const PARSED_ENTRIES_MAX: usize = 32_768;
 /// Maximum size of the cache. A parsed value counts as much as its stored entry.
 const PARSED_BYTES_MAX: usize = 32 << 20;
-/// Maximum size of a stored entry whose parsed value is kept.
-const PARSED_VALUE_BYTES_MAX: usize = 256 << 10;
+/// Size above which a stored entry counts against [`LARGE_BYTES_MAX`], and not against its shard.
+const LARGE_VALUE_BYTES: usize = 256 << 10;
+/// Maximum size of all large values, in addition to [`PARSED_BYTES_MAX`].
+const LARGE_BYTES_MAX: usize = 16 << 20;
 /// Number of parts of the cache, each with its own lock and its share of the limits.
 const SHARDS: usize = 32;
 
@@ -56,6 +59,7 @@ pub(crate) struct Source {
 #[derive(Default)]
 pub(crate) struct ParsedCache {
     shards: [Padded; SHARDS],
+    large: LargeValues,
     hasher: RandomState,
     /// Number of removals so far.
     clock: AtomicU64,
@@ -123,9 +127,8 @@ impl ParsedCache {
     /// replaced since it was read.
     pub(crate) fn insert(&self, key: &str, from: &Source, bytes: usize, value: (TypeId, &Parsed)) {
         let (hash, (id, value)) = (self.hash(key), value);
-        let Some(shard) = self.shard(hash).filter(|_| bytes <= PARSED_VALUE_BYTES_MAX) else {
-            return;
-        };
+        let Some(shard) = self.shard(hash) else { return };
+        let is_large = bytes > LARGE_VALUE_BYTES;
         // A value may be slow to drop, so this list outlives the lock.
         let mut removed = Vec::new();
         let mut shard = shard.write();
@@ -141,11 +144,18 @@ impl ParsedCache {
         };
         if slot.values.iter().all(|(known, _)| *known != id) {
             slot.values.push((id, Arc::clone(value)));
-            slot.bytes += bytes;
+            slot.bytes += if is_large { 0 } else { bytes };
         }
+        let total = bytes * slot.values.len();
         shard.make_room(slot.bytes, &mut removed);
         shard.bytes += slot.bytes;
         shard.slots.insert(hash, slot);
+        drop(shard);
+        if is_large {
+            for evicted in self.large.add(hash, total, LARGE_BYTES_MAX) {
+                let _removed = self.shard(evicted).and_then(|it| it.write().remove(evicted));
+            }
+        }
     }
 
     /// Removes the values of the keys with these hashes, after a commit has written them.

@@ -151,14 +151,26 @@ impl Transaction {
 
     /// Reads a key like [`get`](Self::get), but does not decrypt its value yet. The caller may find
     /// its parsed form in the cache.
-    pub async fn find<'a>(&'a self, key: &'a str) -> Result<Option<Found<'a>>> {
+    pub fn find<'a>(&'a self, key: &'a str) -> impl Future<Output = Result<Option<Found<'a>>>> {
+        self.find_or_peek(key, false)
+    }
+
+    /// Works like [`find`](Self::find). If `peeks` is set, the commit does not check the value.
+    pub async fn find_or_peek<'a>(
+        &'a self,
+        key: &'a str,
+        peeks: bool,
+    ) -> Result<Option<Found<'a>>> {
         let found = |value| Found { barrier: &self.barrier, key, value };
         if let Some(known) = self.known(key) {
             return Ok(known.map(found));
         }
         self.record_key(key);
         let stored = self.barrier.load_encrypted(key).await?;
-        Ok(self.state.lock().record(key, stored).map(found))
+        let mut state = self.state.lock();
+        let value =
+            if peeks { state.known(key).unwrap_or(stored) } else { state.record(key, stored) };
+        Ok(value.map(found))
     }
 
     /// Returns the value of a key like [`get`](Self::get), but the commit does not check it. A

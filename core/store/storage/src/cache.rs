@@ -22,7 +22,10 @@ use plugin_api::{
     Version, Write,
 };
 
-use crate::cache::shard::{Lookup, Outcome, Shard};
+use crate::{
+    LargeValues,
+    cache::shard::{Lookup, Outcome, Shard},
+};
 
 mod shard;
 #[cfg(test)]
@@ -44,7 +47,8 @@ const NAMESPACE_RECORDS: &str = "core/namespace";
 pub struct CacheOptions {
     /// Maximum number of entries in the storage cache.
     pub entries: usize,
-    /// Maximum size of the storage cache in bytes, including the overhead of each entry.
+    /// Maximum size of the storage cache in bytes, including the overhead of each entry. Values
+    /// that are too large for a shard may use half as much in addition.
     pub bytes: usize,
     /// Prefixes of the storage keys that are never cached, in each namespace.
     pub excluded: Vec<String>,
@@ -54,6 +58,8 @@ pub struct CacheOptions {
 pub struct Cache {
     inner: Arc<dyn Storage>,
     shards: Box<[Shard]>,
+    large: LargeValues,
+    large_bytes_max: usize,
     hasher: RandomState,
     excluded: Vec<String>,
     counters: Counters,
@@ -105,6 +111,8 @@ impl Cache {
         Self {
             inner,
             shards: (0..count).map(|_| Shard::new(entries, bytes)).collect(),
+            large: LargeValues::default(),
+            large_bytes_max: options.bytes / 2,
             hasher: RandomState::new(),
             excluded: options.excluded.clone(),
             counters: Counters {
@@ -133,16 +141,29 @@ impl Cache {
         self.shards.iter().map(Shard::entries).sum()
     }
 
-    /// Returns the size of the storage cache in bytes.
+    /// Returns the size of the storage cache in bytes, without its large values.
     pub fn bytes(&self) -> usize {
         self.shards.iter().map(Shard::bytes).sum()
     }
 
     fn shard(&self, key: &str) -> Option<(&Shard, u64)> {
         let hash = self.hasher.hash_one(key);
+        self.shard_at(hash).map(|shard| (shard, hash))
+    }
+
+    fn shard_at(&self, hash: u64) -> Option<&Shard> {
         // The hash table of a shard uses the lowest and the highest bits of the hash.
         let index = (hash >> 32) as usize & (self.shards.len() - 1);
-        self.shards.get(index).map(|shard| (shard, hash))
+        self.shards.get(index)
+    }
+
+    /// Counts a large value that a shard has taken, and evicts others to make room.
+    fn count_large(&self, hash: u64, bytes: usize) {
+        for evicted in self.large.add(hash, bytes, self.large_bytes_max) {
+            if let Some(shard) = self.shard_at(evicted) {
+                shard.evict(evicted);
+            }
+        }
     }
 
     fn is_cacheable(&self, key: &str) -> bool {
@@ -186,8 +207,10 @@ impl Storage for Cache {
             Lookup::Miss(version) => {
                 self.counters.miss.increment(1);
                 let entry = self.inner.get(op, key).await?;
-                if self.is_cacheable(key) {
-                    shard.install(hash, key, entry.clone(), version);
+                if self.is_cacheable(key)
+                    && let Some(bytes) = shard.install(hash, key, entry.clone(), version)
+                {
+                    self.count_large(hash, bytes);
                 }
                 Ok(entry)
             }

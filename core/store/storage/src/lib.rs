@@ -13,6 +13,7 @@ mod cache;
 mod group_commit;
 mod inmem;
 mod inmem_lock;
+mod large_values;
 mod limits;
 mod retry;
 mod scan;
@@ -23,6 +24,7 @@ pub use crate::{
     group_commit::{Group, GroupCommit, GroupMember},
     inmem::{Inmem, InmemProvider},
     inmem_lock::InmemLock,
+    large_values::LargeValues,
     limits::{Limits, PARALLEL_MAX},
     retry::Retry,
     scan::{EntryScan, KeyScan},

@@ -175,7 +175,7 @@ async fn lockout(
 ) -> Result<Option<String>> {
     let Ok(mut lineage) = backend.identities.lineage(cx.view).await else { return Ok(None) };
     let Some(own) = lineage.0.first_mut() else { return Ok(None) };
-    *own = rules;
+    *own = rules.into();
     let Some(own) = lineage.0.first() else { return Ok(None) };
     let mut using = Vec::from_iter(own.enforcements.values().map(|it| &it.targets));
     using.retain(|it| it.mfa_method_ids.iter().any(|method| method == id));

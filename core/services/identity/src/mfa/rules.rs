@@ -1,18 +1,20 @@
 //! The methods and enforcements of a namespace. They are one record, so a login needs one read.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use logical::PeekView;
+use logical::{Parse, PeekView};
 use otp::{Key, QR_SIZE_MAX, SECRET_BYTES_MAX};
 use sdk::{Data, Error, Item, JsonSchema, Result, Seconds, View};
 use serde::{Deserialize, Serialize};
 
 use crate::{Identities, Profile};
 
-const RULES: Item<Rules> = Item::new("mfa/rules");
+const RULES_KEY: &str = "mfa/rules";
+const RULES: Item<Rules> = Item::new(RULES_KEY);
 
-/// Maximum size of the record. A login reads all of it.
+/// Maximum size of the record.
 const RULES_BYTES_MAX: usize = 256 << 10;
 /// Maximum number of the methods, and of the enforcements, of a namespace.
 const ITEMS_MAX: usize = 128;
@@ -22,7 +24,7 @@ const GUESSES: (u32, u32) = (5, 1000);
 pub(super) const KEY_BYTES_MIN: usize = 16;
 
 /// A function that reads the rules of the ancestors of a namespace, those of the parent first.
-pub type ReadRules = Box<dyn Fn() -> BoxFuture<'static, Result<Vec<Rules>>> + Send + Sync>;
+pub type ReadRules = Box<dyn Fn() -> BoxFuture<'static, Result<Vec<Arc<Rules>>>> + Send + Sync>;
 
 /// The MFA settings of one namespace.
 #[derive(Default, Deserialize, Serialize)]
@@ -88,7 +90,7 @@ pub(super) struct Targets {
 }
 
 /// The rules of a namespace, followed by those of its ancestors.
-pub(super) struct Lineage(pub(super) Vec<Rules>);
+pub(super) struct Lineage(pub(super) Vec<Arc<Rules>>);
 
 impl Rules {
     /// Reads the rules for a change.
@@ -105,6 +107,12 @@ impl Rules {
             )));
         }
         RULES.put(view, self)
+    }
+}
+
+impl Parse for Rules {
+    fn parse(key: &str, value: Bytes) -> Result<Self> {
+        sdk::decode(key, &value)
     }
 }
 
@@ -215,13 +223,14 @@ impl Identities {
     }
 
     /// Returns the rules of the namespace, followed by those of its ancestors.
-    pub async fn mfa_rules(&self, view: &dyn View) -> Result<Vec<Rules>> {
+    pub async fn mfa_rules(&self, view: &dyn View) -> Result<Vec<Arc<Rules>>> {
         Ok(self.lineage(&self.mount_view(view)?).await?.0)
     }
 
     /// Works like [`mfa_rules`](Self::mfa_rules) with the view of the identity mount.
     pub(super) async fn lineage(&self, view: &dyn View) -> Result<Lineage> {
-        let mut all = vec![Rules::read(&PeekView(view)).await?];
+        let view: &dyn View = &PeekView(view);
+        let mut all = vec![view.get_parsed::<Rules>(RULES_KEY).await?.unwrap_or_default()];
         if let Some(read) = self.inherited_mfa.get() {
             all.extend(read().await?);
         }

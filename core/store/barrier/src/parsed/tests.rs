@@ -44,8 +44,15 @@ fn the_cache_stays_within_its_limits_and_keeps_what_is_used() {
 }
 
 #[test]
-fn a_large_value_is_not_kept() {
+fn large_values_share_a_budget() {
     let cache = enabled();
-    insert(&cache, "a", PARSED_VALUE_BYTES_MAX + 1);
-    assert!(cache.get("a", &source(1, 1).stamp, ID).is_none());
+    insert(&cache, "small", 40);
+    for key in ["a", "b", "c", "c", "d"] {
+        insert(&cache, key, LARGE_BYTES_MAX / 3);
+    }
+    insert(&cache, "huge", LARGE_BYTES_MAX);
+    cache.forget(&[cache.hash("d")]);
+    let mut kept = vec!["small", "a", "b", "c", "d", "huge"];
+    kept.retain(|key| cache.get(key, &source(1, 1).stamp, ID).is_some());
+    assert_eq!(kept, ["small", "b", "c"]);
 }

@@ -72,6 +72,8 @@ struct Slot {
     /// Cached value with its version. `None` if the key is known to be missing.
     entry: Option<Entry>,
     used: AtomicBool,
+    /// Whether the value counts against the budget for large values, and not against the shard.
+    is_large: bool,
 }
 
 /// Writes of one key that are under way or have an unknown outcome.
@@ -103,17 +105,28 @@ impl Shard {
     }
 
     /// Caches the result of a storage read, unless the cache shard has changed since the read
-    /// began.
+    /// began. Returns the size of a large value that was cached, which the caller must count.
     pub(super) fn install(
         &self,
         hash: u64,
         key: &str,
         entry: Option<Entry>,
         version: ShardVersion,
-    ) {
+    ) -> Option<usize> {
         let mut state = self.state.write();
-        if ShardVersion(state.version) == version && !state.is_being_written(hash) {
-            self.insert(&mut state, hash, key, entry);
+        if ShardVersion(state.version) != version || state.is_being_written(hash) {
+            return None;
+        }
+        let large = entry.as_ref().filter(|it| self.is_large(it)).map(|it| it.value.len());
+        self.insert(&mut state, hash, key, entry);
+        large
+    }
+
+    /// Removes the entries with a hash. Their stored values have not changed.
+    pub(super) fn evict(&self, hash: u64) {
+        let mut state = self.state.write();
+        while let Some(at) = state.find_hash(hash) {
+            state.clear(hash, at);
         }
     }
 
@@ -145,7 +158,10 @@ impl Shard {
         if !writes.may_take_effect() {
             state.writes.remove(&hash);
         }
-        if let (Outcome::Written(entry), true) = (outcome, alone) {
+        // Only a read caches a large value, because many of them are never read.
+        if let (Outcome::Written(entry), true) = (outcome, alone)
+            && !self.is_large(&entry)
+        {
             self.insert(&mut state, hash, key, Some(entry));
         }
     }
@@ -176,10 +192,15 @@ impl Shard {
         self.state.read().bytes
     }
 
+    /// Reports whether a value would evict many of the shard's entries.
+    fn is_large(&self, entry: &Entry) -> bool {
+        entry.value.len() > self.bytes_max / 4
+    }
+
     fn insert(&self, state: &mut State, hash: u64, key: &str, entry: Option<Entry>) {
-        let slot = Slot { hash, key: key.into(), entry, used: AtomicBool::new(false) };
-        // One large value must not evict most other entries.
-        if self.entries_max == 0 || slot.bytes() > self.bytes_max / 4 {
+        let is_large = entry.as_ref().is_some_and(|it| self.is_large(it));
+        let slot = Slot { hash, key: key.into(), entry, used: AtomicBool::new(false), is_large };
+        if self.entries_max == 0 {
             return;
         }
         state.remove(hash, key);
@@ -198,6 +219,10 @@ impl State {
     fn find(&self, hash: u64, key: &str) -> Option<usize> {
         let is_key = |&at: &usize| self.slot(at).is_some_and(|slot| &*slot.key == key);
         self.index.find(hash, is_key).copied()
+    }
+
+    fn find_hash(&self, hash: u64) -> Option<usize> {
+        self.index.find(hash, |&at| self.slot(at).is_some_and(|slot| slot.hash == hash)).copied()
     }
 
     fn slot(&self, at: usize) -> Option<&Slot> {
@@ -272,7 +297,8 @@ impl State {
 
 impl Slot {
     fn bytes(&self) -> usize {
-        ENTRY_BYTES + self.key.len() + self.entry.as_ref().map_or(0, |entry| entry.value.len())
+        let counted = self.entry.as_ref().filter(|_| !self.is_large);
+        ENTRY_BYTES + self.key.len() + counted.map_or(0, |entry| entry.value.len())
     }
 }
 

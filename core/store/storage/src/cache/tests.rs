@@ -298,3 +298,25 @@ async fn bounds_hold_and_used_entries_stay() {
         assert!(cache.bytes() <= 10_000, "{} bytes", cache.bytes());
     }
 }
+
+#[tokio::test]
+async fn large_values_share_a_budget() {
+    let probe = Probe::new();
+    let options = CacheOptions { bytes: 1 << 20, ..CacheOptions::default() };
+    let cache = Cache::new(probe.clone(), &options);
+    put(&cache, "small", "1").await.unwrap();
+    let (large, huge) = ("v".repeat(200_000), "v".repeat(300_000));
+    for (key, gets) in [("a", 1), ("b", 2), ("c", 3)] {
+        put(&cache, key, &large).await.unwrap();
+        check(&cache, &probe, key, Some(&large), gets).await;
+        check(&cache, &probe, key, Some(&large), gets).await;
+    }
+    put(&cache, "huge", &huge).await.unwrap();
+    check(&cache, &probe, "huge", Some(&huge), 4).await;
+    check(&cache, &probe, "huge", Some(&huge), 5).await;
+    check(&cache, &probe, "small", Some("1"), 5).await;
+    check(&cache, &probe, "b", Some(&large), 5).await;
+    check(&cache, &probe, "a", Some(&large), 6).await;
+    put(&cache, "a", "new").await.unwrap();
+    check(&cache, &probe, "a", Some("new"), 6).await;
+}

@@ -19,7 +19,7 @@ use std::sync::{
 };
 
 use bytes::Bytes;
-use logical::{Call, Page};
+use logical::{Call, Page, budget};
 use sdk::{Encoded, Error, Object, Parse, Reply, Result, View};
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
@@ -48,6 +48,8 @@ struct EncodedVersion {
     number: u64,
     version: Version,
     data: Encoded<SecretVersion>,
+    /// Units of work for a response with this data, which audit devices and wrapping parse.
+    units: usize,
 }
 
 impl Parse for Latest {
@@ -56,8 +58,9 @@ impl Parse for Latest {
         let number = record.current;
         let found = VersionMetadata::of(&record, number).zip(record.versions.remove(&number));
         let Some((metadata, version)) = found else { return Ok(Self(None)) };
+        let units = budget::of_bytes(record.data.get().len());
         let data = Encoded::new(&SecretVersion { data: Some(Object(record.data)), metadata })?;
-        Ok(Self(Some(EncodedVersion { number, version, data })))
+        Ok(Self(Some(EncodedVersion { number, version, data, units })))
     }
 }
 
@@ -132,9 +135,9 @@ impl Store {
             return Ok(None);
         }
         let latest = call.view.get_parsed::<Latest>(&key(path)).await?;
-        Ok(latest
-            .as_deref()
-            .and_then(|latest| latest.0.as_ref())
+        let current = latest.as_deref().and_then(|latest| latest.0.as_ref());
+        budget::spend(current.map_or(0, |it| it.units)).await;
+        Ok(current
             .filter(|it| (number == 0 || number == it.number) && !it.version.is_gone(call.now))
             .map(|it| Reply::encoded(&it.data)))
     }

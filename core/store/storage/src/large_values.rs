@@ -1,0 +1,36 @@
+//! The budget for values that are too large for one shard of a cache.
+//!
+//! Such a value stays in the shard of its key, but its size counts against a budget that all shards
+//! share. Only the insertion of a large value takes the lock of this budget.
+
+use std::collections::VecDeque;
+
+use parking_lot::Mutex;
+
+/// The hashes and sizes of a cache's large values, the oldest first. A value that the cache has
+/// removed counts until its turn for eviction, so a removal needs no call.
+#[derive(Default)]
+pub struct LargeValues(Mutex<VecDeque<(u64, usize)>>);
+
+impl LargeValues {
+    /// Records a value that the cache has inserted. Returns the hashes of the values that the cache
+    /// must evict to stay within `bytes_max`.
+    #[must_use]
+    pub fn add(&self, hash: u64, bytes: usize, bytes_max: usize) -> Vec<u64> {
+        if bytes > bytes_max / 2 {
+            return vec![hash];
+        }
+        let mut values = self.0.lock();
+        values.retain(|&(known, _)| known != hash);
+        values.push_back((hash, bytes));
+        let mut total: usize = values.iter().map(|&(_, size)| size).sum();
+        let mut evicted = Vec::new();
+        while total > bytes_max
+            && let Some((oldest, size)) = values.pop_front()
+        {
+            total -= size;
+            evicted.push(oldest);
+        }
+        evicted
+    }
+}
