@@ -41,6 +41,15 @@ pub(crate) enum Chore {
     ExternalGroup(String),
 }
 
+/// The state of a chore after one step.
+#[derive(Clone, Copy, PartialEq)]
+enum Progress {
+    Done,
+    More,
+    /// More may remain, and the step has written a record that may be as large as a whole commit.
+    CommitFull,
+}
+
 /// Runs one commit of a task.
 pub(crate) async fn run(_: &IdentityBackend, call: BackgroundCall<'_>, task: Task) -> Result<()> {
     let view = call.view;
@@ -48,15 +57,15 @@ pub(crate) async fn run(_: &IdentityBackend, call: BackgroundCall<'_>, task: Tas
         Task::Index { group, after } => return Members::continue_index(view, &group, &after).await,
         Task::Chores(chores) => chores,
     };
+    let deleted: Vec<String> = chores.iter().filter_map(Chore::deleted_member).collect();
     for _ in 0..(view.writes_max().saturating_sub(1) / CHORE_KEYS_MAX).max(1) {
         let Some(chore) = chores.pop() else { break };
-        if chore.run(view).await? {
-            // The members of a group may be as large as a whole commit.
-            let is_large = matches!(chore, Chore::Member(_));
+        let progress = chore.run(view, &deleted).await?;
+        if progress != Progress::Done {
             chores.push(chore);
-            if is_large {
-                break;
-            }
+        }
+        if progress == Progress::CommitFull {
+            break;
         }
     }
     Chore::schedule(view, chores)
@@ -71,8 +80,12 @@ impl Chore {
         }
     }
 
-    /// Does one step of the chore, and reports whether more may remain.
-    async fn run(&self, view: &dyn View) -> Result<bool> {
+    fn deleted_member(&self) -> Option<String> {
+        if let Self::Member(id) = self { Some(id.clone()) } else { None }
+    }
+
+    /// Does one step of the chore. `deleted` has the IDs of all members that the task removes.
+    async fn run(&self, view: &dyn View, deleted: &[String]) -> Result<Progress> {
         match self {
             Self::AliasId(id) => store::delete(view, ALIAS_IDS, id)?,
             Self::AliasName(key) => {
@@ -83,9 +96,9 @@ impl Chore {
             Self::Merged(id) => store::delete(view, MERGED, id)?,
             Self::Member(id) => {
                 let page = view.list(&format!("{MEMBER_OF}{id}/"), "", 1).await?;
-                let Some(group) = page.keys.first() else { return Ok(false) };
-                Members::remove(view, group, id).await?;
-                return Ok(true);
+                let Some(group) = page.keys.first() else { return Ok(Progress::Done) };
+                let is_written = Members::remove(view, group, id, deleted).await?;
+                return Ok(if is_written { Progress::CommitFull } else { Progress::More });
             }
             Self::External(group, alias) => {
                 let found = Entity::by_alias_id(view, alias).await?;
@@ -97,9 +110,9 @@ impl Chore {
                 for alias in &page.keys {
                     members::index_external(view, group, alias, false)?;
                 }
-                return Ok(!page.keys.is_empty());
+                return Ok(if page.keys.is_empty() { Progress::Done } else { Progress::More });
             }
         }
-        Ok(false)
+        Ok(Progress::Done)
     }
 }

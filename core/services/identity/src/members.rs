@@ -7,7 +7,7 @@
 //! The membership in an external group is a field of the entity's alias, so a login writes no record
 //! that grows with the group.
 
-use std::{collections::BTreeSet, ops::Bound};
+use std::{collections::BTreeSet, ops::Bound, sync::Arc};
 
 use bytes::Bytes;
 use logical::{Parse, PeekView, Result, View};
@@ -51,6 +51,11 @@ impl Members {
     /// Reads the stored members of an internal group.
     pub(crate) async fn stored(view: &dyn View, group: &str) -> Result<Self> {
         Ok(store::get(view, MEMBERS, group).await?.unwrap_or_default())
+    }
+
+    /// Works like [`stored`](Self::stored), but parses an unchanged record only once.
+    pub(crate) async fn cached(view: &dyn View, group: &str) -> Result<Arc<Self>> {
+        Ok(view.get_parsed::<Self>(&format!("{MEMBERS}{group}")).await?.unwrap_or_default())
     }
 
     /// Returns the members of a group that still exist, under their present IDs.
@@ -114,13 +119,25 @@ impl Members {
         self.ids().try_for_each(|id| all.index(view, group, id))
     }
 
-    /// Removes a deleted entity or group from a group.
-    pub(crate) async fn remove(view: &dyn View, group: &str, id: &str) -> Result<()> {
-        let mut members = Self::stored(view, group).await?;
-        if members.entities.remove(id) || members.groups.remove(id) {
-            members.put(view, group)?;
+    /// Removes a deleted entity or group from a group, and reports whether this writes the record.
+    /// That write also drops the other `deleted` IDs, so their own calls only delete an index key.
+    pub(crate) async fn remove(
+        view: &dyn View,
+        group: &str,
+        id: &str,
+        deleted: &[String],
+    ) -> Result<bool> {
+        mark(view, &format!("{MEMBER_OF}{id}/{group}"), false)?;
+        let members = Self::cached(view, group).await?;
+        if !members.contains(id) {
+            return Ok(false);
         }
-        members.index(view, group, id)
+        let mut members = Arc::unwrap_or_clone(members);
+        for gone in deleted.iter().map(String::as_str).chain([id]) {
+            members.entities.remove(gone);
+            members.groups.remove(gone);
+        }
+        members.put(view, group).map(|()| true)
     }
 
     /// Corrects the next index keys of a pending group, those of the members after the ID `after`.
@@ -129,8 +146,7 @@ impl Members {
         else {
             return Ok(());
         };
-        let members = view.get_parsed::<Self>(&format!("{MEMBERS}{group}")).await?;
-        let members = members.unwrap_or_default();
+        let members = Self::cached(view, group).await?;
         let count = view.writes_max().saturating_sub(1).max(1);
         let present = [&members.entities, &members.groups].into_iter().filter(|_| outdated.all);
         let mut next = BTreeSet::new();

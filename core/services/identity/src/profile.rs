@@ -50,7 +50,7 @@ pub struct Profile {
 #[derive(Default)]
 pub(crate) struct Graph {
     /// The members of the groups whose index is incomplete.
-    pending: OnceLock<BTreeMap<String, Members>>,
+    pending: OnceLock<BTreeMap<String, Arc<Members>>>,
     /// Groups by ID; `None` for a deleted group.
     nodes: Mutex<HashMap<String, Option<Node>>>,
 }
@@ -207,13 +207,13 @@ impl Graph {
         Ok(found)
     }
 
-    async fn pending(&self, view: &dyn View) -> Result<&BTreeMap<String, Members>> {
+    async fn pending(&self, view: &dyn View) -> Result<&BTreeMap<String, Arc<Members>>> {
         if let Some(pending) = self.pending.get() {
             return Ok(pending);
         }
         let mut pending = BTreeMap::new();
         for group in store::list(view, PENDING).await? {
-            let members = Members::stored(view, &group).await?;
+            let members = Members::cached(view, &group).await?;
             pending.insert(group, members);
         }
         Ok(self.pending.get_or_init(|| pending))

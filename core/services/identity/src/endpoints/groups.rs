@@ -267,7 +267,7 @@ async fn list_ids(
         let Some(group) = Group::by_id(view, &id).await? else { return Ok(None) };
         // The count uses the stored IDs, because a check of each member would read all entities.
         let num_member_entities = match group.kind {
-            GroupType::Internal => Members::stored(view, &id).await?.entities.len(),
+            GroupType::Internal => Members::cached(view, &id).await?.entities.len(),
             GroupType::External => store::list(view, &format!("{EXTERNAL}{id}/")).await?.len(),
         };
         let num_parent_groups = graph.parents(view, &id).await?.len();

@@ -112,3 +112,19 @@ async fn many_entities_are_merged_and_deleted_in_one_request() {
     world.settle().await;
     assert_eq!(world.stored("").await, ["group/"]);
 }
+
+#[tokio::test]
+async fn members_that_are_deleted_together_share_a_write_of_their_group() {
+    let world = World::start().await;
+    let ids = entities(&world, 12).await;
+    let group = world.create("group", json!({"member_entity_ids": ids})).await;
+    let before = world.server.storage.batches();
+    world.write("identity/entity/batch-delete", json!({"entity_ids": ids[..11]})).await;
+    world.settle().await;
+    // The commits are the deletion, the group, and two for the index. Periodic work may add some.
+    let commits = world.server.storage.batches() - before;
+    assert!(commits < 11, "{commits}");
+    assert_eq!(world.stored("member-of/").await, [format!("{}/", ids[11])]);
+    let listed = world.call("", logical::Operation::List, "identity/group/id/", json!({})).await;
+    assert_eq!(listed.unwrap()["key_info"][&group]["num_member_entities"], 1);
+}
