@@ -167,8 +167,15 @@ pub(crate) async fn outlast(view: &dyn View, key: &str, ttl: Seconds) -> Result<
 
 /// Returns the names of the keys of the clients whose IDs a list admits.
 pub(super) async fn keys_of(view: &dyn View, ids: &[String]) -> Result<BTreeSet<String>> {
-    let all = super::all(view, CLIENTS).await?.into_iter().map(|(_, client)| client);
-    Ok(all.filter(|it| super::admits(ids, &it.id)).map(|it| it.settings.key).collect())
+    if ids.iter().any(|id| id == "*") {
+        let all = super::all(view, CLIENTS).await?.into_iter();
+        return Ok(all.map(|(_, client)| client.settings.key).collect());
+    }
+    let keys = crate::store::read_each(ids.to_vec(), |id| async move {
+        let found = Error::unless_damaged(Client::by_id(view, &id).await)?;
+        Ok(found.flatten().map(|client| client.settings.key))
+    });
+    Ok(keys.await?.into_iter().collect())
 }
 
 async fn list(_: &IdentityBackend, cx: Context<'_>, _: Nothing) -> Result<Reply<Listed<Shown>>> {
