@@ -4,6 +4,7 @@ use crate::{Error, Result};
 
 /// Reports whether a character is a control character, or invisible. Invisible characters make
 /// different paths look the same.
+#[inline]
 pub fn is_unprintable(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}')

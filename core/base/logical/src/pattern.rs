@@ -19,6 +19,13 @@ impl Pattern {
         let mut pattern = self.0;
         let mut rest = path;
         loop {
+            // A router tries many patterns, and the first byte of a segment excludes most of them.
+            if let ([want, ..], [got, ..]) = (pattern.as_bytes(), rest.as_bytes())
+                && *want != b':'
+                && want != got
+            {
+                return false;
+            }
             if let Some((name, tail)) = rest_name(pattern) {
                 let text = if tail.is_empty() { Some(rest) } else { before(rest, tail) };
                 return text.inspect(|text| capture(name, text)).is_some();
@@ -56,7 +63,10 @@ impl Pattern {
 
 /// Splits a pattern that starts with `:name*` into the name and the literal text that follows.
 fn rest_name(pattern: &'static str) -> Option<(&'static str, &'static str)> {
-    pattern.strip_prefix(':')?.split_once('*').filter(|(name, _)| !name.contains('/'))
+    let named = pattern.strip_prefix(':')?;
+    let end = named.bytes().position(|byte| matches!(byte, b'*' | b'/'))?;
+    let (name, tail) = named.split_at_checked(end)?;
+    Some((name, tail.strip_prefix('*')?))
 }
 
 /// Returns the part of `path` before the suffix `tail`, if that part is not empty.
@@ -66,8 +76,9 @@ fn before<'p>(path: &'p str, tail: &str) -> Option<&'p str> {
 }
 
 fn split(text: &str) -> (&str, Option<&str>) {
-    match text.split_once('/') {
-        Some((head, tail)) => (head, Some(tail)),
+    // Segments are short, so a plain loop is faster than `split_once`.
+    match text.bytes().position(|byte| byte == b'/').and_then(|end| text.split_at_checked(end)) {
+        Some((head, tail)) => (head, tail.get(1..)),
         None => (text, None),
     }
 }

@@ -72,7 +72,7 @@ impl<T: Record> Collection<T> {
                 "a name must not be empty, \".\" or \"..\", nor contain \"/\" or a control character",
             ));
         }
-        Ok(format!("{}{name}", self.folder))
+        Ok([self.folder, name].concat())
     }
 }
 

@@ -110,9 +110,10 @@ impl<E: AuthMethod> Endpoint<E> {
     where
         H: for<'a> Handler<'a, E, Context<'a>, I, Verdict<E::Session>>,
     {
+        let handler = crate::routes::leak(handler);
         let mut route = Route::new::<I, Nothing>(operation, move |engine, cx, values| {
-            let running = values.parse().map(|input| handler.call(engine, cx, input));
-            Box::pin(async move { running?.await?.into_response() })
+            let input = values.parse::<I>();
+            Box::pin(async move { handler.call(engine, cx, input?).await?.into_response() })
         });
         route.renew_login = Some(|engine, cx| Box::pin(renew(engine, cx)));
         self.auth(PathAuth::None).add(route).writes(Writes::Local)

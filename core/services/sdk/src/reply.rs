@@ -36,7 +36,16 @@ pub struct Encoded<T> {
 impl<T: Serialize> Encoded<T> {
     /// Encodes data, which must serialize as an object. Clients get the fields in their order.
     pub fn new(data: &T) -> Result<Self> {
-        let text = to_raw_value(data).map_err(Error::internal)?;
+        Self::of_object(to_raw_value(data).map_err(Error::internal)?)
+    }
+
+    /// Takes the JSON text of the data. Only its syntax is checked, which is faster than encoding
+    /// long strings.
+    pub fn from_json(text: String) -> Result<Self> {
+        Self::of_object(RawValue::from_string(text).map_err(Error::internal)?)
+    }
+
+    fn of_object(text: Box<RawValue>) -> Result<Self> {
         match text.get().starts_with('{') {
             true => Ok(Self { text: text.into(), data: PhantomData }),
             false => Err(Error::internal("the data of a reply is not an object")),
@@ -47,7 +56,8 @@ impl<T: Serialize> Encoded<T> {
 /// The result of a handler. `T` is the type of its data.
 #[must_use]
 pub struct Reply<T = Nothing> {
-    response: Response,
+    /// Boxed, because a response has hundreds of bytes, and each step of a handler moves it.
+    response: Box<Response>,
     data: PhantomData<fn() -> T>,
 }
 
@@ -174,10 +184,10 @@ impl<T> Reply<T> {
 
     /// Wraps a response whose data has the form of `T`. Nothing checks this form.
     pub(crate) fn untyped(response: Response) -> Self {
-        Self { response, data: PhantomData }
+        Self { response: Box::new(response), data: PhantomData }
     }
 
     pub(crate) fn into_response(self) -> Response {
-        self.response
+        *self.response
     }
 }

@@ -34,6 +34,12 @@ where
     }
 }
 
+/// Keeps a handler for the life of the process, like its route, so that an async block can call it.
+/// A block that captures the handler's future instead is twice as large, and copies that future.
+pub(crate) fn leak<H: 'static>(handler: H) -> &'static H {
+    Box::leak(Box::new(handler))
+}
+
 type RunTask<E> =
     dyn for<'a> Fn(&'a E, BackgroundCall<'a>, &[u8]) -> BoxFuture<'a, ()> + Send + Sync;
 

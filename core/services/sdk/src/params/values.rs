@@ -25,10 +25,10 @@ impl<'a> Values<'a> {
     ) -> Result<Self> {
         let mut values = Self { known: Vec::new(), unknown: Vec::new() };
         pattern.matches(path, |name, text| values.known.push((name, Cow::Owned(text.into()))));
-        let mut aliased = Vec::new();
+        let (segments, mut aliased) = (values.known.len(), Vec::new());
         for (name, value) in given {
             // A segment of the path takes precedence over a parameter with its name.
-            if pattern.names().any(|segment| segment == name) {
+            if values.known.iter().take(segments).any(|(segment, _)| *segment == name) {
                 continue;
             }
             let Some(field) = endpoint.field(name) else {

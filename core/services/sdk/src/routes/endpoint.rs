@@ -11,7 +11,7 @@ use crate::{
         Values,
         schema::{self, is_same_setting},
     },
-    routes::{BoxFuture, Route},
+    routes::{BoxFuture, Route, leak},
     twins::Twins,
 };
 
@@ -96,9 +96,10 @@ impl<E: Engine> Endpoint<E> {
     where
         H: for<'a> Handler<'a, E, Context<'a>, I, Reply<O>>,
     {
+        let handler = leak(handler);
         self.add(Route::new::<I, O>(operation, move |engine, cx, values| {
-            let running = values.parse().map(|input| handler.call(engine, cx, input));
-            Box::pin(async move { Ok(running?.await?.into_response()) })
+            let input = values.parse::<I>();
+            Box::pin(async move { Ok(handler.call(engine, cx, input?).await?.into_response()) })
         }))
     }
 
@@ -116,9 +117,10 @@ impl<E: Engine> Endpoint<E> {
     where
         H: for<'a> Handler<'a, E, WriteTarget<'a>, I, bool>,
     {
+        let handler = leak(handler);
         self.exists = Some(Box::new(move |engine, target, values| {
-            let running = values.parse().map(|input| handler.call(engine, target, input));
-            Box::pin(async move { running?.await })
+            let input = values.parse::<I>();
+            Box::pin(async move { handler.call(engine, target, input?).await })
         }));
         self
     }
