@@ -3,7 +3,7 @@
 //! Times are in milliseconds. The handles are created once, because looking up a metric by name
 //! costs more than recording a value.
 
-use std::{collections::HashMap, time::Instant};
+use std::{collections::BTreeMap, time::Instant};
 
 use logical::Operation;
 use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
@@ -21,9 +21,8 @@ pub(crate) struct Metrics {
     login: Histogram,
     check_token: Histogram,
     in_flight: Gauge,
-    /// Response times of the backends, by mount path and operation. Nested maps allow a lookup
-    /// without a copy of the path.
-    routes: RwLock<HashMap<String, HashMap<Operation, Times>>>,
+    /// Response times of the backends, by mount path and operation.
+    routes: RwLock<BTreeMap<String, Vec<(Operation, Times)>>>,
 }
 
 /// The response times of one operation of a mount.
@@ -93,19 +92,25 @@ impl Metrics {
     ) {
         let joined = (!namespace.is_empty()).then(|| [namespace, mount].concat());
         let mount = joined.as_deref().unwrap_or(mount);
-        if let Some(route) = self.routes.read().get(mount).and_then(|by| by.get(&operation)) {
-            return route.record(milliseconds(since));
+        if let Some(known) = self.routes.read().get(mount)
+            && let Some((_, times)) = known.iter().find(|it| it.0 == operation)
+        {
+            return times.record(milliseconds(since));
         }
         let mut routes = self.routes.write();
-        let known = routes.get(mount).and_then(|by_operation| by_operation.values().next());
+        let known = routes.get(mount).and_then(|by_operation| by_operation.first());
         let has_quantiles = match known {
-            Some(times) => matches!(times, Times::Summary(_)),
+            Some((_, times)) => matches!(times, Times::Summary(_)),
             None if routes.len() < ROUTES_MAX => routes.len() < QUANTILE_ROUTES_MAX,
             None => return,
         };
         let name = format!("vault.route.{}.{}", operation.name(), mount.replace('/', "-"));
-        let times = routes.entry(mount.to_owned()).or_default().entry(operation);
-        times.or_insert_with(|| Times::new(name, has_quantiles)).record(milliseconds(since));
+        let times = Times::new(name, has_quantiles);
+        times.record(milliseconds(since));
+        // Another request may have added a handle for the same metric meanwhile.
+        let known = routes.entry(mount.to_owned()).or_default();
+        known.retain(|it| it.0 != operation);
+        known.push((operation, times));
     }
 }
 

@@ -1,7 +1,6 @@
 //! `sys/in-flight-req`: the requests that this node is receiving or handling.
 
 use std::{
-    collections::HashMap,
     net::SocketAddr,
     sync::{
         Mutex, MutexGuard, PoisonError,
@@ -34,7 +33,10 @@ struct Shard(Mutex<Requests>);
 #[derive(Default)]
 struct Requests {
     last_number: u64,
-    by_number: HashMap<u64, Entry>,
+    /// The running requests with their numbers.
+    slots: Vec<Option<(u64, Entry)>>,
+    /// Indexes of the empty slots.
+    free: Vec<usize>,
 }
 
 #[derive(Clone)]
@@ -48,7 +50,7 @@ struct Entry {
 /// Guard that keeps a request in the table of running requests.
 pub struct InFlightGuard<'t> {
     shard: &'t Shard,
-    number: u64,
+    index: usize,
 }
 
 impl Shard {
@@ -68,8 +70,12 @@ impl InFlight {
         let mut requests = shard.lock();
         requests.last_number += 1;
         let number = requests.last_number;
-        requests.by_number.insert(number, entry);
-        InFlightGuard { shard, number }
+        let index = requests.free.pop().unwrap_or(requests.slots.len());
+        match requests.slots.get_mut(index) {
+            Some(slot) => *slot = Some((number, entry)),
+            None => requests.slots.push(Some((number, entry))),
+        }
+        InFlightGuard { shard, index }
     }
 
     /// Describes the running requests, by an ID that has the form of a UUID.
@@ -77,8 +83,7 @@ impl InFlight {
         let mut described = Data::new();
         for (index, shard) in self.0.iter().enumerate() {
             let room = LISTED_MAX.saturating_sub(described.len());
-            let copy = |(number, entry): (&u64, &Entry)| (*number, entry.clone());
-            let entries: Vec<_> = shard.lock().by_number.iter().take(room).map(copy).collect();
+            let entries: Vec<_> = shard.lock().slots.iter().flatten().take(room).cloned().collect();
             for (number, entry) in entries {
                 described.insert(format!("{index:08x}-0000-8000-8000-{number:012x}"), entry.json());
             }
@@ -89,7 +94,11 @@ impl InFlight {
 
 impl Drop for InFlightGuard<'_> {
     fn drop(&mut self) {
-        self.shard.lock().by_number.remove(&self.number);
+        let mut requests = self.shard.lock();
+        if let Some(slot) = requests.slots.get_mut(self.index) {
+            *slot = None;
+            requests.free.push(self.index);
+        }
     }
 }
 
