@@ -26,6 +26,7 @@ use crate::{
     router::Router,
     stream::Stream,
     tls::{Loaded, bounded_chain},
+    wakes::with_second_poll,
 };
 
 /// Maximum duration of the TLS handshake.
@@ -284,7 +285,8 @@ async fn supervise<C: GracefulConnection>(
     let (mut finishing, mut stopping) = (false, false);
     loop {
         tokio::select! {
-            ended = connection.as_mut() => {
+            // A running request may have yielded, so that others can join its audit write.
+            ended = with_second_poll(connection.as_mut(), || monitor.is_idle()) => {
                 if let Err(error) = ended {
                     tracing::debug!(address = %peer.address, %error, "the connection failed");
                 }

@@ -57,6 +57,7 @@ mod stream;
 mod strict;
 mod sys_json;
 mod tls;
+mod wakes;
 mod web_ui;
 
 pub use crate::{
