@@ -14,6 +14,8 @@ use crate::{
 
 /// Size of a usual response body without its data.
 const ENVELOPE_BYTES: usize = 256;
+const BEFORE_DATA: &[u8] = br#","lease_id":"","renewable":false,"lease_duration":0,"data":"#;
+const AFTER_DATA: &[u8] = br#","wrap_info":null,"warnings":null,"auth":null,"mount_type":"#;
 
 /// Parts of a request that are needed to encode its response.
 #[derive(Clone, Debug)]
@@ -109,13 +111,37 @@ fn envelope(response: &Response, info: &RequestInfo) -> Vec<u8> {
     let mut out = Vec::with_capacity(BODY_BYTES.max(ENVELOPE_BYTES + encoded_bytes(response)));
     // The ID of the request is part of the wrapped response instead.
     let request_id = if response.wrap_info.is_some() { "" } else { &info.id };
-    write(&mut out, &Envelope { request_id, response });
+    match (&response.encoded_data, &response.mount_type) {
+        // The most frequent responses are mostly fixed text, which needs no search for escapes.
+        (Some(data), Some(mount_type)) if has_only_encoded_data(response) => {
+            out.extend_from_slice(br#"{"request_id":"#);
+            write(&mut out, request_id);
+            out.extend_from_slice(BEFORE_DATA);
+            write(&mut out, &**data);
+            out.extend_from_slice(AFTER_DATA);
+            write(&mut out, &**mount_type);
+            out.push(b'}');
+        }
+        _ => write(&mut out, &Envelope { request_id, response }),
+    }
     // Recorded responses of OpenBao end without a newline if they are unwrapped or have a status
     // other than 200.
     if matches!(response.outcome, Outcome::Done | Outcome::Found) && !response.unwrapped {
         out.push(b'\n');
     }
     out
+}
+
+/// Reports whether the other members of a response are as in [`BEFORE_DATA`] and [`AFTER_DATA`].
+fn has_only_encoded_data(response: &Response) -> bool {
+    !(response.only_data || response.top_level_data)
+        && response.data.is_none()
+        && response.lease.is_none()
+        && response.lease_id.is_empty()
+        && response.wrap_info.is_none()
+        && response.warnings.is_empty()
+        && response.auth.is_none()
+        && response.mfa_requirement.is_none()
 }
 
 #[cfg(test)]

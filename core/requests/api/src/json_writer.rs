@@ -1,11 +1,9 @@
 //! JSON serializer that escapes `<`, `>`, `&`, U+2028 and U+2029, so that the text is safe within
 //! an HTML page. OpenBao sends the same escapes.
 
-use std::io;
-
 use bytes::Bytes;
+use memchr::{memchr, memchr3};
 use serde::Serialize;
-use serde_json::ser::{Formatter, Serializer};
 
 /// Initial capacity of a JSON response body in bytes. Most responses fit, so that the buffer does
 /// not grow.
@@ -14,12 +12,13 @@ pub(crate) const BODY_BYTES: usize = 1024;
 /// Appends a value as JSON to a buffer.
 pub(crate) fn write<T: Serialize + ?Sized>(out: &mut Vec<u8>, value: &T) {
     let before = out.len();
-    if let Err(error) = value.serialize(&mut Serializer::with_formatter(&mut *out, HtmlSafe)) {
+    if let Err(error) = serde_json::to_writer(&mut *out, value) {
         // Only values that JSON cannot represent fail, such as a map whose keys are not strings.
         tracing::error!(%error, "cannot encode a value as JSON; the response contains null");
         out.truncate(before);
         out.extend_from_slice(b"null");
     }
+    escape_from(out, before);
 }
 
 /// Returns the JSON body of an error. An empty text gives an empty list of errors.
@@ -42,36 +41,22 @@ pub(crate) fn line(value: &impl Serialize) -> Bytes {
     out.into()
 }
 
-struct HtmlSafe;
-
-impl Formatter for HtmlSafe {
-    fn write_raw_fragment<W>(&mut self, writer: &mut W, fragment: &str) -> io::Result<()>
-    where
-        W: io::Write + ?Sized,
-    {
-        // In valid JSON, the characters that need an escape occur only inside strings.
-        self.write_string_fragment(writer, fragment)
+/// Adds the escapes to the JSON text that begins at `start`. In valid JSON, the characters that need
+/// them occur only inside strings.
+fn escape_from(out: &mut Vec<u8>, start: usize) {
+    let text = out.get(start..).unwrap_or_default();
+    let found = [memchr3(b'<', b'>', b'&', text), memchr(0xe2, text)];
+    let Some(first) = found.into_iter().flatten().min() else { return };
+    let tail = out.split_off(start + first);
+    let mut rest = tail.as_slice();
+    while let Some(at) = rest.iter().position(|byte| is_special(*byte)) {
+        let (clean, from) = rest.split_at(at);
+        let (escape, taken) = escape(from);
+        out.extend_from_slice(clean);
+        out.extend_from_slice(escape);
+        rest = from.get(taken..).unwrap_or_default();
     }
-
-    fn write_string_fragment<W>(&mut self, writer: &mut W, fragment: &str) -> io::Result<()>
-    where
-        W: io::Write + ?Sized,
-    {
-        let mut rest = fragment.as_bytes();
-        // Most strings need no escapes. The check has no early exit, so that the compiler can
-        // vectorize it.
-        if !rest.iter().fold(false, |found, byte| found | is_special(*byte)) {
-            return writer.write_all(rest);
-        }
-        while let Some(at) = rest.iter().position(|byte| is_special(*byte)) {
-            let (clean, from) = rest.split_at(at);
-            writer.write_all(clean)?;
-            let (escape, taken) = escape(from);
-            writer.write_all(escape)?;
-            rest = from.get(taken..).unwrap_or_default();
-        }
-        writer.write_all(rest)
-    }
+    out.extend_from_slice(rest);
 }
 
 /// Reports whether a UTF-8 character that starts with this byte may need an additional escape in

@@ -214,3 +214,24 @@ fn error_bodies() {
     assert_eq!(errors(""), "{\"errors\":[]}\n");
     assert_eq!(errors("a\n\t<b>"), "{\"errors\":[\"a\\n\\t\\u003cb\\u003e\"]}\n");
 }
+
+#[test]
+fn encoded_data_has_the_same_envelope_as_parsed_data() {
+    let data = serde_json::value::to_raw_value(&json!({"a": "€<\u{2028}"})).unwrap();
+    let (encoded_data, mount_type) = (Some(data.into()), Some("kv".into()));
+    let plain = Response { encoded_data, mount_type, ..Response::none() };
+    let lease = Some(LeaseTerms { renewable: true, ..LeaseTerms::default() });
+    for encoded in [
+        Response { lease, ..plain.clone() },
+        Response { lease_id: "a".to_owned(), ..plain.clone() },
+        Response { only_data: true, ..plain.clone() },
+        plain.clone().with_top_level_data(),
+        plain.clone().with_warning("w"),
+        plain,
+    ] {
+        let mut parsed = encoded.clone();
+        parsed.decode().unwrap();
+        let [got, want] = [encoded, parsed].map(|it| encode(it, "\"ID", Operation::Read).body);
+        assert_eq!(got, want);
+    }
+}
