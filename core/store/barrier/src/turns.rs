@@ -68,6 +68,8 @@ impl Store {
     async fn take_turn(&self, unfinished: &mut UnfinishedWork) {
         let mut waiting = mem::take(&mut *self.waiting.lock());
         waiting.retain(|commit| !commit.result.is_closed());
+        let limits = self.limits.with_batches(PARALLEL_MAX, self.limits.max_value_bytes / 2);
+        storage::order_fairly(&mut waiting, &limits);
         // The oldest commit stays first, so each one gets its turn.
         let is_journaled = waiting.first().is_some_and(Waiting::has_record);
         waiting.sort_by_key(|commit| commit.has_record() != is_journaled);

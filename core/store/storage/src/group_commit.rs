@@ -156,6 +156,7 @@ impl Shared {
         waiting.retain(|batch| !batch.result.is_closed());
         // The layer `Limits` ends the wait of each caller at its own deadline.
         let Some(deadline) = waiting.iter().map(|batch| batch.deadline).max() else { return };
+        crate::order_fairly(&mut waiting, &self.capabilities);
         let group = Group::new(&waiting, &self.capabilities, group_max);
         let call = self.inner.apply(Op { deadline }, group.checks(), group.writes());
         let (_guard, result) = guard.run(call).await;

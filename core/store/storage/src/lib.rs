@@ -18,6 +18,7 @@ mod limits;
 mod retry;
 mod scan;
 mod stack;
+mod tenants;
 
 pub use crate::{
     cache::{Cache, CacheOptions},
@@ -29,6 +30,7 @@ pub use crate::{
     retry::Retry,
     scan::{EntryScan, KeyScan},
     stack::{Stack, StackOptions, stack},
+    tenants::order_fairly,
 };
 
 /// A batch that deletes this key may use the space that a full storage keeps in reserve. The key

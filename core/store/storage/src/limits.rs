@@ -2,17 +2,24 @@
 //!
 //! Providers check sizes too, but calls that fail here never reach a remote store.
 
-use std::{pin::Pin, sync::Arc, time::Duration};
+use std::{
+    pin::Pin,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use async_trait::async_trait;
+use fair::{FairSemaphore, Permit, Tenant};
 use plugin_api::{
     Capabilities, Changes, Check, ClusteredStorage, Entry, Error, ErrorKind, Op, Page, Result,
     Storage, Version, Write, key,
 };
-use tokio::{
-    sync::{Semaphore, SemaphorePermit},
-    time::{Instant, timeout_at},
-};
+use tokio::time::{Instant, timeout_at};
+
+use crate::tenants::{self, Access};
 
 #[cfg(test)]
 mod tests;
@@ -24,7 +31,8 @@ pub const PARALLEL_MAX: usize = 128;
 pub struct Limits {
     inner: Arc<dyn Storage>,
     capabilities: Capabilities,
-    permits: Semaphore,
+    permits: FairSemaphore,
+    is_closed: AtomicBool,
 }
 
 type Call<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
@@ -38,35 +46,46 @@ enum Effect {
 
 impl Limits {
     /// Adds limits on calls to a storage. At most `parallel` calls run at the same time; 0 counts
-    /// as 1.
+    /// as 1. One eighth more are reserved for tenants that have no running call.
     pub fn new(inner: Arc<dyn Storage>, parallel: usize) -> Self {
         let capabilities = inner.capabilities();
-        let permits = Semaphore::new(parallel.clamp(1, Semaphore::MAX_PERMITS));
-        Self { inner, capabilities, permits }
+        let permits = FairSemaphore::new(parallel.max(1), parallel / 8);
+        Self { inner, capabilities, permits, is_closed: AtomicBool::new(false) }
     }
 
     /// Runs a storage call once the concurrency limit allows it. The deadline covers both the wait
     /// and the call.
-    async fn run<T>(&self, op: Op, effect: Effect, call: Call<'_, T>) -> Result<T> {
-        let _permit = self.permit(op).await?;
-        with_deadline(op, effect, call).await
-    }
-
-    async fn permit(&self, op: Op) -> Result<SemaphorePermit<'_>> {
+    async fn run<T>(
+        &self,
+        op: Op,
+        effect: Effect,
+        tenant: impl FnOnce() -> Tenant,
+        call: Call<'_, T>,
+    ) -> Result<T> {
         if op.remaining().is_zero() {
             let message = "the deadline passed before the call of the storage";
             return Err(Error::new(ErrorKind::Timeout, message));
         }
-        if let Ok(permit) = self.permits.try_acquire() {
-            return Ok(permit);
-        }
-        match timeout_at(Instant::from_std(op.deadline), self.permits.acquire()).await {
-            Ok(Ok(permit)) => Ok(permit),
-            Ok(Err(_closed)) => Err(Error::new(ErrorKind::Cancelled, "the storage is closed")),
-            Err(_elapsed) => {
-                let message = "the storage is busy: too many calls are waiting for it";
-                Err(Error::new(ErrorKind::Timeout, message))
-            }
+        self.check_open()?;
+        let _permit = match self.permits.try_acquire_uncontended() {
+            Some(permit) => permit,
+            None => Box::pin(self.wait_for_permit(op, tenant())).await?,
+        };
+        with_deadline(op, effect, call).await
+    }
+
+    async fn wait_for_permit(&self, op: Op, tenant: Tenant) -> Result<Permit<'_>> {
+        let permit = timeout_at(Instant::from_std(op.deadline), self.permits.acquire(tenant)).await;
+        self.check_open()?;
+        permit.map_err(|_elapsed| {
+            Error::new(ErrorKind::Timeout, "the storage is busy: too many calls are waiting for it")
+        })
+    }
+
+    fn check_open(&self) -> Result<()> {
+        match self.is_closed.load(Ordering::Acquire) {
+            true => Err(Error::new(ErrorKind::Cancelled, "the storage is closed")),
+            false => Ok(()),
         }
     }
 }
@@ -91,17 +110,20 @@ impl Storage for Limits {
 
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
         self.capabilities.check_entry(key, 0)?;
-        self.run(op, Effect::Reads, self.inner.get(op, key)).await
+        let tenant = || tenants::of_key(key, Access::Get);
+        self.run(op, Effect::Reads, tenant, self.inner.get(op, key)).await
     }
 
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
         key::check_prefix(prefix)?;
-        self.run(op, Effect::Reads, self.inner.list(op, prefix, after, limit)).await
+        let tenant = || tenants::of_key(prefix, Access::List);
+        self.run(op, Effect::Reads, tenant, self.inner.list(op, prefix, after, limit)).await
     }
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
         self.capabilities.check_batch(checks, writes)?;
-        self.run(op, Effect::Writes, self.inner.apply(op, checks, writes)).await
+        let tenant = || tenants::of_batch(writes);
+        self.run(op, Effect::Writes, tenant, self.inner.apply(op, checks, writes)).await
     }
 
     /// Polls for changes outside the concurrency limit, because a long poll would block other
@@ -118,7 +140,7 @@ impl Storage for Limits {
 
     /// Refuses new storage calls. The storage completes the calls that are under way.
     async fn close(&self) -> Result<()> {
-        self.permits.close();
+        self.is_closed.store(true, Ordering::Release);
         self.inner.close().await
     }
 

@@ -177,6 +177,7 @@ impl CommitLog {
                 Err(error) => commit.answer(Err(error)),
             }
         }
+        storage::order_fairly(&mut candidates, &self.0.context.barrier.inner.store.limits);
         candidates
     }
 

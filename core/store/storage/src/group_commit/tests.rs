@@ -244,7 +244,8 @@ async fn groups_respect_the_limits_of_the_storage() {
     }
     busy.start(&["x", "y"].map(absent), &[put("g")]).await;
     busy.start(&["z", "0"].map(absent), &[]).await;
-    let expected = [vec!["a", "b", "g"], vec!["c", "d"], vec!["e"], vec!["f"]];
+    // The batch without writes has another tenant, so it joins the first group.
+    let expected = [vec!["a", "b"], vec!["c", "d", "g"], vec!["e"], vec!["f"]];
     assert_eq!(busy.finish().await, expected);
 
     // Without atomic batches, no batch waits.
@@ -263,4 +264,16 @@ async fn a_slow_call_does_not_stop_the_others() {
     }
     assert_eq!(busy.finish().await, [["a"]]);
     second.await.unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn a_backlog_of_one_mount_leaves_room_for_others() {
+    let limits = Inmem::new().capabilities().with_batches(2, 1000);
+    let busy = BusyLayer::with_limits(LONG, limits).await;
+    let mut calls = Vec::new();
+    for key in ["logical/a/1", "logical/a/2", "logical/a/3", "logical/b/1"] {
+        calls.push(busy.start(&[], &[put(key)]).await);
+    }
+    let expected = [["logical/a/1", "logical/b/1"], ["logical/a/2", "logical/a/3"]];
+    assert_eq!(busy.finish().await, expected);
 }

@@ -1,6 +1,10 @@
 //! Tests of the limits on storage calls: sizes, deadlines and concurrency.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    task::{Context, Waker},
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -10,7 +14,7 @@ use plugin_api::{
 
 use super::Limits;
 
-/// A storage whose calls never return.
+/// A storage whose calls never return, except the reads of keys named `quick`.
 struct HangingStorage(Capabilities);
 
 #[async_trait]
@@ -19,7 +23,10 @@ impl Storage for HangingStorage {
         self.0
     }
 
-    async fn get(&self, _op: Op, _key: &str) -> Result<Option<Entry>> {
+    async fn get(&self, _op: Op, key: &str) -> Result<Option<Entry>> {
+        if key.ends_with("/quick") {
+            return Ok(None);
+        }
         std::future::pending().await
     }
 
@@ -94,4 +101,23 @@ async fn calls_wait_for_a_permit_until_their_deadline() {
     holder.abort();
     limits.close().await.unwrap();
     check(limits.get(soon(), "k").await, ErrorKind::Cancelled, false);
+}
+
+#[tokio::test]
+async fn a_flood_of_calls_delays_only_its_own_mount() {
+    let limits = Limits::new(Arc::new(HangingStorage(Capabilities::basic())), 16);
+    let (op, mut context) =
+        (Op::within(Duration::from_secs(600)), Context::from_waker(Waker::noop()));
+    let mut flood: Vec<_> = (0..40).map(|_| limits.get(op, "logical/a/slow")).collect();
+    assert!(flood.iter_mut().all(|call| call.as_mut().poll(&mut context).is_pending()));
+    for (key, is_served) in [
+        ("logical/a/other/quick", false),
+        ("local/logical/a/quick", false),
+        ("logical/b/quick", true),
+        ("namespaces/n/logical/a/quick", true),
+        ("sys/expire/quick", true),
+        ("core/quick", true),
+    ] {
+        assert_eq!(limits.get(op, key).as_mut().poll(&mut context).is_ready(), is_served, "{key}");
+    }
 }
