@@ -330,6 +330,15 @@ impl Transaction {
         state.writes.iter().filter_map(|(key, value)| select(key, value.as_deref()?)).collect()
     }
 
+    /// Passes each key whose value the commit checks, and whether the commit would write a new value
+    /// to it. `visit` must not use the transaction.
+    pub fn visit_reads(&self, mut visit: impl FnMut(&str, bool)) {
+        let state = self.state.lock();
+        for key in state.reads.keys() {
+            visit(key, state.writes.get(key).is_some_and(Option::is_some));
+        }
+    }
+
     /// Reports whether the buffered writes only delete keys that do not exist. An unreadable key
     /// counts as existing. The commit does not check these reads.
     pub async fn changes_no_value(&self) -> bool {

@@ -1,67 +1,195 @@
-//! Gives a request priority if its commit keeps conflicting with other requests to the same path.
+//! Lets requests take turns if their commits keep conflicting.
 //!
 //! Requests run at the same time, and the one whose commit conflicts runs again. If many clients
-//! write the same secret, one of them could lose every time. So such a request gets the lock of its
-//! path for itself, and later writes to the path wait for it.
+//! replace one record, such as a secret or the counter of a mount table, one could lose every time.
+//! So a repeated attempt notes the storage keys that it reads and replaces, and the next attempt
+//! locks them. Other requests that would replace a locked key do not commit, but join its queue.
 //!
-//! The lock only makes conflicts less likely, so a request may run without it. Unrelated clients
-//! share paths such as `sys/leases/revoke`, and must not wait long for each other.
+//! Only requests that share a record wait for each other. A deletion, and a write that has not read
+//! its key, never wait before their first conflict. The locks only make conflicts less likely: each
+//! commit still checks what it has read.
 
 use std::{
-    collections::HashMap,
-    pin::Pin,
-    sync::{Arc, Weak},
+    collections::{BTreeMap, HashMap},
+    pin::pin,
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
+use barrier::Transaction;
+use logical::{Error, Result};
 use parking_lot::Mutex;
 use tokio::{
-    sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock},
-    time::timeout,
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::{Instant, timeout, timeout_at},
 };
 
-/// Time after which a request releases the lock of its path, for example while it waits for another
-/// system.
-const HOLD_MAX: Duration = Duration::from_secs(1);
-/// Time after which a request stops waiting for the lock of its path and runs without it. The time
-/// is long, because queued writers would conflict again if they all left the queue.
-const WAIT_MAX: Duration = Duration::from_secs(10);
+/// Time after which an attempt releases its locks, for example while it waits for another system.
+const HOLD_MAX: Duration = Duration::from_secs(2);
+/// Time after its first conflict at which a request stops waiting for locks, and fails.
+const WAIT_MAX: Duration = Duration::from_secs(60);
+/// Number of attempts after which a request queues again. From then on, it also takes shared locks
+/// of the keys that it only reads.
+const ATTEMPTS_PER_TURN: u32 = 6;
+/// Permits of a lock. An exclusive holder takes all of them, and a shared holder takes one.
+const PERMITS: u32 = 1 << 24;
 
-/// Locks of the paths where a request has had repeated commit conflicts. A lock is dropped after
-/// its last use.
+/// Locks of the storage keys that requests hold or wait for. Clones share the locks.
+#[derive(Clone, Default)]
+pub(crate) struct Contention(Arc<Locks>);
+
 #[derive(Default)]
-pub(crate) struct Contention(Mutex<HashMap<String, Weak<RwLock<()>>>>);
+struct Locks {
+    /// The lock of each key, and the number of its tickets.
+    by_key: Mutex<HashMap<String, (Arc<Semaphore>, usize)>>,
+    /// Whether `by_key` has an entry. Most requests read only this flag.
+    is_used: AtomicBool,
+}
+
+/// A place in the queue of a key. The lock is removed with its last ticket.
+struct Ticket {
+    locks: Arc<Locks>,
+    key: String,
+}
+
+/// The locks of one request. It allocates nothing before the first conflict.
+#[derive(Default)]
+pub(crate) struct Turn(OnceLock<Arc<Mutex<TurnState>>>);
+
+/// Storage keys, and whether their locks are exclusive. Locking in this order prevents deadlocks.
+type Keys = BTreeMap<String, bool>;
+
+struct TurnState {
+    /// The keys that attempts have read.
+    noted: Keys,
+    /// The keys of the current turn. They stay after [`HOLD_MAX`], so that a slow attempt commits.
+    granted: Keys,
+    held: Vec<(OwnedSemaphorePermit, Ticket)>,
+    deadline: Instant,
+}
 
 impl Contention {
-    /// Waits until no request holds the exclusive lock of a path. Does nothing on a path without a
-    /// lock.
-    pub(crate) async fn share(&self, path: &str) -> Option<OwnedRwLockReadGuard<()>> {
-        let lock = self.0.lock().get(path).and_then(Weak::upgrade)?;
-        timeout(WAIT_MAX, lock.read_owned()).await.ok()
+    /// Waits for the lock of a key, in the order of arrival.
+    async fn lock(&self, key: &str, is_exclusive: bool) -> Result<(OwnedSemaphorePermit, Ticket)> {
+        let lock = {
+            let mut by_key = self.0.by_key.lock();
+            let new = || (Arc::new(Semaphore::new(PERMITS as usize)), 0);
+            let (lock, tickets) = by_key.entry(key.to_owned()).or_insert_with(new);
+            *tickets += 1;
+            self.0.is_used.store(true, Ordering::Relaxed);
+            Arc::clone(lock)
+        };
+        let ticket = Ticket { locks: Arc::clone(&self.0), key: key.to_owned() };
+        let permit = lock.acquire_many_owned(if is_exclusive { PERMITS } else { 1 }).await;
+        Ok((permit.map_err(Error::internal)?, ticket))
     }
 
-    /// Acquires the exclusive lock of a request path, or returns `None` after [`WAIT_MAX`].
-    /// Requests that have begun before may still run.
-    pub(crate) async fn take(&self, path: &str) -> Option<OwnedRwLockWriteGuard<()>> {
-        let lock = {
-            let mut locks = self.0.lock();
-            locks.retain(|_, lock| lock.strong_count() > 0);
-            let lock = locks.get(path).and_then(Weak::upgrade).unwrap_or_default();
-            locks.insert(path.to_owned(), Arc::downgrade(&lock));
-            lock
-        };
-        timeout(WAIT_MAX, lock.write_owned()).await.ok()
+    /// Reports whether any request holds a lock or waits for one.
+    pub(crate) fn is_used(&self) -> bool {
+        self.0.is_used.load(Ordering::Relaxed)
     }
 }
 
-/// Runs a request's `work` to its end. Holds the lock guard until then, but at most for
-/// [`HOLD_MAX`].
-pub(crate) async fn hold<G, F: Future>(guard: Option<G>, mut work: Pin<&mut F>) -> F::Output {
-    if guard.is_some()
-        && let Ok(output) = timeout(HOLD_MAX, work.as_mut()).await
-    {
-        return output;
+impl Drop for Ticket {
+    fn drop(&mut self) {
+        let mut by_key = self.locks.by_key.lock();
+        match by_key.get_mut(&self.key) {
+            Some((_, tickets)) if *tickets > 1 => *tickets -= 1,
+            _ => drop(by_key.remove(&self.key)),
+        }
+        self.locks.is_used.store(!by_key.is_empty(), Ordering::Relaxed);
     }
-    drop(guard);
-    work.await
+}
+
+impl Turn {
+    /// Locks the keys that earlier attempts have noted, and runs the next attempt. `tried` is the
+    /// number of earlier attempts. After a conflict, the request keeps its locks.
+    pub(crate) async fn run<T>(
+        &self,
+        contention: &Contention,
+        tried: u32,
+        attempt: impl Future<Output = Result<T>>,
+    ) -> Result<T> {
+        if tried.is_multiple_of(ATTEMPTS_PER_TURN) {
+            self.release();
+        }
+        self.acquire(contention, tried >= ATTEMPTS_PER_TURN).await?;
+        let mut attempt = pin!(attempt);
+        if let Ok(result) = timeout(HOLD_MAX, attempt.as_mut()).await {
+            return result;
+        }
+        self.release();
+        attempt.await
+    }
+
+    /// Prepares the commit of an attempt. Returns a conflict if the commit would replace a key for
+    /// which other requests have queued.
+    pub(crate) fn admit(&self, contention: &Contention, transaction: &Transaction) -> Result<()> {
+        if contention.is_used() && self.would_overtake(contention, transaction) {
+            self.note(transaction);
+            self.release();
+            return Err(mount::conflict());
+        }
+        if let Some(state) = self.0.get().cloned() {
+            self.note(transaction);
+            // After its commit, the attempt may wait for a task in another system.
+            transaction.on_commit(Box::new(move || state.lock().held.clear()));
+        }
+        Ok(())
+    }
+
+    /// Notes the keys of an attempt for the next turn.
+    pub(crate) fn note(&self, transaction: &Transaction) {
+        let mut state = self.state().lock();
+        transaction.visit_reads(|key, is_replaced| {
+            *state.noted.entry(key.to_owned()).or_default() |= is_replaced;
+        });
+    }
+
+    /// Releases all locks. The next attempt queues again.
+    pub(crate) fn release(&self) {
+        self.state().lock().held.clear();
+    }
+
+    fn would_overtake(&self, contention: &Contention, transaction: &Transaction) -> bool {
+        let (state, mut overtakes) = (self.0.get().map(|state| state.lock()), false);
+        transaction.visit_reads(|key, is_replaced| {
+            let is_own = state.as_ref().is_some_and(|it| it.granted.get(key) == Some(&true));
+            overtakes |= is_replaced && !is_own && contention.0.by_key.lock().contains_key(key);
+        });
+        overtakes
+    }
+
+    async fn acquire(&self, contention: &Contention, includes_reads: bool) -> Result<()> {
+        let (mut keys, deadline) = {
+            let state = self.state().lock();
+            if !state.held.is_empty() {
+                return Ok(());
+            }
+            (state.noted.clone(), state.deadline)
+        };
+        keys.retain(|_, is_exclusive| *is_exclusive || includes_reads);
+        let mut held = Vec::new();
+        for (key, is_exclusive) in &keys {
+            let Ok(locked) = timeout_at(deadline, contention.lock(key, *is_exclusive)).await else {
+                let why = "too many concurrent requests change the same record; retry the request";
+                return Err(Error::unavailable(why, "the queue of a storage key is too long"));
+            };
+            held.push(locked?);
+        }
+        let mut state = self.state().lock();
+        state.granted = keys;
+        state.held = held;
+        Ok(())
+    }
+
+    fn state(&self) -> &Arc<Mutex<TurnState>> {
+        self.0.get_or_init(|| {
+            let (noted, granted, deadline) = (Keys::new(), Keys::new(), Instant::now() + WAIT_MAX);
+            Arc::new(Mutex::new(TurnState { noted, granted, held: Vec::new(), deadline }))
+        })
+    }
 }

@@ -4,7 +4,7 @@ use identity::Change;
 use logical::{Memo, Result};
 
 use crate::{
-    active::{ATTEMPTS_MAX, Active, back_off, namespaces::NamespaceState},
+    active::{ATTEMPTS_MAX, Active, back_off, contention::Turn, namespaces::NamespaceState},
     request::replica::Replica,
 };
 
@@ -27,11 +27,13 @@ pub(super) async fn commit(
     namespace: &NamespaceState,
     mut change: Change,
 ) -> Result<()> {
-    let mut tried = 0;
+    let (mut tried, mut turn) = (0, Turn::default());
     loop {
-        match commit_part(active, namespace, &change).await {
+        let part = Box::pin(commit_part(active, namespace, &change, &turn));
+        let result = turn.run(&active.contention, tried, part).await;
+        match result {
             Ok(None) => return Ok(()),
-            Ok(Some(rest)) => (change, tried) = (rest, 0),
+            Ok(Some(rest)) => (change, tried, turn) = (rest, 0, Turn::default()),
             Err(error) if error.is_conflict() && tried < ATTEMPTS_MAX => {
                 back_off(tried).await;
                 tried += 1;
@@ -45,10 +47,12 @@ async fn commit_part(
     active: &Active,
     namespace: &NamespaceState,
     change: &Change,
+    turn: &Turn,
 ) -> Result<Option<Change>> {
     let (transaction, now) = (active.begin(), active.clock.now());
     let rest =
         namespace.access.identities.apply(&namespace.view(&transaction), change, now).await?;
+    turn.admit(&active.contention, &transaction)?;
     namespace.admit(&transaction, true).await?;
     active.commit(transaction).await?;
     Ok(rest)

@@ -8,7 +8,7 @@
 //! Steps that few requests need are boxed. A future is as large as its largest step, and the future
 //! of each request is copied and wiped.
 
-use std::{ops::Range, pin::pin, time::Instant};
+use std::time::Instant;
 
 use access::{Use, namespace_of_token};
 use audit::{AuditedResult, Trail};
@@ -17,11 +17,10 @@ use logical::{Code, Error, Memo, Operation, Request, Response, Result, View, Wri
 use policy::{AccessRequest, Decision, PathAuth, Verbatim};
 
 use crate::{
-    active::{ATTEMPTS_MAX, Active, back_off, contention::hold},
+    active::{ATTEMPTS_MAX, Active, back_off, contention::Turn},
     request::{
         execute::execute,
         external, headers, help,
-        identity_change::commit_requested,
         locate::locate,
         notices,
         remote::Remote,
@@ -30,9 +29,6 @@ use crate::{
         stages::{Authorized, Decided, Identified, Received, Routed, Target, capability},
     },
 };
-
-/// Number of attempts that a request makes before later writes to the same path must wait for it.
-const SHARED_ATTEMPTS: u32 = 3;
 
 /// What the attempts of a request share: its audit trail, the latest authorization decision, and the
 /// results of slow work.
@@ -91,53 +87,45 @@ pub(super) async fn serve_from(
     }
 }
 
-/// Runs a request until its commit has no conflict, up to [`ATTEMPTS_MAX`] times. After
-/// [`SHARED_ATTEMPTS`], later writes to the same path wait for this request.
+/// Runs a request until its commit has no conflict, up to [`ATTEMPTS_MAX`] times.
 async fn run_with_retries<'r>(
     active: &Active,
     received: &'r Received,
     audited: &mut Option<RequestAudit<'r>>,
     committed: &mut bool,
 ) -> Result<Response> {
-    let (path, contention) = (&received.request.path, &active.contention);
-    let shared =
-        if received.request.operation.writes() { contention.share(path).await } else { None };
-    let attempts = 0..SHARED_ATTEMPTS;
-    // A variable for this result would take room in the future until the function ends.
-    match hold(shared, pin!(retry(active, received, audited, committed, attempts))).await {
-        Err(error) if error.is_conflict() => {}
+    let turn = Turn::default();
+    let retries = match attempt(active, received, audited, committed, &turn).await {
+        Err(error) if error.is_conflict() => {
+            Box::pin(retry(active, received, audited, committed, turn, error))
+        }
         result => return result,
-    }
-    let own = contention.take(path).await;
-    let attempts = SHARED_ATTEMPTS..ATTEMPTS_MAX;
-    let result = hold(own, pin!(retry(active, received, audited, committed, attempts))).await;
-    if !result.as_ref().is_err_and(Error::is_conflict) {
-        return result;
-    }
-    let why = format!(
-        "the request conflicted with concurrent requests {ATTEMPTS_MAX} times; retry the request"
-    );
-    Err(Error::unavailable(why, "too many storage transaction conflicts"))
+    };
+    retries.await
 }
 
-/// Runs a request until its commit has no conflict. Returns a conflict if all attempts had one.
+/// Repeats a request after its first conflict, in turns with others that change the same records.
 async fn retry<'r>(
     active: &Active,
     received: &'r Received,
     audited: &mut Option<RequestAudit<'r>>,
     committed: &mut bool,
-    attempts: Range<u32>,
+    turn: Turn,
+    mut conflict: Error,
 ) -> Result<Response> {
-    for tried in attempts {
-        match attempt(active, received, audited, committed).await {
-            Err(error) if error.is_conflict() => {
-                active.count_leases_for(&error).await?;
-                back_off(tried).await;
-            }
+    for tried in 1..ATTEMPTS_MAX {
+        active.count_leases_for(&conflict).await?;
+        back_off(tried - 1).await;
+        let next = Box::pin(attempt(active, received, audited, committed, &turn));
+        match turn.run(&active.contention, tried, next).await {
+            Err(error) if error.is_conflict() => conflict = error,
             result => return result,
         }
     }
-    Err(mount::conflict())
+    let why = format!(
+        "the request conflicted with concurrent requests {ATTEMPTS_MAX} times; retry the request"
+    );
+    Err(Error::unavailable(why, "too many storage transaction conflicts"))
 }
 
 /// Runs all stages of the request pipeline once, up to and including the commit. Returns conflicts
@@ -148,6 +136,7 @@ async fn attempt<'r>(
     received: &'r Received,
     audited: &mut Option<RequestAudit<'r>>,
     committed: &mut bool,
+    turn: &Turn,
 ) -> Result<Response> {
     let mark = Replica(active).enter(&received.request).await?;
     let mut routed = route(received)?;
@@ -178,13 +167,14 @@ async fn attempt<'r>(
         result = Box::pin(detect_stale_read(&transaction, decided, result)).await;
     }
     if result.as_ref().is_err_and(Error::is_conflict) {
-        Box::pin(space::archive_requested(active, decided, memo)).await?;
-        return Box::pin(commit_requested(active, &received.namespace, memo)).await.and(result);
+        turn.note(&transaction);
+        return Box::pin(space::prepare_retry(active, decided, memo, turn)).await.and(result);
     }
     if result.is_ok() || matches!(decided, Decided::Refused(_)) {
         if used == Use::Last {
             Box::pin(end_token(decided, &transaction)).await?;
         }
+        turn.admit(&active.contention, &transaction)?;
         let (has_writes, awaited) = (transaction.has_writes(), decided.awaited_intent(&result));
         space::commit(active, decided, transaction, awaited, memo).await?;
         *committed = has_writes;
@@ -192,7 +182,7 @@ async fn attempt<'r>(
         // The writes of a failed handler are discarded. Only the use of the token is counted, and
         // another node must not count it again.
         drop(transaction);
-        Box::pin(count_failed_use(active, decided)).await?;
+        Box::pin(count_failed_use(active, decided, turn)).await?;
         *committed = true;
     }
     if result.as_ref().is_ok_and(|response| response.auth.is_some()) {
@@ -452,7 +442,7 @@ async fn end_token(decided: &Decided<'_>, transaction: &Transaction) -> Result<(
 }
 
 /// Counts the token use of a failed request in a separate transaction.
-async fn count_failed_use(active: &Active, decided: &Decided<'_>) -> Result<()> {
+async fn count_failed_use(active: &Active, decided: &Decided<'_>, turn: &Turn) -> Result<()> {
     let Some(identity) = &decided.identified().identity else { return Ok(()) };
     let namespace = decided.identified().home();
     let transaction = active.begin();
@@ -460,6 +450,7 @@ async fn count_failed_use(active: &Active, decided: &Decided<'_>) -> Result<()> 
     if namespace.access.tokens.use_once(&view, identity).await? == Use::Last {
         end_token(decided, &transaction).await?;
     }
+    turn.admit(&active.contention, &transaction)?;
     namespace.admit(&transaction, true).await?;
     active.commit(transaction).await
 }

@@ -8,9 +8,10 @@ use logical::{Error, Memo, Namespace, Result};
 use plugin_api::ErrorKind;
 
 use crate::{
-    active::{Active, intent_queue::written_intents, namespaces::NamespaceState},
+    active::{Active, contention::Turn, intent_queue::written_intents, namespaces::NamespaceState},
     background::intents,
     request::{
+        identity_change::commit_requested,
         placement::parameter,
         stages::{Authorized, Decided},
     },
@@ -131,16 +132,21 @@ fn is_full(error: &Error) -> bool {
     )
 }
 
-/// Commits the copy of a large KV version, if the last attempt of a request has asked for it.
-pub(super) async fn archive_requested(
+/// Commits what a handler has asked for with its conflict: the copy of a large KV version, or a
+/// change of the identity store.
+pub(super) async fn prepare_retry(
     active: &Active,
     decided: &Decided<'_>,
     memo: &Memo,
+    turn: &Turn,
 ) -> Result<()> {
+    let namespace = decided.identified().namespace();
     let (Some(archival), Decided::Allowed(allowed)) = (Archival::requested(memo), decided) else {
-        return Ok(());
+        // The change takes its own turn, which must not wait for the locks of this request.
+        turn.release();
+        return commit_requested(active, namespace, memo).await;
     };
-    let (namespace, transaction) = (allowed.identified.namespace(), active.begin());
+    let transaction = active.begin();
     archival.write(&allowed.target.mount.view(&namespace.view(&transaction))).await?;
     namespace.admit(&transaction, true).await?;
     active.commit(transaction).await

@@ -9,6 +9,7 @@ use std::{
 };
 
 use async_trait::async_trait;
+use futures_util::future::join_all;
 use logical::{Backend, Call, Error, Response, Result};
 use mount::{BackendCatalog, BackendType, MountClass, TransactionView};
 use serde_json::json;
@@ -40,8 +41,8 @@ impl Backend for Engine {
     }
 }
 
-/// A test engine with one storage entry, which each request reads and replaces. Between these
-/// steps, it yields to other tasks as often as the request specifies.
+/// A test engine with one storage entry, which each request reads. It then yields to other tasks
+/// `pauses` times, and replaces this entry or the one in `writes`.
 struct Entry;
 
 #[async_trait]
@@ -51,12 +52,14 @@ impl Backend for Entry {
         for _ in 0..call.request.data["pauses"].as_u64().unwrap() {
             tokio::task::yield_now().await;
         }
-        call.view.put("entry", "value".into())?;
+        let key = call.request.data.get("writes").and_then(|key| key.as_str());
+        call.view.put(key.unwrap_or("entry"), "value".into())?;
         Ok(Response::none())
     }
 }
 
-/// A test secrets engine whose first request has three conflicts, and then never ends.
+/// A test secrets engine whose first request has three conflicts, and then never ends. Each request
+/// replaces the entry of its path.
 #[derive(Default)]
 struct HangingEngine {
     calls: AtomicUsize,
@@ -65,7 +68,9 @@ struct HangingEngine {
 
 #[async_trait]
 impl Backend for HangingEngine {
-    async fn handle(&self, _call: Call<'_>) -> Result<Response> {
+    async fn handle(&self, call: Call<'_>) -> Result<Response> {
+        call.view.get(&call.request.path).await?;
+        call.view.put(&call.request.path, "value".into())?;
         match self.calls.fetch_add(1, Ordering::SeqCst) {
             0..3 => Err(mount::conflict()),
             3 => {
@@ -100,31 +105,46 @@ async fn a_wrapped_conflict_is_retried() {
     assert_eq!(engine.calls.load(Ordering::SeqCst), 3);
 }
 
-/// Checks that a slow write succeeds although fast writes change the same entry during each of its
-/// attempts.
+/// Checks that a slow write succeeds although fast writes to another path would change its entry
+/// during each attempt. The slow write replaces this entry, or only reads it.
 #[tokio::test]
 async fn a_slow_write_succeeds_during_fast_ones() {
     let server = start(Arc::new(Entry)).await;
-    let is_done = AtomicBool::new(false);
-    let slow = async {
-        server.write("kv/a", json!({"pauses": 20})).await;
-        is_done.store(true, Ordering::SeqCst);
-    };
-    let fast = async {
-        while !is_done.load(Ordering::SeqCst) {
-            server.write("kv/a", json!({"pauses": 1})).await;
-        }
-    };
-    tokio::join!(slow, fast);
+    for key in ["entry", "other"] {
+        let is_done = AtomicBool::new(false);
+        let slow = async {
+            server.write("kv/a", json!({"pauses": 20, "writes": key})).await;
+            is_done.store(true, Ordering::SeqCst);
+        };
+        let fast = async {
+            while !is_done.load(Ordering::SeqCst) {
+                server.write("kv/b", json!({"pauses": 1})).await;
+            }
+        };
+        tokio::join!(slow, fast);
+        assert!(!server.active().contention.is_used());
+    }
 }
 
 #[tokio::test]
-async fn a_hanging_write_does_not_block_its_path() {
+async fn writers_of_one_entry_take_turns() {
+    let server = start(Arc::new(Entry)).await;
+    let paths: Vec<_> = (0..100).map(|number| format!("kv/{number}")).collect();
+    let before = server.storage.batches();
+    join_all(paths.iter().map(|path| server.write(path, json!({"pauses": 5})))).await;
+    let batches = server.storage.batches() - before;
+    assert!(batches <= 4 * paths.len(), "{batches} batches");
+}
+
+#[tokio::test]
+async fn a_hanging_write_delays_only_its_entry_and_not_for_ever() {
     let engine = Arc::new(HangingEngine::default());
     let server = start(engine.clone()).await;
     let other = async {
         engine.hangs.notified().await;
-        timeout(Duration::from_secs(8), server.write("kv/a", json!({}))).await
+        server.write("kv/b", json!({})).await;
+        assert_eq!(engine.calls.load(Ordering::SeqCst), 5, "the write of another entry has queued");
+        timeout(Duration::from_secs(50), server.write("kv/a", json!({}))).await
     };
     tokio::select! {
         _ = server.write("kv/a", json!({})) => panic!("the first write has ended"),
