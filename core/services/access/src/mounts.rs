@@ -80,6 +80,19 @@ pub trait MountLookup: Send + Sync {
     /// Returns the folder of all cubbyholes, `logical/<uuid>/`.
     fn cubbyhole(&self) -> String;
 
+    /// Reports whether the revocation of a lease may wait for another system, and the background
+    /// worker is allowed to call that system.
+    fn prefers_queue(&self, lease: &Lease) -> bool {
+        let _ = lease;
+        false
+    }
+
+    /// Returns the mount's name for the system that the revocation of a lease calls.
+    async fn destination(&self, view: &dyn View, lease: &Lease, internal: &Data) -> Result<String> {
+        let _ = (view, lease, internal);
+        Ok(String::new())
+    }
+
     /// Lets the backend that made a lease renew it. Returns the new lease terms.
     async fn renew(
         &self,

@@ -5,7 +5,12 @@ mod requests;
 pub(crate) mod responses;
 mod running;
 
-use std::{future::ready, sync::Arc, time::Duration};
+use std::{
+    future::ready,
+    hash::{DefaultHasher, Hasher},
+    sync::Arc,
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use logical::{
@@ -25,6 +30,9 @@ use crate::{
     messages::{self, Answer, Existence, duration},
     programs::Shared,
 };
+
+/// Maximum number of queues for the revocations of one mount.
+const LEASE_QUEUES_MAX: u64 = 8;
 
 const HANDLE_REQUEST: &str = "pb.Backend/HandleRequest";
 
@@ -202,6 +210,13 @@ impl Backend for ExternalBackend {
         let stored = StoredSecret::read(call.internal)?;
         let revoked = self.ask(requests::of_lease("revoke", &call, &stored, Duration::ZERO)?).await;
         revoked.map(drop).map_err(|error| Error { code: Code::Upstream, ..error })
+    }
+
+    /// A plugin does not reveal its destinations, but they usually depend on the role in the path.
+    fn lease_destination(&self, path: &str, _: &Data) -> String {
+        let mut hasher = DefaultHasher::new();
+        hasher.write(path.as_bytes());
+        (hasher.finish() % LEASE_QUEUES_MAX).to_string()
     }
 
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {

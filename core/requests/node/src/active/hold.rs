@@ -152,6 +152,6 @@ impl Hold {
     }
 }
 
-fn changes_other_systems(mount: &Mount) -> bool {
+pub(super) fn changes_other_systems(mount: &Mount) -> bool {
     !mount.backend.has_internal_intents()
 }

@@ -14,7 +14,10 @@ use logical::{
 };
 use mount::{Mount, MountClass, MountTable};
 
-use crate::{active::hold::Hold, background::leases::call_in_time};
+use crate::{
+    active::hold::{Hold, changes_other_systems},
+    background::leases::call_in_time,
+};
 
 /// Implements [`MountLookup`] with a weak reference, because the mount table owns the `auth/token`
 /// backend, which in turn uses this lookup.
@@ -98,6 +101,17 @@ impl MountLookup for NodeMounts {
         mount.map(|mount| mount.data_prefix().to_owned()).unwrap_or_default()
     }
 
+    fn prefers_queue(&self, lease: &Lease) -> bool {
+        let mount = self.mounts.upgrade().and_then(|mounts| mounts.by_data_prefix(&lease.mount));
+        mount.is_some_and(|it| changes_other_systems(&it) && !self.hold.holds(&it))
+    }
+
+    async fn destination(&self, view: &dyn View, lease: &Lease, internal: &Data) -> Result<String> {
+        let Some(mounts) = self.mounts.upgrade() else { return Ok(String::new()) };
+        let mount = issuer(&mounts, view, lease).await?;
+        Ok(mount.map(|it| it.backend.lease_destination(&lease.path, internal)).unwrap_or_default())
+    }
+
     async fn renew(
         &self,
         view: &dyn View,
@@ -139,13 +153,7 @@ impl MountLookup for NodeMounts {
         now: Timestamp,
     ) -> Result<()> {
         let Some(mounts) = self.mounts.upgrade() else { return Ok(()) };
-        let mount = match lease.mount.as_str() {
-            "" => mounts.resolve(&lease.path).map(|(mount, _)| mount),
-            prefix => match mounts.by_data_prefix(prefix) {
-                Some(mount) => Some(mount),
-                None => mounts.removed(view, prefix).await?,
-            },
-        };
+        let mount = issuer(&mounts, view, lease).await?;
         let Some(mount) = mount else { return mounts.check_undamaged() };
         let first = match self.revoke_in(&mount, view, lease, internal, now).await {
             Err(error) if error.code == Code::Upstream && !mount.record.is_external => error,
@@ -160,6 +168,17 @@ impl MountLookup for NodeMounts {
             let text = format!("{first}; the recovered mount fails too: {error}");
             Error { public: text.into(), ..error }
         })
+    }
+}
+
+/// Returns the mount that has issued a lease, also after its removal.
+async fn issuer(mounts: &MountTable, view: &dyn View, lease: &Lease) -> Result<Option<Arc<Mount>>> {
+    match lease.mount.as_str() {
+        "" => Ok(mounts.resolve(&lease.path).map(|(mount, _)| mount)),
+        prefix => match mounts.by_data_prefix(prefix) {
+            Some(mount) => Ok(Some(mount)),
+            None => mounts.removed(view, prefix).await,
+        },
     }
 }
 

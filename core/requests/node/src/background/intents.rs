@@ -1,8 +1,8 @@
 //! Intents: work that is committed together with a request and carried out afterwards.
 //!
 //! An intent is a storage entry that is removed in the commit that completes the work. The
-//! background worker carries out several intents of each mount at a time. It retries a failed intent
-//! after a pause, so that one failure does not delay the others.
+//! background worker carries out several intents of each destination at a time. It retries a failed
+//! intent after a pause, so that one failure does not delay the others.
 //!
 //! An intent may change another system, such as a database. Such a call can take effect late, after
 //! this node has lost the HA lock. So an activation cancels its calls when it ends, and carries out
@@ -10,7 +10,6 @@
 
 use std::sync::Arc;
 
-use access::REVOKE_INTENTS;
 use barrier::Transaction;
 use logical::{Code, INTENTS, Namespace, Result, View, Walk, budget};
 use mount::{TransactionView, view::is_store_failure};
@@ -25,35 +24,85 @@ use crate::{
         awaited::Awaited,
         scheduler::Scheduler,
         work::{Work, data_prefix, run_in_time},
-        workers::StepResult,
+        workers::{StepResult, catch_panic},
     },
     errors::{is_deposed, no_longer_active},
 };
+
+/// An intent in a queue of the scheduler.
+#[derive(Clone, Eq, Ord, PartialEq, PartialOrd)]
+struct Job {
+    open: OpenIntent,
+    /// The system that the intent calls. `None` until the intent is read.
+    destination: Option<String>,
+}
+
+impl Job {
+    /// Returns the name of the job's queue. Each folder of each namespace has its own, because the
+    /// removal of a mount may wait for a plugin, and a shared task for a DR secondary.
+    fn queue(&self) -> String {
+        let (namespace, key) = Namespace::split_key(&self.open.key);
+        let folder = match key.starts_with(INTENTS) {
+            true => key.rsplit_once('/').map(|(folder, _)| folder),
+            false => FOLDERS.into_iter().find(|folder| key.starts_with(*folder)),
+        };
+        format!("{namespace} {folder:?} {:?}", self.destination)
+    }
+
+    /// Makes an attempt at the intent, or returns the job for the queue of its destination.
+    async fn run(self, active: Arc<Active>) -> Option<Self> {
+        // After an error, the attempt reads the intent again and handles the error.
+        if self.destination.is_none()
+            && let Ok(Some(found)) = catch_panic(destination(&active, &self.open.key)).await
+        {
+            return Some(Self { open: self.open, destination: Some(found) });
+        }
+        attempt(active, self.open).await;
+        None
+    }
+}
 
 /// Carries out the background work of the intents of all namespaces. Runs until this node stops
 /// being active or reloads its state.
 pub(crate) async fn carry_out(active: Arc<Active>) -> Result<StepResult> {
     let for_jobs = Arc::clone(&active);
-    let mut scheduler = Scheduler::new(move |open| attempt(Arc::clone(&for_jobs), open));
+    let mut scheduler = Scheduler::new(move |job: Job| job.run(Arc::clone(&for_jobs)));
     loop {
         while let Some(open) = active.intents.next() {
             budget::spend(1).await;
-            scheduler.add(queue_of(Namespace::split_key(&open.key).1), open.clone());
+            let job = Job { open, destination: None };
+            scheduler.add(&job.queue(), job);
         }
-        tokio::select! {
-            () = scheduler.advance() => {}
-            () = active.intents.wait() => {}
+        let moved = tokio::select! {
+            ended = scheduler.advance() => ended.flatten(),
+            () = active.intents.wait() => None,
+        };
+        if let Some(job) = moved {
+            scheduler.add(&job.queue(), job);
         }
     }
 }
 
-/// Returns the name of the queue for the intent with this key within its namespace.
-fn queue_of(key: &str) -> &str {
-    if key.starts_with(INTENTS) {
-        return data_prefix(key);
+/// Returns the system that the intent at `key` calls, if its mount has several.
+async fn destination(active: &Active, key: &str) -> Result<Option<String>> {
+    let (uuid, key) = Namespace::split_key(key);
+    if !key.starts_with(INTENTS) {
+        return Ok(None);
     }
-    // The removal of a mount or a namespace may wait for a plugin, which must delay no revocation.
-    if key.starts_with(REVOKE_INTENTS) { REVOKE_INTENTS } else { "" }
+    let Some(namespace) = active.namespace(uuid).await? else { return Ok(None) };
+    let mut mount = namespace.mounts.by_data_prefix(data_prefix(key));
+    if mount.as_ref().is_some_and(|it| it.backend.has_internal_intents()) {
+        return Ok(None);
+    }
+    let transaction = active.begin();
+    let view = namespace.view(&transaction);
+    let Some(work) = view.peek(key).await? else { return Ok(None) };
+    if mount.is_none() {
+        mount = namespace.mounts.removed(&view, data_prefix(key)).await?;
+    }
+    let Some(mount) = mount else { return Ok(None) };
+    let mount_view = mount.view(&view);
+    mount.backend.intent_destination(&work, &mount_view).await
 }
 
 /// Queues the intents that a namespace had when it was loaded.

@@ -1,8 +1,8 @@
 //! Background work for the leases of one namespace: loads their timers, and revokes
 //! expired ones.
 //!
-//! Expired leases wait in one queue for each mount, and tokens have a queue of their own. So a
-//! backend that hangs delays only its own leases.
+//! Expired leases wait in one queue for each destination of a mount, and tokens have a queue of their
+//! own. So a database that hangs delays only its own leases.
 
 use std::{sync::Arc, time::Duration};
 
@@ -106,7 +106,7 @@ pub(crate) async fn expire_leases(
         queue_expired(&active, &namespace, &mut scheduler).await;
         namespace.access.leases.set_waiting(scheduler.waiting());
         tokio::select! {
-            () = scheduler.advance() => {}
+            _ = scheduler.advance() => {}
             () = wait(&active, &namespace) => {}
         }
         if scheduler.is_idle() {
@@ -115,7 +115,7 @@ pub(crate) async fn expire_leases(
     }
 }
 
-/// Moves a batch of expired leases from their timers to the queues of their mounts.
+/// Moves a batch of expired leases from their timers to the queues of their destinations.
 async fn queue_expired(
     active: &Active,
     namespace: &NamespaceState,

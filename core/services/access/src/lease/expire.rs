@@ -48,15 +48,21 @@ impl Leases {
         self.records.timers.due(now, max)
     }
 
-    /// Returns the name of the queue for the revocation of a lease: the data prefix of its mount. It
-    /// is empty for a token, which needs no backend, and for a lease that no longer exists. The
-    /// irrevocable leases of a mount have their own queue, so that they delay no other lease.
+    /// Returns the name of the queue for the revocation of a lease, which names its mount and its
+    /// destination. It is empty for a token, which needs no backend, and for a lease that no longer
+    /// exists. Irrevocable leases have their own queues, so that they delay no other lease.
     pub async fn revocation_queue(&self, view: &dyn View, id: &LeaseId) -> Result<String> {
-        let lease = self.records.get(&PeekView(view), id).await?;
-        Ok(lease.map_or_else(String::new, |lease| match lease.state {
-            LeaseState::Irrevocable { .. } => format!("{} irrevocable", lease.mount),
-            _ => lease.mount,
-        }))
+        let view = PeekView(view);
+        let Some(lease) = self.records.get(&view, id).await? else { return Ok(String::new()) };
+        let mut queue = lease.mount.clone();
+        if let LeaseSubject::Secret(internal) = &lease.subject {
+            let destination = self.mounts.destination(&view, &lease, internal).await?;
+            queue.push_str(&destination);
+        }
+        if matches!(lease.state, LeaseState::Irrevocable { .. }) {
+            queue.push_str(" irrevocable");
+        }
+        Ok(queue)
     }
 
     /// Sets how many leases from [`due`](Self::due) still wait for their revocation.

@@ -92,7 +92,8 @@ pub enum RevokeMode {
     /// too.
     Inline,
     /// For a prefix: like `Inline` until a backend fails. That lease and the later ones are queued,
-    /// so that one failure does not keep the other secrets valid.
+    /// so that one failure does not keep the other secrets valid. Leases that may have several
+    /// destinations are queued at once.
     InlineThenQueued,
     /// Forced revocation: the background worker calls the backend, and deletes the lease even if
     /// the backend fails.

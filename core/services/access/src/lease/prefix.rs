@@ -26,6 +26,14 @@ fn stopped_at(mut error: Error, id: &str, prefix: &str) -> Error {
     error
 }
 
+/// Reports whether leases of other request paths follow the lease `name` below `prefix`.
+async fn has_later_paths(view: &dyn View, prefix: &str, name: &str) -> Result<bool> {
+    let Some((path, _)) = name.rsplit_once('/') else { return Ok(false) };
+    // The tilde comes after the last segment of each lease ID.
+    let walk = Walk::after(view, format!("{LEASES}{prefix}"), &format!("{path}/~"));
+    Ok(walk.with_page_size(1).next().await?.is_some())
+}
+
 impl Leases {
     /// Revokes the lease with this ID and all leases below it. With the commit their tokens become
     /// invalid. [`resume`](Self::resume) revokes the leases that do not fit into this transaction.
@@ -137,6 +145,7 @@ impl Leases {
             key => Walk::after(view, root, key),
         };
         let mut walk = walk.with_page_size(view.writes_max());
+        let mut may_queue = mode == RevokeMode::InlineThenQueued;
         while budget.operations_left(1) > 0 {
             let Some(name) = walk.next().await? else {
                 let revoked = self.records.revoked.clone();
@@ -147,6 +156,13 @@ impl Leases {
             match self.records.get_to_revoke(view, &id).await? {
                 Some(lease) if !budget.has_room_for(view, &lease) => break,
                 Some(lease) if before.is_none_or(|at| predates(lease.issued, at, now)) => {
+                    // Other paths may have other destinations, which must not wait for this one.
+                    if may_queue && self.mounts.prefers_queue(&lease) {
+                        may_queue = false;
+                        if has_later_paths(view, &intent.prefix, &name).await? {
+                            mode = RevokeMode::Queued;
+                        }
+                    }
                     let mut ended = self.end(view, &id, &lease, mode, now, budget).await;
                     if mode == RevokeMode::InlineThenQueued
                         && matches!(

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::{Database, create_user, disable, lease, open_sessions, wait_for_empty, wait_until};
 use crate::{
-    background::{periodic, scheduler::RUNNING_PER_MOUNT_MAX},
+    background::{periodic, scheduler::RUNNING_PER_QUEUE_MAX},
     tests::server::{Server, TestRequest},
 };
 
@@ -30,7 +30,7 @@ async fn hanging_revocations_delay_neither_other_mounts_nor_tokens() {
     wait_for_empty(&server, "sys/revoke/").await;
     disable(&server).await;
     wait_for_empty(&server, "sys/revoke/").await;
-    wait_until(async || hanging.hanging_calls() == RUNNING_PER_MOUNT_MAX).await;
+    wait_until(async || hanging.hanging_calls() == RUNNING_PER_QUEUE_MAX).await;
     let healthy = Database::mount(&server).await;
     let token = server.token(json!({"policies": ["root"], "ttl": "1h"})).await;
     open_sessions(&server, &token, 20).await;
@@ -38,7 +38,7 @@ async fn hanging_revocations_delay_neither_other_mounts_nor_tokens() {
     server.token(json!({"ttl": "1s"})).await;
     wait_until(async || healthy.count("revoke") == 20).await;
     wait_for_empty(&server, "sys/expire/id/auth/token/create/").await;
-    assert!(hanging.hanging_calls() <= RUNNING_PER_MOUNT_MAX);
+    assert!(hanging.hanging_calls() <= RUNNING_PER_QUEUE_MAX);
     // The leases that wait for their revocation are still counted.
     let namespace = server.namespace();
     wait_until(async || namespace.access.leases.count() + hanging.count("revoke") == MANY).await;
@@ -98,11 +98,11 @@ async fn hanging_tasks_do_not_delay_other_mounts() {
     server.send(TestRequest::new(Operation::Read, "other/creds/app")).await.unwrap();
     hanging.hang();
     server.write("sys/leases/revoke-prefix/db", json!({})).await;
-    wait_until(async || hanging.hanging_calls() == RUNNING_PER_MOUNT_MAX).await;
+    wait_until(async || hanging.hanging_calls() == RUNNING_PER_QUEUE_MAX).await;
     disable(&server).await;
     server.write("sys/leases/revoke-prefix/other", json!({})).await;
     healthy.wait_for_users(0).await;
-    assert_eq!(hanging.hanging_calls(), RUNNING_PER_MOUNT_MAX);
+    assert_eq!(hanging.hanging_calls(), RUNNING_PER_QUEUE_MAX);
     // The local tasks keep the removed mount, which is open once for all of them.
     assert_eq!(server.names("core/removed/").await.len(), 1);
     assert_eq!((hanging.count("open"), hanging.count("close")), (1, 0));
