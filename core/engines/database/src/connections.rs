@@ -198,7 +198,8 @@ async fn try_out(
         }
         Ok(None)
     };
-    let tried = cx.once((LoginSettings::of(connection)?, verify), trial).await;
+    // The path has its own limit, so that an operator can repair a connection that hangs.
+    let tried = cx.once_at(cx.path, (LoginSettings::of(connection)?, verify), trial).await;
     tried.map(|stored| Option::clone(&stored)).map_err(|error| {
         let step = if connection.is_external() { "" } else { "error verifying connection: " };
         Error::invalid(format!("error creating database object: {step}{error}"))
@@ -236,7 +237,12 @@ async fn delete(engine: &DatabaseEngine, cx: Context<'_>, input: Named) -> Resul
 async fn reset(engine: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply> {
     let connection = Connection::named(cx.view, &input.name).await?;
     engine.pools.close(&input.name);
-    cx.once(LoginSettings::of(&connection)?, engine.pools.working_password(&connection)).await?;
+    cx.once_at(
+        cx.path,
+        LoginSettings::of(&connection)?,
+        engine.pools.working_password(&connection),
+    )
+    .await?;
     Ok(Reply::none())
 }
 

@@ -16,8 +16,7 @@ use logical::{
     Program, ProgramKind, UserChange,
 };
 use parking_lot::Mutex;
-use sdk::{Code, Data, Error, Result, View};
-use tokio::sync::Semaphore;
+use sdk::{Code, Data, Destinations, Error, Result, View};
 
 use crate::{
     connection::{CONNECTIONS, Connection, Settings},
@@ -25,19 +24,19 @@ use crate::{
     session::{Action, Change, Failure},
 };
 
-/// Maximum number of requests of a mount that wait for a new user.
-const CREATIONS_MAX: usize = 128;
 /// Time for which calls get the error of a failed set-up, instead of starting further processes.
 const FAILURE_TIME: Duration = Duration::from_secs(1);
 /// Time between two searches for the plugins that the connections use.
 const SEARCH_PERIOD: Duration = Duration::from_secs(60);
 
 /// The plugins of a mount, by the name of their connection.
+#[derive(Default)]
 pub(crate) struct Plugins {
     /// `None` if the node runs no external plugins.
     available: Option<Arc<dyn DatabasePlugins>>,
     open: Mutex<BTreeMap<String, Arc<Slot>>>,
-    creations: Semaphore,
+    /// The requests that wait for a new user.
+    creations: Destinations,
     /// The time of the last search for the used plugins.
     searched: Mutex<Option<Instant>>,
 }
@@ -61,17 +60,6 @@ impl LoginSettings {
         let Settings { plugin_name, plugin_version, .. } = &connection.settings;
         let all = connection.passwords().into_iter().map(|it| connection.parameters(it));
         Ok(Self(plugin_name.clone(), plugin_version.clone(), all.collect::<Result<_>>()?))
-    }
-}
-
-impl Default for Plugins {
-    fn default() -> Self {
-        Self {
-            available: None,
-            open: Mutex::default(),
-            creations: Semaphore::new(CREATIONS_MAX),
-            searched: Mutex::default(),
-        }
     }
 }
 
@@ -123,12 +111,7 @@ impl Plugins {
         user: NewDatabaseUser<'_>,
     ) -> Result<String> {
         let context = "cannot create a database user";
-        let _place = self.creations.try_acquire().map_err(|_| {
-            let text = format!(
-                "{CREATIONS_MAX} requests to this mount wait for a user already; retry later"
-            );
-            Error::new(Code::Unavailable, text)
-        })?;
+        let _permit = self.creations.admit(name)?;
         let plugin = plugin_in_time(self.plugin(name, connection), context).await?;
         plugin.create_user(user).await.map_err(|error| {
             self.close_if_ambiguous(name, connection);

@@ -96,6 +96,18 @@ impl Engine for DatabaseEngine {
         if call.is_primary { rotation::start_due(self, call).await } else { Ok(()) }
     }
 
+    async fn task_destination(&self, task: &[u8], view: &dyn View) -> Result<Option<String>> {
+        let task: Task = sdk::decode("task", task)?;
+        Ok(match task {
+            Task::CreateUser(creation) => Some(creation.db_name),
+            Task::DropUser(user) => Some(user.db_name),
+            Task::RotateRole(name) => {
+                rotation::STATIC_ROLES.get(view, &name).await?.map(|role| role.settings.db_name)
+            }
+            Task::RotateRoot(name) => Some(name),
+        })
+    }
+
     fn plugin_states(&self) -> Vec<PluginState> {
         self.pools.external.states()
     }

@@ -18,7 +18,7 @@ use tokio::{
 use crate::{
     connection::{Connection, Details},
     external::Plugins,
-    session::{Answer, Change, Failure, FailureKind, Session},
+    session::{Action, Answer, Change, Failure, FailureKind, Session},
 };
 
 /// Maximum duration of a call, including the wait for a session. The SDK cancels calls after 30 s.
@@ -41,9 +41,22 @@ struct Pool {
     /// The settings that the sessions were opened with.
     details: Details,
     permits: Semaphore,
+    queues: Queues,
     /// Idle sessions, with the times at which they were opened.
     idle: IdleConnections<(Session, Instant)>,
 }
+
+/// The calls that wait for a session. Only the first call of each queue waits for a permit, so the
+/// queues take turns, and a flood of creations cannot starve revocations.
+#[derive(Default)]
+struct Queues {
+    creations: Queue,
+    /// Renewals and rotations.
+    updates: Queue,
+    revocations: Queue,
+}
+
+type Queue = tokio::sync::Mutex<()>;
 
 /// A session in use. Unless it is given back, it is closed.
 struct Borrowed<'p> {
@@ -71,7 +84,7 @@ impl Pools {
         }
         let pool = self.pool(name, connection);
         let call = async {
-            let mut borrowed = pool.borrow(connection).await?;
+            let mut borrowed = pool.borrow(&pool.queues.creations, connection).await?;
             let exists = borrowed.session.has_user(user).await?;
             pool.give_back(borrowed);
             Ok(exists)
@@ -91,8 +104,13 @@ impl Pools {
             return plugin_in_time(applied, &change.failed()).await;
         }
         let pool = self.pool(name, connection);
+        let queue = match change.action {
+            Action::Create { .. } => &pool.queues.creations,
+            Action::Renew(_) | Action::SetPassword(_) => &pool.queues.updates,
+            Action::Drop | Action::DropIfExists => &pool.queues.revocations,
+        };
         let call = async {
-            let mut borrowed = pool.borrow(connection).await?;
+            let mut borrowed = pool.borrow(queue, connection).await?;
             borrowed.session.apply(change).await?;
             pool.give_back(borrowed);
             Ok(())
@@ -165,11 +183,18 @@ impl Pool {
             0 => open_max,
             count => usize::try_from(count).unwrap_or(0),
         };
-        Self { details, permits: Semaphore::new(open_max), idle: IdleConnections::new(idle_max) }
+        Self {
+            details,
+            permits: Semaphore::new(open_max),
+            queues: Queues::default(),
+            idle: IdleConnections::new(idle_max),
+        }
     }
 
-    async fn borrow(&self, connection: &Connection) -> Answer<Borrowed<'_>> {
+    async fn borrow(&self, queue: &Queue, connection: &Connection) -> Answer<Borrowed<'_>> {
+        let first = queue.lock().await;
         let permit = self.permits.acquire().await.map_err(Error::internal)?;
+        drop(first);
         let lifetime = self.details.lifetime()?;
         let idle = self.idle.pop(|(_, opened)| opened.elapsed() < lifetime);
         if let Some((mut session, opened)) = idle

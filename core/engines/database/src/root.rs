@@ -24,7 +24,11 @@ async fn start(engine: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result
     let mut connection = Connection::named(cx.view, &input.name).await?;
     own_user(&connection)?;
     let working = cx
-        .once(LoginSettings::of(&connection)?, engine.pools.working_password(&connection))
+        .once_at(
+            cx.path,
+            LoginSettings::of(&connection)?,
+            engine.pools.working_password(&connection),
+        )
         .await?;
     if let Some(unfinished) = connection.next_password.take() {
         remember(&mut connection, unfinished);

@@ -213,7 +213,7 @@ async fn start_rotation(
 ) -> Result<Reply> {
     let Settings { db_name, username, rotation_statements, .. } = &role.settings;
     let lookup = engine.pools.has_user(db_name, connection, username);
-    let exists = *cx.once((db_name.clone(), username.clone()), lookup).await?;
+    let exists = *cx.once_at(db_name, (db_name.clone(), username.clone()), lookup).await?;
     // The statements of a role may create its user.
     if exists == Some(false) && rotation_statements.is_empty() {
         return Err(Error::invalid(format!(

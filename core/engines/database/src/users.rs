@@ -47,7 +47,7 @@ pub(crate) struct User {
 /// The task that creates a user.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Creation {
-    db_name: String,
+    pub(crate) db_name: String,
     username: String,
     password: Sensitive,
     statements: Statements,
@@ -88,6 +88,10 @@ impl Leased for User {
     type Engine = DatabaseEngine;
 
     const KIND: &'static str = "creds";
+
+    fn destination(&self) -> &str {
+        &self.db_name
+    }
 
     async fn renew(
         self,
@@ -232,7 +236,7 @@ async fn check_unused(
 ) -> Result<()> {
     let reserved = RESERVED.get(&cx.view.local(), &user.key()).await?;
     let lookup = engine.pools.has_user(&user.db_name, connection, &user.username);
-    let why = match *cx.once(user.key(), lookup).await? {
+    let why = match *cx.once_at(&user.db_name, user.key(), lookup).await? {
         Some(true) => "exists already",
         _ if reserved.is_some_and(|until| until > cx.now) => "is being created already",
         None if !is_random => "may exist, because the connection cannot read mysql.user",
