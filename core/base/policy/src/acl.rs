@@ -15,6 +15,7 @@ use crate::{
 
 mod case;
 pub(crate) mod explain;
+mod filled;
 mod pattern;
 mod permissions;
 mod prefixes;
@@ -49,6 +50,8 @@ struct Rules {
     prefixes: Prefixes,
     /// Policy path patterns with `+` segments, sorted from the most specific to the least.
     patterns: Vec<(Pattern, Permissions)>,
+    /// Further rules, with other patterns. The flags below cover both layers.
+    shared: Option<Arc<Table>>,
     has_denials: bool,
     limits_twins: bool,
     has_capitals: bool,
@@ -222,7 +225,7 @@ impl Rules {
         match capability {
             // A list request has a slash at the end, but the rule for the folder may have none.
             Capability::List | Capability::Scan => {
-                let exact = self.exact.get(path).or_else(|| self.exact.get(bare));
+                let exact = self.find_exact(path).or_else(|| self.find_exact(bare));
                 exact.or_else(|| prefer_denial(self.find_wildcard(path), self.find_wildcard(bare)))
             }
             _ => self.lookup(bare).filter(|found| found.set.denies()).or_else(|| self.lookup(path)),
@@ -230,12 +233,20 @@ impl Rules {
     }
 
     fn lookup(&self, path: &str) -> Option<&Permissions> {
-        self.exact.get(path).or_else(|| self.find_wildcard(path))
+        self.find_exact(path).or_else(|| self.find_wildcard(path))
+    }
+
+    fn find_exact(&self, path: &str) -> Option<&Permissions> {
+        self.layers().find_map(|layer| layer.exact.get(path))
     }
 
     fn find_wildcard(&self, path: &str) -> Option<&Permissions> {
-        let prefix = self.prefixes.longest(path);
-        let pattern = self.patterns.iter().find(|(pattern, _)| pattern.matches(path));
+        let prefixes = self.layers().filter_map(|layer| layer.prefixes.longest(path));
+        let prefix = prefixes.max_by_key(|(prefix, _)| prefix.len());
+        let pattern = self
+            .layers()
+            .filter_map(|layer| layer.patterns.iter().find(|(pattern, _)| pattern.matches(path)))
+            .max_by(|(one, _), (other, _)| one.priority().cmp(&other.priority()));
         match (prefix, pattern) {
             (Some((prefix, by_prefix)), Some((pattern, by_pattern))) => {
                 let pattern_wins = pattern.priority() > pattern::priority_of_prefix(prefix);
@@ -246,9 +257,13 @@ impl Rules {
     }
 
     fn grants_below(&self, prefix: &str) -> bool {
-        let grants = |permissions: &Permissions| permissions.set.allows_any();
         self.set(prefix).is_some_and(CapabilitySet::allows_any)
-            || self.exact.iter().any(|(path, found)| path.starts_with(prefix) && grants(found))
+            || self.layers().any(|layer| layer.has_grant_below(prefix))
+    }
+
+    fn has_grant_below(&self, prefix: &str) -> bool {
+        let grants = |permissions: &Permissions| permissions.set.allows_any();
+        self.exact.iter().any(|(path, found)| path.starts_with(prefix) && grants(found))
             || self.prefixes.iter().any(|(path, found)| path.starts_with(prefix) && grants(found))
             || self
                 .patterns
@@ -319,7 +334,7 @@ impl RulesBuilder {
         patterns.sort_by(|(one, _), (other, _)| other.priority().cmp(&one.priority()));
         let Self { exact, has_denials, limits_twins, has_capitals, .. } = self;
         let prefixes = Prefixes::new(self.prefixes);
-        Rules { exact, prefixes, patterns, has_denials, limits_twins, has_capitals }
+        Rules { exact, prefixes, patterns, shared: None, has_denials, limits_twins, has_capitals }
     }
 }
 

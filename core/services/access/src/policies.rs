@@ -224,13 +224,32 @@ impl Policies {
         now: Timestamp,
         cacheable: Cacheable,
     ) -> Result<CompiledAcl> {
-        let generation = self.cache.generation();
         let serial = profile.map(|profile| profile.serial);
         if let Some(compiled) = self.cache.compiled(names, serial, now) {
             return Ok(compiled);
         }
-        let mut policies = Vec::with_capacity(names.len());
-        let (mut expires, mut bytes, mut inserted) = (None, 0, 0);
+        let shared = match self.cache.compiled(names, None, now) {
+            Some(shared) => shared,
+            None => Box::pin(self.compile_shared(view, names, now, cacheable)).await?,
+        };
+        let Some(profile) = profile else { return Ok(shared) };
+        let compiled = Box::pin(self.fill_templates(shared, profile, now)).await;
+        if cacheable == Cacheable::Yes {
+            self.cache.insert_acl(names, serial, &compiled);
+        }
+        Ok(compiled)
+    }
+
+    /// Compiles the list of a token without an entity. The lists of entities build on it.
+    async fn compile_shared(
+        &self,
+        view: &dyn View,
+        names: &[String],
+        now: Timestamp,
+        cacheable: Cacheable,
+    ) -> Result<CompiledAcl> {
+        let generation = self.cache.generation();
+        let mut sources = Vec::<ParsedPolicy>::with_capacity(names.len());
         for name in names {
             let parsed = match self.cache.parsed(name) {
                 Some(parsed) => parsed,
@@ -242,34 +261,56 @@ impl Policies {
                     parsed
                 }
             };
-            if let Some(parsed) = parsed.filter(|parsed| parsed.is_live(now)) {
-                expires = earlier(expires, parsed.expiration);
-                bytes += parsed.bytes;
-                let Ok(filled) = parsed.filled(profile, &mut inserted) else {
-                    // Without this policy, the others could allow what it denies.
-                    tracing::warn!(
-                        policy = name,
-                        namespace = %self.namespace.path,
-                        "a token may do nothing, because templates insert more than \
-                         {TEMPLATE_BYTES_MAX} bytes into its policies; shorten the metadata of its \
-                         entity, or use fewer templates"
-                    );
-                    (policies, bytes, inserted) = (Vec::new(), 0, 0);
-                    break;
-                };
-                policies.push(filled);
-            }
+            sources.extend(parsed.filter(|parsed| parsed.is_live(now)));
         }
-        let rules: usize = policies.iter().map(|policy| policy.rules.len()).sum();
-        budget::spend(rules / RULES_PER_UNIT).await;
-        let acl = Acl::at(&policies, now);
-        let expires = earlier(expires, acl.expires());
-        let compiled =
-            CompiledAcl { generation, expires, acl: Arc::new(acl), bytes: bytes + inserted };
+        let policies: Vec<_> = sources.iter().map(|it| Arc::clone(&it.policy)).collect();
+        let acl = Arc::new(compile_all(&policies, now).await);
+        let expires = sources.iter().map(|it| it.expiration).fold(acl.expires(), earlier);
+        let bytes = sources.iter().map(|it| it.bytes).sum();
+        let compiled = CompiledAcl { generation, expires, acl, bytes, sources: sources.into() };
         if cacheable == Cacheable::Yes {
-            self.cache.insert_acl(names, serial, &compiled);
+            self.cache.insert_acl(names, None, &compiled);
         }
         Ok(compiled)
+    }
+
+    /// Returns the list of an entity.
+    async fn fill_templates(
+        &self,
+        shared: CompiledAcl,
+        profile: &Profile,
+        now: Timestamp,
+    ) -> CompiledAcl {
+        let mut policies = Vec::with_capacity(shared.sources.len());
+        let (mut copied, mut inserted) = (0, 0);
+        for parsed in &*shared.sources {
+            if parsed.policy.templated {
+                copied += parsed.bytes;
+                budget::spend(parsed.policy.rules.len() / RULES_PER_UNIT).await;
+            }
+            let Ok(filled) = parsed.filled(profile, &mut inserted) else {
+                // Without this policy, the others could allow what it denies.
+                tracing::warn!(
+                    policy = parsed.policy.name.as_str(),
+                    namespace = %self.namespace.path,
+                    "a token may do nothing, because templates insert more than \
+                     {TEMPLATE_BYTES_MAX} bytes into its policies; shorten the metadata of its \
+                     entity, or use fewer templates"
+                );
+                return CompiledAcl {
+                    acl: Arc::new(Acl::at(&[], now)),
+                    bytes: 0,
+                    ..shared.clone()
+                };
+            };
+            policies.push(filled);
+        }
+        let (acl, bytes) = match shared.acl.with_filled(&policies, now) {
+            Some(acl) => (acl, copied),
+            None => (compile_all(&policies, now).await, shared.bytes),
+        };
+        let expires = earlier(shared.expires, acl.expires());
+        CompiledAcl { expires, acl: Arc::new(acl), bytes: bytes + inserted, ..shared }
     }
 
     async fn parse(
@@ -328,4 +369,10 @@ fn checked_key(name: &str) -> Result<String, Error> {
         Ok(()) => Ok(key),
         Err(_) => Err(Error::PolicyName),
     }
+}
+
+async fn compile_all(policies: &[Arc<Policy>], now: Timestamp) -> Acl {
+    let rules: usize = policies.iter().map(|policy| policy.rules.len()).sum();
+    budget::spend(rules / RULES_PER_UNIT).await;
+    Acl::at(policies, now)
 }

@@ -11,14 +11,20 @@ impl Acl {
     /// Returns the data of `sys/internal/ui/resultant-acl`.
     pub fn resultant(&self) -> Value {
         let Table::Rules(rules) = &*self.table else { return json!({ "root": true }) };
-        let mut exact: Vec<_> = rules.exact.iter().collect();
+        let mut exact: Vec<_> = rules.layers().flat_map(|it| &it.exact).collect();
         exact.sort_by_key(|(path, _)| path.as_str());
         let exact: Map<_, _> =
             exact.into_iter().map(|(path, found)| (path.clone(), show(found))).collect();
-        let glob: Map<_, _> =
-            rules.prefixes.iter().map(|(path, found)| (path.to_owned(), show(found))).collect();
-        let wildcard: Map<_, _> =
-            rules.patterns.iter().map(|(pattern, found)| (pattern.source(), show(found))).collect();
+        let glob: Map<_, _> = rules
+            .layers()
+            .flat_map(|it| it.prefixes.iter())
+            .map(|(path, found)| (path.to_owned(), show(found)))
+            .collect();
+        let wildcard: Map<_, _> = rules
+            .layers()
+            .flat_map(|it| &it.patterns)
+            .map(|(pattern, found)| (pattern.source(), show(found)))
+            .collect();
         json!({
             "exact_paths": exact, "glob_paths": glob, "root": false, "wildcard_paths": wildcard,
         })

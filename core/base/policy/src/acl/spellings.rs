@@ -146,11 +146,10 @@ impl Acl {
 
     fn patterns_where(&self, selects: impl Fn(&super::Permissions) -> bool) -> Vec<String> {
         let Table::Rules(rules) = &*self.table else { return Vec::new() };
-        let all = rules
-            .exact
-            .values()
-            .chain(rules.prefixes.iter().map(|(_, found)| found))
-            .chain(rules.patterns.iter().map(|(_, found)| found));
+        let all = rules.layers().flat_map(|layer| {
+            let prefixes = layer.prefixes.iter().map(|(_, found)| found);
+            layer.exact.values().chain(prefixes).chain(layer.patterns.iter().map(|(_, it)| it))
+        });
         all.filter(|&it| selects(it)).map(|it| String::from(&*it.pattern)).collect()
     }
 

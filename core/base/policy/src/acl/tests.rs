@@ -12,6 +12,7 @@ use crate::{
 };
 
 mod explanations;
+mod filled;
 mod parameters;
 mod patterns;
 mod restrictions;

@@ -145,6 +145,47 @@ async fn compiling_many_rules_yields_once() {
 }
 
 #[tokio::test]
+async fn entities_share_their_compiled_rules() {
+    let server = start().await;
+    let rules = (0..1200).map(|n| format!("path \"{n}\" {{ policy = \"read\" }}\n"));
+    server.write("sys/policies/acl/p", json!({"policy": rules.collect::<String>()})).await;
+    server.write("auth/token/roles/r", json!({"allowed_entity_aliases": "*"})).await;
+    for (user, compiles) in [("ada", true), ("bob", false)] {
+        let create = TestRequest::new(Operation::Update, "auth/token/create/r");
+        let create = create.with(json!({"policies": ["p"], "entity_alias": user}));
+        let auth = server.send(create).await.unwrap().auth.unwrap();
+        // Only a template of the default policy allows this path.
+        let (token, path) =
+            (auth.client_token.expose(), format!("identity/entity/id/{}", auth.entity_id));
+        let request = TestRequest { token, ..TestRequest::new(Operation::Read, &path) };
+        assert_eq!(measure(&server, request).await.1 > 0, compiles, "{user}");
+    }
+}
+
+#[tokio::test]
+async fn a_key_with_many_versions_is_parsed_once() {
+    let storage = Arc::default();
+    let node = Server::cached_node(Arc::clone(&storage)).await;
+    let server = Server::initialize(storage, node).await;
+    server.stop_workers();
+    server.write("sys/mounts/transit", json!({"type": "transit"})).await;
+    server.write("transit/keys/k", json!({})).await;
+    let key = format!("{}keys/k", server.namespace().mounts.at("transit").unwrap().data_prefix());
+    let transaction = server.active().begin();
+    let stored = transaction.get(&key).await.unwrap().unwrap();
+    let mut record: Value = serde_json::from_slice(&stored).unwrap();
+    for number in 2..=COUNT {
+        record["versions"][number.to_string()] = record["versions"]["1"].clone();
+    }
+    transaction.put(&key, record.to_string());
+    server.active().commit(transaction).await.unwrap();
+    let request = TestRequest::new(Operation::Update, "transit/encrypt/k");
+    let request = request.with(json!({"plaintext": "eA=="}));
+    assert!(measure(&server, request.clone()).await.1 > 0);
+    assert_eq!(measure(&server, request).await.1, 0);
+}
+
+#[tokio::test]
 async fn background_work_on_many_leases_yields() {
     let server = start().await;
     add_tokens(&server, Timestamp::UNIX_EPOCH).await;

@@ -38,8 +38,11 @@ pub(crate) struct CompiledAcl {
     /// Earliest expiry time of the policies and their rules.
     pub expires: Option<Timestamp>,
     pub acl: Arc<Acl>,
-    /// Length of the texts of the policies, with the values of their templates.
+    /// Length of the texts of the policies, with the values of their templates. The list of an
+    /// entity does not count the policies that it shares.
     pub bytes: usize,
+    /// The policies of the list, before their templates are filled.
+    pub sources: Arc<[ParsedPolicy]>,
 }
 
 /// The access control list that a cached token has used last.
@@ -99,7 +102,7 @@ impl CompiledAcl {
 
 impl KeptAcl {
     pub(crate) fn new(compiled: &CompiledAcl, is_shared: bool) -> Self {
-        let CompiledAcl { generation, expires, ref acl, bytes } = *compiled;
+        let CompiledAcl { generation, expires, ref acl, bytes, .. } = *compiled;
         let shared = (is_shared && bytes <= KEPT_BYTES_MAX).then(|| Arc::clone(acl));
         Self { generation, expires, acl: Arc::downgrade(acl), _shared: shared }
     }
@@ -114,16 +117,14 @@ impl KeptAcl {
 impl ParsedPolicy {
     /// Returns the policy with the values of an entity in its templates.
     pub(crate) fn filled(
-        self,
-        profile: Option<&Profile>,
+        &self,
+        profile: &Profile,
         inserted: &mut usize,
     ) -> Result<Arc<Policy>, TemplatesTooLarge> {
-        match profile.filter(|_| self.policy.templated) {
-            Some(profile) => {
-                self.policy.fill(&|name| profile.value(name), self.options, inserted).map(Arc::new)
-            }
-            None => Ok(self.policy),
+        if !self.policy.templated {
+            return Ok(Arc::clone(&self.policy));
         }
+        self.policy.fill(&|name| profile.value(name), self.options, inserted).map(Arc::new)
     }
 
     /// Reports whether the policy has not expired.

@@ -1,0 +1,79 @@
+//! The access control list of an entity, which shares all rules without templates with other
+//! entities.
+//!
+//! The list has two layers: the rules that templates have produced, and the shared table. No path
+//! pattern is in both, so a lookup takes the most specific match of either layer.
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+
+use crate::{
+    Acl, Policy,
+    acl::{Rules, RulesBuilder, Table},
+};
+
+impl Acl {
+    /// Returns the list of `filled`, which are the policies of this list after [`Policy::fill`].
+    /// Only their templates are compiled. This list must not have expired at the time `now`.
+    ///
+    /// Returns `None` if a template denies access, or results in the pattern of a rule without
+    /// templates. The caller then compiles all rules with [`Acl::at`].
+    pub fn with_filled(&self, filled: &[Arc<Policy>], now: Timestamp) -> Option<Self> {
+        let Table::Rules(shared) = &*self.table else { return None };
+        if shared.shared.is_some() || filled.len() != self.policies.len() {
+            return None;
+        }
+        let Rules { has_denials, limits_twins, has_capitals, .. } = *shared;
+        let mut builder = RulesBuilder {
+            expires: self.expires,
+            has_denials,
+            limits_twins,
+            has_capitals,
+            ..RulesBuilder::default()
+        };
+        for (before, after) in self.policies.iter().zip(filled).filter(|(it, _)| it.templated) {
+            if before.rules.len() != after.rules.len() {
+                return None;
+            }
+            for (template, rule) in before.rules.iter().zip(&after.rules) {
+                // The shared table ignores exactly the templates that allow access.
+                if template.is_templated() && !template.capabilities.denies() {
+                    builder.add(&after.name, rule, now);
+                } else if template.path != rule.path {
+                    return None;
+                }
+            }
+        }
+        let expires = builder.expires;
+        let own = Rules { shared: Some(Arc::clone(&self.table)), ..builder.finish() };
+        (!own.overlaps(shared)).then(|| Self {
+            table: Arc::new(Table::Rules(own)),
+            policies: filled.into(),
+            prefix: self.prefix.clone(),
+            compiled: now,
+            expires,
+        })
+    }
+}
+
+impl Rules {
+    /// Returns this layer, followed by the shared layer if there is one.
+    pub(super) fn layers(&self) -> impl Iterator<Item = &Self> {
+        let shared = match self.shared.as_deref() {
+            Some(Table::Rules(shared)) => Some(shared),
+            Some(Table::Root(_)) | None => None,
+        };
+        std::iter::once(self).chain(shared)
+    }
+
+    /// Reports whether two layers have a path pattern in common.
+    fn overlaps(&self, other: &Self) -> bool {
+        let has_prefix = |own: &str| other.prefixes.longest(own).is_some_and(|(it, _)| it == own);
+        self.exact.keys().any(|path| other.exact.contains_key(path))
+            || self.prefixes.iter().any(|(own, _)| has_prefix(own))
+            || self.patterns.iter().any(|(own, _)| {
+                other.patterns.iter().any(|(pattern, _)| pattern.priority() == own.priority())
+            })
+    }
+}
