@@ -18,6 +18,9 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 
 /// Decodes base64. A byte order mark, line breaks and blanks at both ends are ignored.
 pub(crate) fn decode(text: &str) -> Result<Zeroizing<Vec<u8>>> {
+    if text.is_empty() {
+        return Ok(Zeroizing::default());
+    }
     let decoded = BASE64.decode(text).or_else(|_| {
         let text = text.trim_start_matches('\u{feff}').trim_ascii();
         BASE64.decode(Zeroizing::new(text.replace(['\r', '\n'], "")).as_bytes())

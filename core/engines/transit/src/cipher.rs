@@ -3,6 +3,8 @@
 //! A ciphertext is `vault:v<version>:` and then base64. For a symmetric cipher, the bytes are the
 //! nonce, the encrypted data and the tag. For RSA they are the encrypted block.
 
+use std::sync::Arc;
+
 use aws_lc_rs::aead::{self, Aad, LessSafeKey, Nonce, UnboundKey};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use chacha20poly1305::{
@@ -55,6 +57,7 @@ pub(crate) fn encrypt(
         })?,
     };
     let mut ciphertext = prefix(number);
+    ciphertext.reserve_exact(bytes.len().div_ceil(3) * 4);
     BASE64_STANDARD.encode_string(bytes, &mut ciphertext);
     Ok((ciphertext, number))
 }
@@ -87,7 +90,7 @@ pub(crate) fn decrypt(
             .split_at_checked(nonce_bytes(key.kind))
             .ok_or_else(|| Error::invalid("invalid ciphertext length"))?,
     };
-    open(key.kind, secret, nonce, Payload { msg: sealed, aad: options.associated_data })
+    open(key, version, secret, nonce, Payload { msg: sealed, aad: options.associated_data })
         .ok_or_else(|| Error::invalid("cipher: message authentication failed"))
 }
 
@@ -131,7 +134,9 @@ fn encrypt_symmetric(
     let (secret, nonce_key) = material.split_at_checked(size).ok_or_else(broken)?;
     let mut generated = [0; 32];
     match scheme {
-        None => crypto::random::fill(&mut generated),
+        None => {
+            crypto::random::fill(generated.get_mut(..nonce_bytes(key.kind)).ok_or_else(broken)?)
+        }
         Some(1) => {}
         Some(2) => generated = crypto::Hmac::new(options.context).sign(plaintext),
         Some(_) => generated = crypto::Hmac::new(nonce_key).sign(plaintext),
@@ -142,7 +147,7 @@ fn encrypt_symmetric(
         _ => (generated, generated),
     };
     let payload = Payload { msg: plaintext, aad: options.associated_data };
-    seal(key.kind, secret, nonce, head, payload).ok_or_else(broken)
+    seal(key, version, secret, nonce, head, payload).ok_or_else(broken)
 }
 
 fn own_nonce(kind: KeyType, options: Options<'_>) -> Result<&[u8]> {
@@ -159,7 +164,8 @@ const fn nonce_bytes(kind: KeyType) -> usize {
 
 /// Returns `head`, the encrypted message and the tag.
 fn seal(
-    kind: KeyType,
+    key: &Record,
+    version: &Version,
     secret: &[u8],
     nonce: &[u8],
     head: &[u8],
@@ -167,13 +173,13 @@ fn seal(
 ) -> Option<Vec<u8>> {
     let mut out = Vec::with_capacity(head.len() + payload.msg.len() + TAG_BYTES);
     out.extend_from_slice(head);
-    if kind == KeyType::XChaCha20 {
+    if key.kind == KeyType::XChaCha20 {
         let cipher = XChaCha20Poly1305::new_from_slice(secret).ok()?;
         out.extend(cipher.encrypt(&XNonce::try_from(nonce).ok()?, payload).ok()?);
         return Some(out);
     }
     out.extend_from_slice(payload.msg);
-    let (cipher, nonce) = prepare(kind, secret, nonce)?;
+    let (cipher, nonce) = prepare(key, version, secret, nonce)?;
     let message = out.get_mut(head.len()..)?;
     let tag = cipher.seal_in_place_separate_tag(nonce, Aad::from(payload.aad), message).ok()?;
     out.extend_from_slice(tag.as_ref());
@@ -181,29 +187,44 @@ fn seal(
 }
 
 fn open(
-    kind: KeyType,
+    key: &Record,
+    version: &Version,
     secret: &[u8],
     nonce: &[u8],
     payload: Payload<'_, '_>,
 ) -> Option<Zeroizing<Vec<u8>>> {
-    if kind == KeyType::XChaCha20 {
+    if key.kind == KeyType::XChaCha20 {
         let cipher = XChaCha20Poly1305::new_from_slice(secret).ok()?;
         return cipher.decrypt(&XNonce::try_from(nonce).ok()?, payload).ok().map(Zeroizing::new);
     }
-    let (cipher, nonce) = prepare(kind, secret, nonce)?;
+    let (cipher, nonce) = prepare(key, version, secret, nonce)?;
     let mut out = Zeroizing::new(payload.msg.to_vec());
     let size = cipher.open_in_place(nonce, Aad::from(payload.aad), &mut out).ok()?.len();
     out.truncate(size);
     Some(out)
 }
 
-fn prepare(kind: KeyType, secret: &[u8], nonce: &[u8]) -> Option<(LessSafeKey, Nonce)> {
-    let algorithm = match kind {
+/// Returns the cipher for `secret`, which is the secret of `version` or is derived from it.
+fn prepare(
+    key: &Record,
+    version: &Version,
+    secret: &[u8],
+    nonce: &[u8],
+) -> Option<(Arc<LessSafeKey>, Nonce)> {
+    let nonce = Nonce::try_assume_unique_for_key(nonce).ok()?;
+    let cache = (!key.derived).then_some(&version.cipher);
+    if let Some(cipher) = cache.and_then(|cache| cache.get()) {
+        return Some((Arc::clone(cipher), nonce));
+    }
+    let algorithm = match key.kind {
         KeyType::Aes128 => &aead::AES_128_GCM,
         KeyType::Aes256 => &aead::AES_256_GCM,
         KeyType::ChaCha20 => &aead::CHACHA20_POLY1305,
         _ => return None,
     };
-    let cipher = LessSafeKey::new(UnboundKey::new(algorithm, secret).ok()?);
-    Some((cipher, Nonce::try_assume_unique_for_key(nonce).ok()?))
+    let cipher = Arc::new(LessSafeKey::new(UnboundKey::new(algorithm, secret).ok()?));
+    if let Some(cache) = cache {
+        cache.get_or_init(|| Arc::clone(&cipher));
+    }
+    Some((cipher, nonce))
 }

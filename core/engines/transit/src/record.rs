@@ -1,7 +1,12 @@
 //! The stored form of a key with all its versions, and the schedule of automatic rotations.
 
-use std::{collections::BTreeMap, ops::Deref, sync::OnceLock};
+use std::{
+    collections::BTreeMap,
+    ops::Deref,
+    sync::{Arc, OnceLock},
+};
 
+use aws_lc_rs::aead::LessSafeKey;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use jiff::Timestamp;
 use keypair::{PrivateKey, PublicKey};
@@ -94,6 +99,9 @@ pub(crate) struct Version {
     pub(crate) convergent_scheme: Option<u8>,
     #[serde(skip)]
     parsed: OnceLock<PrivateKey>,
+    /// The expanded form of a symmetric `secret`, after its first use without derivation.
+    #[serde(skip)]
+    pub(crate) cipher: OnceLock<Arc<LessSafeKey>>,
 }
 
 /// Secret bytes, which are stored in base64 and wiped when they are dropped.

@@ -160,7 +160,7 @@ impl Items {
         let (action, is_batch, partial) = (self.action, self.is_batch, self.partial_status);
         let job = Job { key, items: self };
         let (reply, has_success) = match is_slow {
-            true => respond(action, &*cx.compute(job, Job::run).await?, partial)?,
+            true => respond(action, &*Box::pin(cx.compute(job, Job::run)).await?, partial)?,
             false => respond(action, &job.run()?, partial)?,
         };
         let names = if is_batch { OF_ITEMS } else { &[] };
@@ -193,6 +193,23 @@ impl Job {
     }
 }
 
+impl Results {
+    /// Encodes the results. A single value is mostly base64, which needs no search for escapes.
+    fn encode(&self) -> Result<Encoded<Self>> {
+        Encoded::from_json(match &self.single {
+            Some(ItemResult { ciphertext: Some(text), key_version: Some(version), .. }) => {
+                let version = version.to_string();
+                [r#"{"ciphertext":""#, text.as_str(), r#"","key_version":"#, version.as_str(), "}"]
+                    .concat()
+            }
+            Some(ItemResult { plaintext: Some(text), .. }) => {
+                [r#"{"plaintext":""#, text.as_str(), r#""}"#].concat()
+            }
+            _ => return Encoded::new(self),
+        })
+    }
+}
+
 fn respond(
     action: Action,
     results: &Results,
@@ -203,7 +220,7 @@ fn respond(
     let has_success = failures == 0 || failures < items.len();
     // Vault answers a rewrap with 200 whatever its items do.
     if failures == 0 || action == Action::Rewrap {
-        return Ok((Reply::encoded(&Encoded::new(results)?), has_success));
+        return Ok((Reply::encoded(&results.encode()?), has_success));
     }
     let reply = match partial_status.filter(|_| has_success).map(u16::try_from) {
         None => batch::failed(400, results)?,
