@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use backon::{BackoffBuilder, ExponentialBuilder};
 
+pub mod throttling;
+
 /// Number of doublings after which any pause has reached its maximum.
 const DOUBLINGS_MAX: u32 = 96;
 

@@ -9,6 +9,7 @@
 mod auth;
 mod backend;
 pub mod budget;
+mod bulk;
 mod call;
 mod clock;
 mod confirmation;
@@ -51,6 +52,7 @@ pub use policy::{PathAuth, Spellings, Twin};
 pub use crate::{
     auth::{Alias, Auth, LockoutRules, Login, LoginTerms, MfaUser, TokenType},
     backend::{Backend, BackgroundCall, LeaseCall, LoginAttempt, LoginRenewal, TokenFacts},
+    bulk::{ReadAhead, keys_below, read_each},
     call::{Call, Caller, MountInfo, TemplateValues, WriteTarget},
     clock::{AHEAD_MAX, Clock, is_ahead},
     confirmation::{CAN_CONFIRM_HEADER, PREVIEW_HEADER},

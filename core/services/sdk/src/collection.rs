@@ -4,11 +4,14 @@ use std::{marker::PhantomData, sync::Arc};
 
 use bytes::Bytes;
 pub use logical::record::encode;
-use logical::{Error, Page, Parse, Result, View};
+use logical::{Error, Page, Parse, PeekView, Result, View, read_each};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// Maximum length of the name of a record.
 pub const NAME_BYTES_MAX: usize = 1024;
+
+/// Number of records that a search reads before it checks whether it has found enough.
+const SEARCH_BATCH: usize = 480;
 
 /// A type that is stored as JSON. A field that a later release adds needs `#[serde(default)]`.
 pub trait Record: Serialize + DeserializeOwned + Send + Sync + 'static {}
@@ -58,6 +61,50 @@ impl<T: Record> Collection<T> {
     /// Lists at most `limit` names after `after`, in byte order. A `limit` of 0 lists all names.
     pub async fn page(&self, view: &dyn View, after: &str, limit: usize) -> Result<Page> {
         view.list(self.folder, after, limit).await
+    }
+
+    /// Reads the records of a [`page`](Self::page) concurrently, and returns them with their names.
+    /// The commit does not check these reads.
+    pub async fn records(
+        &self,
+        view: &dyn View,
+        after: &str,
+        limit: usize,
+    ) -> Result<Vec<(String, T)>> {
+        let names = self.page(view, after, limit).await?.keys;
+        read_each(names, |name| async move {
+            let record = self.get(&PeekView(view), &name).await?;
+            Ok(record.map(|record| (name, record)))
+        })
+        .await
+    }
+
+    /// Deletes the obsolete records, but at most `max`. Returns the number of records that the commit
+    /// checks, which includes the deleted ones.
+    pub async fn delete_if(
+        &self,
+        view: &dyn View,
+        max: usize,
+        is_obsolete: impl Fn(T) -> bool + Copy + Send + Sync,
+    ) -> Result<usize> {
+        let mut names = self.page(view, "", 0).await?.keys.into_iter();
+        let mut obsolete: Vec<String> = Vec::new();
+        while obsolete.len() < max && !names.as_slice().is_empty() {
+            let found = read_each(names.by_ref().take(SEARCH_BATCH), |name| async move {
+                let record = self.get(&PeekView(view), &name).await?;
+                Ok(record.is_some_and(is_obsolete).then_some(name))
+            });
+            obsolete.extend(found.await?);
+        }
+        obsolete.truncate(max);
+        let checked = read_each(obsolete, |name| async move {
+            // The second read makes the commit fail if a request changes the record meanwhile.
+            if self.get(view, &name).await?.is_some_and(is_obsolete) {
+                self.delete(view, &name)?;
+            }
+            Ok(Some(()))
+        });
+        Ok(checked.await?.len())
     }
 
     /// Returns the storage key of a record. No name can address an entry outside the folder.

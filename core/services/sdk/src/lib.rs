@@ -38,7 +38,7 @@ mod twins;
 pub use logical::{
     Alias, Backend, BackgroundCall, Code, Data, Dependency, Error, Flag, LeaseCall, LeaseTerms,
     LoginAttempt, LoginTerms, MountInfo, Outcome, Parse, PathAuth, Result, View, WriteTarget,
-    Writes, comma_separated,
+    Writes, comma_separated, read_each,
     record::{keep_unknown, recode},
 };
 pub use patterns::{Placeholder, Scanner, glob};

@@ -60,6 +60,19 @@ impl Retry {
         Ok(())
     }
 
+    /// Works like [`pause`](Self::pause), and slows down bulk reads if the storage throttles.
+    fn pause_read(
+        &self,
+        op: Op,
+        retries: &mut u32,
+        error: Error,
+    ) -> impl Future<Output = Result<()>> {
+        if error.kind == ErrorKind::RateLimited {
+            backoff::throttling::record();
+        }
+        self.pause(op, retries, error)
+    }
+
     /// Returns between 50 % and 100 % of a retry pause, so that calls which failed together are not
     /// repeated together. The golden-ratio sequence spreads them evenly and needs no random
     /// numbers.
@@ -80,7 +93,7 @@ impl Storage for Retry {
         let mut retries = 0;
         loop {
             match self.inner.get(op, key).await {
-                Err(error) => self.pause(op, &mut retries, error).await?,
+                Err(error) => self.pause_read(op, &mut retries, error).await?,
                 done => return done,
             }
         }
@@ -90,7 +103,7 @@ impl Storage for Retry {
         let mut retries = 0;
         loop {
             match self.inner.list(op, prefix, after, limit).await {
-                Err(error) => self.pause(op, &mut retries, error).await?,
+                Err(error) => self.pause_read(op, &mut retries, error).await?,
                 done => return done,
             }
         }

@@ -12,6 +12,7 @@ use std::{
 use jiff::Timestamp;
 use logical::{
     BackgroundCall, Call, LockoutRules, Login, MountInfo, PeekView, Result, View, is_ahead,
+    read_each,
 };
 use serde::{Deserialize, Serialize};
 
@@ -163,12 +164,13 @@ impl<'a> Lockout<'a> {
         let local = view.local();
         let mut locked = Vec::new();
         for counters in [USERS, HASHED] {
-            for key in counters.page(&local, "", 0).await?.keys {
-                let failures = counters.get(&PeekView(&local), &key).await?;
-                if let Some(failures) = failures.filter(|it| it.locks(mount.lockout, now)) {
-                    locked.push(failures.name.unwrap_or(key));
-                }
-            }
+            let (keys, view) = (counters.page(&local, "", 0).await?.keys, &PeekView(&local));
+            let names = read_each(keys, |key| async move {
+                let failures = counters.get(view, &key).await?;
+                let failures = failures.filter(|it| it.locks(mount.lockout, now));
+                Ok(failures.map(|it| it.name.unwrap_or(key)))
+            });
+            locked.extend(names.await?);
         }
         locked.sort();
         Ok(locked)
@@ -198,20 +200,9 @@ impl<'a> Lockout<'a> {
     pub async fn tidy(call: BackgroundCall<'_>) -> Result<()> {
         let local = call.view.local();
         let is_obsolete = |failures: Failures| failures.is_obsolete(call.mount.lockout, call.now);
-        let mut deleted = 0;
+        let mut left = DELETIONS_MAX.min(local.writes_max());
         for counters in [USERS, HASHED, UNKNOWN] {
-            for key in counters.page(&local, "", 0).await?.keys {
-                if deleted == DELETIONS_MAX.min(local.writes_max()) {
-                    return Ok(());
-                }
-                // The second read makes the commit fail if a login changes the counter meanwhile.
-                if counters.get(&PeekView(&local), &key).await?.is_some_and(is_obsolete)
-                    && counters.get(&local, &key).await?.is_some_and(is_obsolete)
-                {
-                    counters.delete(&local, &key)?;
-                    deleted += 1;
-                }
-            }
+            left -= counters.delete_if(&local, left, is_obsolete).await?;
         }
         Ok(())
     }

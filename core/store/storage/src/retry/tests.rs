@@ -89,3 +89,11 @@ async fn retries_end_at_their_limit() {
     retry.get(Op::within(Duration::from_secs(60)), "k").await.unwrap_err();
     assert_eq!(*failing.calls.lock(), RETRIES_MAX + 1);
 }
+
+#[tokio::test]
+async fn a_throttled_read_is_recorded() {
+    let errors = Mutex::new(VecDeque::from([Error::new(ErrorKind::RateLimited, "slow down")]));
+    let storage = Retry::new(Arc::new(FailingStorage { errors, calls: Mutex::new(0) }));
+    storage.get(Op::within(Duration::from_secs(60)), "a").await.unwrap();
+    assert!(backoff::throttling::elapsed().is_some());
+}

@@ -1,0 +1,265 @@
+//! Concurrent reads of many entries or folders, which would otherwise take one round trip each.
+//!
+//! All callers of [`read_each`] in the process share [`READS_MAX`] reads in equal parts. Each caller
+//! may always run one read, like any other request. So no caller waits for another, and calls can nest.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    future::poll_fn,
+    sync::{
+        Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
+    task::Poll,
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use futures_util::{FutureExt, StreamExt, future::BoxFuture, stream::FuturesUnordered};
+use tokio::task::coop::has_budget_remaining;
+
+use crate::{Error, KeyTree, Page, Result, View, Walk, budget};
+
+#[cfg(test)]
+mod tests;
+
+/// Maximum number of concurrent reads. The smallest default pool of a storage backend has 64
+/// connections, so a quarter remains for requests.
+const READS_MAX: usize = 48;
+/// Time without throttling after which one more read may run.
+const RECOVERY_STEP: Duration = Duration::from_millis(250);
+/// Maximum number of names in a listing. The file storage reads a whole folder for each page.
+const PAGE_MAX: usize = 100_000;
+/// Maximum number of names in a listing that is read in advance.
+const EARLY_PAGE_MAX: usize = 1_024;
+/// Number of unused names at which a [`ReadAhead`] lists no further folders in advance.
+const EARLY_NAMES_MAX: usize = 65_536;
+
+static SHARED: Load = Load::new();
+
+/// The concurrent reads of all callers.
+struct Load {
+    /// Number of callers that have wanted to run more than one read.
+    callers: AtomicUsize,
+    reads: AtomicUsize,
+}
+
+impl Load {
+    const fn new() -> Self {
+        Self { callers: AtomicUsize::new(0), reads: AtomicUsize::new(0) }
+    }
+}
+
+/// The part of a [`Load`] that belongs to one caller.
+struct Share<'a> {
+    load: &'a Load,
+    reads: usize,
+}
+
+impl<'a> Share<'a> {
+    fn new(load: &'a Load) -> Self {
+        load.callers.fetch_add(1, Relaxed);
+        Self { load, reads: 0 }
+    }
+
+    /// Sets the number of the caller's running reads.
+    fn set(&mut self, reads: usize) {
+        self.load.reads.fetch_add(reads, Relaxed);
+        self.load.reads.fetch_sub(std::mem::replace(&mut self.reads, reads), Relaxed);
+    }
+
+    fn has_room(&self) -> bool {
+        let limit = limit_after(backoff::throttling::elapsed());
+        self.reads * self.load.callers.load(Relaxed) < limit
+            && self.load.reads.load(Relaxed) < limit
+    }
+}
+
+impl Drop for Share<'_> {
+    fn drop(&mut self) {
+        self.set(0);
+        self.load.callers.fetch_sub(1, Relaxed);
+    }
+}
+
+/// Returns the number of concurrent reads at this time after the last throttled read.
+fn limit_after(throttled: Option<Duration>) -> usize {
+    let steps = throttled.map_or(usize::MAX, |time| time.div_duration_f64(RECOVERY_STEP) as usize);
+    steps.clamp(1, READS_MAX)
+}
+
+/// Runs `read` for each item concurrently, and returns what the reads find in the order of the items.
+///
+/// A further read starts only while the others wait. After an error, no further read starts, and the
+/// running ones finish. The result is then the error of the earliest item.
+pub fn read_each<'a, I, T, F>(
+    items: I,
+    read: impl FnMut(I::Item) -> F + Send + 'a,
+) -> BoxFuture<'a, Result<Vec<T>>>
+where
+    I: IntoIterator,
+    I::IntoIter: Send + 'a,
+    T: Send + 'a,
+    F: Future<Output = Result<Option<T>>> + Send + 'a,
+{
+    run(&SHARED, items.into_iter().map(read))
+}
+
+fn run<'a, T, F>(
+    load: &'a Load,
+    reads: impl Iterator<Item = F> + Send + 'a,
+) -> BoxFuture<'a, Result<Vec<T>>>
+where
+    T: Send + 'a,
+    F: Future<Output = Result<Option<T>>> + Send + 'a,
+{
+    let mut waiting = reads.fuse().enumerate();
+    // The box keeps the code of the set from being compiled for each caller.
+    let mut running = FuturesUnordered::<BoxFuture<'a, (usize, Result<Option<T>>)>>::new();
+    let mut found: Vec<(usize, T)> = Vec::new();
+    let mut errors: BTreeMap<usize, Error> = BTreeMap::new();
+    let mut share: Option<Share<'a>> = None;
+    Box::pin(poll_fn(move |context| {
+        loop {
+            while let Poll::Ready(Some((index, result))) = running.poll_next_unpin(context) {
+                match result {
+                    Ok(None) => {}
+                    // Reads finish almost in order, so few results move.
+                    Ok(Some(value)) => {
+                        let before = found.iter().rposition(|other| other.0 < index);
+                        found.insert(before.map_or(0, |it| it + 1), (index, value));
+                    }
+                    Err(error) => drop(errors.insert(index, error)),
+                }
+            }
+            // Without budget, the running reads wait for the scheduler and not for the storage.
+            let has_more = errors.is_empty() && waiting.size_hint().1 != Some(0);
+            let wants_more = has_more && !running.is_empty() && has_budget_remaining();
+            if wants_more && share.is_none() {
+                share = Some(Share::new(load));
+            }
+            if let Some(share) = &mut share {
+                share.set(running.len());
+            }
+            let has_room = wants_more && share.as_ref().is_some_and(Share::has_room);
+            let may_start = has_room || (has_more && running.is_empty());
+            let Some((index, read)) = may_start.then(|| waiting.next()).flatten() else { break };
+            running.push(Box::pin(read.map(move |result| (index, result))));
+        }
+        if !running.is_empty() {
+            return Poll::Pending;
+        }
+        Poll::Ready(match errors.pop_first() {
+            Some((_, error)) => Err(error),
+            None => Ok(std::mem::take(&mut found).into_iter().map(|it| it.1).collect::<Vec<T>>()),
+        })
+    }))
+}
+
+/// Returns the first `max` keys at any depth below a folder, relative to that folder.
+pub async fn keys_below(view: &dyn View, folder: &str, max: usize) -> Result<Vec<String>> {
+    let tree = ReadAhead::new(view);
+    let mut walk = Walk::new(&tree, folder).with_page_size(max.min(PAGE_MAX));
+    let mut keys = Vec::new();
+    while keys.len() < max {
+        let Some(key) = walk.next().await? else { break };
+        budget::spend(1).await;
+        keys.push(key);
+    }
+    Ok(keys)
+}
+
+/// A tree of keys for one [`Walk`], which lists the following folders together with the requested one.
+///
+/// The number of such listings grows with the number of visited folders. So a short walk wastes few.
+pub struct ReadAhead<'a, T: ?Sized> {
+    tree: &'a T,
+    folders: Mutex<Folders>,
+}
+
+#[derive(Default)]
+struct Folders {
+    /// Folders that a listing has named, and that are not listed yet.
+    unlisted: BTreeSet<String>,
+    /// First pages that the walk has not asked for yet.
+    early: BTreeMap<String, Page>,
+    early_names: usize,
+    visited: usize,
+}
+
+impl Folders {
+    /// Records that the walk enters a folder, and returns its first page if that is already read.
+    fn enter(&mut self, folder: &str) -> Option<Page> {
+        self.visited += 1;
+        self.unlisted.remove(folder);
+        let page = self.early.remove(folder)?;
+        self.early_names -= page.keys.len();
+        Some(page)
+    }
+
+    /// Removes and returns the folders to list together with `folder`.
+    fn take_following(&mut self, folder: &str) -> Vec<String> {
+        // A walk passes the root and one subfolder even if it needs only one key.
+        let count = self.visited.saturating_sub(2).min(READS_MAX - 1);
+        let count = if self.early_names < EARLY_NAMES_MAX { count } else { 0 };
+        let following: Vec<String> =
+            self.unlisted.range(folder.to_owned()..).take(count).cloned().collect();
+        for name in &following {
+            self.unlisted.remove(name);
+        }
+        following
+    }
+
+    fn add_subfolders(&mut self, folder: &str, page: &Page) {
+        let names = page.keys.iter().filter(|name| name.ends_with('/'));
+        self.unlisted.extend(names.map(|name| format!("{folder}{name}")));
+    }
+
+    fn add_early(&mut self, folder: String, page: Page) {
+        self.early_names += page.keys.len();
+        self.early.insert(folder, page);
+    }
+}
+
+impl<'a, T: ?Sized> ReadAhead<'a, T> {
+    /// Wraps a tree. The walk must ask for the first page of each folder with the same limit.
+    pub fn new(tree: &'a T) -> Self {
+        Self { tree, folders: Mutex::default() }
+    }
+
+    fn folders(&self) -> MutexGuard<'_, Folders> {
+        self.folders.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[async_trait]
+impl<T: KeyTree<Error = Error> + ?Sized> KeyTree for ReadAhead<'_, T> {
+    type Error = Error;
+
+    async fn children(&self, folder: &str, after: &str, limit: usize) -> Result<Page> {
+        let mut listed = vec![folder.to_owned()];
+        if after.is_empty() {
+            let mut folders = self.folders();
+            if let Some(page) = folders.enter(folder) {
+                return Ok(page);
+            }
+            listed.extend(folders.take_following(folder));
+        }
+        let pages = read_each(listed, |name| async move {
+            let limit = if name == folder { limit } else { limit.min(EARLY_PAGE_MAX) };
+            let page = self.tree.children(&name, after, limit).await;
+            // The walk may never reach another folder. Otherwise it repeats the failed listing.
+            if name != folder && page.is_err() {
+                return Ok(None);
+            }
+            let page = page?;
+            self.folders().add_subfolders(&name, &page);
+            if name == folder {
+                return Ok(Some(page));
+            }
+            self.folders().add_early(name, page);
+            Ok(None)
+        });
+        Ok(pages.await?.pop().unwrap_or_default())
+    }
+}
