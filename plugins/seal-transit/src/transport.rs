@@ -122,7 +122,7 @@ impl Resolve for FixedHost {
         let host = self.0.clone();
         Box::pin(async move {
             // `reqwest` replaces the port 0 by the port of the URL.
-            let found: Vec<_> = tokio::net::lookup_host((host, 0)).await?.collect();
+            let found = outbound::dns::lookup(&host, 0).await?;
             Ok(Box::new(found.into_iter()) as Addrs)
         })
     }

@@ -7,7 +7,7 @@ use std::io;
 
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader},
-    net::{TcpStream, UnixStream},
+    net::UnixStream,
 };
 use tokio_rustls::TlsConnector;
 
@@ -39,7 +39,9 @@ pub(crate) async fn connect(server: &Server) -> Result<Box<dyn Stream>, String> 
     if matches!(server.encryption, Encryption::Obsolete) {
         return Err("set tls_max_version to tls12 or tls13".to_owned());
     }
-    let mut stream = TcpStream::connect(&server.address).await.map_err(explain)?;
+    let (host, port) = server.address.rsplit_once(':').unwrap_or_default();
+    let (host, port) = (host.trim_matches(['[', ']']), port.parse::<u16>().unwrap_or_default());
+    let mut stream = outbound::dns::connect(host, port).await.map_err(explain)?;
     stream.set_nodelay(true).map_err(explain)?;
     let Encryption::Tls { settings, name, needs_start } = &server.encryption else {
         return Ok(Box::new(stream));

@@ -1,12 +1,12 @@
 //! Creation of HTTP clients, and the errors of their connections.
 
-use std::{error::Error as StdError, iter::successors, path::Path, time::Duration};
+use std::{error::Error as StdError, iter::successors, path::Path, sync::Arc, time::Duration};
 
 use plugin_api::{Error, ErrorKind, Result};
 use reqwest::{Client, ClientBuilder, redirect::Policy};
 use tls::{Identity, Trust, Verification};
 
-use crate::Proxies;
+use crate::{Proxies, dns::Resolver};
 
 /// Time limit for a connection to a cloud service.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,6 +37,7 @@ pub fn builder_with(
     let tls = tls::client_config(verification, identity).map_err(creation_error)?;
     // A broken HTTP/2 connection would fail all requests until the system notices it.
     let builder = Client::builder().http1_only().tls_backend_preconfigured(tls).no_proxy();
+    let builder = builder.dns_resolver(Arc::new(Resolver));
     Ok(builder.user_agent(USER_AGENT).redirect(Policy::none()).retry(reqwest::retry::never()))
 }
 

@@ -7,6 +7,7 @@
 
 mod bounded;
 mod client;
+pub mod dns;
 mod pause;
 mod proxy;
 mod retries;

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
 use sdk::{Error, Result, View};
-use tokio::{net::lookup_host, time::timeout};
+use tokio::time::timeout;
 
 use crate::{
     address::{Address, Host},
@@ -104,9 +104,9 @@ impl Account {
                 let port = if host.port == 0 { 3306 } else { host.port };
                 endpoints.push(("localhost".to_owned(), port));
             } else if let Ok(Ok(found)) =
-                timeout(WAIT_MAX, lookup_host((host.name.clone(), host.port))).await
+                timeout(WAIT_MAX, outbound::dns::lookup(&host.name, host.port)).await
             {
-                endpoints.extend(found.map(|it| (host_name(it.ip()), host.port)));
+                endpoints.extend(found.iter().map(|it| (host_name(it.ip()), host.port)));
             }
         }
         endpoints

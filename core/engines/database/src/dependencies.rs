@@ -9,7 +9,7 @@ use logical::{PluginId, ProgramKind};
 use sdk::{Data, Dependency, Error, MountInfo, Result, View};
 use serde_json::{Value, json};
 use sql::notation::split_port;
-use tokio::{net::TcpStream, time::timeout};
+use tokio::time::timeout;
 
 use crate::{
     address::{HOSTS_MAX, Host},
@@ -123,7 +123,7 @@ async fn reach_any(connection: &Connection, hosts: &[Host]) -> Result<()> {
 
 async fn reach(connection: &Connection, host: &Host) -> Answer<()> {
     if connection.is_external() {
-        let connected = TcpStream::connect((host.name.as_str(), host.port)).await;
+        let connected = outbound::dns::connect(&host.name, host.port).await;
         return connected.map(drop).map_err(|error| Failure::of_transport(&error));
     }
     let (address, details) = (connection.address()?, &connection.details);

@@ -7,9 +7,10 @@
 use std::{
     hash::{BuildHasher, RandomState},
     io,
+    net::SocketAddr,
 };
 
-use mysql_async::{Conn, DriverError, OptsBuilder, consts::CapabilityFlags};
+use mysql_async::{Conn, DriverError, Opts, OptsBuilder, consts::CapabilityFlags};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, copy, split},
@@ -44,7 +45,12 @@ pub(super) async fn connect(
     address: (&str, u16),
     Encryption { connector, name }: Encryption,
 ) -> mysql_async::Result<Conn> {
-    let mut server = TcpStream::connect(address).await?;
+    let resolved = Opts::from(options.clone()).resolved_ips().clone().unwrap_or_default();
+    let resolved: Vec<_> = resolved.into_iter().map(|it| SocketAddr::new(it, address.1)).collect();
+    let mut server = match resolved.as_slice() {
+        [] => TcpStream::connect(address).await?,
+        known => TcpStream::connect(known).await?,
+    };
     server.set_nodelay(true)?;
     SockRef::from(&server).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE_TIME))?;
     let greeting = read(&mut server).await?.payload;

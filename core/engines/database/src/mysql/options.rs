@@ -135,7 +135,9 @@ impl Options {
         }
     }
 
-    async fn connect(self, host: &Host) -> Answer<mysql_async::Result<Conn>> {
+    async fn connect(mut self, host: &Host) -> Answer<mysql_async::Result<Conn>> {
+        let addresses = host.resolve().await.map_err(|it| Failure::of_transport(&it))?;
+        self.builder = self.builder.resolved_ips(addresses);
         let (address, name) = ((host.name.as_str(), host.port), host.name.clone());
         let tls = self.tls.filter(|_| !host.is_socket());
         let tls = spawn_blocking(move || tls.map(|tls| tls.for_host(&name)).transpose());

@@ -118,7 +118,15 @@ impl Options {
     async fn connect(self, host: &Host, user: &str) -> Answer<Session> {
         let Self { mut config, encryption, setup, hashes_passwords } = self;
         let mode = if host.is_socket() { SslMode::Disable } else { encryption.mode.to_ssl_mode() };
-        config.host(&host.name).port(host.port).user(user).ssl_mode(mode);
+        if let Some(addresses) = host.resolve().await.map_err(|it| Failure::of_transport(&it))? {
+            // The driver needs the name with each address, for TLS.
+            for address in addresses {
+                config.host(&host.name).hostaddr(address);
+            }
+        } else {
+            config.host(&host.name);
+        }
+        config.port(host.port).user(user).ssl_mode(mode);
         let connector = tokio::task::spawn_blocking(|| encryption.connector());
         let connector = connector.await.map_err(Error::internal)??;
         let connected = postgresql::connect(&config, &connector).await;
