@@ -119,8 +119,10 @@ async fn run_task(_: &Transit, call: BackgroundCall<'_>, task: Task) -> Result<(
         return key.store(call.view, &name);
     }
     let (kind, size, now) = (key.kind, key.key_size, call.now);
+    let tenant = sdk::Tenant::server(&call.mount.uuid);
     let generate = move || Version::generate(kind, size, now);
-    let version = if kind.is_rsa() { sdk::generate_rsa(generate).await? } else { generate()? };
+    let version =
+        if kind.is_rsa() { sdk::generate_rsa(tenant, generate).await? } else { generate()? };
     key.imported = false;
     match key.push(version).and_then(|_| key.store(call.view, &name)) {
         // Another attempt would fail too. The next change of the key schedules it again.

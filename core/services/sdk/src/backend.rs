@@ -164,7 +164,8 @@ impl<E: Engine> Backend for Mounted<E> {
         check_body(&endpoint.info, &call)?;
         let info = EndpointInfo { is_patch: call.operation == Operation::Patch, ..endpoint.info };
         let values = Values::convert(&info, &call.request.data, pattern, call.path)?;
-        let context = Context::new(call, call.memo, &self.queue);
+        let mut context = Context::new(call, call.memo, &self.queue);
+        context.needs_client = route.renew_login.is_some() || route.writes == Writes::Nothing;
         let mut response = (route.handle)(&self.engine, context, &values).await?;
         route.hide_sensitive(&mut response)?;
         if !endpoint.is_free_form && (call.operation.writes() || !response.is_empty()) {

@@ -2,9 +2,10 @@
 
 use std::{ops::Deref, panic::Location, sync::Arc};
 
+use fair::Tenant;
 use logical::{Call, LoginRenewal, Memo, Result};
 
-use crate::slow::{self, Queue};
+use crate::slow::{self, Queue, Requester};
 
 /// The context of a handler. It dereferences to the [`Call`], which has the request, the caller, the
 /// time and the view of the storage.
@@ -16,6 +17,8 @@ pub struct Context<'a, C = Call<'a>> {
     call: C,
     memo: &'a Memo,
     queue: &'a Queue,
+    /// Whether slow work is useless once the client has left.
+    pub(crate) needs_client: bool,
 }
 
 /// The context of the renewal of a login's token.
@@ -23,45 +26,7 @@ pub type Renewal<'a> = Context<'a, LoginRenewal<'a>>;
 
 impl<'a, C> Context<'a, C> {
     pub(crate) fn new(call: C, memo: &'a Memo, queue: &'a Queue) -> Self {
-        Self { call, memo, queue }
-    }
-
-    /// Runs work that needs the processor for long, such as a password hash or an RSA signature, on
-    /// a separate thread. Fails with the code `Unavailable` if too many requests of the mount wait
-    /// for such work.
-    ///
-    /// A repeated handler gets the first result if its `input` is equal. So `input` must contain
-    /// everything that the result depends on.
-    #[track_caller]
-    pub fn compute<I, T>(
-        &self,
-        input: I,
-        work: fn(&I) -> Result<T>,
-    ) -> impl Future<Output = Result<Arc<T>>> + Send + use<'a, C, I, T>
-    where
-        I: PartialEq + Send + Sync + 'static,
-        T: Send + Sync + 'static,
-    {
-        let (key, queue) = ((Location::caller(), Arc::new(input)), self.queue);
-        let input = Arc::clone(&key.1);
-        slow::remember(self.memo, key, queue.compute(move || work(&input)))
-    }
-
-    /// Runs the generation of an RSA key like [`compute`](Self::compute), but with its own queue and
-    /// threads. It can take seconds, and other slow work must not wait for it.
-    #[track_caller]
-    pub fn generate_rsa<I, T>(
-        &self,
-        input: I,
-        work: fn(&I) -> Result<T>,
-    ) -> impl Future<Output = Result<Arc<T>>> + Send + use<'a, C, I, T>
-    where
-        I: PartialEq + Send + Sync + 'static,
-        T: Send + Sync + 'static,
-    {
-        let (key, queue) = ((Location::caller(), Arc::new(input)), self.queue);
-        let input = Arc::clone(&key.1);
-        slow::remember(self.memo, key, queue.generate_rsa(move || work(&input)))
+        Self { call, memo, queue, needs_client: false }
     }
 
     /// Awaits a call that reads from another system, such as the check of a password by a
@@ -99,6 +64,54 @@ impl<'a, C> Context<'a, C> {
     {
         let call = self.queue.call(destination.to_owned(), call);
         slow::remember(self.memo, (Location::caller(), input), call)
+    }
+}
+
+impl<'a> Context<'a> {
+    /// Runs work that needs the processor for long, such as a password hash or an RSA signature, on
+    /// a separate thread. Fails with the code `Unavailable` if too many requests of the mount wait
+    /// for such work. A login, or a request that writes nothing, also fails if its client leaves
+    /// before the work starts.
+    ///
+    /// A repeated handler gets the first result if its `input` is equal. So `input` must contain
+    /// everything that the result depends on.
+    #[track_caller]
+    pub fn compute<I, T>(
+        &self,
+        input: I,
+        work: fn(&I) -> Result<T>,
+    ) -> impl Future<Output = Result<Arc<T>>> + Send + use<'a, I, T>
+    where
+        I: PartialEq + Send + Sync + 'static,
+        T: Send + Sync + 'static,
+    {
+        let (key, queue) = ((Location::caller(), Arc::new(input)), self.queue);
+        let input = Arc::clone(&key.1);
+        slow::remember(self.memo, key, queue.compute(self.requester(), move || work(&input)))
+    }
+
+    /// Runs the generation of an RSA key like [`compute`](Self::compute), but with its own queue and
+    /// threads. It can take seconds, and other slow work must not wait for it.
+    #[track_caller]
+    pub fn generate_rsa<I, T>(
+        &self,
+        input: I,
+        work: fn(&I) -> Result<T>,
+    ) -> impl Future<Output = Result<Arc<T>>> + Send + use<'a, I, T>
+    where
+        I: PartialEq + Send + Sync + 'static,
+        T: Send + Sync + 'static,
+    {
+        let (key, queue) = ((Location::caller(), Arc::new(input)), self.queue);
+        let input = Arc::clone(&key.1);
+        slow::remember(self.memo, key, queue.generate_rsa(self.requester(), move || work(&input)))
+    }
+
+    fn requester(&self) -> Requester {
+        // Anybody can send OCSP requests, for example. They take turns with the mount's other work.
+        let mount = (&self.call.mount.uuid, self.call.caller.is_some());
+        let tenant = Tenant::new(&self.call.request.namespace.uuid, mount);
+        Requester { tenant, needs_client: self.needs_client }
     }
 }
 

@@ -35,10 +35,11 @@ pub mod testing;
 pub mod tools;
 mod twins;
 
+pub use fair::Tenant;
 pub use logical::{
     Alias, Backend, BackgroundCall, Code, Data, Dependency, Error, Flag, LeaseCall, LeaseTerms,
     LoginAttempt, LoginTerms, MountInfo, Outcome, Parse, PathAuth, Result, View, WriteTarget,
-    Writes, comma_separated, read_each,
+    Writes, budget, comma_separated, read_each,
     record::{keep_unknown, recode},
 };
 pub use patterns::{Placeholder, Scanner, glob};

@@ -1,18 +1,23 @@
 //! Limits for slow work, and its results for repeated handlers.
 //!
-//! Logins need no token, so anybody can ask for slow work. Each mount has a bounded queue, and all
-//! mounts together use at most half of the processors. So other requests are still served.
+//! Logins need no token, so anybody can ask for slow work. Each mount has a bounded queue, and
+//! namespaces and mounts share half of the processors fairly. A mount without running work gets a
+//! thread from a reserve, so it does not wait for the work of another one.
 //!
 //! The generation of an RSA key can take seconds. It has its own queues and threads, so that no
 //! other slow work waits for it.
 
 use std::{
     borrow::Cow,
+    future::poll_fn,
     num::NonZero,
+    pin::pin,
     sync::{Arc, LazyLock},
+    task::Poll,
     time::Duration,
 };
 
+use fair::{FairSemaphore, Tenant};
 use logical::{Code, Error, Memo, Result};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -21,18 +26,29 @@ use crate::Destinations;
 /// Maximum number of requests of one mount that do slow work or wait for it.
 const WAITING_MAX: usize = 128;
 
+/// Minimum number of additional threads for mounts that have no running work.
+const RESERVE_MIN: usize = 4;
+
 /// Time after which the call of another system is given up.
 const CALL_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// The threads that may compute at the same time. Waiting requests get them in order.
-static THREADS: LazyLock<Semaphore> = LazyLock::new(half_of_processors);
+/// The threads that may compute at the same time.
+static THREADS: LazyLock<FairSemaphore> = LazyLock::new(half_of_processors);
 
 /// The threads that may generate RSA keys at the same time, in addition to [`THREADS`].
-static RSA_THREADS: LazyLock<Semaphore> = LazyLock::new(half_of_processors);
+static RSA_THREADS: LazyLock<FairSemaphore> = LazyLock::new(half_of_processors);
 
-fn half_of_processors() -> Semaphore {
-    let processors = std::thread::available_parallelism().map_or(1, NonZero::get);
-    Semaphore::new(processors.div_ceil(2))
+fn half_of_processors() -> FairSemaphore {
+    let half = std::thread::available_parallelism().map_or(1, NonZero::get).div_ceil(2);
+    FairSemaphore::new(half, RESERVE_MIN.max(half / 2))
+}
+
+/// The request or task for which slow work runs.
+#[derive(Clone, Copy)]
+pub(crate) struct Requester {
+    pub(crate) tenant: Tenant,
+    /// Whether the work is useless once the client has left.
+    pub(crate) needs_client: bool,
 }
 
 /// The queue of one mount for slow work.
@@ -57,19 +73,21 @@ impl Queue {
     /// Runs `work` on a separate thread as soon as one is free.
     pub(crate) async fn compute<T: Send + 'static>(
         &self,
+        requester: Requester,
         work: impl FnOnce() -> Result<T> + Send + 'static,
     ) -> Result<T> {
         let _place = enter(&self.places, "slow work")?;
-        run(&THREADS, work).await
+        run(&THREADS, requester, work).await
     }
 
     /// Runs `work` on a thread for the generation of RSA keys as soon as one is free.
     pub(crate) async fn generate_rsa<T: Send + 'static>(
         &self,
+        requester: Requester,
         work: impl FnOnce() -> Result<T> + Send + 'static,
     ) -> Result<T> {
         let _place = enter(&self.rsa_places, "new RSA keys")?;
-        generate_rsa(work).await
+        run(&RSA_THREADS, requester, work).await
     }
 
     /// Awaits the call of another system, for at most [`CALL_TIME_MAX`].
@@ -104,16 +122,27 @@ fn enter<'a>(places: &'a Semaphore, awaited: &str) -> Result<SemaphorePermit<'a>
 /// Runs the generation of an RSA key for a task or for periodic work, as soon as a thread for such
 /// keys is free. A handler calls [`Context::generate_rsa`](crate::Context::generate_rsa) instead.
 pub async fn generate_rsa<T: Send + 'static>(
+    tenant: Tenant,
     work: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
-    run(&RSA_THREADS, work).await
+    run(&RSA_THREADS, Requester { tenant, needs_client: false }, work).await
 }
 
 async fn run<T: Send + 'static>(
-    threads: &'static Semaphore,
+    threads: &'static FairSemaphore,
+    requester: Requester,
     work: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
-    let thread = threads.acquire().await.map_err(Error::internal)?;
+    let mut turn = pin!(threads.acquire(requester.tenant));
+    // A request is polled again when its client leaves.
+    let thread = poll_fn(|context| {
+        if requester.needs_client && logical::has_client_left() {
+            let text = "the request was cancelled, because its client no longer waits";
+            return Poll::Ready(Err(Error::new(Code::Unavailable, text)));
+        }
+        turn.as_mut().poll(context).map(Ok)
+    })
+    .await?;
     // The thread keeps the permit, because it goes on if this future is dropped.
     let running = tokio::task::spawn_blocking(move || {
         let _thread = thread;

@@ -247,24 +247,25 @@ async fn a_lockout_stops_a_running_login_of_approle_that_writes_nothing() {
 /// A mount queues 128 requests for slow work. So the first response to 129 requests is a refusal,
 /// and shows that the others wait.
 #[tokio::test]
-async fn a_flood_of_password_logins_delays_no_other_request() {
+async fn a_flood_of_slow_work_delays_no_other_mount() {
     let server = start().await;
     server.write("sys/auth/userpass", json!({"type": "userpass"})).await;
     server.write("sys/mounts/kv", json!({"type": "kv"})).await;
     let (_blocked, mut waiting) = (COMPUTING.write().await, FuturesUnordered::new());
     let compute = TestRequest::new(Operation::Read, "auth/a/b/compute");
     let guess = TestRequest::new(WRITE, "auth/userpass/login/ada").with(json!({"password": "x"}));
-    for request in [compute, guess] {
-        waiting.extend((0..129).map(|_| server.send(request.clone())));
-        assert_eq!(waiting.next().await.unwrap().unwrap_err().code, Code::Unavailable);
-    }
+    waiting.extend((0..129).map(|_| server.send(compute.clone())));
+    assert_eq!(waiting.next().await.unwrap().unwrap_err().code, Code::Unavailable);
     let others = async {
+        assert_eq!(server.send(guess.clone()).await.unwrap_err().code, Code::InvalidRequest);
+        let abandoned = logical::without_client(server.send(guess)).await.unwrap_err();
+        assert!(abandoned.public.contains("no longer waits"), "{abandoned}");
         server.write("kv/a", json!({"k": "v"})).await;
         server.check(TestRequest::new(Operation::Read, "kv/a"), Ok(("/k", json!("v")))).await;
         login(&server, json!({})).await;
     };
     tokio::select! {
         ended = waiting.next() => panic!("a request did not wait for its hash: {ended:?}"),
-        () = others => assert_eq!(waiting.len(), 256),
+        () = others => assert_eq!(waiting.len(), 128),
     }
 }

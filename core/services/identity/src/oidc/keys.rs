@@ -213,8 +213,9 @@ pub(crate) async fn rotate_due(call: BackgroundCall<'_>) -> Result<bool> {
             continue;
         }
         let algorithm = ring.settings.algorithm()?;
+        let tenant = sdk::Tenant::server(&call.mount.uuid);
         let fresh = match is_rsa(algorithm) {
-            true => sdk::generate_rsa(move || Pair::generate(&algorithm)).await?,
+            true => sdk::generate_rsa(tenant, move || Pair::generate(&algorithm)).await?,
             false => Pair::generate(&algorithm)?,
         };
         let ttl = ring.settings.verification_ttl;

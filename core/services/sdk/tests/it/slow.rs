@@ -9,7 +9,7 @@ use sdk::{Code, Context, Data, Engine, Error, Nothing, Reply, Result, Routes, te
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
-/// Number of computations. Only one test computes.
+/// Number of computations. Only one test uses the endpoint `compute`.
 static COMPUTED: AtomicUsize = AtomicUsize::new(0);
 
 #[derive(Default)]
@@ -29,11 +29,17 @@ impl Engine for Slow {
 
     fn routes(routes: &mut Routes<Self>) {
         routes.at("compute", "Computes.").write(Self::compute);
+        routes.at("hash", "Computes once.").read(Self::hash).write(Self::hash);
         routes.at("call", "Calls.").write(Self::call);
     }
 }
 
 impl Slow {
+    async fn hash(&self, cx: Context<'_>, _: Nothing) -> Result<Reply> {
+        cx.compute((), |()| Ok(())).await?;
+        Ok(Reply::none())
+    }
+
     async fn compute(&self, cx: Context<'_>, _: Nothing) -> Result<Reply<Data>> {
         let attempt = self.counts.handled.fetch_add(1, SeqCst);
         let work = |number: &usize| {
@@ -94,4 +100,13 @@ async fn a_hanging_system_fills_only_the_queue_of_its_mount() {
         answers.add_permits(128);
     };
     assert_eq!(tokio::join!(hanging, later).0, [Code::InvalidRequest; 128]);
+}
+
+#[tokio::test]
+async fn only_writes_compute_after_their_client_has_left() {
+    let mut kit = Kit::new(mount(&Arc::new(Semaphore::new(0))).0);
+    kit.read("hash").await.unwrap();
+    let error = logical::without_client(kit.read("hash")).await.unwrap_err();
+    assert_eq!(error.code, Code::Unavailable);
+    logical::without_client(kit.write("hash", Value::Null)).await.unwrap();
 }

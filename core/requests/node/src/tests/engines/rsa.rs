@@ -27,8 +27,10 @@ async fn waiting_rsa_keys_delay_no_other_slow_work_of_their_mount() {
         Ok(())
     };
     let processors = std::thread::available_parallelism().unwrap().get();
+    // Only different namespaces can also occupy the reserve.
+    let tenants = (0..processors + 4).map(|namespace| sdk::Tenant::new(namespace, ()));
     let mut occupying: Vec<_> =
-        (0..processors).map(|_| Box::pin(unconstrained(sdk::generate_rsa(occupy)))).collect();
+        tenants.map(|it| Box::pin(unconstrained(sdk::generate_rsa(it, occupy)))).collect();
     assert!(occupying.iter_mut().all(|it| it.now_or_never().is_none()));
 
     let write = |path, field: &str, value: &str| {
