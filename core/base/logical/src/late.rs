@@ -1,11 +1,19 @@
 //! Results that reach no client, because they come too late. The node revokes their secrets.
 
 use std::{
+    future::poll_fn,
     pin::Pin,
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
-use crate::{Data, Memo, Result};
+use tokio::time::sleep;
+
+use crate::{Data, Error, Memo, Result};
+
+/// Time for which a step may still wait after its client has left. A cancelled storage call can cost
+/// a connection, so clients must not be able to cancel the calls to a healthy storage backend.
+const ABANDONED_WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// The result of a call that continues after its request has failed.
 pub type Late<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
@@ -45,4 +53,30 @@ pub fn without_client<F: Future>(request: F) -> impl Future<Output = F::Output> 
 /// Reports whether the calling task runs [`without_client`].
 pub fn has_client_left() -> bool {
     WITHOUT_CLIENT.try_with(|()| ()).is_ok()
+}
+
+/// Returns the error of a request that ends early, because no client waits for its response.
+pub fn client_left() -> Error {
+    Error::invalid("the request was cancelled, because its client no longer waits")
+}
+
+/// Awaits a step of a request. If `may_cancel` is set, fails soon after the client has left. The
+/// request then takes its usual path for errors, which counts the token use and completes the audit
+/// trail.
+///
+/// No waker is needed, because [`without_client`] polls the request again. The step is pinned by the
+/// caller, so that the future of the request contains it only once.
+pub fn unless_abandoned<T, F: Future<Output = Result<T>>>(
+    may_cancel: bool,
+    mut step: Pin<&mut F>,
+) -> impl Future<Output = Result<T>> {
+    let mut timer = None;
+    poll_fn(move |context| {
+        let polled = step.as_mut().poll(context);
+        if polled.is_ready() || !may_cancel || !has_client_left() {
+            return polled;
+        }
+        let timer = timer.get_or_insert_with(|| Box::pin(sleep(ABANDONED_WAIT_MAX)));
+        timer.as_mut().poll(context).map(|()| Err(client_left()))
+    })
 }

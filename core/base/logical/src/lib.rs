@@ -73,7 +73,7 @@ pub use crate::{
     field::{Field, FieldType, NullMeaning, ValueFormat, comma_separated},
     flag::Flag,
     ignored::IGNORED_HEADER,
-    late::{Late, LateSecret, has_client_left, without_client},
+    late::{Late, LateSecret, client_left, has_client_left, unless_abandoned, without_client},
     memo::Memo,
     namespace::{NAMESPACE_NAMES, NAMESPACES, Namespace, ROOT_NAMESPACE},
     notice::WARNING_HEADER,

@@ -49,6 +49,11 @@ impl Operation {
         matches!(self, Self::Create | Self::Update | Self::Patch)
     }
 
+    /// Reports whether the client asks only for a response, and not for a change.
+    pub const fn reads(self) -> bool {
+        !self.writes() && !matches!(self, Self::Delete)
+    }
+
     /// Reports whether the operation lists names. The path of such a request ends in `/`.
     pub const fn lists(self) -> bool {
         matches!(self, Self::List | Self::Scan)

@@ -81,6 +81,9 @@ pub struct Response {
     pub uses_all_parameters: bool,
     /// Whether a revocation or deletion has found nothing, and already warns of that.
     pub is_unmatched: bool,
+    /// Whether the request has had no effect, so that an overloaded server may ask the client to
+    /// repeat it. The pipeline sets it.
+    pub is_repeatable: bool,
     /// Type of the mount that has answered. The pipeline sets it.
     pub mount_type: Option<Box<str>>,
     /// Action that the node takes after the request is committed and audited.

@@ -31,6 +31,7 @@ pub(crate) fn shared_state(config: &Config, open_files: u64) -> SharedState {
     let lock_ttl = config.ha_lock_ttl.max(config::HA_LOCK_TTL);
     let limits = config.listeners.iter().map(|listener| &listener.limits);
     SharedState {
+        backlog: Arc::default(),
         build: BuildInfo { version: VERSION.into(), ..BuildInfo::default() },
         hostname: config.enable_response_header_hostname.then(process::hostname),
         ui: config.ui,

@@ -20,6 +20,7 @@ use tokio_rustls::{TlsAcceptor, server::TlsStream};
 
 use crate::{
     activity::{Activity, TimeoutMonitor, TrackedStream, UnreadResponse, Verdict},
+    disconnect::WatchedStream,
     log_limiter::LogLimiter,
     proxy_protocol,
     response::{EncodedResponse, ResponseBody},
@@ -174,6 +175,7 @@ async fn http1<S>(
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let monitor = TimeoutMonitor::new(Arc::clone(&activity), router.settings.timeouts, false);
+    let stream = WatchedStream::new(stream, Arc::clone(&activity));
     let stream = TokioIo::new(TrackedStream::new(stream, Arc::clone(&activity)));
     let service = service_fn(|request: http::Request<Incoming>| {
         let (router, peer, activity) = (&router, &peer, &activity);
@@ -187,8 +189,8 @@ async fn http1<S>(
     });
     let connection = conn::http1::Builder::new()
         .max_buf_size(HEAD_BYTES_MAX as usize)
-        // A request runs to its end even if the client disconnects. Detecting this earlier would
-        // cost an additional buffer for each request.
+        // `WatchedStream` detects a disconnect. hyper would need an additional buffer for each
+        // request, and would not answer a client that has closed only its sending side.
         .half_close(true)
         // `TimeoutMonitor` enforces the timeout for headers. The timer of hyper would also close
         // idle connections.

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use logical::{Code, Error};
 use parking_lot::Mutex;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
@@ -29,6 +30,9 @@ const DESCRIPTORS_RESERVED: u64 = 1024;
 /// Fraction of all connections that is closed at a time (one in 64). Closing them singly would need
 /// a search for each new client.
 const CLOSE_ONE_IN: usize = 64;
+/// Fraction of all connections that is reserved for health checks and revocations (one in 64). The
+/// address with most of the running requests must leave twice as many.
+const RESERVED_ONE_IN: usize = 64;
 /// Time to wait for a free connection slot before further connections are closed.
 const SLOT_WAIT: Duration = Duration::from_millis(100);
 
@@ -91,6 +95,35 @@ impl Connections {
                 return slot.ok();
             }
         }
+    }
+
+    /// Reports whether so few slots are free that running requests could use up the reserve.
+    pub(crate) fn is_nearly_full(&self) -> bool {
+        self.slots.available_permits() < 2 * (self.max / RESERVED_ONE_IN)
+    }
+
+    /// Rejects a request if too few connections remain that could be closed for a new client.
+    pub(crate) fn keep_reserve(&self, client: IpAddr) -> logical::Result<()> {
+        let (reserve, client) = (self.max / RESERVED_ONE_IN, network(client));
+        let (mut spare, mut own) = (self.slots.available_permits(), 0);
+        for connection in self.open.lock().connections.values() {
+            if spare >= 2 * reserve {
+                break;
+            }
+            match connection.activity.is_processing() {
+                true => own += usize::from(connection.network == client),
+                false => spare += 1,
+            }
+        }
+        let needed = if own > self.max / 2 { 2 * reserve } else { reserve };
+        if spare >= needed {
+            return Ok(());
+        }
+        let text = "nearly all connections of the server wait for a response; try again later";
+        if let Some(events) = self.full_log.count_event() {
+            tracing::warn!(%client, connections = self.max, events, "a request was rejected: {text}");
+        }
+        Err(Error::new(Code::Unavailable, text))
     }
 
     /// Spawns the task that serves a connection. The task may be aborted to make room for other

@@ -37,7 +37,8 @@ impl Router {
             return Ok(response);
         }
         let node = Arc::clone(&self.node);
-        let local = run::without_time_limit(async move { node.local_connectivity().await }).await;
+        let work = async move { node.local_connectivity().await };
+        let local = run::without_time_limit(work, &|| self.shared.backlog.abandon(head)).await;
         let local = local.map_err(logged)?;
         if let Some(active) = local.active.as_ref().filter(|_| self.node.is_witness()) {
             let own_address = &self.node.settings().identity.api_addr;

@@ -222,7 +222,7 @@ pub(crate) fn media_type(headers: &HeaderMap) -> &str {
     text(headers, &CONTENT_TYPE).split(';').next().unwrap_or_default().trim()
 }
 
-fn token(headers: &HeaderMap) -> Option<Secret<String>> {
+pub(crate) fn token(headers: &HeaderMap) -> Option<Secret<String>> {
     let own = headers.get(&TOKEN).map(|value| value.as_bytes().trim_ascii());
     // A proxy may add a header with another scheme.
     let bearer = || headers.get_all(AUTHORIZATION).iter().find_map(bearer);

@@ -57,6 +57,7 @@ fn encode(mut response: Response, info: &RequestInfo) -> HttpResponse {
         (None, None) if response.is_empty() => HttpResponse::no_content(),
         (None, None) => HttpResponse::json(status(response.outcome), envelope(&response, info)),
     };
+    encoded.is_repeatable = response.is_repeatable;
     encoded.add_headers(&headers);
     encoded
 }

@@ -12,6 +12,7 @@
 
 mod activity;
 mod archive;
+mod backlog;
 mod body;
 mod client_header;
 mod cluster_port;
@@ -20,6 +21,7 @@ mod connections;
 mod connectivity;
 mod cors;
 mod decode;
+mod disconnect;
 mod encode;
 mod error;
 mod error_log;
@@ -61,6 +63,7 @@ mod wakes;
 mod web_ui;
 
 pub use crate::{
+    backlog::Backlog,
     cluster_port::ClusterPort,
     connections::Connections,
     error::{Error, Result},

@@ -1,7 +1,7 @@
 //! Memory budget for request bodies, shared by all listeners. It limits what clients can use before
 //! their tokens are checked.
 
-use std::{collections::HashMap, net::IpAddr, sync::Arc};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use config::RequestLimits;
 use logical::{Error, Result};
@@ -34,7 +34,7 @@ pub struct MemoryBudget {
 #[derive(Debug, Default)]
 struct Usage {
     total: u64,
-    by_client: HashMap<IpAddr, u64>,
+    by_client: BTreeMap<IpAddr, u64>,
 }
 
 impl MemoryBudget {

@@ -9,7 +9,7 @@ use logical::{Error, Flag, Operation};
 use node::{Node, PublicEndpoint, PublicHandler, UnsealRequest, decode_key, has_flag};
 
 use crate::{
-    BuildInfo,
+    Backlog, BuildInfo,
     decode::{Method, RequestHead},
     error_log::logged,
     health::NodeHealth,
@@ -27,12 +27,23 @@ type HandlerResult = Result<HttpResponse, HttpResponse>;
 /// A request to an endpoint that needs no token.
 pub(crate) struct PublicCall<'a> {
     pub(crate) node: &'a Arc<Node>,
+    pub(crate) backlog: &'a Backlog,
     pub(crate) limits: &'a RequestLimits,
     pub(crate) build: &'a BuildInfo,
     /// This node is a standby and cannot connect to the active node.
     pub(crate) is_disconnected: bool,
     pub(crate) head: &'a RequestHead<'a>,
     pub(crate) body: &'a [u8],
+}
+
+impl PublicCall<'_> {
+    /// Runs `work` to its end, even if the client disconnects.
+    async fn run<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = logical::Result<T>> + Send + 'static,
+    ) -> logical::Result<T> {
+        run::without_time_limit(work, &|| self.backlog.abandon(self.head)).await
+    }
 }
 
 /// Runs the handler of a public endpoint.
@@ -75,7 +86,7 @@ async fn init(call: PublicCall<'_>) -> HandlerResult {
         return ok(line(&node.init_status()));
     }
     let request = strict::init(call.body, call.limits)?;
-    let keys = run::without_time_limit(async move { node.initialize(request).await }).await;
+    let keys = call.run(async move { node.initialize(request).await }).await;
     ok(sys_json::init(&keys.map_err(logged)?))
 }
 
@@ -100,8 +111,7 @@ async fn unseal(call: PublicCall<'_>) -> HandlerResult {
         let seal = Some(body.seal).filter(|name| !name.is_empty());
         UnsealRequest::Key { key, migrate: body.migrate, seal }
     };
-    let status =
-        run::without_time_limit(async move { node.unseal(request).await }).await.map_err(logged)?;
+    let status = call.run(async move { node.unseal(request).await }).await.map_err(logged)?;
     ok(sys_json::seal_status(&status, call.build))
 }
 
@@ -128,6 +138,6 @@ async fn leader(call: PublicCall<'_>) -> HandlerResult {
 async fn join(call: PublicCall<'_>) -> HandlerResult {
     let node = Arc::clone(call.node);
     let request = strict::join(call.body, call.limits)?;
-    let result = run::without_time_limit(async move { node.join(&request).await }).await;
+    let result = call.run(async move { node.join(&request).await }).await;
     ok(sys_json::joined(&result.map_err(logged)?))
 }

@@ -22,6 +22,9 @@ use crate::{
     status::{is_retryable, status},
 };
 
+/// Header that carries [`HttpResponse::is_repeatable`] to the node that has forwarded the request.
+pub(crate) const REPEATABLE: HeaderName = HeaderName::from_static("x-strongroom-repeatable");
+
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 const HTML: HeaderValue = HeaderValue::from_static("text/html; charset=utf-8");
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
@@ -44,6 +47,8 @@ pub(crate) struct HttpResponse {
     /// Whether this is a file of the web UI, whose `headers` replace default headers of the same
     /// name. Other responses send both, except for `Cache-Control`.
     pub(crate) is_ui_file: bool,
+    /// Whether the request has had no effect, so that status 503 may replace this response.
+    pub(crate) is_repeatable: bool,
 }
 
 impl HttpResponse {
@@ -57,6 +62,7 @@ impl HttpResponse {
             close: false,
             omit_default_headers: false,
             is_ui_file: false,
+            is_repeatable: false,
         }
     }
 

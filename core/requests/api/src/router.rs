@@ -7,8 +7,12 @@ use logical::{Code, Error};
 use node::{HealthState, MetricsFormat, Node};
 
 use crate::{
-    ListenerSettings, SharedState, decode::RequestHead, encode, headers::DefaultHeaders,
-    response::HttpResponse,
+    ListenerSettings, SharedState,
+    backlog::{COUNTED_BYTES_MIN, is_urgent},
+    decode::RequestHead,
+    encode,
+    headers::DefaultHeaders,
+    response::{HttpResponse, REPEATABLE},
 };
 
 pub(crate) mod key_holders;
@@ -50,6 +54,32 @@ impl Router {
             && self.node.health_state() == HealthState::Standby
     }
 
+    /// Rejects a request before it runs, if it would add to an overload.
+    pub(crate) fn admit(&self, head: &RequestHead<'_>) -> Result<(), Error> {
+        self.shared.backlog.admit(head)?;
+        let connections = &self.shared.connections;
+        if connections.is_nearly_full() && !self.is_cluster_port() && !is_urgent(head) {
+            connections.keep_reserve(head.peer.address.ip())?;
+        }
+        Ok(())
+    }
+
+    /// Counts a response in the memory budget, or replaces it by status 503.
+    pub(crate) fn counted(
+        &self,
+        head: &RequestHead<'_>,
+        mut result: Result<HttpResponse, HttpResponse>,
+    ) -> Result<HttpResponse, HttpResponse> {
+        let (Ok(response) | Err(response)) = &mut result;
+        if response.body.len() >= COUNTED_BYTES_MIN {
+            self.shared.backlog.hold(head, response);
+            if response.is_repeatable && self.is_cluster_port() {
+                response.headers.push((REPEATABLE, http::HeaderValue::from_static("true")));
+            }
+        }
+        result
+    }
+
     /// Returns the error for a request that no node has handled. The client may send it again.
     pub(crate) fn no_active_node(&self) -> Error {
         const TEXT: &str = "no active Vault instance found";
@@ -64,7 +94,9 @@ impl Router {
         let query = head.query()?;
         let accept = head.parts.headers.get(ACCEPT).and_then(|value| value.to_str().ok());
         match MetricsFormat::choose(query.first("format"), accept.unwrap_or_default()) {
-            Ok(format) => Ok(encode::raw(self.node.metrics(format))),
+            Ok(format) => {
+                Ok(HttpResponse { is_repeatable: true, ..encode::raw(self.node.metrics(format)) })
+            }
             Err(other) => {
                 let text = format!("metric response format {other:?} unknown");
                 Err(HttpResponse::text(StatusCode::BAD_REQUEST, text))

@@ -98,23 +98,20 @@ impl Router {
         let _listed = self.node.in_flight().add(parts.method.as_str(), &path, head.peer.address);
         let endpoint = PublicEndpoint::at(&path).filter(|_| !head.asks_for_help());
         // Clients send their namespace with each request, also to read the state of the server.
-        let in_all_namespaces =
-            endpoint.is_some() && matches!(head.method, Method::Get | Method::Head);
-        if !namespace_name(&parts.headers).is_empty() && !in_all_namespaces {
+        let reads_status = endpoint.is_some() && matches!(head.method, Method::Get | Method::Head);
+        if !namespace_name(&parts.headers).is_empty() && !reads_status {
             node::check_path_in_namespace(&path)?;
         }
         self.check_token_is_sent(&head)?;
         head.check_content_type()?;
-        let is_open_metrics = path == METRICS && self.settings.metrics.unauthenticated;
-        if is_open_metrics && head.method == Method::Get && !head.asks_for_help() {
-            return self.metrics(&head);
+        if self.settings.metrics.unauthenticated && is_get_of(&head, METRICS) {
+            return self.counted(&head, self.metrics(&head));
         }
         if head.method == Method::Write && has_flag(&path, Flag::Archive) {
             guard.set_complete();
             // After an error, the rest of the body is not read.
-            return Box::pin(self.receive_archive(&head, body))
-                .await
-                .map_err(HttpResponse::closing);
+            let received = Box::pin(self.receive_archive(&head, body)).await;
+            return received.map_err(HttpResponse::closing);
         }
         let is_long = body.size_hint().exact().is_some_and(|bytes| bytes >= STREAMED_BYTES_MIN);
         if is_long && head.method.has_body() && endpoint.is_none() && self.must_forward() {
@@ -126,14 +123,17 @@ impl Router {
         }
         let (body, reservation) = self.body(&head, body, guard).await?;
         guard.set_complete();
+        if !reads_status {
+            self.admit(&head)?;
+        }
         if self.node.has_rate_limits() {
             Box::pin(self.limit_rate(&head, &body, added)).await?;
         }
-        if path == CONNECTIVITY && head.method == Method::Get && !head.asks_for_help() {
+        if is_get_of(&head, CONNECTIVITY) {
             return Box::pin(self.connectivity(&head, reservation)).await;
         }
         let Some(endpoint) = endpoint else {
-            let response = self.serve(&head, &body, reservation).await?;
+            let response = self.counted(&head, self.serve(&head, &body, reservation).await)?;
             return self.add_log_stream(&head, response, guard);
         };
         let response = public::handle(endpoint.handler, self.public_call(&head, &body)).await?;
@@ -143,6 +143,7 @@ impl Router {
     fn public_call<'a>(&'a self, head: &'a RequestHead<'a>, body: &'a [u8]) -> PublicCall<'a> {
         PublicCall {
             node: &self.node,
+            backlog: &self.shared.backlog,
             limits: &self.settings.limits,
             build: &self.shared.build,
             is_disconnected: self.must_forward() && self.shared.forwarder.is_unreachable(),
@@ -232,9 +233,10 @@ impl Router {
         head: &RequestHead<'_>,
         body: Incoming,
     ) -> Result<HttpResponse, HttpResponse> {
+        self.admit(head).map_err(|error| HttpResponse::from(error).closing())?;
         let body = body.map_err(BoxError::from).boxed_unsync();
         let response = self.forward(head, ClientBody::Streamed(Some(body))).await;
-        response.ok_or_else(|| self.no_active_node().into())
+        self.counted(head, response.ok_or_else(|| self.no_active_node().into()))
     }
 
     /// Handles a request whose body is a snapshot archive. The active node authorizes the request
@@ -247,6 +249,7 @@ impl Router {
         if self.must_forward() {
             return self.forward_streamed(head, body).await;
         }
+        self.admit(head)?;
         let mut reservation = Reservation::default();
         let mut request = head.request(&Bytes::new(), &self.settings.limits, &mut reservation)?;
         if head.path.trim_end_matches('/') == archive::RECOVER {
@@ -256,7 +259,7 @@ impl Router {
             request.data.retain(|name, _| name == "reject_losses");
         }
         request.upload = Some(Arc::new(ArchiveUpload::new(body)));
-        self.handle(request, reservation).await?.ok_or_else(|| self.no_active_node().into())
+        self.handle(head, request, reservation).await?.ok_or_else(|| self.no_active_node().into())
     }
 
     /// Handles a request that needs the request pipeline, on this node or on the active one. Tries
@@ -292,7 +295,7 @@ impl Router {
                 // A second attempt is rare, and its memory is not counted.
                 let mut reservation = std::mem::take(&mut reservation);
                 let request = self.decode(head, body, &mut reservation).await?;
-                self.handle(self.complete(head, request, id.as_deref()), reservation).await?
+                self.handle(head, self.complete(head, request, id.as_deref()), reservation).await?
             };
             match response {
                 Some(response) => return Ok(response),
@@ -332,6 +335,7 @@ impl Router {
     /// The request has then had no effect.
     async fn handle(
         &self,
+        head: &RequestHead<'_>,
         request: logical::Request,
         reservation: Reservation,
     ) -> Result<Option<HttpResponse>, HttpResponse> {
@@ -349,7 +353,8 @@ impl Router {
             let _reservation = reservation;
             node.handle(request).await
         });
-        match run::with_time_limit(work, duration_max).await {
+        match run::with_time_limit(work, duration_max, &|| self.shared.backlog.abandon(head)).await
+        {
             Ok(response) => Ok(Some(encode::response(response, &info))),
             Err(error)
                 if error.code == Code::Standby && (self.node.has_ha() || self.node.relays()) =>
@@ -387,6 +392,10 @@ fn check_host(parts: &Parts) -> Result<(), HttpResponse> {
         return Err(HttpResponse::without_default_headers(StatusCode::BAD_REQUEST, text).closing());
     }
     Ok(())
+}
+
+fn is_get_of(head: &RequestHead<'_>, path: &str) -> bool {
+    head.path == path && head.method == Method::Get && !head.asks_for_help()
 }
 
 fn is_true(headers: &HeaderMap, name: &HeaderName) -> bool {

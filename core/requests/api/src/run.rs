@@ -2,7 +2,8 @@
 //!
 //! When a client disconnects, hyper drops the future that handles the request. A write could then
 //! be dropped during its commit, and the work after the commit would be lost. So a future that is
-//! dropped early is moved to a task of its own. Storage calls have timeouts, so this task ends.
+//! dropped early is moved to a task of its own. A read then ends at its next safe point
+//! ([`logical::unless_abandoned`]). [`Backlog`](crate::Backlog) limits the number of these tasks.
 //!
 //! A request that uses up the budget of its task is large, and moves to other threads ([`offload`]).
 //!
@@ -20,16 +21,22 @@ use std::{
 };
 
 use logical::{Error, Response, Result};
-use tokio::{runtime::Handle, task::coop::has_budget_remaining, time::sleep};
+use tokio::{runtime::Handle, sync::oneshot, task::coop::has_budget_remaining, time::sleep};
+
+use crate::backlog::Share;
 
 pub(crate) mod offload;
+
+/// Callback that counts a request as abandoned, until its result is dropped.
+type Abandon<'a> = &'a (dyn Fn() -> Share + Sync);
 
 /// Runs `work` to its end without a time limit. This is for operations whose response cannot be
 /// repeated, such as the creation of unseal keys.
 pub(crate) async fn without_time_limit<T: Send + 'static>(
     work: impl Future<Output = Result<T>> + Send + 'static,
+    abandon: Abandon<'_>,
 ) -> Result<T> {
-    let mut work = DetachOnDrop(Some(Box::pin(work)));
+    let mut work = DetachOnDrop(Some(Box::pin(work)), abandon);
     poll_fn(|context| work.poll(context)).await
 }
 
@@ -40,17 +47,19 @@ type BoxFuture<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
 pub(crate) async fn with_time_limit(
     future: BoxFuture<Response>,
     duration_max: Duration,
+    abandon: Abandon<'_>,
 ) -> Result<Response> {
-    let mut work = DetachOnDrop(Some(future));
-    let (mut timer, mut is_large) = (None, false);
+    let mut work = DetachOnDrop(Some(future), abandon);
+    let (mut timer, mut offloaded) = (None, None::<oneshot::Sender<()>>);
     poll_fn(|context| {
         let had_budget = has_budget_remaining();
         if let Poll::Ready(done) = work.poll(context) {
             return Poll::Ready(done);
         }
-        if !is_large && had_budget && !has_budget_remaining() {
-            is_large = true;
-            work.0 = work.0.take().map(offload::request);
+        if offloaded.is_none() && had_budget && !has_budget_remaining() {
+            let (waiting, left) = oneshot::channel();
+            offloaded = Some(waiting);
+            work.0 = work.0.take().map(|it| watch_client(it, left)).map(offload::request);
             // The new future must be polled once, so that it wakes this task at its end.
             context.waker().wake_by_ref();
         }
@@ -62,11 +71,26 @@ pub(crate) async fn with_time_limit(
     .await
 }
 
+/// Lets a request in another task know that its client has left, when the sender of `left` is dropped.
+fn watch_client(
+    mut future: BoxFuture<Response>,
+    left: oneshot::Receiver<()>,
+) -> BoxFuture<Response> {
+    Box::pin(async move {
+        tokio::select! {
+            biased;
+            _ = left => {}
+            result = &mut future => return result,
+        }
+        logical::without_client(future).await
+    })
+}
+
 /// A future that continues in a task of its own if it is dropped before its end. `None` after the
 /// end.
-struct DetachOnDrop<T: Send + 'static>(Option<BoxFuture<T>>);
+struct DetachOnDrop<'a, T: Send + 'static>(Option<BoxFuture<T>>, Abandon<'a>);
 
-impl<T: Send> DetachOnDrop<T> {
+impl<T: Send> DetachOnDrop<'_, T> {
     /// Polls the future of a request. A panic becomes an error of this request and does not affect
     /// other requests on the connection.
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Result<T>> {
@@ -80,11 +104,15 @@ impl<T: Send> DetachOnDrop<T> {
     }
 }
 
-impl<T: Send + 'static> Drop for DetachOnDrop<T> {
+impl<T: Send + 'static> Drop for DetachOnDrop<'_, T> {
     fn drop(&mut self) {
         // Without a runtime, the process is about to exit.
         if let (Some(future), Ok(runtime)) = (self.0.take(), Handle::try_current()) {
-            runtime.spawn(logical::without_client(future));
+            let share = (self.1)();
+            runtime.spawn(async move {
+                let _share = share;
+                logical::without_client(future).await
+            });
         }
     }
 }
@@ -97,7 +125,7 @@ fn too_long(duration_max: Duration) -> Error {
     let limit = logical::duration::text(duration_max);
     let text = format!(
         "the request took longer than {limit} (max_request_duration of the listener), and the \
-         server still completes it; check whether it has taken effect before you send it again"
+         server may still complete it; check whether it has taken effect before you send it again"
     );
     Error::unconfirmed(text, "the request exceeded max_request_duration of the listener")
 }

@@ -7,7 +7,7 @@ use config::{
     Redaction, RequestLimits, ResponseHeaders, TlsSettings,
 };
 
-use crate::{Connections, Forwarder, MemoryBudget, Relay};
+use crate::{Backlog, Connections, Forwarder, MemoryBudget, Relay};
 
 /// Settings of one listener, taken from its stanza in the configuration.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -99,6 +99,8 @@ pub struct SharedState {
     pub connections: Arc<Connections>,
     /// Memory budget for request bodies.
     pub memory: Arc<MemoryBudget>,
+    /// Limits for unread responses and abandoned requests.
+    pub backlog: Arc<Backlog>,
     /// Forwards requests to the active node while this node is a standby.
     pub forwarder: Arc<Forwarder>,
     /// Relays requests to the primary after this cluster has moved.

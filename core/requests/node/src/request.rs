@@ -13,7 +13,7 @@
 //! `quota_repair` finds the requests that no rate limit rejects.
 //! `live_tokens` counts the tokens that outlive a password, a user or a role.
 //! `pause` makes requests wait during a change of the role in replication.
-//! `wrapping` wraps responses.
+//! `wrapping` wraps responses, and `token_use` counts the uses of tokens.
 //! `headers` applies the header settings of a mount, and `help` answers requests for help.
 //! On a performance secondary, `placement` finds shared writes, and `forward` sends them to `remote`.
 
@@ -41,5 +41,6 @@ pub(crate) mod rotation;
 mod space;
 pub(crate) mod stages;
 pub(crate) mod standby;
+mod token_use;
 mod undelivered;
 mod wrapping;

@@ -1,9 +1,10 @@
 //! The audit broker, which writes entries to all devices, and the audit trail of one request.
 
-use std::{sync::Arc, time::Instant};
+use std::{pin::pin, sync::Arc, time::Instant};
 
 use arc_swap::ArcSwap;
-use logical::{Clock, Error, Result};
+use logical::{Clock, Error, Result, unless_abandoned};
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::{
     AuditedRequest, AuditedResult, Device, DeviceRecord, DeviceRestrictions,
@@ -14,6 +15,10 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
+/// Maximum number of reads whose request entries are being written. Further reads wait before any
+/// device has their entry, so they can be cancelled without leaving an incomplete trail.
+const READS_MAX: usize = 512;
+
 /// All audit devices of a node.
 pub struct Broker {
     pub(crate) state: Arc<ArcSwap<State>>,
@@ -21,6 +26,7 @@ pub struct Broker {
     /// Restrictions on audit devices that clients enable.
     pub(crate) restrictions: DeviceRestrictions,
     meters: Arc<Meters>,
+    reads: Semaphore,
 }
 
 /// Metrics of the audit logging of requests and responses.
@@ -65,7 +71,19 @@ impl Broker {
                 failures: metrics::counter!("vault.audit.log_response_failure"),
             },
         });
-        Self { state: Arc::default(), clock, restrictions, meters }
+        Self {
+            state: Arc::default(),
+            clock,
+            restrictions,
+            meters,
+            reads: Semaphore::new(READS_MAX),
+        }
+    }
+
+    /// Waits until a read may write its request entry. Fails if its client leaves meanwhile.
+    async fn admit_read(&self) -> Result<SemaphorePermit<'_>> {
+        let permit = async { self.reads.acquire().await.map_err(Error::internal) };
+        unless_abandoned(true, pin!(permit)).await
     }
 
     /// Writes the audit entry of a request. `error` is the reason why the request will be refused,
@@ -77,6 +95,11 @@ impl Broker {
         if state.devices.is_empty() {
             return Ok(Trail { open: None });
         }
+        let _permit = match info.operation.reads().then(|| self.reads.try_acquire()) {
+            Some(Ok(permit)) => Some(permit),
+            Some(Err(_)) => Some(Box::pin(self.admit_read()).await?),
+            None => None,
+        };
         let (began, now) = (Instant::now(), self.clock.now());
         let mut accepted = false;
         let mut entries = Vec::with_capacity(state.devices.len());

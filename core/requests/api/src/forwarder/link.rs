@@ -14,7 +14,12 @@ use logical::{Code, Error, Result};
 use node::{ActiveNode, Fault, Node};
 use tokio::time::timeout;
 
-use crate::{archive, decode, error_log::logged, heartbeat, response::HttpResponse};
+use crate::{
+    archive, decode,
+    error_log::logged,
+    heartbeat,
+    response::{HttpResponse, REPEATABLE},
+};
 
 /// Maximum time until the response to a heartbeat.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -142,6 +147,7 @@ async fn receive(response: Response<Incoming>) -> hyper::Result<HttpResponse> {
         }
         _ => (body.collect().await?.to_bytes(), None),
     };
+    let is_repeatable = parts.headers.remove(REPEATABLE).is_some();
     // hyper sets these two again.
     parts.headers.remove(CONTENT_LENGTH);
     parts.headers.remove(DATE);
@@ -160,6 +166,7 @@ async fn receive(response: Response<Incoming>) -> hyper::Result<HttpResponse> {
         close,
         omit_default_headers,
         is_ui_file: false,
+        is_repeatable,
     })
 }
 

@@ -37,7 +37,8 @@ impl Router {
         // The request keeps its memory reservation, even if the client disconnects.
         let reserved = std::mem::take(reservation);
         let work = async move { Ok((node.handle_take_over(request).await?, reserved)) };
-        let (response, reserved) = run::without_time_limit(work).await.map_err(logged)?;
+        let result = run::without_time_limit(work, &|| self.shared.backlog.abandon(head)).await;
+        let (response, reserved) = result.map_err(logged)?;
         *reservation = reserved;
         Ok(response.map(|response| encode::response(response, &info)))
     }

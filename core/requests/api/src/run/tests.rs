@@ -13,6 +13,25 @@ use super::*;
 
 const LONG: Duration = Duration::from_secs(60);
 
+async fn with_time_limit(future: BoxFuture<Response>, limit: Duration) -> Result<Response> {
+    super::with_time_limit(future, limit, &Share::default).await
+}
+
+#[tokio::test]
+async fn waiting_step_ends_after_the_client_has_left() {
+    for units in [0, budget::LARGE] {
+        let (sender, ended) = oneshot::channel();
+        let request = Box::pin(async move {
+            budget::spend(units).await;
+            let step = std::pin::pin!(std::future::pending::<Result<()>>());
+            let _ = sender.send(logical::unless_abandoned(true, step).await);
+            Ok(Response::none())
+        });
+        with_time_limit(request, Duration::from_millis(1)).await.unwrap_err();
+        timeout(LONG, ended).await.unwrap().unwrap().unwrap_err();
+    }
+}
+
 #[tokio::test]
 async fn request_that_yields_lets_other_tasks_run() {
     let turn = Arc::new(AtomicU32::new(0));
@@ -52,11 +71,14 @@ async fn dropped_request_continues() {
 async fn dropped_operation_continues() {
     let (go, gone) = oneshot::channel::<()>();
     let (done_sender, done) = oneshot::channel();
-    let work = without_time_limit(async move {
-        let _ = gone.await;
-        let _ = done_sender.send(());
-        Ok(())
-    });
+    let work = without_time_limit(
+        async move {
+            let _ = gone.await;
+            let _ = done_sender.send(());
+            Ok(())
+        },
+        &Share::default,
+    );
     timeout(Duration::from_millis(1), work).await.unwrap_err();
     go.send(()).unwrap();
     done.await.unwrap();

@@ -47,7 +47,8 @@ impl Router {
             let _kept = kept;
             node.handle_on_standby(request).await.map_err(|_| Error::new(Code::Standby, ""))
         });
-        let result = run::with_time_limit(work, self.settings.limits.max_request_duration).await;
+        let limit = self.settings.limits.max_request_duration;
+        let result = run::with_time_limit(work, limit, &|| self.shared.backlog.abandon(head)).await;
         *reservation = Arc::into_inner(reserved).unwrap_or_default();
         match result {
             Ok(response) => Some(encode::response(response, &info)),

@@ -8,12 +8,15 @@
 //! Steps that few requests need are boxed. A future is as large as its largest step, and the future
 //! of each request is copied and wiped.
 
-use std::time::Instant;
+use std::{pin::pin, time::Instant};
 
 use access::{Use, namespace_of_token};
 use audit::{AuditedResult, Trail};
 use barrier::Transaction;
-use logical::{Code, Error, Memo, Operation, Request, Response, Result, View, WriteTarget, budget};
+use logical::{
+    Code, Error, Memo, Operation, Request, Response, Result, View, WriteTarget, budget,
+    client_left, has_client_left, unless_abandoned,
+};
 use policy::{AccessRequest, Decision, PathAuth, Verbatim};
 
 use crate::{
@@ -27,6 +30,7 @@ use crate::{
         replica::Replica,
         revocation, space,
         stages::{Authorized, Decided, Identified, Received, Routed, Target, capability},
+        token_use::{count_failed_use, count_use, end_token},
     },
 };
 
@@ -143,22 +147,21 @@ async fn attempt<'r>(
     let invalid = check_without_caller(active, &mut routed).await?;
     let (start, transaction) = (Instant::now(), active.begin());
     let view = routed.namespace.view(&transaction);
-    let identified = Replica(active).identify(routed, &transaction).await?;
+    let (replica, reads) = (Replica(active), received.request.operation.reads());
+    let identified = unless_abandoned(reads, pin!(replica.identify(routed, &transaction))).await?;
     let (used, decided) = match early_refusal(active, &identified, invalid) {
         Some(error) => (Use::Unlimited, Decided::refused_early(identified, error)),
-        None => {
-            let used = count_token_use(&identified, &transaction).await?;
-            (used, authorize(identified, &view).await?)
-        }
+        None => (count_use(&identified, &transaction).await?, authorize(identified, &view).await?),
     };
     active.metrics.checked_token(start);
     let RequestAudit { decided, memo, .. } = write_request_entry(active, audited, decided).await?;
     let mut result = match decided {
+        Decided::Allowed(_) if reads && has_client_left() => Err(client_left()),
         Decided::Allowed(allowed) if allowed.target.endpoint.is_external => Ok(Response::pending()),
         Decided::Allowed(it) => match it.operation {
             Operation::Help => Box::pin(help::answer(&it.target)).await,
             Operation::Delete => Box::pin(notices::delete(active, it, &transaction, memo)).await,
-            _ => execute(active, it, &view, memo).await,
+            _ => unless_abandoned(it.only_reads(), pin!(execute(active, it, &view, memo))).await,
         },
         Decided::Refused(refused) => Err(client_error(&refused.error)),
     };
@@ -318,17 +321,6 @@ pub(super) async fn identify_client<'r>(
     Ok(Identified { routed, identity, acl: None, now })
 }
 
-/// Counts one use of the token, unless the path requires no token.
-async fn count_token_use(identified: &Identified<'_>, transaction: &Transaction) -> Result<Use> {
-    match &identified.identity {
-        Some(identity) if !identified.routed.is_open() => {
-            let home = identified.home();
-            home.access.tokens.use_once(&home.view(transaction), identity).await
-        }
-        Some(_) | None => Ok(Use::Unlimited),
-    }
-}
-
 /// Checks whether the policies of a request's token allow the request.
 pub(super) async fn authorize<'r>(
     mut identified: Identified<'r>,
@@ -433,36 +425,19 @@ async fn check_policies(
     Ok(policy::decide_spellings(Some(&acl), &access, &spellings))
 }
 
-/// Revokes a token after its last permitted use.
-async fn end_token(decided: &Decided<'_>, transaction: &Transaction) -> Result<()> {
-    let identified = decided.identified();
-    let (Some(caller), home) = (identified.caller(), identified.home()) else { return Ok(()) };
-    let view = home.view(transaction);
-    home.access.tokens.revoke(&view, &caller.token_id, identified.now).await.map(drop)
-}
-
-/// Counts the token use of a failed request in a separate transaction.
-async fn count_failed_use(active: &Active, decided: &Decided<'_>, turn: &Turn) -> Result<()> {
-    let Some(identity) = &decided.identified().identity else { return Ok(()) };
-    let namespace = decided.identified().home();
-    let transaction = active.begin();
-    let view = namespace.view(&transaction);
-    if namespace.access.tokens.use_once(&view, identity).await? == Use::Last {
-        end_token(decided, &transaction).await?;
-    }
-    turn.admit(&active.contention, &transaction)?;
-    namespace.admit(&transaction, true).await?;
-    active.commit(transaction).await
-}
-
 /// Writes the response's audit entry. If no audit device accepts the entry, the client gets an
 /// error instead of the response.
 pub(super) async fn write_response_entry(
     audited: RequestAudit<'_>,
-    result: Result<Response>,
+    mut result: Result<Response>,
     committed: bool,
 ) -> Result<Response> {
     let RequestAudit { trail, decided, memo } = audited;
+    if let Ok(response) = &mut result {
+        let reads = decided.identified().routed.request.operation.reads();
+        // A login with a batch token may have no commit.
+        response.is_repeatable = reads && !committed && response.auth.is_none();
+    }
     let mfa = identity::mfa::user_of_request(&memo);
     let issued = result.as_ref().ok().and_then(|response| response.auth.as_ref());
     let issued_to = issued.map_or("", |auth| auth.display_name.as_str());

@@ -173,6 +173,18 @@ impl Identified<'_> {
     }
 }
 
+// === impl Authorized ===
+
+impl Authorized<'_> {
+    /// Reports whether the handler may be cancelled at any point, because it only reads stored data.
+    pub(crate) fn only_reads(&self) -> bool {
+        let endpoint = &self.target.endpoint;
+        self.operation.reads()
+            && endpoint.writes == logical::Writes::Nothing
+            && endpoint.flags.contains(&logical::Flag::OnStandbys)
+    }
+}
+
 // === impl Decided ===
 
 impl<'r> Decided<'r> {

@@ -4,10 +4,10 @@
 //! A standby answers only requests that succeed without a write. It forwards all others, so every
 //! refusal and every error comes from the active node.
 
-use std::{sync::Arc, time::Instant};
+use std::{pin::pin, sync::Arc, time::Instant};
 
 use barrier::ReadSet;
-use logical::{Request, Response, Writes, budget};
+use logical::{Request, Response, Writes, budget, has_client_left, unless_abandoned};
 use quota::{Kind, Place};
 
 use crate::{
@@ -140,8 +140,9 @@ async fn attempt<'r>(
     let keys = Arc::new(ReadSet::default());
     let transaction = active.begin().recording(Arc::clone(&keys));
     let view = routed.namespace.view(&transaction);
-    let identified =
-        Replica(active).identify(routed, &transaction).await.map_err(|_| Forward::Refused)?;
+    let identified = unless_abandoned(true, pin!(Replica(active).identify(routed, &transaction)))
+        .await
+        .map_err(|_| Forward::Refused)?;
     match &identified.identity {
         Some(identity) if identity.entry.num_uses != 0 => return Err(Forward::Endpoint),
         // Also where no token is needed, only the active node decides that one has expired.
@@ -159,7 +160,10 @@ async fn attempt<'r>(
     let entry = write_request_entry(active, audited, decided).await;
     let RequestAudit { decided, memo, .. } = entry.map_err(|_| audit_failure(state))?;
     let Decided::Allowed(allowed) = decided else { return Err(Forward::Refused) };
-    let response = execute(active, allowed, &view, memo).await.map_err(|_| Forward::Refused)?;
+    let response =
+        unless_abandoned(allowed.only_reads(), pin!(execute(active, allowed, &view, memo)))
+            .await
+            .map_err(|_| Forward::Refused)?;
     if transaction.has_writes() || needs_active_node(&response) {
         return Err(Forward::Endpoint);
     }
@@ -227,6 +231,9 @@ fn needs_active_node(response: &Response) -> bool {
 
 /// Stops the reads of this standby for a while, so that a broken device does not delay each request.
 fn audit_failure(state: &ReadState) -> Forward {
-    state.audit_failed.notify_one();
+    // The cancellation of a request is no failure of a device.
+    if !has_client_left() {
+        state.audit_failed.notify_one();
+    }
     Forward::Audit
 }

@@ -1,0 +1,100 @@
+//! A limited resource of which one token gets a quarter, and one client address a half.
+//!
+//! A client below its limit may take any amount, so a single response always fits. What exceeds the
+//! limit of a client does not count against other clients.
+
+use std::{
+    collections::HashMap,
+    hash::Hash,
+    net::IpAddr,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+};
+
+use parking_lot::Mutex;
+
+/// The sender of a request. The token separates tenants behind one load balancer.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(super) struct Client {
+    pub(super) network: IpAddr,
+    /// Hash of the token, which may be invalid or missing.
+    pub(super) token: u64,
+}
+
+#[derive(Debug)]
+pub(super) struct Pool {
+    max: usize,
+    /// Changes only while `usage` is locked.
+    total: AtomicUsize,
+    usage: Mutex<Usage>,
+}
+
+#[derive(Debug, Default)]
+struct Usage {
+    by_client: HashMap<Client, usize>,
+    by_network: HashMap<IpAddr, usize>,
+}
+
+/// An amount that a client holds until this value is dropped. The default belongs to no pool.
+#[derive(Default)]
+pub(crate) struct Share(Option<(Arc<Pool>, Client, usize)>);
+
+impl Pool {
+    pub(super) fn new(max: usize) -> Arc<Self> {
+        Arc::new(Self { max, total: AtomicUsize::new(0), usage: Mutex::default() })
+    }
+
+    /// Reports whether any client may have reached a limit.
+    pub(super) fn is_busy(&self) -> bool {
+        self.total.load(Ordering::Relaxed) >= self.max / 4
+    }
+
+    /// Reports whether a client, its address or all clients together have reached their limit.
+    pub(super) fn is_full(&self, client: Client) -> bool {
+        self.is_busy() && {
+            let usage = self.usage.lock();
+            self.total.load(Ordering::Relaxed) >= self.max
+                || usage.by_network.get(&client.network).is_some_and(|it| *it >= self.max / 2)
+                || usage.by_client.get(&client).is_some_and(|it| *it >= self.max / 4)
+        }
+    }
+
+    /// Takes an amount, even if the pool is full.
+    pub(super) fn take(self: &Arc<Self>, client: Client, amount: usize) -> Share {
+        self.change(client, (0, amount));
+        Share(Some((Arc::clone(self), client, amount)))
+    }
+
+    /// Replaces an old amount of a client by a new amount.
+    fn change(&self, client: Client, amounts: (usize, usize)) {
+        let mut usage = self.usage.lock();
+        let amounts = replace(&mut usage.by_client, client, amounts, self.max / 4);
+        let (old, new) = replace(&mut usage.by_network, client.network, amounts, self.max / 2);
+        self.total.store(self.total.load(Ordering::Relaxed) - old + new, Ordering::Relaxed);
+    }
+}
+
+/// Replaces one term of a sum. Returns the old and the new sum, each limited to `max`.
+fn replace<K: Eq + Hash>(
+    sums: &mut HashMap<K, usize>,
+    key: K,
+    (old, new): (usize, usize),
+    max: usize,
+) -> (usize, usize) {
+    let before = sums.remove(&key).unwrap_or_default();
+    let after = before - old + new;
+    if after > 0 {
+        sums.insert(key, after);
+    }
+    (before.min(max), after.min(max))
+}
+
+impl Drop for Share {
+    fn drop(&mut self) {
+        if let Some((pool, client, amount)) = &self.0 {
+            pool.change(*client, (*amount, 0));
+        }
+    }
+}
