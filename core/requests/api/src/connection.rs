@@ -25,6 +25,7 @@ use crate::{
     proxy_protocol,
     response::{EncodedResponse, ResponseBody},
     router::Router,
+    run::offload,
     stream::Stream,
     tls::{Loaded, bounded_chain},
     wakes::with_second_poll,
@@ -78,8 +79,9 @@ pub(crate) async fn serve(
         return http1(stream, peer, activity, router, stop).await;
     };
     let config = Arc::clone(&loaded.config);
+    let handshake = offload::handshake(address.ip(), Box::pin(tls_handshake(stream, config)));
     let handshake = tokio::select! {
-        ended = timeout(HANDSHAKE_MAX, tls_handshake(stream, config)) => ended,
+        ended = timeout(HANDSHAKE_MAX, handshake) => ended,
         _ = stop.wait_for(|stop| *stop) => return,
     };
     match handshake {

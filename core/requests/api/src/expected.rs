@@ -14,9 +14,11 @@ use node::ExpectedInput;
 use crate::{
     client_header::CLIENT,
     decode::{self, FORM, Method, RequestHead, TOKEN},
+    json::LARGE_BYTES,
     memory::Reservation,
     response::HttpResponse,
     router::Router,
+    run::offload,
 };
 
 const JSON: &str = "application/json";
@@ -40,10 +42,15 @@ impl Router {
         };
         let is_binary = is_unusual
             && expected.body.is_some_and(|rule| rule.media_type.eq_ignore_ascii_case(media_type));
+        let permit = match body.len() >= LARGE_BYTES {
+            true => Box::pin(offload::parsing_permit(head)).await,
+            false => None,
+        };
         let mut request = match is_binary {
             true => self.with_binary_body(head, body, reservation)?,
             false => match head.request(body, &self.settings.limits, reservation) {
                 Err(error) if head.method == Method::Write => {
+                    drop(permit);
                     Box::pin(self.after_error(error, head, body, is_unusual)).await?
                 }
                 decoded => decoded?,

@@ -16,7 +16,7 @@ mod scan;
 pub(crate) const JSON_DEPTH_MAX: usize = 100;
 
 /// Size in bytes from which a body takes milliseconds to parse.
-const LARGE_BYTES: usize = 64 << 10;
+pub(crate) const LARGE_BYTES: usize = 64 << 10;
 
 /// Parses a body and returns the members of its JSON object. An empty body or `null` has none.
 ///

@@ -353,7 +353,9 @@ impl Router {
             let _reservation = reservation;
             node.handle(request).await
         });
-        match run::with_time_limit(work, duration_max, &|| self.shared.backlog.abandon(head)).await
+        let abandon = || self.shared.backlog.abandon(head);
+        match run::with_time_limit(work, duration_max, &abandon, || run::offload::tenant(head))
+            .await
         {
             Ok(response) => Ok(Some(encode::response(response, &info))),
             Err(error)

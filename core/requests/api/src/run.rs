@@ -20,6 +20,7 @@ use std::{
     time::Duration,
 };
 
+use fair::Tenant;
 use logical::{Error, Response, Result};
 use tokio::{runtime::Handle, sync::oneshot, task::coop::has_budget_remaining, time::sleep};
 
@@ -48,6 +49,7 @@ pub(crate) async fn with_time_limit(
     future: BoxFuture<Response>,
     duration_max: Duration,
     abandon: Abandon<'_>,
+    tenant: impl Fn() -> Tenant,
 ) -> Result<Response> {
     let mut work = DetachOnDrop(Some(future), abandon);
     let (mut timer, mut offloaded) = (None, None::<oneshot::Sender<()>>);
@@ -59,7 +61,7 @@ pub(crate) async fn with_time_limit(
         if offloaded.is_none() && had_budget && !has_budget_remaining() {
             let (waiting, left) = oneshot::channel();
             offloaded = Some(waiting);
-            work.0 = work.0.take().map(|it| watch_client(it, left)).map(offload::request);
+            work.0 = work.0.take().map(|it| offload::request(watch_client(it, left), tenant()));
             // The new future must be polled once, so that it wakes this task at its end.
             context.waker().wake_by_ref();
         }

@@ -14,7 +14,7 @@ use super::*;
 const LONG: Duration = Duration::from_secs(60);
 
 async fn with_time_limit(future: BoxFuture<Response>, limit: Duration) -> Result<Response> {
-    super::with_time_limit(future, limit, &Share::default).await
+    super::with_time_limit(future, limit, &Share::default, || Tenant::new("test", ())).await
 }
 
 #[tokio::test]
@@ -145,4 +145,41 @@ async fn panic_of_a_large_request_becomes_an_error() {
     });
     let error = with_time_limit(request, LONG).await.unwrap_err();
     assert!(error.code == Code::Internal && error.with_cause().contains("broken"), "{error}");
+}
+
+#[tokio::test]
+async fn large_requests_of_one_tenant_leave_a_thread_for_others() {
+    static RUNNING: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(0);
+    let processors = std::thread::available_parallelism().unwrap().get();
+    let (mut senders, mut flood) = (Vec::new(), Vec::new());
+    for _ in 0..processors + 8 {
+        let (sender, receiver) = std::sync::mpsc::channel::<()>();
+        let block: BoxFuture<bool> = Box::pin(async move {
+            RUNNING.add_permits(1);
+            Ok(receiver.recv().is_err())
+        });
+        senders.push(sender);
+        flood.push(offload::request(block, Tenant::new("flood", ())));
+    }
+    drop(RUNNING.acquire().await.unwrap());
+    let other = Box::pin(async {
+        budget::spend(budget::LARGE).await;
+        Ok(Response::none())
+    });
+    with_time_limit(other, LONG).await.unwrap();
+    drop(senders);
+    for request in flood {
+        assert!(request.await.unwrap());
+    }
+}
+
+#[tokio::test]
+async fn a_burst_of_handshakes_leaves_the_threads_of_the_server() {
+    let (client, mut stalled) = (std::net::IpAddr::from([127, 0, 0, 1]), Vec::new());
+    let thread = || async { Ok(std::thread::current().id()) };
+    while offload::handshake(client, thread()).await.unwrap() == std::thread::current().id() {
+        assert!(stalled.len() < 100, "all handshakes run on the thread of the server");
+        stalled.push(tokio::spawn(offload::handshake::<()>(client, std::future::pending())));
+        yield_now().await;
+    }
 }

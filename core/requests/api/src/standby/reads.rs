@@ -48,7 +48,9 @@ impl Router {
             node.handle_on_standby(request).await.map_err(|_| Error::new(Code::Standby, ""))
         });
         let limit = self.settings.limits.max_request_duration;
-        let result = run::with_time_limit(work, limit, &|| self.shared.backlog.abandon(head)).await;
+        let abandon = || self.shared.backlog.abandon(head);
+        let result =
+            run::with_time_limit(work, limit, &abandon, || run::offload::tenant(head)).await;
         *reservation = Arc::into_inner(reserved).unwrap_or_default();
         match result {
             Ok(response) => Some(encode::response(response, &info)),
