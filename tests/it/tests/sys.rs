@@ -8,6 +8,7 @@ mod cors;
 mod expansion;
 mod ignored;
 mod kv_authors;
+mod parallel;
 mod quotas;
 mod remount;
 mod ui_headers;
