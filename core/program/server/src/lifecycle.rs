@@ -14,7 +14,7 @@ use crate::{
     error::{Error, Result},
     key_vault::{self, Renewals},
     link_port, listeners,
-    logging::Log,
+    logging::{self, Log},
     options::ServerOptions,
     plugins,
     process::{self, PidFile},
@@ -37,6 +37,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 /// Blocks the calling thread, and must not be called from an async runtime. A development server
 /// passes its keys to `on_dev_ready` once it serves requests.
 pub fn run(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Result {
+    logging::queue_standard_error()?;
     let Some(folder) = &options.dev_node else { return block_on(serve(options, on_dev_ready)) };
     let locks = NodeLocks::acquire(folder)?;
     block_on(async {
@@ -64,6 +65,8 @@ const DEV_FLAG: &str = "-dev-listen-address";
 fn log_start(config: &Config, commit: &str) {
     let (version, storage) = (listeners::VERSION, &config.storage.label);
     tracing::info!(version, commit, storage, "server started");
+    // A development server prints its keys next, which must follow these lines.
+    logging::flush();
 }
 
 async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Result {

@@ -4,18 +4,27 @@
 mod file;
 mod levels;
 mod outputs;
+mod queue;
+mod standard_error;
 mod state;
 mod streams;
 
-use config::LogSettings;
+use std::{sync::Arc, time::Duration};
+
+use config::{LogFileSettings, LogSettings};
 use tracing_subscriber::{layer::SubscriberExt, util::SubscriberInitExt};
 
-pub(crate) use self::state::ProcessLog;
-use self::{file::LogFile, outputs::Outputs};
+use self::{file::LogFile, outputs::Outputs, queue::Queue};
+pub(crate) use self::{
+    queue::dropped_lines, standard_error::queue_standard_error, state::ProcessLog,
+};
 use crate::{
     error::{Error, Result},
     options::ServerOptions,
 };
+
+/// Time for which a start, a reload or a stop waits for the queued lines of one output.
+const FLUSH_MAX: Duration = Duration::from_secs(2);
 
 /// Handle that changes the log of the running server.
 pub struct Log(());
@@ -41,13 +50,15 @@ impl Log {
             filters.levels.configure(options.log_level.unwrap_or(config.level))
         });
         let settings = options.log_file.or(&config.file);
-        let mut file = state::file();
         // An unchanged file keeps the time of its next rotation.
-        if !file.as_ref().is_some_and(|file| file.has_settings(&settings)) {
-            *file = LogFile::new(settings);
+        if state::file().as_ref().is_some_and(|(current, _)| *current == settings) {
+            return;
         }
-        drop(file);
-        outputs::log_file_problem();
+        // The previous file may have the same path, and its lines come first.
+        flush_file();
+        let queue = start_file(settings.clone());
+        *state::file() = queue.map(|queue| (settings, Arc::new(queue)));
+        flush_file();
     }
 
     /// Drops all further lines of the Raft library. While it stops, it logs each of its closed
@@ -61,5 +72,52 @@ impl Log {
 impl Drop for Log {
     fn drop(&mut self) {
         self.ignore_raft_library();
+        flush();
     }
+}
+
+/// Prints the error that ends a server to standard error. Waits only briefly for a stalled reader.
+pub fn print_fatal(text: &str) {
+    standard_error::write(format!("{text}\n").as_bytes());
+    standard_error::flush(FLUSH_MAX);
+}
+
+/// Blocks until the queued lines are written, but at most for [`FLUSH_MAX`] for each output.
+pub(crate) fn flush() {
+    flush_file();
+    standard_error::flush(FLUSH_MAX);
+}
+
+fn flush_file() {
+    let queue = state::file().as_ref().map(|(_, queue)| Arc::clone(queue));
+    if let Some(queue) = queue {
+        queue.flush(FLUSH_MAX);
+    }
+}
+
+/// Starts the thread of the log file, if the settings name a file. Only this thread uses the disk.
+fn start_file(settings: LogFileSettings) -> Option<Queue> {
+    settings.path.as_ref()?;
+    let mut file: Option<LogFile> = None;
+    let started = Queue::start("the log file", move |line| {
+        match &mut file {
+            Some(file) => file.write(line),
+            None => file = LogFile::new(settings.clone()),
+        }
+        if let Some(error) = file.as_mut().and_then(LogFile::take_problem) {
+            log_file_problem(&error);
+        }
+    });
+    let queue = started.inspect_err(|error| log_file_problem(&error.to_string())).ok()?;
+    // The first line only opens the file.
+    queue.push(b"");
+    Some(queue)
+}
+
+fn log_file_problem(error: &str) {
+    tracing::error!(
+        %error,
+        "cannot write or rotate the log file; standard error still gets all lines. Check \
+         log_file, the permissions of its folder, and the free disk space"
+    );
 }

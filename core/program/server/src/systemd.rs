@@ -14,7 +14,7 @@ use std::{
 
 use node::{HealthState, Node};
 use sd_notify::NotifyState;
-use tokio::time::sleep;
+use tokio::{task::block_in_place, time::sleep};
 
 /// Interval at which the status line is compared with the state of the node.
 const STATUS_INTERVAL: Duration = Duration::from_millis(250);
@@ -32,7 +32,8 @@ pub(crate) fn starting() {
     };
     tokio::spawn(async move {
         loop {
-            send(&[NotifyState::Watchdog]);
+            // The call blocks while systemd does not read its socket.
+            block_in_place(|| send(&[NotifyState::Watchdog]));
             sleep(timeout / KEEP_ALIVES_PER_TIMEOUT).await;
         }
     });

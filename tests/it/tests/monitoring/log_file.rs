@@ -10,12 +10,17 @@ async fn the_log_file_is_rotated_and_follows_a_reload() {
     let keys = "log_file = \"{folder}/a.txt\"\nlog_rotate_bytes = 1\nlog_rotate_max_files = 2\n";
     let (server, _root, _keys) = TestServer::unsealed(&format!("{INMEM}{keys}")).await;
     reconfigure(&server, "a.txt\"\nlog_rotate_bytes = 1", "b.txt\"").await;
-    let names = fs::read_dir(server.folder()).unwrap().map(|it| it.unwrap().file_name());
-    assert_eq!(names.filter(|name| name.to_string_lossy().starts_with("a-")).count(), 2);
+    let rotated = || {
+        let names = fs::read_dir(server.folder()).unwrap().map(|it| it.unwrap().file_name());
+        names.filter(|name| name.to_string_lossy().starts_with("a-")).count()
+    };
     let path = server.folder().join("b.txt");
+    let reloads =
+        || fs::read_to_string(&path).unwrap_or_default().matches("reload finished").count();
+    server.until("change its log file", async |_| rotated() == 2 && reloads() == 1).await;
     fs::remove_file(&path).unwrap();
     server.reload().await;
-    assert_eq!(fs::read_to_string(path).unwrap().matches("reload finished").count(), 1);
+    server.until("create its log file again", async |_| reloads() == 1).await;
 }
 
 #[tokio::test]
@@ -26,6 +31,7 @@ async fn wrong_values_and_a_full_disk_do_not_stop_the_server() {
     for key in ["log_rotate_duration", "log_rotate_bytes", "log_rotate_max_files"] {
         assert!(has_line(&server, &[key, "ignores this key"]), "{}", server.log());
     }
+    server.logged("cannot write or rotate the log file").await;
     assert_eq!(server.log().matches("cannot write or rotate the log file").count(), 1);
     std::os::unix::fs::symlink("/dev/full", server.folder().join("full.log")).unwrap();
     reconfigure(&server, "missing/a.log", "full.log").await;

@@ -184,8 +184,18 @@ fn run(args: &Args) -> Outcome {
         }
         out::line(&welcome(server));
     };
-    server::run(&options, &on_dev_ready)?;
-    Ok(())
+    serve(&options, &on_dev_ready)
+}
+
+/// Runs a server. After a failure, the process must end even if nobody reads its log.
+fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Outcome {
+    server::run(options, on_dev_ready).map_err(|error| {
+        if stderr().is_terminal() {
+            return Failure::from(error);
+        }
+        server::logging::print_fatal(&error.to_string());
+        Failure::Exit(1)
+    })
 }
 
 /// Runs a node of a development cluster.
@@ -201,7 +211,7 @@ fn run_dev_node(args: &Args, folder: &Path) -> Outcome {
     }
     let config = vec![folder.join(DevNode::CONFIG_FILE)];
     let options = ServerOptions { config, dev_node: Some(folder.to_owned()), ..log_flags(args)? };
-    Ok(server::run(&options, &|_| ())?)
+    serve(&options, &|_| ())
 }
 
 fn options(args: &Args) -> Outcome<ServerOptions> {

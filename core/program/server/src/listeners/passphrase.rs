@@ -28,6 +28,7 @@ pub(super) async fn ask(key_file: &Path) -> Option<String> {
 
 fn read(file: &str) -> io::Result<String> {
     if io::stdin().is_terminal() {
+        crate::logging::flush();
         return rpassword::prompt_password(format!("Enter passphrase for {file}: "));
     }
     tracing::info!("reading the passphrase for {file} from standard input");

@@ -51,10 +51,6 @@ impl LogFile {
         Some(file)
     }
 
-    pub(super) fn has_settings(&self, settings: &LogFileSettings) -> bool {
-        self.settings == *settings
-    }
-
     /// Appends a line, after a rotation if one is due. A failed rotation does not lose the line.
     pub(super) fn write(&mut self, line: &[u8]) {
         let rotated = self.rotate_if_due();

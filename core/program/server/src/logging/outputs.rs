@@ -10,7 +10,7 @@ use tracing_subscriber::{
     layer::Context,
 };
 
-use super::{file::LogFile, state};
+use super::{standard_error, state};
 
 type Formatter = Box<dyn Layer<Registry> + Send + Sync>;
 
@@ -28,8 +28,8 @@ impl Outputs {
         // Spans have their fields only in the format of the log file.
         let json = fmt::layer().json().with_current_span(false).with_span_list(false);
         Self {
-            standard_error: formatter(format, has_colours, io::stderr),
-            file: formatter(format, false, || FileWriter),
+            standard_error: formatter(format, has_colours, || LineWriter(standard_error::write)),
+            file: formatter(format, false, || LineWriter(queue_for_file)),
             text_streams: formatter(LogFormat::Standard, false, streams(false)),
             json_streams: Box::new(json.with_writer(streams(true))),
         }
@@ -93,32 +93,21 @@ impl Layer<Registry> for Outputs {
                 output.on_event(event, cx.clone());
             }
         }
-        if by_file {
-            log_file_problem();
-        }
     }
 }
 
-/// Logs a new failure of the log file.
-pub(super) fn log_file_problem() {
-    let problem = state::file().as_mut().and_then(LogFile::take_problem);
-    if let Some(error) = problem {
-        tracing::error!(
-            %error,
-            "cannot write or rotate the log file; standard error still gets all lines. Check \
-             log_file, the permissions of its folder, and the free disk space"
-        );
+fn queue_for_file(line: &[u8]) {
+    if let Some((_, queue)) = state::file().as_ref() {
+        queue.push(line);
     }
 }
 
-/// Writer of the log file. A formatter writes each line with one call.
-struct FileWriter;
+/// Writer that passes lines to a function. A formatter writes each line with one call.
+struct LineWriter(fn(&[u8]));
 
-impl Write for FileWriter {
+impl Write for LineWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        if let Some(file) = state::file().as_mut() {
-            file.write(line);
-        }
+        (self.0)(line);
         Ok(line.len())
     }
 

@@ -3,23 +3,27 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard},
+    sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard},
     task::{Context, Poll},
 };
 
 use bytes::Bytes;
+use config::LogFileSettings;
 use node::{LogControl, LogQuery, LogStream};
 use tracing::level_filters::LevelFilter;
 
 use super::{
-    file::LogFile,
     levels::Levels,
+    queue::Queue,
     streams::{Receiver, Streams},
 };
 
 static FILTERS: RwLock<Filters> =
     RwLock::new(Filters { levels: Levels::new(), streams: Streams::new() });
-static FILE: Mutex<Option<LogFile>> = Mutex::new(None);
+static FILE: Mutex<Option<FileOutput>> = Mutex::new(None);
+
+/// The settings and the queue of the log file.
+type FileOutput = (LogFileSettings, Arc<Queue>);
 
 /// Everything that decides whether a line is wanted.
 pub(super) struct Filters {
@@ -33,7 +37,7 @@ pub(super) fn filters() -> RwLockReadGuard<'static, Filters> {
 }
 
 /// Locks the log file. The caller must not log while it holds the lock.
-pub(super) fn file() -> MutexGuard<'static, Option<LogFile>> {
+pub(super) fn file() -> MutexGuard<'static, Option<FileOutput>> {
     FILE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

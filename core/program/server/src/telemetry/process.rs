@@ -36,6 +36,7 @@ pub(super) fn render(started: Timestamp) -> String {
     ];
     let cpu = Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default();
     let mut text = metric("process_cpu_seconds_total", "counter", cpu.as_secs_f64());
+    text += &metric("vault_log_dropped_lines_total", "counter", crate::logging::dropped_lines());
     text.extend(gauges.into_iter().filter_map(|(name, value)| Some(metric(name, "gauge", value?))));
     text
 }
