@@ -9,6 +9,7 @@ mod key_holders;
 mod log_file;
 mod members;
 mod signals;
+mod stalled;
 mod witness;
 
 use std::{fs, path::Path, process::Command};

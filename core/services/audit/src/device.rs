@@ -3,11 +3,20 @@
 use std::{
     io,
     sync::{Arc, OnceLock},
+    time::Duration,
 };
 
 use async_trait::async_trait;
 
 use crate::{DeviceRecord, DeviceRestrictions};
+
+/// Duration of one write from which a file counts as stalled.
+pub(crate) const STALL_TIME: Duration = Duration::from_secs(2);
+
+/// Returns the error of a stalled file.
+pub(crate) fn stalled() -> io::Error {
+    io::Error::new(io::ErrorKind::TimedOut, "the audit file hangs; check its reader or its disk")
+}
 
 /// A destination of audit entries.
 #[async_trait]
@@ -24,6 +33,11 @@ pub trait Device: Send + Sync {
     /// Opens a new audit file after the old one was renamed, for log rotation.
     async fn reopen(&self) -> io::Result<()> {
         Ok(())
+    }
+
+    /// Returns how long the current write has blocked. Devices with their own timeout return zero.
+    fn busy_time(&self) -> Duration {
+        Duration::ZERO
     }
 }
 
@@ -55,5 +69,9 @@ impl Device for FailedDevice {
         self.opened.get_or_init(|| device);
         tracing::info!(device = self.record.path, "the audit device works now");
         Ok(())
+    }
+
+    fn busy_time(&self) -> Duration {
+        self.opened.get().map(|device| device.busy_time()).unwrap_or_default()
     }
 }

@@ -1,13 +1,9 @@
 //! Audit device that writes to a file, to standard output or to standard error.
 //!
-//! Concurrent entries are written together: one request writes all waiting entries with one system
-//! call, and the others wait for its result.
-//!
 //! Writes to a deleted file succeed, but nobody can read them. So the device checks its file before
 //! each write, and creates the file again if it was deleted.
 
 use std::{
-    collections::HashSet,
     fs::{self, File, OpenOptions},
     io::{self, Write},
     os::unix::fs::{DirBuilderExt, FileTypeExt, MetadataExt, OpenOptionsExt, PermissionsExt},
@@ -15,12 +11,10 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
-use parking_lot::Mutex;
-use tokio::runtime::{Handle, RuntimeFlavor};
+pub use self::queue::FileDevice;
+use crate::confined::ConfinedPath;
 
-use crate::{Device, confined::ConfinedPath};
-
+mod queue;
 #[cfg(test)]
 mod tests;
 
@@ -28,35 +22,12 @@ mod tests;
 const MODE: u32 = 0o600;
 /// Mode bits that an audit file may have.
 const READ_AND_WRITE: u32 = 0o666;
-/// Maximum capacity of the buffer that is reused for the next write to the audit log.
-const SPARE_BYTES_MAX: usize = 1 << 20;
-/// Size in bytes from which a write to a regular file blocks for a millisecond or more.
-const LARGE_BYTES: usize = 1 << 20;
 /// Time that a probe gives logrotate to create the next file. Its `create` expects that none exists.
 const ROTATION_TIME: Duration = Duration::from_millis(250);
 
-/// Audit device that appends entries to a file or a standard stream.
-pub struct FileDevice {
-    waiting: Mutex<PendingEntries>,
-    sink: tokio::sync::Mutex<Sink>,
-}
-
-/// Audit entries that are not written yet.
-#[derive(Default)]
-struct PendingEntries {
-    entries: Vec<u8>,
-    /// Number of the last audit entry in the buffer.
-    last: u64,
-}
-
+/// The open destination of a device. Its methods block.
 struct Sink {
     target: Target,
-    /// Empty buffer for the next audit entries, to avoid an allocation.
-    spare: Vec<u8>,
-    /// Sequence number of the last audit entry that was written or has failed.
-    done: u64,
-    /// Sequence numbers of audit entries whose write failed, until their requests learn of it.
-    failed: HashSet<u64>,
     /// Whether the last write to the audit log failed and may have left an incomplete line.
     torn: bool,
 }
@@ -166,56 +137,6 @@ impl OpenFile {
     }
 }
 
-impl FileDevice {
-    /// Opens the audit device and creates missing folders. `mode` is the mode of the file; with
-    /// `None`, an existing file keeps its mode.
-    pub(crate) fn open(location: Location, mode: Option<u32>) -> io::Result<Self> {
-        let target = location.open(mode)?;
-        let sink = Sink { target, spare: Vec::new(), done: 0, failed: HashSet::new(), torn: false };
-        Ok(Self { waiting: Mutex::default(), sink: tokio::sync::Mutex::new(sink) })
-    }
-}
-
-#[async_trait]
-impl Device for FileDevice {
-    async fn write(&self, entry: &[u8]) -> io::Result<()> {
-        let number = {
-            let mut waiting = self.waiting.lock();
-            waiting.entries.extend_from_slice(entry);
-            waiting.last += 1;
-            waiting.last
-        };
-        // Yielding lets other requests add their entries first: with 32 busy clients, one write
-        // contains 17 entries. A write for each entry costs as much as formatting the entry.
-        tokio::task::yield_now().await;
-        let mut sink = self.sink.lock().await;
-        if sink.done < number {
-            let spare = std::mem::take(&mut sink.spare);
-            let (entries, last) = {
-                let mut waiting = self.waiting.lock();
-                (std::mem::replace(&mut waiting.entries, spare), waiting.last)
-            };
-            let first = sink.done + 1;
-            sink.done = last;
-            let written = sink.append(&entries);
-            sink.recycle(entries);
-            if let Err(error) = written {
-                sink.failed.extend((first..=last).filter(|&entry| entry != number));
-                return Err(error);
-            }
-            return Ok(());
-        }
-        match sink.failed.remove(&number) {
-            true => Err(io::Error::other("cannot write the batch that contains this audit entry")),
-            false => Ok(()),
-        }
-    }
-
-    async fn reopen(&self) -> io::Result<()> {
-        self.sink.lock().await.reopen()
-    }
-}
-
 impl Sink {
     /// Writes the audit entries with one call. After a failed write, the entries start on a new
     /// line.
@@ -223,26 +144,13 @@ impl Sink {
         self.replace_deleted_file()?;
         let entries: &[u8] = if self.torn { &[b"\n", entries].concat() } else { entries };
         let written = match &mut self.target {
-            Target::File(OpenFile { file, is_regular: true, .. })
-                if entries.len() < LARGE_BYTES =>
-            {
-                file.write_all(entries)
-            }
-            Target::File(OpenFile { file, .. }) => write_blocking(file, entries),
-            Target::Stdout => write_blocking(io::stdout(), entries),
-            Target::Stderr => write_blocking(io::stderr(), entries),
+            Target::File(open) => open.file.write_all(entries),
+            Target::Stdout => io::stdout().write_all(entries).and_then(|()| io::stdout().flush()),
+            Target::Stderr => io::stderr().write_all(entries),
             Target::Discard => Ok(()),
         };
         self.torn = written.is_err();
         written
-    }
-
-    /// Keeps the buffer of written audit entries for reuse, unless it is very large.
-    fn recycle(&mut self, mut entries: Vec<u8>) {
-        if entries.capacity() <= SPARE_BYTES_MAX {
-            entries.clear();
-            self.spare = entries;
-        }
     }
 
     /// Creates the audit file again if it was deleted. Fails if that is not possible, because the
@@ -269,17 +177,6 @@ impl Sink {
             self.torn = false;
         }
         Ok(())
-    }
-}
-
-/// Writes audit entries to a pipe or a terminal, which blocks for as long as nobody reads from it.
-/// Large entries for a regular file block too. Another thread runs the other tasks meanwhile, so that
-/// health checks and heartbeats continue.
-fn write_blocking(mut stream: impl Write, entries: &[u8]) -> io::Result<()> {
-    let mut write = || stream.write_all(entries).and_then(|()| stream.flush());
-    match Handle::current().runtime_flavor() {
-        RuntimeFlavor::MultiThread => tokio::task::block_in_place(write),
-        _ => write(),
     }
 }
 

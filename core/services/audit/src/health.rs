@@ -3,16 +3,15 @@
 //! A client can make a single entry fail, for example by its size. So a failed entry only causes a
 //! test, and a device counts as failing when it refuses two test entries too.
 
-use std::{
-    io,
-    time::{Duration, Instant},
-};
+use std::{io, time::Duration};
 
 use parking_lot::Mutex;
 
-use crate::{Broker, entry::EntryFormat, trail::OpenDevice};
+use crate::{
+    Broker, delivery::unless_stalled, device::STALL_TIME, entry::EntryFormat, trail::OpenDevice,
+};
 
-/// Time without a result after which a device with waiting entries counts as hanging.
+/// Duration of one write from which a device counts as hanging.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 /// Number of failed tests in a row that count as a failure. A remote device pauses after an error, so
@@ -24,7 +23,7 @@ const FAILED_TESTS_MIN: u32 = 2;
 pub struct AuditHealth {
     /// The name of each such device, and its error.
     pub failures: Vec<(String, String)>,
-    /// Whether no request can be logged: all devices fail, or one hangs.
+    /// Whether no request can be logged: each device fails or hangs.
     pub refuses_requests: bool,
 }
 
@@ -34,10 +33,6 @@ pub(crate) struct Results(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    /// Number of entries that are being written.
-    waiting: usize,
-    /// Time of the last result, or else the time since which entries wait.
-    since: Option<Instant>,
     has_failed: bool,
     /// Number of failed tests since the last accepted entry.
     failed_tests: u32,
@@ -45,51 +40,19 @@ struct State {
     failure: Option<String>,
 }
 
-/// An entry that is being written. Its request may be cancelled.
-struct Waiting<'a>(&'a Results);
-
 impl Results {
     /// Returns the results of a device that could not be opened.
     pub(crate) fn failing(why: String) -> Self {
         Self(Mutex::new(State { has_failed: true, failure: Some(why), ..State::default() }))
-    }
-
-    /// Pretends that the last result is older by this time.
-    #[cfg(test)]
-    pub(crate) fn grow_older(&self, time: Duration) {
-        let mut state = self.0.lock();
-        state.since = state.since.and_then(|since| since.checked_sub(time));
-    }
-
-    fn begin(&self) -> Waiting<'_> {
-        let mut state = self.0.lock();
-        if state.waiting == 0 {
-            state.since = Some(Instant::now());
-        }
-        state.waiting += 1;
-        Waiting(self)
-    }
-}
-
-impl Drop for Waiting<'_> {
-    fn drop(&mut self) {
-        self.0.0.lock().waiting -= 1;
-    }
-}
-
-impl State {
-    fn hangs(&self) -> bool {
-        self.waiting > 0 && self.since.is_some_and(|since| since.elapsed() >= SILENCE_MAX)
     }
 }
 
 impl OpenDevice {
     /// Writes an entry, and records the result.
     pub(crate) async fn write_recorded(&self, entry: &[u8], is_test: bool) -> io::Result<()> {
-        let _waiting = self.results.begin();
         let result = self.device.write(entry).await;
         let mut state = self.results.0.lock();
-        (state.since, state.has_failed) = (Some(Instant::now()), result.is_err());
+        state.has_failed = result.is_err();
         match &result {
             Ok(()) => (state.failed_tests, state.failure) = (0, None),
             Err(error) if is_test => {
@@ -116,13 +79,12 @@ impl Broker {
     /// if a load balancer sends no more requests.
     pub async fn test_failed_devices(&self) {
         for opened in &self.state.load_full().devices {
-            let needs_test = {
-                let state = opened.results.0.lock();
-                state.has_failed && !state.hangs()
-            };
-            if needs_test {
+            let has_failed = opened.results.0.lock().has_failed;
+            if has_failed && opened.device.busy_time() < STALL_TIME {
+                let entry = EntryFormat::test_entry(self.clock.now());
+                let test = opened.write_recorded(&entry, true);
                 // The result is recorded.
-                drop(opened.write_recorded(&EntryFormat::test_entry(self.clock.now()), true).await);
+                drop(unless_stalled(&*opened.device, STALL_TIME, test).await);
             }
         }
     }
@@ -132,13 +94,12 @@ impl Broker {
         let (mut health, all) = (AuditHealth::default(), self.state.load());
         for opened in &all.devices {
             let state = opened.results.0.lock();
-            let hangs = state.hangs();
+            let hangs = opened.device.busy_time() >= SILENCE_MAX;
             let silent = || format!("it has not answered for {} s", SILENCE_MAX.as_secs());
             let error = hangs.then(silent).or_else(|| state.failure.clone());
             health.failures.extend(error.map(|error| (opened.record.path.clone(), error)));
-            health.refuses_requests |= hangs;
         }
-        health.refuses_requests |= health.failures.len() == all.devices.len().max(1);
+        health.refuses_requests = health.failures.len() == all.devices.len().max(1);
         health
     }
 }

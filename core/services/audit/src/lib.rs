@@ -10,6 +10,7 @@
 
 mod confined;
 mod declared;
+mod delivery;
 pub mod device;
 mod entry;
 pub mod file;

@@ -8,6 +8,7 @@ use logical::{Error, Result, View};
 use crate::{
     Broker, DeclaredDevice, DeviceOptions, DeviceRecord, DeviceRestrictions,
     declared::warn_of_missing,
+    delivery::write_test,
     device::FailedDevice,
     entry::EntryFormat,
     headers,
@@ -90,7 +91,7 @@ impl Broker {
         let device = record.open(Some(&self.restrictions))?;
         let salt = salt(view, &record.uuid).await?;
         let format = record.format(&salt);
-        if let Err(error) = device.write(&EntryFormat::test_entry(self.clock.now())).await {
+        if let Err(error) = write_test(&*device, &EntryFormat::test_entry(self.clock.now())).await {
             return Err(Error::invalid(format!("audit backend failed test message: {error}")));
         }
         let value = serde_json::to_vec(&record).map_err(Error::internal)?;

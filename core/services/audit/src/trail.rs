@@ -8,6 +8,8 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::{
     AuditedRequest, AuditedResult, Device, DeviceRecord, DeviceRestrictions,
+    delivery::{Delivery, unless_stalled},
+    device::{STALL_TIME, stalled},
     entry::{EntryFormat, Headers, SharedFields},
     health::Results,
 };
@@ -101,14 +103,15 @@ impl Broker {
             None => None,
         };
         let (began, now) = (Instant::now(), self.clock.now());
-        let mut accepted = false;
+        let mut delivery = Delivery::new(&info.request.id, state.devices.len());
         let mut entries = Vec::with_capacity(state.devices.len());
         for opened in &state.devices {
             let parts = opened.format.shared_fields(info, &state.headers);
             let entry = opened.format.request(info, &parts, error, now);
-            accepted |= opened.write(&entry, &info.request.id).await;
+            delivery.write(opened, entry).await;
             entries.push((Arc::clone(opened), parts));
         }
+        let accepted = delivery.finish().await;
         self.meters.request.record(began, accepted);
         if !accepted {
             return Err(Error::internal("no audit device accepted the request entry"));
@@ -122,7 +125,9 @@ impl Broker {
     /// Reopens the audit files after log rotation, and retries devices that could not be opened.
     pub async fn reopen(&self) {
         for opened in &self.state.load_full().devices {
-            if let Err(error) = opened.device.reopen().await {
+            let reopened =
+                unless_stalled(&*opened.device, STALL_TIME, opened.device.reopen()).await;
+            if let Err(error) = reopened.unwrap_or_else(|| Err(stalled())) {
                 tracing::error!(
                     device = opened.record.path,
                     %error,
@@ -173,13 +178,14 @@ impl Trail {
     ) -> Result<()> {
         let Some(open) = &self.open else { return Ok(()) };
         let (began, now) = (Instant::now(), open.clock.now());
-        let mut accepted = false;
+        let mut delivery = Delivery::new(&open.id, open.entries.len());
         for (opened, parts) in &open.entries {
             let again = open.retried.then(|| opened.format.shared_fields(info, &open.headers));
             let parts = again.as_ref().unwrap_or(parts);
             let entry = opened.format.response(info, parts, outcome, now);
-            accepted |= opened.write(&entry, &open.id).await;
+            delivery.write(opened, entry).await;
         }
+        let accepted = delivery.finish().await;
         open.meters.response.record(began, accepted);
         self.open = None;
         match accepted {
@@ -193,8 +199,9 @@ impl Trail {
     pub async fn close_as_forwarded(mut self) {
         let Some(open) = self.open.take() else { return };
         let now = open.clock.now();
+        let mut delivery = Delivery::new(&open.id, open.entries.len());
         for (opened, parts) in &open.entries {
-            opened.write(&EntryFormat::forwarded(parts, now), &open.id).await;
+            delivery.write(opened, EntryFormat::forwarded(parts, now)).await;
         }
     }
 }
@@ -221,7 +228,7 @@ impl Meter {
 
 impl OpenDevice {
     /// Writes an audit entry. Returns whether the device accepted it.
-    async fn write(&self, entry: &[u8], request: &str) -> bool {
+    pub(crate) async fn write(&self, entry: &[u8], request: &str) -> bool {
         match self.write_recorded(entry, false).await {
             Ok(()) => true,
             Err(error) => {

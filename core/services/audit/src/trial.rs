@@ -5,8 +5,8 @@ use std::sync::Arc;
 use logical::{Error, Result, View};
 
 use crate::{
-    Broker, DeclaredDevice, Device, DeviceRecord, DeviceRestrictions, entry::EntryFormat,
-    store::stored_records,
+    Broker, DeclaredDevice, Device, DeviceRecord, DeviceRestrictions, delivery::write_test,
+    entry::EntryFormat, store::stored_records,
 };
 
 /// An audit device that this node would use as the active node.
@@ -102,6 +102,6 @@ impl Broker {
         let opened = trial.open().map_err(|error| trial.failure(error))?;
         let Some(device) = opened.filter(|_| writes_entry) else { return Ok(()) };
         let entry = EntryFormat::test_entry(self.clock.now());
-        device.write(&entry).await.map_err(|error| trial.failure(error))
+        write_test(&*device, &entry).await.map_err(|error| trial.failure(error))
     }
 }

@@ -9,6 +9,7 @@ use std::{
 };
 
 use super::*;
+use crate::{Device, delivery::unless_stalled, device::STALL_TIME};
 
 fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap()
@@ -108,7 +109,6 @@ async fn a_full_disk_is_an_error() {
     let device = open_at("/dev/full", None).unwrap();
     device.write(b"one\n").await.unwrap_err();
     device.write(b"two\n").await.unwrap_err();
-    assert!(device.sink.lock().await.failed.is_empty());
 }
 
 #[tokio::test]
@@ -132,6 +132,21 @@ async fn a_full_pipe_does_not_block_other_tasks() {
     receiver.recv_timeout(Duration::from_secs(20)).expect("the other task does not run");
     drop(reader);
     write.await.unwrap().unwrap_err();
+}
+
+#[tokio::test]
+async fn a_stalled_file_keeps_entries_up_to_a_limit() {
+    let (mut reader, writer) = io::pipe().unwrap();
+    let device = open_at(&format!("/dev/fd/{}", writer.as_raw_fd()), None).unwrap();
+    let entry = vec![b'x'; queue::STALLED_BYTES_MAX];
+    // The first entry blocks the write, and the second one fills the queue.
+    for _ in 0..2 {
+        assert!(unless_stalled(&device, STALL_TIME, device.write(&entry)).await.is_none());
+    }
+    assert_eq!(device.write(b"refused").await.unwrap_err().kind(), io::ErrorKind::TimedOut);
+    drop((device, writer));
+    let read = tokio::task::spawn_blocking(move || io::copy(&mut reader, &mut io::sink()));
+    assert_eq!(read.await.unwrap().unwrap(), 2 * entry.len() as u64);
 }
 
 #[test]

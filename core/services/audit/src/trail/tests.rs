@@ -141,6 +141,10 @@ impl Device for HangingDevice {
     async fn write(&self, _entry: &[u8]) -> std::io::Result<()> {
         std::future::pending().await
     }
+
+    fn busy_time(&self) -> std::time::Duration {
+        std::time::Duration::from_secs(30)
+    }
 }
 
 /// Audit device that accepts entries up to a size.
@@ -186,15 +190,18 @@ async fn a_device_fails_only_while_it_refuses_the_test_entry() {
 }
 
 #[tokio::test]
-async fn one_hanging_device_stops_all_requests() {
-    let broker = broker(&[usize::MAX]);
-    let opened = with_device(&broker, Arc::new(HangingDevice));
-    let mut write = Box::pin(opened.write(b"entry", "id"));
-    for hangs in [false, true] {
-        tokio::time::timeout(std::time::Duration::ZERO, &mut write).await.unwrap_err();
-        opened.results.grow_older(std::time::Duration::from_secs(if hangs { 30 } else { 1 }));
-        assert_eq!(broker.health().refuses_requests, hangs);
+async fn a_hanging_device_stops_requests_unless_another_accepts_them() {
+    let request = request();
+    let info = info(&request, Permission::Unidentified);
+    for (others, is_served) in [(&[][..], false), (&[0][..], false), (&[usize::MAX][..], true)] {
+        let broker = broker(others);
+        with_device(&broker, Arc::new(HangingDevice));
+        let opened =
+            tokio::time::timeout(std::time::Duration::ZERO, broker.open(&info, None)).await;
+        assert_eq!(opened.ok().map(|trail| trail.is_ok()), is_served.then_some(true));
+        broker.test_failed_devices().await;
+        broker.test_failed_devices().await;
+        assert!(!broker.health().failures.is_empty());
+        assert_eq!(broker.health().refuses_requests, !is_served);
     }
-    drop(write);
-    assert!(broker.health().failures.is_empty());
 }
