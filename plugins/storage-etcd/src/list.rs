@@ -1,7 +1,7 @@
 //! Listings of folders.
 //!
 //! A listing reads keys without values. If a response ends inside a subfolder, the next request
-//! starts after this subfolder. So a listing reads about as many keys as the folder has children.
+//! starts after this subfolder. So a listing reads only a small part of a large subfolder.
 
 use std::sync::Arc;
 
@@ -15,6 +15,8 @@ const PAGE_MAX: usize = 10_000;
 /// Minimum and maximum number of etcd keys that one request of a listing reads.
 const KEYS_MIN: usize = 16;
 const KEYS_MAX: usize = 1_024;
+/// Number of requests after which a listing accepts useless keys to save round trips.
+const SMALL_REQUESTS_MAX: usize = 8;
 /// Soft limit on the number of keys in each etcd key range of a listing. etcd needs about 5 ms to
 /// visit that many keys.
 const RANGE_MAX: usize = 10_000;
@@ -45,7 +47,7 @@ pub(crate) async fn list(
     let mut range = KeyRange::new(folder, after);
     // One more key than names tells whether more names follow.
     let mut count = (limit + 1).min(KEYS_MAX);
-    let mut revision = 0;
+    let (mut revision, mut requests) = (0, 0);
     let mut page = Page::default();
     loop {
         let KeyRange { from, to, .. } = &range;
@@ -82,7 +84,9 @@ pub(crate) async fn list(
         }
         // Large subtrees make most of the keys useless, small ones do not.
         let useful = (page.keys.len() - known) * 4 >= response.kvs().len();
-        count = if useful { count * 4 } else { count / 4 }.clamp(KEYS_MIN, KEYS_MAX);
+        requests += 1;
+        let grows = useful || requests >= SMALL_REQUESTS_MAX;
+        count = if grows { count * 4 } else { count / 4 }.clamp(KEYS_MIN, KEYS_MAX);
     }
 }
 
@@ -111,7 +115,7 @@ impl<'a> KeyRange<'a> {
     /// `last` is the last key of the response if the range has more keys. `visited` is the number
     /// of keys in the range.
     fn advance_after(&mut self, last: Option<&[u8]>, visited: usize, count: usize) -> bool {
-        let own = self.from.len() - self.folder.len();
+        let (start, own) = (self.from.clone(), self.from.len() - self.folder.len());
         if let Some(last) = last {
             self.from = key_after(self.folder, last);
             if visited <= RANGE_MAX {
@@ -123,8 +127,9 @@ impl<'a> KeyRange<'a> {
             self.from.clone_from(&self.to);
         }
         if visited > RANGE_MAX {
-            let longest = self.from.len() - self.folder.len();
-            self.depth = if self.depth == 0 { longest } else { self.depth + 1 };
+            // A part that is too small costs one request for each byte that its prefix has too many.
+            let shared = start.iter().zip(&self.from).take_while(|(old, new)| old == new).count();
+            self.depth = self.depth.max(shared.saturating_sub(self.folder.len())) + 1;
         } else if visited < count && own <= self.depth {
             // The whole part was small, not only its end.
             self.depth -= 1;
@@ -214,10 +219,13 @@ mod tests {
         assert_eq!(first_key("/v/", "a/zzz"), b"/v/a0");
     }
 
-    /// Lists the children of `/v/` in a set of keys. Returns the number of visited keys, too.
-    fn walk(keys: &BTreeSet<String>, count: usize) -> (Vec<String>, usize) {
+    /// Lists the children of `/v/` in a set of keys. Returns the numbers of visited keys and of
+    /// requests, too.
+    fn walk(keys: &BTreeSet<String>, count: usize) -> (Vec<String>, usize, usize) {
         let (mut range, mut names, mut sum) = (KeyRange::new("/v/", ""), Vec::new(), 0);
+        let mut requests = 0;
         loop {
+            requests += 1;
             let is_inside =
                 |key: &&String| key.as_bytes() >= &range.from[..] && key.as_bytes() < &range.to[..];
             let found: Vec<&String> = keys.iter().filter(is_inside).collect();
@@ -227,7 +235,7 @@ mod tests {
             let last = read.last().filter(|_| found.len() > count).map(|key| key.as_bytes());
             if !range.advance_after(last, found.len(), count) {
                 names.dedup();
-                return (names, sum);
+                return (names, sum, requests);
             }
         }
     }
@@ -235,13 +243,20 @@ mod tests {
     #[track_caller]
     fn check(keys: impl Iterator<Item = String>, children: usize, visited_max: usize) {
         let keys: BTreeSet<String> = keys.collect();
-        let (names, visited) = walk(&keys, 100);
+        let (names, visited, _) = walk(&keys, 100);
         let mut want: Vec<_> =
             keys.iter().map(|key| child("/v/", key.as_bytes()).unwrap()).collect();
         want.dedup();
         assert_eq!(names, want);
         assert_eq!(names.len(), children);
         assert!(visited <= visited_max, "{visited} keys were visited");
+    }
+
+    #[test]
+    fn long_names_need_no_further_requests() {
+        let key = |n: u32| format!("/v/h{:08x}{:056}", n.wrapping_mul(0x9e37_79b9), 0);
+        let (names, _, requests) = walk(&(0..30_000).map(key).collect(), super::KEYS_MAX);
+        assert!(names.len() == 30_000 && requests < 45, "{requests} requests");
     }
 
     #[test]
