@@ -188,8 +188,8 @@ impl Named {
 /// Deletes a role that cannot be read. Its role ID must not lead to a later role with the same name.
 /// Its secret IDs stay, but no role has the key that finds them.
 pub(crate) async fn delete_damaged(view: &dyn View, name: &str) -> Result<()> {
-    for key in NAMES.page(view, "", 0).await?.keys {
-        if NAMES.get(&logical::PeekView(view), &key).await?.is_some_and(|it| it == name) {
+    for (key, owner) in NAMES.records(view, "", 0).await? {
+        if owner == name {
             NAMES.delete(view, &key)?;
         }
     }

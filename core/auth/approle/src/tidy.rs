@@ -101,23 +101,25 @@ async fn run(_: &AppRole, call: BackgroundCall<'_>, task: Task) -> Result<()> {
 
 async fn delete_all(secrets: &Secrets<'_>, limit: usize) -> Result<usize> {
     let hashes = secrets.hashes(limit).await?;
-    for hash in &hashes {
-        if let Some(secret) = secrets.get(hash).await? {
-            secrets.remove(hash, &secret)?;
+    let done = sdk::read_each(hashes, |hash| async move {
+        if let Some(secret) = secrets.get(&hash).await? {
+            secrets.remove(&hash, &secret)?;
         }
-    }
-    Ok(hashes.len())
+        Ok(Some(()))
+    });
+    Ok(done.await?.len())
 }
 
 async fn delete_expired(call: BackgroundCall<'_>, is_local: bool, limit: usize) -> Result<usize> {
     let names = expired(&secret::data(call.view, is_local), call.now, limit).await?;
-    for name in &names {
-        let Some(Expiry { folder, hash, .. }) = Expiry::parse(name) else { continue };
-        let secrets = Secrets::in_folder(call.view, folder, is_local);
+    let (view, now) = (call.view, call.now);
+    let done = sdk::read_each(&names, |name| async move {
+        let Some(Expiry { folder, hash, .. }) = Expiry::parse(name) else { return Ok(None) };
+        let secrets = Secrets::in_folder(view, folder, is_local);
         // A custom secret ID may have been created again since the listing.
-        if let Some(secret) = secrets.get(hash).await?.filter(|it| !it.is_live(call.now)) {
-            secrets.remove(hash, &secret)?;
-        }
-    }
+        let secret = secrets.get(hash).await?.filter(|it| !it.is_live(now));
+        secret.map(|secret| secrets.remove(hash, &secret)).transpose()
+    });
+    done.await?;
     Ok(names.len())
 }

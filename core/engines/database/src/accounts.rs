@@ -178,10 +178,13 @@ async fn find_users(
         let roles = STATIC_ROLES.page(view, "", RECORDS_MAX).await;
         for (folder, page) in [("config", connections), ("static-roles", roles)] {
             let Ok(page) = page else { continue };
-            for name in page.keys {
+            let others = sdk::read_each(page.keys, |name| async move {
                 let path = format!("{folder}/{name}");
+                let other = Account::read(view, &path).await.ok().flatten();
+                Ok(other.map(|other| (path, other)))
+            });
+            for (path, other) in others.await.unwrap_or_default() {
                 if rotated.strip_prefix(mount) != Some(path.as_str())
-                    && let Ok(Some(other)) = Account::read(view, &path).await
                     && account.overlap(&other).await == Overlap::HostAndPort
                 {
                     found.push(format!("{mount}{path}"));

@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 
 use async_trait::async_trait;
-use logical::{Error, KeyTree, Page, Result, Walk};
+use logical::{Error, KeyTree, Page, ReadAhead, Result, Walk};
 
 /// Maximum number of keys that a scan returns.
 const KEYS_MAX: usize = 1_000_000;
@@ -66,6 +66,7 @@ async fn rest_of_level(
 ) -> Result<Vec<String>> {
     let level = depth(after);
     let tree = ShallowTree { tree, depth_max: depth(top) + level };
+    let tree = ReadAhead::new(&tree);
     let mut walk = Walk::after(&tree, top, after).with_page_size(limit.clamp(PAGE_MIN, PAGE_MAX));
     let mut keys = Vec::new();
     while keys.len() < limit
@@ -86,7 +87,7 @@ async fn add_breadth_first(
     limit: usize,
     keys: &mut Vec<String>,
 ) -> Result<()> {
-    let after = (depth(after), after);
+    let (tree, after) = (ReadAhead::new(tree), (depth(after), after));
     let mut folders = VecDeque::from([String::new()]);
     while let Some(folder) = folders.pop_front() {
         let (prefix, level) = (format!("{top}{folder}"), depth(&folder));

@@ -180,14 +180,13 @@ async fn list_detailed(_: &Pki, cx: Context<'_>, paging: Paging) -> Result<Reply
     let is_limited = (1..=DETAILS_MAX).contains(&paging.limit());
     let limit = if is_limited { paging.limit() } else { DETAILS_MAX + 1 };
     let listed = serials(cx.view, &paging.after, limit).await?;
-    let (view, mut key_info) = (logical::PeekView(cx.view), BTreeMap::new());
-    for serial in listed.iter().take(DETAILS_MAX) {
-        // Tidy may have removed the certificate since the listing.
-        if let Some(certificate) = find(&view, serial).await? {
-            key_info.insert(serial.clone(), Details::of(&certificate));
-        }
+    let view: &dyn View = &logical::PeekView(cx.view);
+    let details = sdk::read_each(listed.iter().take(DETAILS_MAX), |serial| async move {
         logical::budget::spend(1).await;
-    }
+        // Tidy may have removed the certificate since the listing.
+        Ok(find(view, serial).await?.map(|it| (serial.clone(), Details::of(&it))))
+    });
+    let key_info: BTreeMap<_, _> = details.await?.into_iter().collect();
     let keys: Vec<String> = key_info.keys().cloned().collect();
     let reply = Reply::found((!keys.is_empty()).then_some(Detailed { keys, key_info }))?;
     Ok(match listed.len() > DETAILS_MAX {

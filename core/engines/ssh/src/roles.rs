@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use logical::PeekView;
 use sdk::{Context, JsonSchema, Nothing, Paging, Reply, Result, Routes, Seconds, View};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -89,13 +88,7 @@ pub(crate) fn routes(routes: &mut Routes<Ssh>) {
 
 /// Reads a page of the roles. The commit does not check them, because their number has no limit.
 pub(crate) async fn page(view: &dyn View, paging: &Paging) -> Result<BTreeMap<String, Role>> {
-    let mut roles = BTreeMap::new();
-    for name in ROLES.page(view, &paging.after, paging.limit()).await?.keys {
-        if let Some(role) = ROLES.get(&PeekView(view), &name).await? {
-            roles.insert(name, role);
-        }
-    }
-    Ok(roles)
+    Ok(BTreeMap::from_iter(ROLES.records(view, &paging.after, paging.limit()).await?))
 }
 
 async fn list(_: &Ssh, cx: Context<'_>, paging: Paging) -> Result<Reply<Listed>> {

@@ -1,6 +1,5 @@
 //! The records of accepted codes, which outlive their key until the codes have expired.
 
-use logical::PeekView;
 use sdk::{BackgroundCall, Collection, Context, Result, View};
 use serde::{Deserialize, Serialize};
 
@@ -48,20 +47,7 @@ pub(crate) async fn restore(view: &dyn View, name: &str) -> Result<()> {
 /// Removes the expired codes of deleted keys, as many records as one commit allows.
 pub(crate) async fn tidy(call: BackgroundCall<'_>) -> Result<()> {
     let is_obsolete = |used: Vec<UsedCode>| have_expired(&used, call.now.as_second());
-    let mut deleted = 0;
-    for name in RETIRED.page(call.view, "", 0).await?.keys {
-        if deleted == call.view.writes_max() {
-            break;
-        }
-        // The second read makes the commit fail if a request changes the record meanwhile.
-        if RETIRED.get(&PeekView(call.view), &name).await?.is_some_and(is_obsolete)
-            && RETIRED.get(call.view, &name).await?.is_some_and(is_obsolete)
-        {
-            RETIRED.delete(call.view, &name)?;
-            deleted += 1;
-        }
-    }
-    Ok(())
+    RETIRED.delete_if(call.view, call.view.writes_max(), is_obsolete).await.map(drop)
 }
 
 fn have_expired(used: &[UsedCode], now: i64) -> bool {

@@ -38,6 +38,7 @@ mod replica;
 mod revocation;
 mod roles;
 mod rollback;
+mod round_trips;
 mod seals;
 mod server;
 mod site;

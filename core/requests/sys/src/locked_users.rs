@@ -66,14 +66,13 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
 }
 
 async fn list(sys: &Services, cx: Context<'_>, filter: Filter) -> Result<Reply<Locked>> {
-    let mut mounts = Vec::new();
-    for mount in methods(sys, &filter.mount_accessor)? {
-        let names = Lockout::locked(&mount.view(cx.view), &mount.info, cx.now).await?;
-        if !names.is_empty() {
-            let mount_accessor = mount.info.accessor.clone();
-            mounts.push(InMount { mount_accessor, counts: names.len(), alias_identifiers: names });
-        }
-    }
+    let (view, now) = (cx.view, cx.now);
+    let mounts = sdk::read_each(methods(sys, &filter.mount_accessor)?, |mount| async move {
+        let names = Lockout::locked(&mount.view(view), &mount.info, now).await?;
+        let (mount_accessor, counts) = (mount.info.accessor.clone(), names.len());
+        Ok((counts > 0).then_some(InMount { mount_accessor, counts, alias_identifiers: names }))
+    });
+    let mounts = mounts.await?;
     let total = mounts.iter().map(|mount| mount.counts).sum();
     let own = InNamespace {
         namespace_id: sys.namespace.id.to_string(),

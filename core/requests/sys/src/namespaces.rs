@@ -126,13 +126,13 @@ pub(crate) async fn below(
     is_recursive: bool,
 ) -> Result<BTreeMap<String, Arc<NamespaceRecord>>> {
     let root = view.in_namespace("")?;
-    let root = PeekView(&*root);
+    let root: &dyn View = &PeekView(&*root);
     let (mut found, mut parents) = (BTreeMap::new(), vec![sys.namespace.uuid.to_string()]);
-    while let Some(parent) = parents.pop() {
-        for name in NamespaceRecord::child_names(&root, &parent, 0).await? {
-            let Some(child) = NamespaceRecord::child(&root, &parent, &name).await? else {
-                continue;
-            };
+    while !parents.is_empty() {
+        let level = logical::read_each(std::mem::take(&mut parents), |parent| async move {
+            NamespaceRecord::children(root, &parent).await.map(Some)
+        });
+        for child in level.await?.into_iter().flatten() {
             parents.extend(is_recursive.then(|| child.uuid.clone()));
             let path = child.path.strip_prefix(&*sys.namespace.path).unwrap_or_default().to_owned();
             found.insert(path, child);

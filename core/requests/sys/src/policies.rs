@@ -177,12 +177,12 @@ async fn detailed(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<D
     let mut keys = sys.policies.list(cx.view).await?;
     // Sort by the number of folders in the name, with `root` at the end.
     keys.sort_by_key(|name| (name == "root", name.matches('/').count()));
-    let mut key_info = BTreeMap::new();
-    for name in &keys {
-        if let Some(record) = sys.policies.get(&PeekView(cx.view), name, cx.now).await? {
-            key_info.insert(name.clone(), show(record));
-        }
-    }
+    let (view, now) = (cx.view, cx.now);
+    let policies = sdk::read_each(&keys, |name| async move {
+        let record = sys.policies.get(&PeekView(view), name, now).await?;
+        Ok(record.map(|record| (name.clone(), show(record))))
+    });
+    let key_info = BTreeMap::from_iter(policies.await?);
     Ok(Reply::new(&DetailedList { key_info, keys })?.audited(TIMES, &[]))
 }
 

@@ -7,7 +7,7 @@
 //! [`RevokedPrefixes`](crate::lease::revoked::RevokedPrefixes) check this.
 
 use jiff::Timestamp;
-use logical::{Result, View};
+use logical::{Result, View, read_each};
 use serde::{Deserialize, Serialize};
 
 use crate::json;
@@ -95,16 +95,15 @@ impl Intent {
 
     /// Reads all unfinished revocations of lease prefixes.
     pub(crate) async fn prefixes(view: &dyn View) -> Result<Vec<PrefixIntent>> {
-        let mut prefixes = Vec::new();
-        let names = view.list(REVOKE_INTENTS, "", 0).await?.keys;
-        for name in names.iter().filter(|name| name.starts_with(PREFIX_MARKS)) {
-            if let Some(Self::Prefix(intent)) =
-                json::get(view, &format!("{REVOKE_INTENTS}{name}")).await?
-            {
-                prefixes.push(intent);
+        let mut names = view.list(REVOKE_INTENTS, "", 0).await?.keys;
+        names.retain(|name| name.starts_with(PREFIX_MARKS));
+        read_each(names, |name| async move {
+            match json::get::<Self>(view, &format!("{REVOKE_INTENTS}{name}")).await? {
+                Some(Self::Prefix(intent)) => Ok(Some(intent)),
+                Some(Self::TokenCleanup(_)) | None => Ok(None),
             }
-        }
-        Ok(prefixes)
+        })
+        .await
     }
 
     /// Reads an unfinished revocation and removes it from the store. The caller writes it again if

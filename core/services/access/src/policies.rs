@@ -5,7 +5,7 @@ use std::sync::Arc;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use identity::{Identities, Profile};
 use jiff::Timestamp;
-use logical::{Namespace, PeekView, Result, View, Walk, budget};
+use logical::{Namespace, PeekView, Result, View, budget, keys_below};
 use policy::{Acl, Policy, TEMPLATE_BYTES_MAX, TemplateOptions};
 
 use crate::{
@@ -205,11 +205,7 @@ impl Policies {
     /// Returns the sorted names of all policies, with `root` at the end. The policy of wrapping
     /// tokens is hidden.
     pub async fn list(&self, view: &dyn View) -> Result<Vec<String>> {
-        let mut names = Vec::new();
-        let mut walk = Walk::new(view, FOLDER);
-        while let Some(name) = walk.next().await? {
-            names.push(name);
-        }
+        let mut names = keys_below(view, FOLDER, usize::MAX).await?;
         names.retain(|name| name != RESPONSE_WRAPPING);
         names.sort();
         names.push(ROOT.to_owned());

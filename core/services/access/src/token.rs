@@ -5,7 +5,6 @@ use std::sync::Arc;
 use ::identity::Identities;
 use bytes::Bytes;
 use crypto::{Hmac, random};
-use futures_util::{StreamExt, stream};
 use jiff::Timestamp;
 use logical::{Namespace, PeekView, Result, View};
 use serde::{Deserialize, Serialize};
@@ -44,10 +43,6 @@ pub(crate) mod uses;
 /// Maximum length of a token in bytes. Batch tokens are long, because they contain their record.
 pub(crate) const TOKEN_BYTES_MAX: usize = 16 * 1024;
 
-/// Maximum number of concurrent reads for a list of accessors. Each read of a storage in the network
-/// waits for a round trip.
-const READS_MAX: usize = 16;
-
 /// Storage key of the salt that is used to derive token IDs. The store never contains the tokens
 /// themselves.
 pub(crate) const SALT: &str = "sys/token/salt";
@@ -84,7 +79,7 @@ pub struct Tokens {
 /// Stored index entry that maps an accessor to its token.
 #[derive(Debug, Deserialize, Serialize)]
 struct AccessorRecord {
-    /// Token accessor in plain text, for the listing of accessors.
+    /// Token accessor in plain text, from which older releases list the accessors.
     accessor: String,
     /// ID of the token that the accessor belongs to.
     token: String,
@@ -261,31 +256,6 @@ impl Tokens {
             count += 1;
         }
         Ok(count)
-    }
-
-    /// Returns the accessors of all valid tokens, in no particular order.
-    pub async fn accessors(&self, view: &dyn View, now: Timestamp) -> Result<Vec<String>> {
-        let names = view.list(ACCESSORS, "", 0).await?.keys;
-        let reads = stream::iter(names).map(|name| self.valid_accessor(view, name, now));
-        let mut reads = reads.buffered(READS_MAX);
-        let mut accessors = Vec::new();
-        while let Some(accessor) = reads.next().await {
-            accessors.extend(accessor?);
-        }
-        Ok(accessors)
-    }
-
-    /// Returns the accessor in the record with this name, unless its token has ended.
-    async fn valid_accessor(
-        &self,
-        view: &dyn View,
-        name: String,
-        now: Timestamp,
-    ) -> Result<Option<String>> {
-        let key = format!("{ACCESSORS}{name}");
-        let record = json::get::<AccessorRecord>(&PeekView(view), &key).await?;
-        let Some(AccessorRecord { accessor, token }) = record else { return Ok(None) };
-        Ok(self.entry(view, &token, now).await?.map(|_| accessor))
     }
 
     /// Reports whether a service token exists. The commit checks that the token has not changed

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use logical::{Error, Result, View};
+use logical::{Error, Result, View, read_each};
 
 use crate::{
     Broker, DeclaredDevice, DeviceOptions, DeviceRecord, DeviceRestrictions,
@@ -181,12 +181,8 @@ fn find<'s>(state: &'s State, path: &str) -> Option<&'s Arc<OpenDevice>> {
 
 /// Reads the audit devices that clients have enabled.
 pub(crate) async fn stored_records(view: &dyn View) -> Result<Vec<DeviceRecord>> {
-    let mut records = Vec::new();
-    let stored = view.list(RECORDS, "", DEVICES_MAX).await?;
-    for uuid in &stored.keys {
-        records.extend(stored_record(view, uuid).await?);
-    }
-    Ok(records)
+    let uuids = view.list(RECORDS, "", DEVICES_MAX).await?.keys;
+    read_each(uuids, |uuid| async move { stored_record(view, &uuid).await }).await
 }
 
 pub(crate) async fn stored_record(view: &dyn View, uuid: &str) -> Result<Option<DeviceRecord>> {

@@ -2,12 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::{StreamExt, stream};
+use futures_util::future::BoxFuture;
 use logical::{Result, View};
 use sdk::Record;
-
-/// Maximum number of concurrent reads. Each read of a storage in the network takes a round trip.
-const READS_MAX: usize = 16;
 
 /// Key-value pairs of an entity, an alias or a group.
 pub(crate) type Metadata = BTreeMap<String, String>;
@@ -47,19 +44,14 @@ pub(crate) async fn list(view: &dyn View, folder: &str) -> Result<Vec<String>> {
 }
 
 /// Runs a read for each name, several at a time, and returns what they find in the same order.
-pub(crate) async fn read_each<T, F>(
+pub(crate) fn read_each<'a, T: Send + 'a, F>(
     names: Vec<String>,
-    read: impl FnMut(String) -> F,
-) -> Result<Vec<T>>
+    read: impl FnMut(String) -> F + Send + 'a,
+) -> BoxFuture<'a, Result<Vec<T>>>
 where
-    F: Future<Output = Result<Option<T>>>,
+    F: Future<Output = Result<Option<T>>> + Send + 'a,
 {
-    let mut reads = stream::iter(names).map(read).buffered(READS_MAX);
-    let mut found = Vec::new();
-    while let Some(read) = reads.next().await {
-        found.extend(read?);
-    }
-    Ok(found)
+    logical::read_each(names, read)
 }
 
 /// Returns the index key of the name of an entity or a group. Names are case-insensitive.

@@ -1,7 +1,7 @@
 //! The catalog of external plugins: the programs of the configuration, and those that clients have
 //! registered. `root` is always the view of the root namespace.
 
-use logical::{Error, Program, ProgramKind, Programs, Result, View};
+use logical::{Error, Program, ProgramKind, Programs, Result, View, read_each};
 
 use crate::{MountClass, keys::REMOVED_MOUNTS, table::record_key};
 
@@ -74,11 +74,10 @@ pub async fn all(root: &dyn View, programs: &dyn Programs) -> Result<Vec<Program
     names.extend(programs.declared().into_iter().map(|program| (program.kind, program.name)));
     names.sort();
     names.dedup();
-    let mut all = Vec::new();
-    for (kind, name) in names {
-        all.extend(versions(root, programs, kind, &name).await?);
-    }
-    Ok(all)
+    let all = read_each(names, |(kind, name)| async move {
+        versions(root, programs, kind, &name).await.map(Some)
+    });
+    Ok(all.await?.into_iter().flatten().collect())
 }
 
 /// Checks that a mount is enabled, or is removed and keeps its data for the revocation of leases.

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use logical::{Result, View};
+use logical::{Result, View, read_each};
 
 use crate::{
     BackendCatalog, Mount, MountClass, MountRecord, MountTable, routes::Routes, table::record_key,
@@ -32,9 +32,11 @@ impl MountTable {
         };
         let mut mounts: BTreeMap<&str, Arc<Mount>> =
             routes.with_hidden().map(|it| (it.record.uuid.as_str(), Arc::clone(it))).collect();
-        for &(class, uuid) in changed {
+        let keys: Vec<String> = changed.iter().map(|it| record_key(it.0, it.1)).collect();
+        let values = read_each(keys, |key| async move { view.peek(&key).await.map(Some) }).await?;
+        for (&(class, uuid), value) in changed.iter().zip(values) {
             let (key, before) = (record_key(class, uuid), mounts.remove(uuid));
-            if let Some(value) = view.peek(&key).await? {
+            if let Some(value) = value {
                 let record = MountRecord::decode(&key, &value)?;
                 if record.is_staging() {
                     continue;

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use logical::{Error, INTENTS, LOCAL, Result, View, Walk};
+use logical::{Error, INTENTS, LOCAL, Result, View, keys_below};
 use parking_lot::Mutex;
 
 use crate::{Mount, MountClass, MountRecord, MountTable, mount::data_prefix};
@@ -61,7 +61,7 @@ pub async fn purge(view: &dyn View, key: &str, keeps_local: bool) -> Result<()> 
     let mut left = PURGE_MAX.min(view.writes_max());
     let local = (!keeps_local).then(|| format!("{LOCAL}{prefix}"));
     for folder in [prefix.to_string(), format!("{INTENTS}{prefix}")].into_iter().chain(local) {
-        let names = Walk::new(view, folder.as_str()).with_page_size(left).take(left).await?;
+        let names = keys_below(view, &folder, left).await?;
         for name in &names {
             view.delete(&format!("{folder}{name}"))?;
         }

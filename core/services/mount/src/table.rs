@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use bytes::Bytes;
-use logical::{Error, Result, View, budget};
+use logical::{Error, Result, View, budget, read_each};
 
 use crate::{
     BackendCatalog, LockoutDefaults, Mount, MountClass, MountRecord, SystemTtls,
@@ -71,21 +71,28 @@ impl MountTable {
         let generation = Error::unless_damaged(read_generation(view).await)?.unwrap_or(0);
         let (mut mounts, mut damaged) = (Vec::new(), Vec::new());
         for class in [MountClass::Secret, MountClass::Auth] {
-            for uuid in view.list(class.records(), "", 0).await?.keys {
+            let uuids = view.list(class.records(), "", 0).await?.keys;
+            let records = read_each(uuids, |uuid| async move {
+                let stored = view.get(&record_key(class, &uuid)).await;
+                match stored {
+                    Err(error) if error.damaged_key().is_none() => Err(error),
+                    stored => Ok(Some((uuid, stored))),
+                }
+            });
+            for (uuid, stored) in records.await? {
                 budget::spend(1).await;
                 let key = record_key(class, &uuid);
-                let mount = match view.get(&key).await {
+                let mount = match stored {
                     Ok(None) => continue,
                     Ok(Some(value)) => match MountRecord::decode(&key, &value)? {
                         record if record.is_staging() => continue,
                         record => self.open_stored(&catalog, class, record),
                     },
-                    Err(error) if error.damaged_key().is_some() => {
+                    Err(error) => {
                         tracing::error!(key, "a mount is disabled, because its record is damaged");
                         damaged.push((class, error));
                         self.placeholder(class, &uuid)
                     }
-                    Err(error) => return Err(error),
                 };
                 mounts.push(Arc::new(mount));
             }

@@ -12,7 +12,7 @@ use std::{
 
 use arc_swap::ArcSwap;
 use logical::{
-    Code, Error, Result, View,
+    Code, Error, Result, View, read_each,
     record::{keep_unknown, recode},
 };
 use serde::{Serialize, de::DeserializeOwned};
@@ -58,8 +58,12 @@ impl Quotas {
             keys.extend(names.iter().map(|name| key(kind, name)));
         }
         let mut state = State::default();
-        for key in keys {
-            match Error::unless_damaged(view.peek(&key).await)? {
+        let entries = read_each(keys, |key| async move {
+            let intact = Error::unless_damaged(view.peek(&key).await)?;
+            Ok(Some((key, intact)))
+        });
+        for (key, intact) in entries.await? {
+            match intact {
                 Some(value) => state.apply(&key, value.as_deref())?,
                 None => state.note_damage(&key),
             }

@@ -33,11 +33,13 @@ pub(crate) async fn add_secrets_and_tokens(root: &Client, keys: &InitResult, cou
     let folder = format!("logical/{}/kv1/", mount.data().unwrap()["uuid"].as_str().unwrap());
     let mut store = Store::download(&root, &hex::decode(&keys.keys[0]).unwrap()).await;
     let (secret, token) = (store.first(&folder), store.first("sys/token/id/"));
+    let mut token: Value = serde_json::from_slice(&token).unwrap();
     for number in 0..count {
+        token["accessor"] = format!("{number:024}").into();
         let id = format!("h{number:064x}");
-        let accessor = json!({"accessor": format!("{number:024}"), "token": id}).to_string();
+        let accessor = json!({"accessor": token["accessor"], "token": id}).to_string();
         store.put(format!("{folder}{number}"), &secret);
-        store.put(format!("sys/token/id/{id}"), &token);
+        store.put(format!("sys/token/id/{id}"), token.to_string().as_bytes());
         store.put(format!("sys/token/accessor/{number:040x}"), accessor.as_bytes());
     }
     store.restore(&root).await;

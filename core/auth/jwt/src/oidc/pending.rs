@@ -5,7 +5,6 @@
 //! oldest one that it has tried. A flood then disturbs logins only while it lasts.
 
 use jiff::Timestamp;
-use logical::PeekView;
 use sdk::{BackgroundCall, Collection, Result, Sensitive, View};
 use serde::{Deserialize, Serialize};
 
@@ -94,20 +93,7 @@ fn slot_of(state: &str) -> Option<&str> {
 pub(crate) async fn tidy(call: BackgroundCall<'_>) -> Result<()> {
     let local = call.view.local();
     let is_expired = |login: Pending| login.is_expired(call.now);
-    let mut checked = 0;
-    for slot in PENDING.page(&local, "", 0).await?.keys {
-        if checked == local.writes_max() {
-            break;
-        }
-        if PENDING.get(&PeekView(&local), &slot).await?.is_some_and(is_expired) {
-            checked += 1;
-            // The second read makes the commit fail if a new login takes the slot meanwhile.
-            if PENDING.get(&local, &slot).await?.is_some_and(is_expired) {
-                PENDING.delete(&local, &slot)?;
-            }
-        }
-    }
-    Ok(())
+    PENDING.delete_if(&local, local.writes_max(), is_expired).await.map(drop)
 }
 
 #[cfg(test)]

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use jose::Jwk;
 use keypair::Digest;
-use logical::PeekView;
 use sdk::{
     Collection, Context, Error, JsonSchema, Nothing, Paging, Reply, Routes, Sensitive, View, Writes,
 };
@@ -154,12 +153,9 @@ async fn create(_: &Pki, cx: Context<'_>, _: Nothing) -> sdk::Result<Reply<Creat
 }
 
 async fn list(_: &Pki, cx: Context<'_>, paging: Paging) -> sdk::Result<Reply<Listed>> {
-    let (local, mut key_info) = (cx.view.local(), BTreeMap::new());
-    for id in KEYS.page(&local, &paging.after, paging.limit()).await?.keys {
-        if let Some(unused) = KEYS.get(&PeekView(&local), &id).await? {
-            key_info.insert(id, unused.binding.details());
-        }
-    }
+    let unused = KEYS.records(&cx.view.local(), &paging.after, paging.limit()).await?;
+    let key_info: BTreeMap<_, _> =
+        unused.into_iter().map(|(id, it)| (id, it.binding.details())).collect();
     Reply::new(&Listed { keys: key_info.keys().cloned().collect(), key_info })
 }
 

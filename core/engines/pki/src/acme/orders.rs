@@ -140,11 +140,10 @@ async fn ids_after(
 }
 
 async fn read_all(view: &dyn View, account_id: &str, ids: &[String]) -> sdk::Result<Vec<Order>> {
-    let (local, mut orders) = (view.local(), Vec::new());
-    for id in ids {
-        orders.extend(ORDERS.get(&PeekView(&local), &format!("{account_id}.{id}")).await?);
-    }
-    Ok(orders)
+    sdk::read_each(ids, |id| async move {
+        ORDERS.get(&PeekView(&view.local()), &format!("{account_id}.{id}")).await
+    })
+    .await
 }
 
 /// Handles `new-order`.

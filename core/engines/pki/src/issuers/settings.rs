@@ -308,12 +308,9 @@ async fn warn_of_roles<T>(
     references: &[&String],
     reply: Reply<T>,
 ) -> Result<Reply<T>> {
-    let view = logical::PeekView(cx.view);
     let mut names = Vec::new();
-    for name in crate::roles::ROLES.page(&view, "", ROLES_SEARCHED_MAX).await?.keys {
-        let role = crate::roles::ROLES.get(&view, &name).await?;
-        if role.is_some_and(|it| !it.issuer_ref.is_empty() && references.contains(&&it.issuer_ref))
-        {
+    for (name, role) in crate::roles::ROLES.records(cx.view, "", ROLES_SEARCHED_MAX).await? {
+        if !role.issuer_ref.is_empty() && references.contains(&&role.issuer_ref) {
             names.push(name);
         }
     }

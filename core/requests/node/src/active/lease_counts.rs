@@ -6,10 +6,10 @@ use std::{
 };
 
 use access::{Lease, LeaseObserver};
-use logical::{Error, Operation, PeekView, Result, View};
+use logical::{Error, Operation, PeekView, Result, View, read_each};
 use mount::{MountTable, TransactionView};
 use quota::{Kind, Place, Quota, Quotas, Uncounted};
-use sys::{NAMESPACE_RECORDS, NamespaceRecord};
+use sys::NamespaceRecord;
 
 use crate::active::{Active, namespaces::NamespaceState};
 
@@ -91,10 +91,10 @@ impl Active {
     /// Returns the number of a quota's leases. The first call of an activation lists them.
     pub(crate) async fn count_leases(&self, quota: &Arc<Quota>) -> Result<usize> {
         let list = async {
-            for namespace in self.namespaces_of(quota).await? {
-                self.add_leases(&namespace, quota).await?;
-            }
-            Ok(())
+            let added = read_each(self.namespaces_of(quota).await?, |namespace| async move {
+                self.add_leases(&namespace, quota).await.map(Some)
+            });
+            added.await.map(drop)
         };
         quota.fill(list).await
     }
@@ -111,14 +111,12 @@ impl Active {
             found.extend(self.namespace(&record.uuid).await?);
         }
         if quota.record.inheritable {
-            let is_below = |record: &Arc<NamespaceRecord>| {
+            let mut records = NamespaceRecord::all(&root).await?;
+            records.retain(|record| {
                 record.path.strip_prefix(&scope.namespace_path).is_some_and(|it| !it.is_empty())
-            };
-            for uuid in root.list(NAMESPACE_RECORDS, "", 0).await?.keys {
-                if NamespaceRecord::by_uuid(&root, &uuid).await?.as_ref().is_some_and(is_below) {
-                    found.extend(self.namespace(&uuid).await?);
-                }
-            }
+            });
+            let below = read_each(records, |it| async move { self.namespace(&it.uuid).await });
+            found.extend(below.await?);
         }
         Ok(found)
     }
@@ -132,13 +130,16 @@ impl Active {
         };
         let (transaction, routes) = (self.begin(), namespace.mounts.routes());
         let view = namespace.view(&transaction);
-        for mount in routes.all() {
-            if accessor.is_empty() || *accessor == mount.info.accessor {
-                let has_roles = |place: &Place<'_>| quotas.all.has_roles(Kind::LeaseCount, place);
-                let with_roles = quotas.at(mount.path(), "", has_roles);
-                namespace.access.leases.for_each(&view, mount.path(), with_roles, &found).await?;
-            }
-        }
-        Ok(())
+        let view: &dyn View = &view;
+        let found: &(dyn Fn(&str, &str) + Send + Sync) = &found;
+        let mut mounts = routes.all().to_vec();
+        mounts.retain(|mount| accessor.is_empty() || *accessor == mount.info.accessor);
+        let added = read_each(mounts, |mount| async move {
+            let with_roles = quotas.at(mount.path(), "", |place: &Place<'_>| {
+                quotas.all.has_roles(Kind::LeaseCount, place)
+            });
+            namespace.access.leases.for_each(view, mount.path(), with_roles, found).await.map(Some)
+        });
+        added.await.map(drop)
     }
 }

@@ -9,18 +9,18 @@ use std::{collections::HashMap, sync::Arc};
 
 use futures_util::future::BoxFuture;
 use jiff::Timestamp;
-use logical::{Code, Namespace, Result, View};
+use logical::{Code, Namespace, Result, View, read_each};
 use mount::TransactionView;
 use parking_lot::RwLock;
-use sys::{NamespaceRecord, namespace_not_found};
+use sys::{NAMESPACE_RECORDS, NamespaceRecord, namespace_not_found};
 use tokio::sync::{Mutex, OnceCell, Semaphore, mpsc};
 
 pub(crate) use self::state::{NamespaceState, SharedServices};
 use crate::active::Active;
 
-/// Maximum number of namespaces that read their leases or intents at the same time. More would delay
-/// the requests after a failover.
-const READERS_MAX: usize = 2;
+/// Maximum number of namespaces that read their leases or intents at the same time. They share the
+/// limit of [`read_each`], which leaves room for requests.
+const READERS_MAX: usize = 16;
 
 /// The namespaces that are loaded or being loaded, by UUID.
 type Loaded = RwLock<HashMap<Arc<str>, Arc<OnceCell<Arc<NamespaceState>>>>>;
@@ -186,6 +186,12 @@ impl Active {
             Some(namespace) => Ok(Some(namespace)),
             None => self.load_once(uuid).await,
         }
+    }
+
+    /// Loads all namespaces concurrently, and returns the errors of those that cannot be loaded.
+    pub(crate) async fn load_namespaces(&self) -> Result<Vec<logical::Error>> {
+        let uuids = TransactionView(&self.begin()).list(NAMESPACE_RECORDS, "", 0).await?.keys;
+        read_each(uuids, |uuid| async move { Ok(self.namespace(&uuid).await.err()) }).await
     }
 
     fn load_once<'a>(

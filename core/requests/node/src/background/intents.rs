@@ -11,7 +11,7 @@
 use std::sync::Arc;
 
 use barrier::Transaction;
-use logical::{Code, INTENTS, Namespace, Result, View, Walk, budget};
+use logical::{Code, INTENTS, Namespace, Result, View, budget, keys_below, read_each};
 use mount::{TransactionView, view::is_store_failure};
 
 use crate::{
@@ -122,14 +122,12 @@ pub(crate) async fn inherit(
 
 /// Returns the storage keys of all intents of the namespace with this storage prefix.
 async fn find(root: &dyn View, prefix: &str) -> Result<Vec<String>> {
-    let mut keys = Vec::new();
-    for folder in FOLDERS.map(|folder| format!("{prefix}{folder}")) {
-        let mut walk = Walk::new(root, folder.as_str());
-        while let Some(key) = walk.next().await? {
-            keys.push(format!("{folder}{key}"));
-        }
-    }
-    Ok(keys)
+    let folders = FOLDERS.map(|folder| format!("{prefix}{folder}"));
+    let keys = read_each(folders, |folder| async move {
+        let names = keys_below(root, &folder, usize::MAX).await?;
+        Ok(Some(Vec::from_iter(names.iter().map(|name| format!("{folder}{name}")))))
+    });
+    Ok(keys.await?.into_iter().flatten().collect())
 }
 
 /// Commits the transaction of a request, then carries out the intent `awaited` before the response

@@ -23,8 +23,11 @@ use crate::{
     },
 };
 
-/// Maximum number of leases that one step queues or reads.
+/// Maximum number of leases that one step queues.
 const BATCH_MAX: usize = 256;
+
+/// Maximum number of leases that a namespace loads before the next namespace has its turn.
+const LOADED_MAX: usize = 960;
 
 /// Maximum number of records of expired leases that are read at the same time.
 const READS_MAX: usize = 32;
@@ -61,7 +64,7 @@ pub(crate) async fn read_leases(
 ) -> Result<StepResult> {
     let _permit = active.namespaces.readers.acquire().await;
     let transaction = active.begin();
-    match namespace.access.leases.load_timers(&namespace.view(&transaction), BATCH_MAX).await? {
+    match namespace.access.leases.load_timers(&namespace.view(&transaction), LOADED_MAX).await? {
         true => Ok(StepResult::Repeat),
         false => Ok(StepResult::Done),
     }

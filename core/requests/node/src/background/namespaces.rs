@@ -3,9 +3,7 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use logical::{Result, View};
-use mount::TransactionView;
-use sys::NAMESPACE_RECORDS;
+use logical::Result;
 
 use crate::{
     active::{
@@ -19,17 +17,10 @@ use crate::{
     },
 };
 
-/// Loads one namespace after the other, so that leases expire and tasks run also where no client
+/// Loads all namespaces, so that leases expire and tasks run also where no client
 /// sends a request. A namespace that cannot be loaded does not stop the others.
 pub(crate) async fn load_all(active: Arc<Active>) -> Result<StepResult> {
-    let uuids = TransactionView(&active.begin()).list(NAMESPACE_RECORDS, "", 0).await?.keys;
-    let mut result = Ok(StepResult::Done);
-    for uuid in uuids {
-        if let Err(error) = active.namespace(&uuid).await {
-            result = Err(error);
-        }
-    }
-    result
+    active.load_namespaces().await?.pop().map_or(Ok(StepResult::Done), Err)
 }
 
 /// Starts the workers of each namespace when it is loaded, and stops them when it is deleted.

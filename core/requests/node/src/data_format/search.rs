@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use barrier::Barrier;
-use logical::{Error, Namespace, Result, View};
+use logical::{Error, Namespace, Result, View, read_each};
 use mount::{MountClass, MountRecord, NamespaceView, TransactionView, translate};
 use sys::NAMESPACE_RECORDS;
 
@@ -23,12 +23,9 @@ pub(super) async fn in_root(active: &Active) -> Result<Option<&'static Feature>>
         return Ok(Some(&RESTORED_COPY));
     }
     let (routes, transaction) = (active.namespaces.root().mounts.routes(), active.begin());
-    for mount in routes.all() {
-        if let Some(feature) = in_mount(&TransactionView(&transaction), &mount.record).await? {
-            return Ok(Some(feature));
-        }
-    }
-    Ok(None)
+    let view: &dyn View = &TransactionView(&transaction);
+    let found = read_each(routes.all(), |mount| in_mount(view, &mount.record)).await?;
+    Ok(found.first().copied())
 }
 
 /// Searches the other namespaces in the background. A DR secondary has not loaded its root either.
@@ -83,13 +80,15 @@ async fn in_mount(view: &dyn View, record: &MountRecord) -> Result<Option<&'stat
         if known.feature.format > UNRECORDED_MAX || !known.applies_to(record) {
             continue;
         }
-        let folder = format!("{}{}/", MountClass::Secret.data(), record.uuid);
-        for key in keys_at(view, &format!("{folder}{}", known.prefix)).await? {
+        let folder = &format!("{}{}/", MountClass::Secret.data(), record.uuid);
+        let keys = keys_at(view, &format!("{folder}{}", known.prefix)).await?;
+        let uses = read_each(keys, |key| async move {
             let value = Error::unless_damaged(view.peek(&key).await)?.flatten();
-            let path = key.strip_prefix(&folder).unwrap_or_default();
-            if value.is_some_and(|value| (known.is_used)(path, &value)) {
-                return Ok(Some(&known.feature));
-            }
+            let path = key.strip_prefix(folder.as_str()).unwrap_or_default();
+            Ok(value.is_some_and(|value| (known.is_used)(path, &value)).then_some(()))
+        });
+        if !uses.await?.is_empty() {
+            return Ok(Some(&known.feature));
         }
     }
     Ok(None)

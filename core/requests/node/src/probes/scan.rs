@@ -18,7 +18,7 @@ use futures_util::{
 };
 use logical::{
     Backend, Code, Dependency, DependencyCheck, Error, MountInfo, Namespace, Parse, PluginId,
-    PrefixView, Program, Programs, Result, View,
+    PrefixView, Program, Programs, Result, View, read_each,
 };
 use mount::{BackendCatalog, MountClass, MountRecord, TransactionView, UnsupportedBackend};
 use sys::{NAMESPACE_RECORDS, NamespaceRecord};
@@ -34,8 +34,9 @@ use crate::{
 const PROBES_MAX: usize = 511;
 /// Number of probes from which no resource is added, so that databases cannot displace plugins.
 const RESOURCES_MAX: usize = 384;
-/// Number of namespaces that are read concurrently.
-const NAMESPACES_AT_ONCE: usize = 8;
+/// Number of concurrent reads. It is small, because each node repeats the scan, and would keep a
+/// connection to the storage backend open for each read.
+const READS_MAX: usize = 8;
 
 /// Periods after which an unchanged probe runs again.
 const FILE_SECONDS: i64 = 10;
@@ -75,9 +76,9 @@ pub(super) async fn scan(
         catalog(unused(), unused(), unused(), (facts.settings.backend_types)(), Vec::new());
     let mut scan = Scan { facts, root: &view, catalog, is_held, found: BTreeMap::new() };
     scan.add_audit_devices().await?;
-    scan.add_mounts(&Namespace::root(), read_mounts(&view).await?).await?;
+    scan.add_mounts(&Namespace::root(), read_mounts(&view, READS_MAX).await?).await?;
     let uuids = view.list(NAMESPACE_RECORDS, "", 0).await?.keys;
-    for part in uuids.chunks(NAMESPACES_AT_ONCE) {
+    for part in uuids.chunks(READS_MAX) {
         let reads: Vec<_> = part.iter().map(|uuid| read_namespace(&view, uuid).boxed()).collect();
         for read in join_all(reads).await {
             if let Some((namespace, mounts)) = read? {
@@ -92,18 +93,21 @@ async fn read_namespace(root: &dyn View, uuid: &str) -> Result<Option<(Namespace
     let record = Error::unless_damaged(NamespaceRecord::by_uuid(root, uuid).await)?.flatten();
     let Some(record) = record.filter(|it| it.deleted.is_none()) else { return Ok(None) };
     let namespace = record.namespace();
-    let mounts = read_mounts(&PrefixView::new(root, namespace.storage_prefix())).await?;
+    let mounts = read_mounts(&PrefixView::new(root, namespace.storage_prefix()), 1).await?;
     Ok(Some((namespace, mounts)))
 }
 
-async fn read_mounts(view: &dyn View) -> Result<Mounts> {
+async fn read_mounts(view: &dyn View, at_once: usize) -> Result<Mounts> {
     let mut mounts = Vec::new();
     for class in [MountClass::Secret, MountClass::Auth] {
-        for uuid in view.list(class.records(), "", 0).await?.keys {
-            let key = format!("{}{uuid}", class.records());
-            if let Some(value) = Error::unless_damaged(view.get(&key).await)?.flatten() {
-                mounts.push((class, MountRecord::parse(&key, value)?));
-            }
+        let uuids = view.list(class.records(), "", 0).await?.keys;
+        for part in uuids.chunks(at_once) {
+            let records = read_each(part, |uuid| async move {
+                let key = format!("{}{uuid}", class.records());
+                let value = Error::unless_damaged(view.get(&key).await)?.flatten();
+                value.map(|value| MountRecord::parse(&key, value)).transpose()
+            });
+            mounts.extend(records.await?.into_iter().map(|record| (class, record)));
         }
     }
     mounts.retain(|it| !it.1.is_staging());

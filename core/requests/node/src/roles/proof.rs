@@ -5,7 +5,7 @@ use std::{collections::HashMap, sync::Arc};
 use access::BatchKeys;
 use logical::{Error, Namespace, Result, View};
 use mount::{NamespaceView, TransactionView, translate};
-use sys::{NAMESPACE_RECORDS, NamespaceRecord, PathFilters};
+use sys::{NamespaceRecord, PathFilters};
 
 use crate::{
     active::{
@@ -30,11 +30,8 @@ pub(crate) async fn check(facts: &Facts, seals: &SealProofs, active: &Active) ->
     };
     shared.batch_keys.load(root).await?;
     PathFilters::check(root).await?;
-    let mut records = Vec::new();
-    for uuid in root.list(NAMESPACE_RECORDS, "", 0).await?.keys {
-        records
-            .extend(NamespaceRecord::by_uuid(root, &uuid).await?.filter(|it| it.deleted.is_none()));
-    }
+    let mut records = NamespaceRecord::all(root).await?;
+    records.retain(|record| record.deleted.is_none());
     // The path of a parent is shorter than that of its child.
     records.sort_by_key(|record| record.path.len());
     let top = load(active, Namespace::root(), None, &shared).await?;

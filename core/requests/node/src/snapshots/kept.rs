@@ -7,7 +7,7 @@ use std::{fs::File, sync::Arc};
 
 use barrier::{Barrier, Class};
 use bytes::Bytes;
-use logical::{Error, Result, View, Walk};
+use logical::{Error, Result, View, keys_below, read_each};
 use mount::{
     TransactionView,
     keys::{OnRestore, kept_prefixes, known_rule, on_restore},
@@ -215,19 +215,18 @@ async fn read_present(barrier: &Barrier) -> Result<PlainEntries> {
     let mut entries = PlainEntries::new();
     for prefix in kept_prefixes() {
         let names = match prefix.ends_with('/') {
-            true => Walk::new(view, prefix).take(KEYS_MAX).await?,
+            true => keys_below(view, prefix, KEYS_MAX).await?,
             false => vec![String::new()],
         };
-        for name in names {
+        let present = read_each(names, |name| async move {
             let key = format!("{prefix}{name}");
             if on_restore(&key) == OnRestore::Replaced {
-                continue;
+                return Ok(None);
             }
             let found = Error::unless_damaged(view.peek(&key).await)?;
-            if found != Some(None) {
-                entries.insert(key, found.flatten());
-            }
-        }
+            Ok((found != Some(None)).then_some((key, found.flatten())))
+        });
+        entries.extend(present.await?);
     }
     Ok(entries)
 }

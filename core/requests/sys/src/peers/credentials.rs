@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
-use logical::PeekView;
 use peering::{ADDRESSES_MAX, Credential, SharedKey};
 use sdk::{
     Collection, Context, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes,
@@ -192,11 +191,7 @@ async fn make_room(view: &dyn View, now: Timestamp) -> Result<()> {
 
 /// Returns all credentials with their IDs, the oldest first.
 async fn read_all(view: &dyn View) -> Result<Vec<(String, CredentialRecord)>> {
-    let mut all = Vec::new();
-    for id in CREDENTIALS.page(view, "", 0).await?.keys {
-        let record = CREDENTIALS.get(&PeekView(view), &id).await?;
-        all.extend(record.map(|record| (id, record)));
-    }
+    let mut all = CREDENTIALS.records(view, "", 0).await?;
     all.sort_by_key(|(_, record)| record.created_at);
     Ok(all)
 }

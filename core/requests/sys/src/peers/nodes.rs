@@ -3,7 +3,6 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use jiff::{SignedDuration, Timestamp};
-use logical::PeekView;
 use peering::{NewNode, PublicKey, SharedKey};
 use sdk::{
     Collection, Context, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, View,
@@ -146,11 +145,7 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
 
 /// Returns all enrolled nodes. The commit does not check that they are unchanged.
 pub(super) async fn read_all(view: &dyn View) -> Result<Vec<NodeRecord>> {
-    let mut all = Vec::new();
-    for id in NODES.page(view, "", 0).await?.keys {
-        all.extend(NODES.get(&PeekView(view), &id).await?);
-    }
-    Ok(all)
+    Ok(NODES.records(view, "", 0).await?.into_iter().map(|(_, node)| node).collect())
 }
 
 /// Deletes the record of the unused node that was seen least recently, if no further node fits.

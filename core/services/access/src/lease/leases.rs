@@ -8,7 +8,9 @@ use std::{
 
 use crypto::random;
 use jiff::Timestamp;
-use logical::{LeaseTerms, PeekView, Result, TokenType, View, Walk, budget};
+use logical::{
+    Code, LeaseTerms, ReadAhead, Result, TokenType, View, Walk, budget, keys_below, read_each,
+};
 use parking_lot::Mutex;
 
 use crate::{
@@ -30,8 +32,8 @@ const SECRET_WRITES: usize = 2;
 /// Number of writes that are reserved for a backend's revocation, such as a task and a record.
 const BACKEND_WRITES: usize = 2;
 
-/// Number of names in each listing at activation. The file storage reads a whole folder for each page.
-const LOAD_PAGE_SIZE: usize = 100_000;
+/// Number of leases that a search reads before it checks whether it is done.
+const SEARCH_BATCH: usize = 480;
 
 /// All leases of a namespace.
 pub struct Leases {
@@ -110,8 +112,11 @@ impl Leases {
     /// Lists the IDs of all leases, while the node already serves requests.
     /// [`load_timers`](Self::load_timers) then reads their records.
     pub async fn load(&self, view: &dyn View) -> Result<()> {
-        let mut walk = Walk::new(view, LEASES).with_page_size(LOAD_PAGE_SIZE);
-        while let Some(id) = walk.next().await? {
+        let mut ids = keys_below(view, LEASES, usize::MAX).await?;
+        // An expired token is refused anyway, but a secret works until it is revoked. So the leases
+        // of tokens come last.
+        ids.sort_by_key(|id| id.starts_with("auth/"));
+        for id in ids {
             budget::spend(1).await;
             self.records.timers.add_unread(LeaseId::from(id));
         }
@@ -121,15 +126,25 @@ impl Leases {
 
     /// Reads the records of up to `max` leases that [`load`](Self::load) has found, and sets their
     /// timers. Reports whether there may be more. Only one task may call this. Records that cannot
-    /// be read are tried again after all others.
+    /// be read are tried again after all others. They cause an error only if no other was read.
     pub async fn load_timers(&self, view: &dyn View, max: usize) -> Result<bool> {
-        for _ in 0..max {
-            let Some(id) = self.records.timers.next_unread() else { return Ok(false) };
-            let lease = self.records.get(view, &id).await?;
-            let state = lease.as_ref().map_or(TimerState::Unset, timer_state);
-            self.records.timers.mark_read(&id, state);
-        }
-        Ok(true)
+        let timers = &self.records.timers;
+        let count = max.min(timers.unread_count());
+        let failures = read_each(0..count, |_| async move {
+            let Some(id) = timers.next_unread() else { return Ok(None) };
+            match self.peek(view, &id).await {
+                Ok(lease) => {
+                    timers.mark_read(&id, lease.as_ref().map_or(TimerState::Unset, timer_state));
+                    Ok(None)
+                }
+                // The caller pauses after an error, but a damaged record must not delay the others.
+                Err(error) if error.code == Code::Internal => Ok(Some(error)),
+                Err(error) => Err(error),
+            }
+        });
+        let mut failures = failures.await?;
+        let has_read_none = failures.len() == count;
+        failures.pop().filter(|_| has_read_none).map_or(Ok(count > 0), Err)
     }
 
     /// Creates the lease of a response, if the backend requires one.
@@ -271,24 +286,29 @@ impl Leases {
 
     /// Returns the leases whose revocation has failed too often.
     pub async fn irrevocable(&self, view: &dyn View) -> Result<Vec<(LeaseId, Lease)>> {
-        let mut found = Vec::new();
-        for id in self.records.timers.irrevocable() {
-            if let Some(lease) = self.records.get(&PeekView(view), &id).await? {
-                found.push((id, lease));
-            }
-        }
-        Ok(found)
+        read_each(self.records.timers.irrevocable(), |id| async move {
+            let lease = self.peek(view, &id).await?;
+            Ok(lease.map(|lease| (id, lease)))
+        })
+        .await
     }
 
     /// Reports whether a mount, which may have been removed, still has leases. `mount` is its data
     /// prefix, and `path` is its mount path.
     pub async fn has_any_of(&self, view: &dyn View, mount: &str, path: &str) -> Result<bool> {
-        let mut walk = Walk::new(view, format!("{LEASES}{path}"));
-        while let Some(name) = walk.next().await? {
-            let lease = self.records.get(&PeekView(view), &format!("{path}{name}")).await?;
-            if lease.is_some_and(|lease| lease.mount == mount) {
+        let tree = ReadAhead::new(view);
+        let mut walk = Walk::new(&tree, format!("{LEASES}{path}"));
+        // The first lease decides, unless another mount has the path by now.
+        let mut names = walk.take(1).await?;
+        while !names.is_empty() {
+            let found = read_each(names, |name| async move {
+                let lease = self.peek(view, &format!("{path}{name}")).await?;
+                Ok(lease.is_some_and(|lease| lease.mount == mount).then_some(()))
+            });
+            if !found.await?.is_empty() {
                 return Ok(true);
             }
+            names = walk.take(SEARCH_BATCH).await?;
         }
         Ok(false)
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use logical::{PeekView, Result, View, Walk, budget};
+use logical::{Result, View, budget, keys_below, read_each};
 
 use crate::{Lease, Leases, lease::records::LEASES};
 
@@ -30,16 +30,17 @@ impl Leases {
         with_roles: bool,
         found: &(dyn Fn(&str, &str) + Send + Sync),
     ) -> Result<()> {
-        let mut walk = Walk::new(view, format!("{LEASES}{prefix}"));
-        while let Some(name) = walk.next().await? {
+        let names = keys_below(view, &format!("{LEASES}{prefix}"), usize::MAX).await?;
+        let reads = read_each(names, |name| async move {
             budget::spend(1).await;
             let id = format!("{prefix}{name}");
             if !with_roles {
                 found(&id, "");
-            } else if let Some(lease) = self.records.get(&PeekView(view), &id).await? {
+            } else if let Some(lease) = self.peek(view, &id).await? {
                 found(&id, &lease.login_role);
             }
-        }
-        Ok(())
+            Ok(None::<()>)
+        });
+        reads.await.map(drop)
     }
 }

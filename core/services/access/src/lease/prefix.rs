@@ -1,10 +1,12 @@
 //! Revocation of all leases below a prefix, and continuation of unfinished revocations.
 
+use std::collections::VecDeque;
+
 use jiff::Timestamp;
-use logical::{Code, Error, Result, View, Walk};
+use logical::{Code, Error, ReadAhead, Result, View, Walk, read_each};
 
 use crate::{
-    Leases, REVOKE_INTENTS,
+    Lease, Leases, REVOKE_INTENTS,
     intent::{Budget, Intent, PrefixIntent},
     lease::{
         leases::RevokeMode,
@@ -12,6 +14,14 @@ use crate::{
         revoked::predates,
     },
 };
+
+/// Number of writes in the budget for which one lease is read in advance. The commit checks these
+/// reads, so they must not go far beyond the leases that fit into the transaction.
+const WRITES_PER_READ: usize = 4;
+
+/// The name of a lease, and the result of reading its record. An error counts only if the revocation
+/// gets as far as this lease.
+type ReadLease = (String, Result<Option<Lease>>);
 
 /// Adds to the error of a backend which leases remain. The failed request commits nothing.
 fn stopped_at(mut error: Error, id: &str, prefix: &str) -> Error {
@@ -83,14 +93,17 @@ impl Leases {
         after: &str,
         now: Timestamp,
     ) -> Result<Option<String>> {
-        let walk = match after {
-            "" => Walk::new(view, LEASES),
-            id => Walk::after(view, LEASES, id),
-        };
+        let tree = ReadAhead::new(view);
+        let walk = Walk::after(&tree, LEASES, after);
         let (mut walk, mut budget) = (walk.with_page_size(view.writes_max()), Budget::full(view));
-        let mut last = after.to_owned();
-        while let Some(id) = walk.next().await? {
-            if let Some(lease) = self.records.get_to_revoke(view, &id).await? {
+        let (mut last, mut ahead) = (after.to_owned(), VecDeque::<ReadLease>::new());
+        loop {
+            if ahead.is_empty() {
+                let ids = walk.take(budget.operations_left(WRITES_PER_READ).max(1)).await?;
+                ahead.extend(self.read_to_revoke(view, "", ids).await?);
+            }
+            let Some((id, lease)) = ahead.pop_front() else { return Ok(None) };
+            if let Some(lease) = lease? {
                 if !budget.has_room_for(view, &lease) {
                     return Ok(Some(last));
                 }
@@ -102,7 +115,20 @@ impl Leases {
             }
             last = id;
         }
-        Ok(None)
+    }
+
+    /// Reads the leases with these names below `prefix` concurrently.
+    async fn read_to_revoke(
+        &self,
+        view: &dyn View,
+        prefix: &str,
+        names: Vec<String>,
+    ) -> Result<Vec<ReadLease>> {
+        read_each(names, |name| async move {
+            let lease = self.records.get_to_revoke(view, &format!("{prefix}{name}")).await;
+            Ok(Some((name, lease)))
+        })
+        .await
     }
 
     /// Continues a revocation that did not fit into one transaction. `key` is the key of its
@@ -140,20 +166,21 @@ impl Leases {
         budget: &mut Budget,
     ) -> Result<()> {
         let root = format!("{LEASES}{}", intent.prefix);
-        let walk = match intent.after.as_str() {
-            "" => Walk::new(view, root),
-            key => Walk::after(view, root, key),
-        };
-        let mut walk = walk.with_page_size(view.writes_max());
+        let (tree, mut ahead) = (ReadAhead::new(view), VecDeque::<ReadLease>::new());
+        let mut walk = Walk::after(&tree, root, &intent.after).with_page_size(view.writes_max());
         let mut may_queue = mode == RevokeMode::InlineThenQueued;
         while budget.operations_left(1) > 0 {
-            let Some(name) = walk.next().await? else {
+            if ahead.is_empty() {
+                let names = walk.take(budget.operations_left(WRITES_PER_READ).max(1)).await?;
+                ahead.extend(self.read_to_revoke(view, &intent.prefix, names).await?);
+            }
+            let Some((name, lease)) = ahead.pop_front() else {
                 let revoked = self.records.revoked.clone();
                 view.on_commit(Box::new(move || revoked.remove(&intent)));
                 return Ok(());
             };
             let id = format!("{}{name}", intent.prefix);
-            match self.records.get_to_revoke(view, &id).await? {
+            match lease? {
                 Some(lease) if !budget.has_room_for(view, &lease) => break,
                 Some(lease) if before.is_none_or(|at| predates(lease.issued, at, now)) => {
                     // Other paths may have other destinations, which must not wait for this one.
@@ -179,6 +206,7 @@ impl Leases {
             }
             intent.after = name;
         }
+        budget.spend(ahead.len());
         self.tokens.revoke_below(view, &intent);
         Intent::Prefix(intent).put(view)
     }

@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use jiff::Timestamp;
-use logical::{PeekView, Result, View};
+use logical::{PeekView, Result, View, read_each};
 
 use crate::{
     intent::{Budget, Intent},
@@ -110,14 +110,18 @@ impl LeaseRecords {
         if limit == 0 {
             return Ok(false);
         }
-        let folder = format!("{marker}/");
-        let page = view.list(&folder, "", limit).await?;
-        for name in &page.keys {
-            budget.spend(RELEASE_WRITES);
+        let folder = &format!("{marker}/");
+        let page = view.list(folder, "", limit).await?;
+        budget.spend(page.keys.len() * RELEASE_WRITES);
+        let leases = read_each(page.keys, |name| async move {
             let index = format!("{folder}{name}");
-            let Some(id) = view.get(&index).await? else { continue };
-            let id = String::from_utf8_lossy(&id);
-            if let Some(lease) = self.get(view, &id).await? {
+            let Some(id) = view.get(&index).await? else { return Ok(None) };
+            let id = String::from_utf8_lossy(&id).into_owned();
+            let lease = self.get(view, &id).await?;
+            Ok(Some((index, id, lease)))
+        });
+        for (index, id, lease) in leases.await? {
+            if let Some(lease) = lease {
                 if !budget.has_room_for(view, &lease) {
                     return Ok(false);
                 }

@@ -161,11 +161,19 @@ impl Timers {
         Some(id)
     }
 
-    /// Removes the lease that [`next_unread`](Self::next_unread) has returned from the queue of
+    /// Removes a lease that [`next_unread`](Self::next_unread) has returned from the queue of
     /// unread leases, and sets its timer.
     pub(crate) fn mark_read(&self, id: &LeaseId, timer_state: TimerState) {
-        self.state.lock().unread.pop_back();
+        let mut state = self.state.lock();
+        if let Some(index) = state.unread.iter().rposition(|other| Arc::ptr_eq(other, id)) {
+            state.unread.remove(index);
+        }
+        drop(state);
         self.set(id, TimerState::Unset, timer_state);
+    }
+
+    pub(crate) fn unread_count(&self) -> usize {
+        self.state.lock().unread.len()
     }
 
     pub(crate) fn set_waiting(&self, count: usize) {

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use jiff::Timestamp;
-use logical::{Memo, PeekView, Result, View, Walk, budget};
+use logical::{Memo, PeekView, ReadAhead, Result, View, Walk, budget, keys_below, read_each};
 
 use crate::{
     Lease, LeaseState, Leases,
@@ -109,11 +109,7 @@ impl Leases {
 
     /// Counts the leases in a folder such as `database/`, and stops at `max`.
     pub async fn count_up_to(&self, view: &dyn View, folder: &str, max: usize) -> Result<usize> {
-        let (mut walk, mut count) = (Walk::new(view, format!("{LEASES}{folder}")), 0);
-        while count < max && walk.next().await?.is_some() {
-            count += 1;
-        }
-        Ok(count)
+        Ok(keys_below(view, &format!("{LEASES}{folder}"), max).await?.len())
     }
 
     /// Returns the revoked leases that a prefix matches and that still exist.
@@ -126,13 +122,19 @@ impl Leases {
         // An intent may mark a lease and end after the lease was read, so the list is copied first.
         let revoked = self.records.revoked.snapshot();
         let (prefix, mut left) = (prefix.trim_matches('/'), UnfinishedLeases::default());
-        let mut walk = Walk::new(view, format!("{LEASES}{prefix}/"));
-        let mut next = is_id(prefix).then(|| prefix.to_owned());
-        while let Some(id) = next {
-            budget::spend(1).await;
+        let tree = ReadAhead::new(view);
+        let mut walk = Walk::new(&tree, format!("{LEASES}{prefix}/"));
+        let mut ids = Vec::from_iter(is_id(prefix).then(|| prefix.to_owned()));
+        while !ids.is_empty() {
+            budget::spend(ids.len()).await;
             if left.pending >= PENDING_READS_MAX {
-                left.pending += 1;
-            } else if let Some(lease) = self.records.get(&PeekView(view), &id).await? {
+                left.pending += std::mem::take(&mut ids).len();
+            }
+            let leases = read_each(ids, |id| async move {
+                let lease = self.peek(view, &id).await?;
+                Ok(lease.map(|lease| (id, lease)))
+            });
+            for (id, lease) in leases.await? {
                 // An intent gives a lease that has failed earlier another attempt.
                 let is_covered = revoked.covers(&lease.path, lease.issued, now);
                 match lease.state {
@@ -143,7 +145,8 @@ impl Leases {
                     LeaseState::Live | LeaseState::Forced => {}
                 }
             }
-            next = walk.next().await?.map(|name| format!("{prefix}/{name}"));
+            let names = walk.take(PENDING_READS_MAX).await?;
+            ids = names.iter().map(|name| format!("{prefix}/{name}")).collect();
         }
         Ok(left)
     }

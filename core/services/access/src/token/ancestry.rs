@@ -5,16 +5,17 @@
 //! missing. This also holds for children that are created in the meantime, and after a restart or a
 //! failover.
 
-use std::mem;
+use std::{collections::HashSet, mem};
 
 use jiff::Timestamp;
-use logical::{PeekView, Result, View};
+use logical::{PeekView, Result, View, read_each};
+use parking_lot::Mutex;
 use serde::Deserialize;
 
 use crate::{
     TokenEntry, Tokens, json,
     time::earlier,
-    token::{foreign::is_foreign, id_key},
+    token::{IDS, foreign::is_foreign, id_key},
 };
 
 /// Maximum number of ancestors of a token. A request with a token that is not cached reads all of
@@ -42,7 +43,46 @@ struct Link {
     expires: Option<Timestamp>,
 }
 
+/// Part of a token record that a list of accessors needs. Flattening a [`Link`] would make the parser
+/// copy all other fields.
+#[derive(Deserialize)]
+struct ListedToken {
+    #[serde(default)]
+    accessor: String,
+    #[serde(default)]
+    parent: String,
+    path: String,
+    created: Timestamp,
+    #[serde(default)]
+    expires: Option<Timestamp>,
+}
+
 impl Tokens {
+    /// Returns the accessors of all valid tokens, in no particular order.
+    pub async fn accessors(&self, view: &dyn View, now: Timestamp) -> Result<Vec<String>> {
+        let ids = view.list(IDS, "", 0).await?.keys;
+        // The ancestors are read only for the first children of a parent.
+        let valid_parents = &Mutex::new(HashSet::from([String::new()]));
+        read_each(ids, |id| async move {
+            let token = json::get::<ListedToken>(&PeekView(view), &id_key(&id)).await?;
+            let Some(ListedToken { accessor, parent, path, created, expires }) = token else {
+                return Ok(None);
+            };
+            let link = Link { parent, path, created, expires };
+            if valid_parents.lock().contains(&link.parent) {
+                return Ok((!self.has_ended(&link, now)).then_some(accessor));
+            }
+            if !is_foreign(&link.parent)
+                && Box::pin(self.entry(view, &link.parent, now)).await?.is_some()
+            {
+                valid_parents.lock().insert(link.parent.clone());
+                return Ok((!self.has_ended(&link, now)).then_some(accessor));
+            }
+            Ok(Box::pin(self.entry(view, &id, now)).await?.map(|_| accessor))
+        })
+        .await
+    }
+
     /// Returns a service token, unless the token or one of its ancestors has ended.
     ///
     /// The commit does not check these reads, so changes of an ancestor cause no conflicts in

@@ -12,7 +12,7 @@
 //! A token without a [`marker`] needs no listing, and the commit checks that it still has none.
 
 use jiff::Timestamp;
-use logical::{PeekView, Result, View, Walk};
+use logical::{PeekView, Result, View, Walk, read_each};
 
 use crate::{
     TokenEntry, Tokens,
@@ -140,27 +140,39 @@ impl Tokens {
         }
         let page = view.list(&format!("{marker}/"), "", limit).await?;
         budget.spend(page.keys.len() * TOKEN_WRITES);
-        for child in &page.keys {
-            view.delete(&child_key(&parent.id, child))?;
-            if let Some(uuid) = child.strip_prefix(NAMESPACE_MARK) {
-                self.clean_up_in(view, uuid, parent).await?;
-                continue;
-            }
-            let Some(entry) = self.stored(view, child).await? else { continue };
-            match parent.children {
-                Children::Revoke => {
-                    let cleanup = self.remove(view, child, &entry, Children::Revoke)?;
-                    work.extend(unless_deferred(view, cleanup).await?);
-                }
-                Children::Orphan => {
-                    self.replace(view, child, &TokenEntry { parent: String::new(), ..entry })?;
-                }
-            }
-        }
+        work.extend(read_each(page.keys, |child| self.release_child(view, parent, child)).await?);
         if !page.more {
             view.delete(&marker)?;
         }
         Ok(!page.more)
+    }
+
+    /// Revokes or orphans one child. Returns its cleanup if this transaction has more to delete.
+    async fn release_child(
+        &self,
+        view: &dyn View,
+        parent: &TokenCleanup,
+        child: String,
+    ) -> Result<Option<TokenCleanup>> {
+        view.delete(&child_key(&parent.id, &child))?;
+        if let Some(uuid) = child.strip_prefix(NAMESPACE_MARK) {
+            self.clean_up_in(view, uuid, parent).await?;
+            return Ok(None);
+        }
+        let Some(entry) = self.stored(view, &child).await? else { return Ok(None) };
+        if parent.children == Children::Orphan {
+            self.replace(view, &child, &TokenEntry { parent: String::new(), ..entry })?;
+            return Ok(None);
+        }
+        let cleanup = self.remove(view, &child, &entry, Children::Revoke)?;
+        match unless_deferred(view, cleanup).await? {
+            // Most cubbyholes are empty, and the caller would list them one after another.
+            Some(cleanup) if !cleanup.cubbyhole_id.is_empty() => {
+                let folder = format!("{}{}/", self.mounts.cubbyhole(), cleanup.cubbyhole_id);
+                Ok((!view.list(&folder, "", 1).await?.keys.is_empty()).then_some(cleanup))
+            }
+            Some(_) | None => Ok(None),
+        }
     }
 
     /// Deletes the data of a cubbyhole. Reports whether it is empty.

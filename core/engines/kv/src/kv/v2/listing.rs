@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
-use futures_util::{StreamExt, TryStreamExt, stream};
-use logical::{KeyTree, Operation, Page, PeekView};
+use logical::{KeyTree, Operation, Page, PeekView, read_each};
 use sdk::{Context, Error, JsonSchema, Keys, Paging, Reply, Result, Routes, View};
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 
@@ -12,9 +11,6 @@ use crate::{
     kv::v2::{Kv2, output::Metadata, store::Store},
     path, scan,
 };
-
-/// Maximum number of concurrent reads for a list with metadata.
-const READS_MAX: usize = 16;
 
 /// The input of a list or scan.
 #[derive(Deserialize, JsonSchema)]
@@ -74,9 +70,11 @@ pub(super) async fn list(kv: &Kv2, cx: Context<'_>, input: List) -> Result<Reply
 async fn list_detailed(kv: &Kv2, cx: Context<'_>, input: List) -> Result<Reply<DetailedKeys>> {
     let folder = path::folder(&input.path)?;
     let keys = names(&kv.store, &cx, &folder, &input.paging).await?;
-    let view = cx.view;
-    let reads = stream::iter(keys.clone()).map(|name| key_info(&kv.store, view, &folder, name));
-    let key_info = reads.buffered(READS_MAX).try_collect().await?;
+    let (view, folder): (_, &str) = (cx.view, &folder);
+    let reads = read_each(&keys, |name| async move {
+        key_info(&kv.store, view, folder, name.clone()).await.map(Some)
+    });
+    let key_info = BTreeMap::from_iter(reads.await?);
     Reply::new(&DetailedKeys { key_info, keys })
 }
 

@@ -186,25 +186,28 @@ impl Run {
     async fn certificates(&mut self, call: BackgroundCall<'_>) -> Result<Option<String>> {
         let (local, settings) = (call.view.local(), &self.settings);
         let page = CERTS.page(&local, &self.after, self.pace()?.0).await?;
-        let mut writes_left = call.view.writes_max().saturating_sub(OWN_WRITES);
-        for name in &page.keys {
-            let Some(value) = local.peek(&format!("certs/{name}")).await? else { continue };
+        let (local, now) = (&local, call.now);
+        let due = sdk::read_each(&page.keys, |name| async move {
+            let Some(value) = local.peek(&format!("certs/{name}")).await? else { return Ok(None) };
             let stored = sdk::decode::<Stored>(name, &value).ok();
             let is_invalid = || stored.as_ref().is_none_or(|stored| stored.parse().is_err());
             let mut is_due = settings.tidy_invalid_certs && is_invalid();
             let not_after = stored.map_or(i64::MAX, |stored| stored.not_after);
-            if settings.tidy_cert_store && not_after < call.now.as_second() {
-                let buffer = match REVOKED.contains(&PeekView(&local), name).await? {
+            if settings.tidy_cert_store && not_after < now.as_second() {
+                let buffer = match REVOKED.contains(&PeekView(local), name).await? {
                     true => settings.revoked_safety_buffer(),
                     false => settings.safety_buffer,
                 };
-                is_due |= is_past(not_after, buffer, call.now);
+                is_due |= is_past(not_after, buffer, now);
             }
-            if is_due {
-                CERTS.delete(&local, name)?;
-                self.certificates_deleted += 1;
-                writes_left = writes_left.saturating_sub(1);
-            }
+            Ok(is_due.then_some(name))
+        });
+        let due = due.await?;
+        let mut writes_left = call.view.writes_max().saturating_sub(OWN_WRITES);
+        for name in due {
+            CERTS.delete(local, name)?;
+            self.certificates_deleted += 1;
+            writes_left = writes_left.saturating_sub(1);
             if writes_left == 0 {
                 return Ok(Some(name.clone()));
             }
@@ -222,8 +225,11 @@ impl Run {
         let mut changes_left =
             call.view.writes_max().saturating_sub(OWN_WRITES + SAME_SERIAL_MAX) / 3;
         let mut expired = Vec::new();
-        for name in &page.keys {
-            let Some(mut it) = REVOKED.get(&PeekView(&local), name).await? else { continue };
+        let unchecked = &PeekView(&local);
+        let records = sdk::read_each(&page.keys, |name| async move {
+            Ok(REVOKED.get(unchecked, name).await?.map(|it| (name, it)))
+        });
+        for (name, mut it) in records.await? {
             let (buffer, count) = (settings.revoked_safety_buffer(), it.all().count());
             let is_expired = it.all().all(|it| is_past(it.not_after, buffer, call.now));
             let is_orphan = issuers.all.iter().all(|issuer| issuer.record.id != it.issuer_id);

@@ -3,9 +3,7 @@
 
 use std::sync::Arc;
 
-use logical::{Error, Result, View};
-use mount::TransactionView;
-use sys::NAMESPACE_RECORDS;
+use logical::Result;
 
 use crate::active::{ATTEMPTS_MAX, Active, back_off, namespaces::NamespaceState};
 
@@ -36,9 +34,8 @@ impl Active {
     pub(crate) async fn release_mounts(&self) -> Result<()> {
         // After a failover, some namespaces are not loaded yet.
         if !self.roles.is_dr_secondary() && self.performance.has_data() {
-            for uuid in TransactionView(&self.begin()).list(NAMESPACE_RECORDS, "", 0).await?.keys {
-                Error::unless_damaged(self.namespace(&uuid).await)?;
-            }
+            let errors = self.load_namespaces().await?;
+            errors.into_iter().find(|it| it.damaged_key().is_none()).map_or(Ok(()), Err)?;
         }
         for (namespace, path) in self.held_mounts() {
             let mut tried = 0;
