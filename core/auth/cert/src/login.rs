@@ -173,6 +173,8 @@ pub(crate) async fn login(
 ) -> Result<Verdict<Session>> {
     let client = presented(&cx.request.peer).map_err(Error::invalid)?;
     let config = Config::of(cx.view).await?;
+    // The client chooses the number of certificates and the sizes of their keys.
+    sdk::budget::spend(sdk::budget::LARGE).await;
     let admission = Admission::new(cx.view, &client, &given.name, cx.now).await?;
     let (own, mut metadata) = (&client.own, metadata(&client.own));
     let (name, trusted) = match admission.decide(method, &cx, &cx.mount.path, &config).await? {

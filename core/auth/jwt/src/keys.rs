@@ -85,6 +85,7 @@ impl Keys {
         allowed: &[Algorithm],
     ) -> Result<Claims> {
         let jwt = Jwt::parse(token)?;
+        sdk::budget::spend(jwt.verification_units()).await;
         let verified = match self {
             Self::Static(keys) => return jwt.verify(keys, allowed),
             Self::Sets(sets) => cx.once((), Box::pin(verify_with_any(sets, &jwt, allowed))).await,

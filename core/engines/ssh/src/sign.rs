@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use keypair::KeyKind;
+use keypair::{Curve, KeyKind};
 use sdk::{Context, Error, JsonSchema, Reply, Result, Routes, Seconds, Writes};
 use serde::{Deserialize, Serialize};
 use ssh_key::{certificate::CertType, encoding::Encode, public::KeyData};
@@ -185,6 +185,10 @@ impl Approved {
                 let signing =
                     cx.compute((self.signer, draft), |(signer, draft)| signer.sign(draft));
                 Arc::unwrap_or_clone(signing.await?)
+            }
+            KeyKind::Ecdsa(Curve::P384 | Curve::P521) => {
+                sdk::budget::spend(sdk::budget::LARGE).await;
+                self.signer.sign(&draft)?
             }
             _ => self.signer.sign(&draft)?,
         };

@@ -25,6 +25,8 @@ const FOLDER: &str = "sys/policy/";
 
 /// Number of policy rules whose compilation is one unit of a task's [`budget`].
 const RULES_PER_UNIT: usize = 8;
+/// Number of bytes of a policy that one unit of the budget parses.
+const PARSED_BYTES_PER_UNIT: usize = 128;
 
 const ROOT: &str = "root";
 const DEFAULT: &str = "default";
@@ -161,6 +163,7 @@ impl Policies {
             return Err(Error::PolicyEmpty.into());
         }
         let key = checked_key(&name)?;
+        budget::spend(text.len() / PARSED_BYTES_PER_UNIT).await;
         Policy::parse_new(&name, &text).map_err(Error::from)?;
         let old = logical::Error::unless_damaged(self.get(view, &name, now).await)?.flatten();
         let cas_required = old.as_ref().is_some_and(|old| old.cas_required);

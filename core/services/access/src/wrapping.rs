@@ -57,6 +57,10 @@ impl Wrapping {
     /// Stores a response in the cubbyhole of a new wrapping token, and returns the token with its
     /// details.
     pub async fn wrap(&self, view: &dyn View, request: WrapRequest<'_>) -> Result<WrapInfo> {
+        if matches!(request.wrap.format, WrapFormat::Jwt) {
+            // A signature with P-521 is slow.
+            logical::budget::spend(logical::budget::LARGE).await;
+        }
         let details = WrapDetails {
             creation_ttl: request.wrap.ttl,
             creation_time: request.now,
@@ -159,6 +163,9 @@ impl Wrapping {
         token: &str,
         now: Timestamp,
     ) -> Result<(String, TokenEntry)> {
+        if jwt::is_jwt(token) {
+            logical::budget::spend(logical::budget::LARGE).await;
+        }
         let inside = self.token_in_jwt(token);
         let token = inside.as_ref().map_or(token, |token| token.expose());
         let found = self.tokens.lookup(view, token, now).await?;

@@ -69,6 +69,14 @@ impl Jwt {
         self.key_id.as_deref()
     }
 
+    /// Returns the units of the task's [budget](logical::budget) for checking the signature.
+    pub fn verification_units(&self) -> usize {
+        match self.algorithm {
+            Algorithm::Es384 | Algorithm::Es512 => logical::budget::LARGE,
+            _ => 1,
+        }
+    }
+
     /// Returns the claims, which anybody may have written.
     pub fn unverified_claims(&self) -> &Claims {
         &self.claims

@@ -137,8 +137,7 @@ async fn run<T: Send + 'static>(
     // A request is polled again when its client leaves.
     let thread = poll_fn(|context| {
         if requester.needs_client && logical::has_client_left() {
-            let text = "the request was cancelled, because its client no longer waits";
-            return Poll::Ready(Err(Error::new(Code::Unavailable, text)));
+            return Poll::Ready(Err(logical::client_left()));
         }
         turn.as_mut().poll(context).map(Ok)
     })

@@ -129,6 +129,8 @@ async fn authenticate<'a>(
         Some(url) => Some(Account::named(cx.view, directory, url).await?),
         None => None,
     };
+    // The client chooses the key, and so the cost of checking its signature.
+    logical::budget::spend(logical::budget::LARGE).await;
     let key = match &account {
         Some(account) => account.public_key()?,
         None => header.key()?,

@@ -159,7 +159,8 @@ impl Items {
         let reply = if count * micros + bytes / BYTES_PER_MICRO > INLINE_MICROS_MAX {
             Reply::new(&*cx.compute(job, Job::run).await?)?
         } else {
-            budget::spend(budget::of_bytes(bytes) + count * micros / 10).await;
+            // From 0.2 ms on, the request counts as large.
+            budget::spend(budget::of_bytes(bytes) + count * micros * 2 / 3).await;
             Reply::new(&job.run()?)?
         };
         Ok(batch::warn_beside(reply, &cx.request.data, beside))

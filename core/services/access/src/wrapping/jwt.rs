@@ -58,6 +58,11 @@ pub struct PublicPoint {
     pub y: String,
 }
 
+/// Reports whether a token has the form of a JWT.
+pub(super) fn is_jwt(token: &str) -> bool {
+    token.len() <= TOKEN_BYTES_MAX && token.starts_with("eyJ")
+}
+
 impl Jwts {
     /// Loads the key that signs JWT wrapping tokens, or creates one in a new store.
     pub(crate) async fn load(view: &dyn View) -> Result<Self> {
@@ -91,7 +96,7 @@ impl Jwts {
     /// Returns the wrapping token in a JWT, or `None` if this server has not signed the JWT.
     pub(crate) fn token_in_jwt(&self, jwt: &str) -> Option<Secret<String>> {
         // Most callers pass an ordinary token, which must not cost an attempt to parse it.
-        if jwt.len() > TOKEN_BYTES_MAX || !jwt.starts_with("eyJ") {
+        if !is_jwt(jwt) {
             return None;
         }
         let claims = Jwt::parse(jwt).ok()?.verify(&[self.key.public_key()], &[Algorithm::Es512]);

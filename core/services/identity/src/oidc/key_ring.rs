@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use crypto::Secret;
 use jiff::Timestamp;
 use jose::{Algorithm, Jwk, PrivateKey};
-use logical::AHEAD_MAX;
+use logical::{AHEAD_MAX, budget};
 use sdk::{Base64, Collection, Context, Error, JsonSchema, Result, Seconds};
 use serde::{Deserialize, Serialize};
 
@@ -189,8 +189,12 @@ pub(super) fn is_rsa(algorithm: Algorithm) -> bool {
 // === impl Signer ===
 
 impl Signer {
-    pub(super) fn sign(&self, claims: &impl Serialize) -> Result<String> {
-        jose::sign(&self.key, self.settings.algorithm()?, self.public.key_id(), claims)
+    pub(super) async fn sign(&self, claims: &(impl Serialize + Sync)) -> Result<String> {
+        let algorithm = self.settings.algorithm()?;
+        if !matches!(algorithm, Algorithm::Es256 | Algorithm::EdDsa) {
+            budget::spend(budget::LARGE).await;
+        }
+        jose::sign(&self.key, algorithm, self.public.key_id(), claims)
     }
 }
 

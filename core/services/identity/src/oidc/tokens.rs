@@ -66,7 +66,8 @@ pub(super) async fn create(
         ("exp", after(cx.now, role.ttl).into()),
     ];
     claims.extend(standard.map(|(name, value)| (name.to_owned(), value)));
-    Reply::new(&Created { token: signer.sign(&claims)?, client_id: role.client_id, ttl: role.ttl })
+    let token = signer.sign(&claims).await?;
+    Reply::new(&Created { token, client_id: role.client_id, ttl: role.ttl })
 }
 
 pub(super) async fn introspect(
@@ -90,6 +91,7 @@ async fn objection(
         Ok(jwt) => jwt,
         Err(why) => return Ok(Some(format!("error parsing token: {why}"))),
     };
+    logical::budget::spend(jwt.verification_units()).await;
     let published = keys::public_keys(cx).await?;
     let key = published.iter().find(|key| key.key_id() == jwt.key_id()).and_then(Jwk::public_key);
     let Ok(claims) = jwt.verify(key.as_slice(), &ALGORITHMS) else {

@@ -107,6 +107,6 @@ async fn only_writes_compute_after_their_client_has_left() {
     let mut kit = Kit::new(mount(&Arc::new(Semaphore::new(0))).0);
     kit.read("hash").await.unwrap();
     let error = logical::without_client(kit.read("hash")).await.unwrap_err();
-    assert_eq!(error.code, Code::Unavailable);
+    assert_eq!(error.public, logical::client_left().public);
     logical::without_client(kit.write("hash", Value::Null)).await.unwrap();
 }

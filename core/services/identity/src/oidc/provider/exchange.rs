@@ -162,7 +162,7 @@ async fn redeem(
     claims.extend(
         standard.into_iter().filter(|it| !it.1.is_null()).map(|(it, value)| (it.to_owned(), value)),
     );
-    let id_token = signer.sign(&claims)?;
+    let id_token = signer.sign(&claims).await?;
     Ok(Ok(
         json!({"access_token": access_token, "id_token": id_token, "token_type": "Bearer", "expires_in": ttl.0}),
     ))
