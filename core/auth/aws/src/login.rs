@@ -44,8 +44,9 @@ pub(crate) async fn login(
     }
     let config = Config::of(cx.view).await?;
     let request = given.request.check(&config)?;
+    let host = request.uri().host().unwrap_or_default().to_owned();
     let asking = async { sts::identify(&aws.connection.http(&config).await?, request).await };
-    let caller = Caller::clone(&*cx.once(config.clone(), asking).await?);
+    let caller = Caller::clone(&*cx.once_at(&host, config.clone(), asking).await?);
     let parts = caller.parts()?;
     let name = if given.role.is_empty() { parts.name } else { &given.role }.to_lowercase();
     let session = Session { role: name, caller: caller.clone() };
@@ -93,7 +94,8 @@ async fn admit<C: Sync>(
         bounds.instance(caller, &api).await
     };
     let question = (bounds.clone(), ids.map(<[_]>::to_vec), caller.clone(), api.access.clone());
-    let instance = cx.once(question, checking).await?;
+    // The role decides whether this asks IAM, EC2 or nothing.
+    let instance = cx.once_at(name, question, checking).await?;
     Ok((role, instance))
 }
 

@@ -62,7 +62,8 @@ pub(crate) async fn login(
     names.validate()?;
     let jwt = Jwt::parse(given.jwt.expose())?;
     let tenant = azure.tenant(Config::of(cx.view).await?)?;
-    let token = cx.once(tenant.config.clone(), tenant.verify(&jwt)).await?;
+    let token =
+        cx.once_at(tenant.destination(&jwt), tenant.config.clone(), tenant.verify(&jwt)).await?;
     token.claims.check_times(cx.now, LEEWAY)?;
     role.admit_identity(&token.object_id, &token.groups)?;
     let placement = if role.binds_resource() {

@@ -124,6 +124,11 @@ impl Tenant {
         MANAGER_AUDIENCES.contains(&self.audience.trim_end_matches('/'))
     }
 
+    /// Returns the destination for `Context::once_at` of the verification of a token.
+    pub(crate) fn destination(&self, jwt: &Jwt) -> &'static str {
+        Issuer::destination(std::slice::from_ref(&self.issuer), jwt)
+    }
+
     /// Checks the signature, the issuer and the audience of a token. The caller checks its times.
     pub(crate) async fn verify(&self, jwt: &Jwt) -> Result<Token> {
         let claims = self.issuer.verify(jwt, &[Algorithm::Rs256]).await?;

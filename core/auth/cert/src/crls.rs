@@ -95,7 +95,7 @@ pub(crate) async fn write(_: &CertMethod, cx: Context<'_>, input: Write) -> Resu
         (false, true) => Bytes::from(input.crl),
         (true, false) => {
             check_url("url", &url)?;
-            Bytes::clone(&*cx.once(url.clone(), download(&url)).await?)
+            Bytes::clone(&*cx.once_at(&url, url.clone(), download(&url)).await?)
         }
         _ => return Err(Error::invalid("one of 'crl' or 'url' must be provided")),
     };

@@ -165,7 +165,7 @@ impl Responders {
         let urls = settings.servers(own);
         let client = self.client()?;
         let asking = async { Ok(ask_all(&client, &urls, query, check).await) };
-        let outcome = Outcome::clone(&*cx.once(key, asking).await?);
+        let outcome = Outcome::clone(&*cx.once_at(&urls.join(" "), key, asking).await?);
         if let Ok(answer) = outcome
             && let Some(end) = settings.end_of(&answer)
         {

@@ -87,7 +87,7 @@ pub(crate) async fn write(
     if settings.organization_id == 0 || (is_other && !has_id) {
         let (url, name) = (&settings.base_url, &settings.organization);
         let lookup = async { Api::new(url)?.organization_id(name).await };
-        let id = *cx.once((url.clone(), name.clone()), lookup).await?;
+        let id = *cx.once_at(cx.path, (url.clone(), name.clone()), lookup).await?;
         settings.organization_id = id;
     }
     old.update(&settings.token, &cx.request.data);

@@ -183,9 +183,11 @@ pub(crate) async fn write(_: &JwtAuth, cx: Context<'_>, mut config: Config) -> R
     config.namespace_in_state =
         config.namespace_in_state.or(before.namespace_in_state).or(Some(true));
     let prepared = Prepared::checked(config)?;
-    cx.once(prepared.config.clone(), prepared.keys.check()).await?;
+    cx.once_at(cx.path, prepared.config.clone(), prepared.keys.check()).await?;
     let mut reply = Reply::none();
-    if let Err(why) = cx.once(prepared.config.clone(), prepared.keys.check_discovered()).await {
+    if let Err(why) =
+        cx.once_at(cx.path, prepared.config.clone(), prepared.keys.check_discovered()).await
+    {
         reply =
             reply.with_warning(format!("nobody can log in until the keys can be fetched: {why}"));
     }

@@ -69,11 +69,11 @@ impl Dialect {
             (Self::Azure { client, always_fetches: true }, _) => {
                 let user = object_id(claims)?;
                 let fetching = Box::pin(groups_of_user(client, GRAPH, user, access_token));
-                cx.once(user.to_owned(), fetching).await?.to_vec().into()
+                cx.once_at("graph", user.to_owned(), fetching).await?.to_vec().into()
             }
             (Self::Azure { client, .. }, None) => {
                 let Some(url) = claim_source(claims, name) else { return Ok(()) };
-                cx.once(url.clone(), Box::pin(fetch_groups(client, &url, access_token)))
+                cx.once_at("graph", url.clone(), Box::pin(fetch_groups(client, &url, access_token)))
                     .await?
                     .to_vec()
                     .into()

@@ -88,8 +88,18 @@ impl Keys {
         sdk::budget::spend(jwt.verification_units()).await;
         let verified = match self {
             Self::Static(keys) => return jwt.verify(keys, allowed),
-            Self::Sets(sets) => cx.once((), Box::pin(verify_with_any(sets, &jwt, allowed))).await,
-            Self::Provider(provider) => cx.once((), Box::pin(provider.verify(&jwt, allowed))).await,
+            Self::Sets(sets) => {
+                cx.once_at(
+                    Issuer::destination(sets, &jwt),
+                    (),
+                    Box::pin(verify_with_any(sets, &jwt, allowed)),
+                )
+                .await
+            }
+            Self::Provider(provider) => {
+                let destination = Issuer::destination(std::slice::from_ref(&provider.issuer), &jwt);
+                cx.once_at(destination, (), Box::pin(provider.verify(&jwt, allowed))).await
+            }
         };
         verified.map(Arc::unwrap_or_clone)
     }

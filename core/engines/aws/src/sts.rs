@@ -56,7 +56,7 @@ pub(crate) async fn issue(
     let max_ttl = Some(role.max_sts_ttl).filter(is_set).unwrap_or(cx.mount.max_ttl.into());
     let ttl = ttl.unwrap_or(DEFAULT_TTL).min(max_ttl);
     let asking = request(api, NameInputs::of(&cx, &order.name), kind, role, order, ttl);
-    let answer = cx.once((role.clone(), api.config.clone(), ttl), asking).await?;
+    let answer = cx.once_at("sts", (role.clone(), api.config.clone(), ttl), asking).await?;
     let field = |name| answer.text(&format!("Credentials/{name}"));
     let expiry: Timestamp = field("Expiration")?.parse().map_err(|_| answer.unexpected())?;
     // The clock of AWS may differ, and a TTL of zero would mean the default of the mount.

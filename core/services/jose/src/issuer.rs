@@ -92,6 +92,14 @@ impl Issuer {
         jwt.claims_if(!Arc::ptr_eq(&known, &fresh) && fresh.has_signed(jwt))
     }
 
+    /// Returns the destination for `Context::once_at` when `issuers` verify a token. Tokens that name
+    /// a cached key have their own, so they are still accepted while an issuer hangs.
+    pub fn destination(issuers: &[Self], jwt: &Jwt) -> &'static str {
+        let has_id = |keys: Arc<KeySet>| keys.0.iter().any(|(id, _)| id.as_deref() == jwt.key_id());
+        let is_cached = issuers.iter().filter_map(|issuer| issuer.keys.last()).any(has_id);
+        if is_cached { "cached keys" } else { "keys" }
+    }
+
     /// Reports whether a cached key has signed a token. Sends no request.
     pub fn has_cached_key_of(&self, jwt: &Jwt) -> bool {
         self.keys.last().is_some_and(|keys| keys.has_signed(jwt))

@@ -82,8 +82,13 @@ async fn authenticate(
     } else if code.expose().is_empty() {
         return Err(Error::invalid(format!("{LOGIN_FAILED} No code or id_token received.")));
     } else {
-        let redeemed =
-            cx.once(code.clone(), Box::pin(exchange::redeem(prepared, login, code.expose()))).await;
+        let redeemed = cx
+            .once_at(
+                "token",
+                code.clone(),
+                Box::pin(exchange::redeem(prepared, login, code.expose())),
+            )
+            .await;
         let words = format!("{LOGIN_FAILED} Error exchanging oidc code:");
         redeemed.map_err(|why| prefixed(&words, why))?
     };
@@ -133,7 +138,7 @@ async fn verify(
 
 /// Adds the claims of the endpoint `userinfo`. As in Vault, the login continues without them.
 async fn add_user_info(cx: Context<'_>, prepared: &Prepared, claims: &mut Claims, token: &str) {
-    let fetched = cx.once((), Box::pin(exchange::user_info(prepared, token))).await;
+    let fetched = cx.once_at("userinfo", (), Box::pin(exchange::user_info(prepared, token))).await;
     let cause = match fetched.as_deref() {
         Ok(None) => return,
         Ok(Some(info)) if info.text("sub") == claims.text("sub") => {

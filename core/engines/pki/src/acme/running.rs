@@ -7,8 +7,7 @@ use std::{
 
 use parking_lot::Mutex;
 
-/// Maximum number of challenges that a mount verifies at the same time. It is half of the mount's
-/// queue for slow work, so that servers which hang cannot stop the generation of keys.
+/// Maximum number of challenges that a mount verifies at the same time.
 const VALIDATIONS_MAX: usize = 64;
 /// The share of one client. Clients need no token, so one of them must not take all permits.
 const CLIENT_VALIDATIONS_MAX: usize = 16;
