@@ -33,6 +33,8 @@ const WAIT_MAX: Duration = Duration::from_secs(10);
 const PROBE_TIME_MAX: Duration = Duration::from_secs(90);
 /// Maximum number of concurrent probes, besides the one plugin that may start.
 const RUNNING_MAX: usize = 16;
+/// Time after which a probe no longer counts for [`RUNNING_MAX`], because its server may hang.
+const COUNTED_TIME: Duration = Duration::from_millis(250);
 /// Shortest pause between two scans, and first pause after a failed probe.
 const PAUSE_MIN: Duration = Duration::from_secs(4);
 const PAUSE_MAX: Duration = Duration::from_secs(30 * 60);
@@ -175,8 +177,11 @@ impl Probes {
             (entry.outcome.subject, entry.outcome.revision) = (printable(&subject), revision);
             let retries = entry.retry.is_some_and(|it| it.0 <= Instant::now());
             if entry.task.is_empty() && (retries || entry.started_with != inputs) {
-                let permits = if kind == "plugin" { &self.plugin_permit } else { &self.permits };
-                entry.task.spawn(run_limited(check, Arc::clone(permits)));
+                let (permits, counted) = match kind {
+                    "plugin" => (&self.plugin_permit, PROBE_TIME_MAX),
+                    _ => (&self.permits, COUNTED_TIME),
+                };
+                entry.task.spawn(run_limited(check, Arc::clone(permits), counted));
                 entry.started_with = inputs;
             }
         }
@@ -203,10 +208,19 @@ pub(crate) fn accept_running_plugins(active: &Active, outcomes: &mut [Outcome]) 
     }
 }
 
-async fn run_limited(check: BoxFuture<'static, Verdict>, permits: Arc<Semaphore>) -> Verdict {
-    let _permit = permits.acquire().await;
+/// Runs a probe, which holds a permit for at most the time `counted`.
+async fn run_limited(
+    mut check: BoxFuture<'static, Verdict>,
+    permits: Arc<Semaphore>,
+    counted: Duration,
+) -> Verdict {
+    let permit = permits.acquire().await;
+    if let Ok(verdict) = timeout(counted, &mut check).await {
+        return verdict;
+    }
+    drop(permit);
     let late = |_| Verdict::Fails(format!("no answer within {PROBE_TIME_MAX:?}"));
-    timeout(PROBE_TIME_MAX, check).await.unwrap_or_else(late)
+    timeout(PROBE_TIME_MAX.saturating_sub(counted), check).await.unwrap_or_else(late)
 }
 
 // === impl Entry ===
@@ -289,7 +303,21 @@ fn printable(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Entry, LOGINS_MAX, PLUGIN_REUSE_TIME, Verdict};
+    use std::future::{pending, ready};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_hanging_probe_lets_the_next_one_start() {
+        let permits = Arc::new(Semaphore::new(1));
+        let hanging = run_limited(Box::pin(pending()), Arc::clone(&permits), COUNTED_TIME);
+        let next = run_limited(Box::pin(ready(Verdict::Works)), permits, COUNTED_TIME);
+        tokio::select! {
+            biased;
+            verdict = hanging => panic!("the hanging probe has ended first: {verdict:?}"),
+            verdict = next => assert_eq!(verdict, Verdict::Works),
+        }
+    }
 
     /// Reports whether a demand repeats a probe that has just succeeded.
     fn repeats(entry: &mut Entry, kind: &str) -> bool {
