@@ -27,7 +27,7 @@ mod minority;
 pub(crate) mod nodes;
 mod outage;
 mod partition;
-mod paused_request;
+pub(crate) mod paused_request;
 mod plugins;
 pub(crate) mod raft;
 mod record_locks;

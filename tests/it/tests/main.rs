@@ -81,6 +81,8 @@ mod oidc_provider;
 #[cfg(test)]
 mod openapi;
 #[cfg(test)]
+mod overload;
+#[cfg(test)]
 mod packages;
 #[cfg(test)]
 mod page;

@@ -68,7 +68,7 @@ impl Default for Backlog {
 }
 
 impl Backlog {
-    fn new(bytes: usize, requests: usize) -> Self {
+    pub(crate) fn new(bytes: usize, requests: usize) -> Self {
         let limits =
             || AdmissionLimits { overflow: Pool::new(bytes / 16), abandoned: Pool::new(requests) };
         Self {

@@ -105,6 +105,10 @@ impl Echo {
         match request.path.as_str() {
             "denied" => return Err(Error::no_token()),
             "missing" => return Ok(Response::none()),
+            "large" => {
+                let response = Response::json(json!({"a": "x".repeat(100_000)}));
+                return Ok(Response { is_repeatable: request.operation.reads(), ..response });
+            }
             "slow" => self.blocker.block("request").await,
             SNAPSHOT => return snapshot(request).await,
             path if path.starts_with("sys/ha-status") || path == "sys/step-down" => {

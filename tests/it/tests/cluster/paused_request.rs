@@ -21,7 +21,7 @@ use crate::support::TestServer;
 
 /// Stanza that gives each node an audit device. A request is paused while its audit entry cannot be
 /// written.
-const AUDIT: &str =
+pub(crate) const AUDIT: &str =
     "audit \"file\" \"main\" {\n options { file_path = \"{folder}/audit.log\" }\n}\n";
 /// Time that the test waits for a request to reach the audit device.
 const REQUEST_TIME: Duration = Duration::from_secs(1);
@@ -72,7 +72,7 @@ async fn a_request_of_an_earlier_activation_writes_nothing() {
 }
 
 /// Replaces the audit file of a server by a pipe that is full. Returns the pipe.
-async fn block_audit(server: &TestServer) -> File {
+pub(crate) async fn block_audit(server: &TestServer) -> File {
     let path = server.folder().join("audit.pipe");
     assert!(Command::new("mkfifo").arg(&path).status().unwrap().success());
     // The server can open the pipe only if another process reads from it.

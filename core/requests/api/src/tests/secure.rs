@@ -229,6 +229,20 @@ async fn a_slow_download_outlasts_the_idle_timeout() {
     assert_eq!(download.bytes().await.unwrap().len(), 200_000);
 }
 
+/// Checks a listener whose budget has room for one unread response of a client.
+pub(super) async fn check_response_budget(keys: &Keys, fixture: &Fixture) {
+    let client = client(keys, false).http2_initial_stream_window_size(4096).build().unwrap();
+    let read = async || client.get(url(fixture, "large")).send().await.unwrap();
+    let unread = read().await;
+    assert_eq!((unread.version(), unread.status().as_u16()), (Version::HTTP_2, 200));
+    assert!(!unread.headers().contains_key(crate::response::REPEATABLE));
+    assert_eq!(read().await.status(), 503);
+    let written = client.put(url(fixture, "large")).send().await.unwrap();
+    assert!(written.bytes().await.unwrap().len() > 100_000);
+    drop(unread);
+    testkit::poll::until("the reset frees the budget", async || read().await.status() == 200).await;
+}
+
 #[tokio::test]
 async fn unread_http2_response_closes_the_connection() {
     let keys = keys();

@@ -117,6 +117,20 @@ async fn a_standby_forwards_the_chain_of_a_client() {
 }
 
 #[tokio::test]
+async fn forwarded_responses_count_in_the_budget_of_the_standby() {
+    let Cluster { active: _active, mut standby, .. } = cluster(LONG).await;
+    let keys = secure::keys();
+    let bind = Bind::Tcp(Address { host: "127.0.0.1".to_owned(), port: 0 });
+    let tls = Some(secure::requesting(&keys));
+    let settings = ListenerSettings { bind, tls, ..ListenerSettings::default() };
+    let backlog = Arc::new(crate::Backlog::new(100_000, 100));
+    let shared = SharedState { backlog, ..SharedState::default() };
+    let listener = Listener::bind(settings, shared).await.unwrap();
+    standby.server = listener.serve(Arc::clone(&standby.node));
+    secure::check_response_budget(&keys, &standby).await;
+}
+
+#[tokio::test]
 async fn a_standby_forwards_archives() {
     let Cluster { active, standby, .. } = cluster(LONG).await;
     for node in [&active, &standby] {

@@ -35,6 +35,25 @@ async fn sealing_does_not_wait_for_the_storage() {
     server.check(TestRequest::new(READ, "kv/a"), Ok(("/k", json!("v")))).await;
 }
 
+#[tokio::test]
+async fn an_abandoned_read_stops_waiting_for_the_storage_and_uses_its_token() {
+    let server = start().await;
+    server.write("kv/stalled", json!({"k": "v"})).await;
+    let mut request = server.request(&TestRequest::new(READ, "kv/stalled"));
+    assert!(server.node.handle(request.clone()).await.unwrap().is_repeatable);
+    request.token = Some(plugin_api::Secret::new(server.token(json!({"num_uses": 2})).await));
+    assert!(!server.node.handle(request.clone()).await.unwrap().is_repeatable);
+    server.storage.block_at("/stalled");
+    let mut reading = server.node.handle(request.clone());
+    tokio::select! {
+        result = &mut reading => panic!("the read did not wait: {result:?}"),
+        () = server.storage.call_blocked() => {}
+    }
+    let error = logical::without_client(reading).await.unwrap_err();
+    assert_eq!(error.public, logical::client_left().public);
+    assert_eq!(server.node.handle(request).await.unwrap_err().code, Code::PermissionDenied);
+}
+
 /// Checks that a node can be sealed while it reloads its state after a storage timeout.
 #[tokio::test]
 async fn a_node_can_be_sealed_while_it_reloads() {
