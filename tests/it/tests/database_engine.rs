@@ -1,6 +1,7 @@
 //! Runs the commands of `docs/secrets/database.md` with a real PostgreSQL server, and lets the clock jump.
 
 use client::{ApiRequest, Client};
+use futures_util::{StreamExt, stream::FuturesUnordered};
 use serde_json::json;
 use tempfile::TempDir;
 use testkit::postgresql;
@@ -74,6 +75,49 @@ async fn rotations_go_on_after_a_clock_that_was_ahead() {
     let first = password(&root).await;
     server.until("rotate the password", async |_| password(&root).await != first).await;
     server.stop();
+}
+
+#[tokio::test]
+async fn a_hanging_database_blocks_neither_users_nor_revocations_of_another() {
+    let ((server, root), database) =
+        (TestServer::dev().await, postgresql::Server::start().unwrap());
+    connect(&root, &database).await;
+    let write_archive = async |url: String| {
+        let connection = json!({
+            "plugin_name": "postgresql-database-plugin", "connection_url": url,
+            "allowed_roles": "*", "verify_connection": false,
+        });
+        root.write("database/config/archive", &connection).await.unwrap();
+    };
+    write_archive(database.url()).await;
+    for name in ["archive", "db"] {
+        let role = json!({"db_name": name, "creation_statements": r#"CREATE ROLE "{{name}}""#});
+        root.write(&format!("database/roles/{name}"), &role).await.unwrap();
+    }
+    for _ in 0..40 {
+        root.read("database/creds/archive").await.unwrap();
+    }
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let silent_url = format!("postgresql://admin:unused@{}/db", silent.local_addr().unwrap());
+    write_archive(silent_url.clone()).await;
+
+    let request = ApiRequest::get("database/creds/archive");
+    let mut waiting: FuturesUnordered<_> = (0..160).map(|_| root.send(&request)).collect();
+    while waiting.next().await.unwrap().unwrap().status.as_u16() != 503 {}
+    root.read("database/creds/db").await.unwrap();
+    write_archive(silent_url).await;
+
+    let has_user =
+        || !database.sql("SELECT 1 FROM pg_roles WHERE rolname ~ '-db-'").unwrap().is_empty();
+    assert!(has_user());
+    let (prefix, sync) = ("sys/leases/revoke-prefix/database", json!({"sync": true}));
+    tokio::select! {
+        _ = root.write(prefix, &sync) => panic!("the healthy database has waited for the other"),
+        _ = server.until("drop the user", async |_| !has_user()) => {}
+    }
+    // In a shared queue, 25 revocations would have to fail first.
+    let progress = root.read(prefix).await.unwrap().unwrap();
+    assert!(progress.member("data").unwrap()["failed"].as_u64().unwrap() < 25);
 }
 
 /// Mounts the engine with the connection `db`.

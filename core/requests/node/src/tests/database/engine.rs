@@ -200,6 +200,12 @@ impl Engine for DatabaseEngine {
         Ok(Vec::new())
     }
 
+    /// The task of `write_anything` has its own destination.
+    async fn task_destination(&self, task: &[u8], _: &dyn View) -> Result<Option<String>> {
+        let (Task::Create(user) | Task::Drop(user)) = sdk::decode::<Task>("task", task)?;
+        Ok(Some(user.is_empty().to_string()))
+    }
+
     async fn periodic(&self, _: BackgroundCall<'_>) -> Result<()> {
         self.database.call("periodic").await
     }

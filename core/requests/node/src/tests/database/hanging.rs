@@ -126,3 +126,18 @@ async fn hanging_maintenance_does_not_delay_other_mounts() {
         () = wait_until(async || healthy.count("periodic") == 1) => {}
     }
 }
+
+#[tokio::test]
+async fn hanging_tasks_do_not_delay_other_destinations() {
+    let server = Server::start().await;
+    let database = Database::mount(&server).await;
+    for _ in 0..20 {
+        server.send(create_user()).await.unwrap();
+    }
+    database.hang();
+    server.write("sys/leases/revoke-prefix/db", json!({})).await;
+    wait_until(async || database.hanging_calls() == RUNNING_PER_QUEUE_MAX).await;
+    let other = TestRequest::new(Operation::Read, "db/local").with(json!({"write": "local task"}));
+    server.send(other).await.unwrap();
+    wait_until(async || database.hanging_calls() == RUNNING_PER_QUEUE_MAX + 1).await;
+}
