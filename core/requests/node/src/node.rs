@@ -231,7 +231,7 @@ impl Node {
                     Box::pin(self.restore(Arc::clone(archive))).await?
                 }
             }
-            Ok(response)
+            Ok(*response)
         })
     }
 

@@ -92,7 +92,7 @@ impl Policies {
             return Ok(Arc::new(Acl::at(&[], now)));
         }
         let (names, profile) = (&identity.caller.policies, identity.holder.profile());
-        let compiled = self.compile(view, names, profile, now, Cacheable::Yes).await?;
+        let compiled = Box::pin(self.compile(view, names, profile, now, Cacheable::Yes)).await?;
         identity.compiled.store(Some(Arc::new(KeptAcl::new(&compiled, profile.is_none()))));
         Ok(compiled.acl)
     }

@@ -151,6 +151,15 @@ impl Tokens {
         {
             return Ok(Some(identity));
         }
+        Box::pin(self.identify_and_cache(view, token, now)).await
+    }
+
+    async fn identify_and_cache(
+        &self,
+        view: &dyn View,
+        token: &str,
+        now: Timestamp,
+    ) -> Result<Option<Arc<Identity>>> {
         if let Some(entry) = self.open_batch(view, token, now).await? {
             let until = entry.expires;
             return self.identity(view, token, "", entry, until).await.map(Some);

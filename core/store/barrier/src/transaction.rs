@@ -368,6 +368,17 @@ impl Transaction {
         Ok(false)
     }
 
+    /// Commits a transaction that has no writes, which only runs its callbacks. Returns `false` and
+    /// does nothing if it has writes.
+    pub fn commit_if_read_only(&mut self) -> bool {
+        let state = self.state.get_mut();
+        let is_read_only = !state.has_writes();
+        if is_read_only {
+            state.callbacks.drain(..).for_each(|callback| callback());
+        }
+        is_read_only
+    }
+
     /// Does all writes or none, then runs the callbacks. A commit continues even if this future is
     /// dropped.
     ///
@@ -376,13 +387,12 @@ impl Transaction {
     ///
     /// After [`Error::Storage`](crate::Error::Storage) with `maybe_applied` the outcome is unknown.
     /// The callbacks have not run, so the caller must drop its cached copies of the written keys.
-    pub async fn commit(self) -> Result<()> {
-        let Self { barrier, claim, claim_only, is_replicated, state, .. } = self;
-        let state = state.into_inner();
-        if !state.has_writes() {
-            state.callbacks.into_iter().for_each(|callback| callback());
+    pub async fn commit(mut self) -> Result<()> {
+        if self.commit_if_read_only() {
             return Ok(());
         }
+        let Self { barrier, claim, claim_only, is_replicated, state, .. } = self;
+        let state = state.into_inner();
         detached(async move {
             let State { reads, writes, plain_checks, plain_writes, callbacks, .. } = state;
             let stream = claim.as_ref().and_then(Claim::stream);
@@ -469,7 +479,7 @@ impl State {
     /// Records a read, and returns the value that the transaction has for the key. Another task may
     /// have written or read the key in the meantime.
     fn record(&mut self, key: &str, found: FirstRead) -> Option<Value> {
-        self.reads.entry(key.to_owned()).or_insert(found);
-        self.known(key).flatten()
+        let first = self.reads.entry(key.to_owned()).or_insert(found);
+        self.writes.get(key).map_or_else(|| first.clone(), |it| it.clone().map(Value::Written))
     }
 }

@@ -86,7 +86,7 @@ impl InitSession<'_> {
                 return Err(too_early());
             }
             let response = pipeline::serve(self.active, request).await?;
-            if response.then.is_some() { Err(too_early()) } else { Ok(response) }
+            if response.then.is_some() { Err(too_early()) } else { Ok(*response) }
         })
     }
 

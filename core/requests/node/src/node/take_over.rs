@@ -122,7 +122,7 @@ impl Node {
                 .await?;
         let response = pipeline::serve(&active, request).await;
         active.namespaces.close();
-        response
+        response.map(|it| *it)
     }
 
     /// Makes this node the only voter, and waits until it is active. The caller has authorized this.

@@ -28,10 +28,10 @@ pub(crate) async fn execute(
     authorized: &Authorized<'_>,
     view: &dyn View,
     memo: &Memo,
-) -> Result<Response> {
+) -> Result<Box<Response>> {
     let Authorized { identified, target, operation, .. } = authorized;
     if Replica(active).defers(authorized, memo) {
-        return Ok(Response::none());
+        return Ok(Box::default());
     }
     if let Some(remote) = identified.routed.remote {
         Box::pin(remote.admit(active, authorized, view, memo)).await?;
@@ -48,7 +48,7 @@ pub(crate) async fn execute(
             .map_or(Ok(response), |_| Err(external::only_for_clients()));
     }
     if response.refusal.is_some() {
-        return Ok(Response { refusal: response.refusal, ..Response::none() });
+        return Ok(Box::new(Response { refusal: response.refusal, ..Response::none() }));
     }
     if target.mount.path() == "cubbyhole/"
         && operation.writes()
@@ -70,7 +70,7 @@ pub(crate) async fn execute(
         login.quota_role = quota_role;
     }
     match identified.routed.remote {
-        Some(_) => remote::respond(authorized, view, response),
+        Some(_) => remote::respond(authorized, view, *response).map(Box::new),
         None => deliver(active, authorized, view, memo, response).await,
     }
 }
@@ -81,7 +81,7 @@ pub(super) async fn call_backend(
     authorized: &Authorized<'_>,
     mount_view: &dyn View,
     memo: &Memo,
-) -> Result<Response> {
+) -> Result<Box<Response>> {
     let Authorized { identified, target, operation, grant } = authorized;
     let limited = listing::limited(identified.routed.request, grant);
     let mut call = identified.call(target, *operation, mount_view, grant, memo);
@@ -89,7 +89,7 @@ pub(super) async fn call_backend(
         call.request = request;
     }
     let start = Instant::now();
-    let handled = target.mount.backend.handle(call).await;
+    let handled = target.mount.backend.handle(call).await.map(Box::new);
     let namespace = &identified.namespace().namespace;
     active.metrics.routed(*operation, &namespace.path, target.mount.path(), start);
     let response = handled?;
@@ -120,8 +120,8 @@ pub(super) async fn deliver(
     authorized: &Authorized<'_>,
     view: &dyn View,
     memo: &Memo,
-    mut response: Response,
-) -> Result<Response> {
+    mut response: Box<Response>,
+) -> Result<Box<Response>> {
     let Authorized { identified, target, .. } = authorized;
     if let Some(change) = live_tokens::Change::of(authorized) {
         Box::pin(change.warn(authorized, view, &mut response)).await;
@@ -141,7 +141,7 @@ pub(super) async fn deliver(
         Box::pin(identified.namespace().access.tokens.add_identity_policies(view, auth)).await?;
     }
     match identified.routed.request.wrap.as_ref().or(response.forced_wrap.as_deref()) {
-        Some(_) => Box::pin(wrap(active, authorized, view, response)).await,
+        Some(_) => Box::pin(wrap(active, authorized, view, *response)).await.map(Box::new),
         None => Ok(response),
     }
 }
@@ -168,8 +168,8 @@ async fn register(
     authorized: &Authorized<'_>,
     view: &dyn View,
     memo: &Memo,
-    mut response: Response,
-) -> Result<Response> {
+    mut response: Box<Response>,
+) -> Result<Box<Response>> {
     let Authorized { identified, target, .. } = authorized;
     let path = identified.routed.request.path.as_str();
     let access = &identified.namespace().access;

@@ -160,7 +160,7 @@ async fn call(active: &Active, request: &Authorized<'_>, memo: &Memo) -> Result<
     memo.detach();
     let quota_role = role::for_lease_count(request, &view).await?;
     let unused = request.target.mount.view_for(&view, Writes::Nothing);
-    let mut response = call_backend(active, request, &unused, memo).await?;
+    let mut response = *call_backend(active, request, &unused, memo).await?;
     if let Some(login) = &mut response.login {
         login.quota_role = quota_role;
     }
@@ -193,7 +193,9 @@ async fn settle(
     }
     let settled = match response.lease.is_some() || response.login.is_some() || is_wrapped {
         true => commit_tokens(active, request, memo, response).await,
-        false => deliver(active, request, &view, memo, std::mem::take(response)).await,
+        false => deliver(active, request, &view, memo, Box::new(std::mem::take(response)))
+            .await
+            .map(|it| *it),
     };
     match settled {
         Ok(settled) if !settled.lease_id.is_empty() => Ok(settled),

@@ -164,11 +164,11 @@ pub(super) async fn commit_tokens(
             if !request.target.mount.is_enabled(&view).await? {
                 return Err(Error::invalid("the mount was disabled during the request"));
             }
-            let delivered = deliver(active, request, &view, memo, response.clone()).await;
+            let delivered = deliver(active, request, &view, memo, Box::new(response.clone())).await;
             active.performance.check(mark)?;
             let delivered = delivered?;
             namespace.admit(&transaction, true).await?;
-            active.commit(transaction).await.map(|()| delivered)
+            active.commit(transaction).await.map(|()| *delivered)
         };
         match attempt.await {
             Err(error) if error.is_conflict() => {

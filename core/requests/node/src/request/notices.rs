@@ -58,7 +58,7 @@ pub(super) async fn delete(
     request: &Authorized<'_>,
     transaction: &Transaction,
     memo: &Memo,
-) -> Result<Response> {
+) -> Result<Box<Response>> {
     let view = request.identified.namespace().view(transaction);
     let mut response = execute(active, request, &view, memo).await?;
     let mount = &request.target.mount;

@@ -6,9 +6,9 @@
 //! gets exactly one request entry and one response entry, however many attempts it takes.
 //!
 //! Steps that few requests need are boxed. A future is as large as its largest step, and the future
-//! of each request is copied and wiped.
+//! of each request is copied and wiped. The response is boxed too, because each step moves it.
 
-use std::{pin::pin, time::Instant};
+use std::{borrow::BorrowMut, pin::pin, time::Instant};
 
 use access::{Use, namespace_of_token};
 use audit::{AuditedResult, Trail};
@@ -43,7 +43,10 @@ pub(super) struct RequestAudit<'r> {
 }
 
 /// Runs a request through the pipeline and returns the response.
-pub(crate) fn serve(active: &Active, request: Request) -> impl Future<Output = Result<Response>> {
+pub(crate) fn serve(
+    active: &Active,
+    request: Request,
+) -> impl Future<Output = Result<Box<Response>>> {
     serve_from(active, request, None)
 }
 
@@ -52,7 +55,7 @@ pub(super) async fn serve_from(
     active: &Active,
     mut request: Request,
     remote: Option<Box<Remote>>,
-) -> Result<Response> {
+) -> Result<Box<Response>> {
     let received = match locate(active, &mut request).await {
         Ok(namespace) => Received { remote, ..headers::withhold(namespace, request) },
         Err(error) => return Box::pin(active.confirm(Err(error))).await,
@@ -71,7 +74,7 @@ pub(super) async fn serve_from(
         && first.is_pending
     {
         let completed = Box::pin(external::complete(active, audited, first)).await;
-        (result, committed) = (completed, true);
+        (result, committed) = (completed.map(Box::new), true);
     }
     if let (Some(RequestAudit { memo, .. }), Ok(response)) = (&audited, &mut result)
         && access::AwaitedRevocation::requested(memo).is_some()
@@ -97,7 +100,7 @@ async fn run_with_retries<'r>(
     received: &'r Received,
     audited: &mut Option<RequestAudit<'r>>,
     committed: &mut bool,
-) -> Result<Response> {
+) -> Result<Box<Response>> {
     let turn = Turn::default();
     let retries = match attempt(active, received, audited, committed, &turn).await {
         Err(error) if error.is_conflict() => {
@@ -116,7 +119,7 @@ async fn retry<'r>(
     committed: &mut bool,
     turn: Turn,
     mut conflict: Error,
-) -> Result<Response> {
+) -> Result<Box<Response>> {
     for tried in 1..ATTEMPTS_MAX {
         active.count_leases_for(&conflict).await?;
         back_off(tried - 1).await;
@@ -141,13 +144,12 @@ async fn attempt<'r>(
     audited: &mut Option<RequestAudit<'r>>,
     committed: &mut bool,
     turn: &Turn,
-) -> Result<Response> {
+) -> Result<Box<Response>> {
     let mark = Replica(active).enter(&received.request).await?;
     let mut routed = route(received)?;
     let invalid = check_without_caller(active, &mut routed).await?;
-    let (start, transaction) = (Instant::now(), active.begin());
-    let view = routed.namespace.view(&transaction);
-    let (replica, reads) = (Replica(active), received.request.operation.reads());
+    let (start, transaction, replica) = (Instant::now(), active.begin(), Replica(active));
+    let (view, reads) = (routed.namespace.view(&transaction), routed.request.operation.reads());
     let identified = unless_abandoned(reads, pin!(replica.identify(routed, &transaction))).await?;
     let (used, decided) = match early_refusal(active, &identified, invalid) {
         Some(error) => (Use::Unlimited, Decided::refused_early(identified, error)),
@@ -157,9 +159,9 @@ async fn attempt<'r>(
     let RequestAudit { decided, memo, .. } = write_request_entry(active, audited, decided).await?;
     let mut result = match decided {
         Decided::Allowed(_) if reads && has_client_left() => Err(client_left()),
-        Decided::Allowed(allowed) if allowed.target.endpoint.is_external => Ok(Response::pending()),
+        Decided::Allowed(it) if it.target.endpoint.is_external => Ok(Box::new(Response::pending())),
         Decided::Allowed(it) => match it.operation {
-            Operation::Help => Box::pin(help::answer(&it.target)).await,
+            Operation::Help => Box::pin(help::answer(&it.target)).await.map(Box::new),
             Operation::Delete => Box::pin(notices::delete(active, it, &transaction, memo)).await,
             _ => unless_abandoned(it.only_reads(), pin!(execute(active, it, &view, memo))).await,
         },
@@ -220,14 +222,12 @@ fn early_refusal(
 
 /// Returns a response with only the headers that its mount allows, or the error of a handler that
 /// has refused the request and kept its writes.
-pub(super) fn for_client(decided: &Decided<'_>, mut response: Response) -> Result<Response> {
+pub(super) fn for_client<R: BorrowMut<Response>>(decided: &Decided<'_>, mut owner: R) -> Result<R> {
+    let response: &mut Response = owner.borrow_mut();
     if let Decided::Allowed(allowed) = decided {
-        headers::filter_response(&allowed.target.mount, &mut response);
+        headers::filter_response(&allowed.target.mount, response);
     }
-    match response.refusal.take() {
-        Some(refusal) => Err(Error::new(refusal.code, refusal.text)),
-        None => Ok(response),
-    }
+    response.refusal.take().map_or(Ok(owner), |it| Err(Error::new(it.code, it.text)))
 }
 
 /// Turns two kinds of results into a conflict if data that the handler read has changed in the
@@ -236,8 +236,8 @@ pub(super) fn for_client(decided: &Decided<'_>, mut response: Response) -> Resul
 async fn detect_stale_read(
     transaction: &Transaction,
     decided: &Decided<'_>,
-    result: Result<Response>,
-) -> Result<Response> {
+    result: Result<Box<Response>>,
+) -> Result<Box<Response>> {
     let needs_check = match (&result, decided) {
         (Ok(_), Decided::Allowed(allowed)) => {
             allowed.target.endpoint.auth == PathAuth::None && !transaction.has_writes()
@@ -429,9 +429,9 @@ async fn check_policies(
 /// error instead of the response.
 pub(super) async fn write_response_entry(
     audited: RequestAudit<'_>,
-    mut result: Result<Response>,
+    mut result: Result<Box<Response>>,
     committed: bool,
-) -> Result<Response> {
+) -> Result<Box<Response>> {
     let RequestAudit { trail, decided, memo } = audited;
     if let Ok(response) = &mut result {
         let reads = decided.identified().routed.request.operation.reads();
@@ -441,7 +441,7 @@ pub(super) async fn write_response_entry(
     let mfa = identity::mfa::user_of_request(&memo);
     let issued = result.as_ref().ok().and_then(|response| response.auth.as_ref());
     let issued_to = issued.map_or("", |auth| auth.display_name.as_str());
-    let outcome = AuditedResult { result: result.as_ref(), issued_to, mfa: mfa.as_ref() };
+    let outcome = AuditedResult { result: result.as_deref(), issued_to, mfa: mfa.as_ref() };
     let closed = trail.close(&decided.audit_info(), &outcome).await;
     match closed {
         Err(error) if committed && result.is_ok() => Err(Error::unconfirmed(

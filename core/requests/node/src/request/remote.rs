@@ -65,7 +65,7 @@ async fn carry_out(active: &Active, secondary: &str, call: &[u8]) -> Result<Resp
     match decode(call)? {
         PrimaryCall::Request(request, origin) => {
             let remote = Box::new(Remote { secondary: secondary.to_owned(), origin: *origin });
-            pipeline::serve_from(active, (*request).into(), Some(remote)).await
+            pipeline::serve_from(active, (*request).into(), Some(remote)).await.map(|it| *it)
         }
         PrimaryCall::Link(namespace, change) => link(active, secondary, &namespace, change).await,
     }

@@ -98,13 +98,14 @@ impl Replica<'_> {
     pub(super) async fn complete(
         self,
         audited: Option<&RequestAudit<'_>>,
-        result: Result<Response>,
+        result: Result<Box<Response>>,
         committed: &mut bool,
-    ) -> Result<Response> {
-        match self.0.roles.performance != Mode::Disabled && result.is_ok() {
-            true => Box::pin(forward::complete(self.0, audited, result, committed)).await,
-            false => result,
+    ) -> Result<Box<Response>> {
+        if self.0.roles.performance == Mode::Disabled {
+            return result;
         }
+        let response = result?;
+        Box::pin(forward::complete(self.0, audited, Ok(*response), committed)).await.map(Box::new)
     }
 
     fn forwards(self) -> bool {

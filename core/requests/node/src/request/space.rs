@@ -26,20 +26,23 @@ struct StorageFull;
 pub(super) fn commit(
     active: &Active,
     decided: &Decided<'_>,
-    transaction: Transaction,
+    mut transaction: Transaction,
     awaited: Option<String>,
     memo: &Memo,
 ) -> impl Future<Output = Result<()>> {
+    if awaited.is_none() && transaction.commit_if_read_only() {
+        return Either::Left(std::future::ready(Ok(())));
+    }
     if matches!(decided, Decided::Allowed(it) if it.target.endpoint.is_removal || blocks_access(it))
     {
         transaction.allow_reserve();
     }
     let namespace = decided.identified().namespace();
-    let may_revoke = awaited.is_none() && transaction.has_writes();
-    match may_revoke && !written_intents(&transaction, &[REVOKE_INTENTS]).is_empty() {
+    let revokes = awaited.is_none() && !written_intents(&transaction, &[REVOKE_INTENTS]).is_empty();
+    Either::Right(match revokes {
         true => Either::Left(Box::pin(commit_revocation(active, namespace, transaction, memo))),
-        false => Either::Right(intents::commit(active, namespace, transaction, awaited)),
-    }
+        false => Either::Right(Box::pin(intents::commit(active, namespace, transaction, awaited))),
+    })
 }
 
 /// Reports whether a write takes access away, although it is no revocation or deletion.

@@ -207,7 +207,7 @@ impl<'r> Decided<'r> {
 
     /// Returns the key, within the namespace, of the intent whose background work must be done before the response
     /// is sent.
-    pub(crate) fn awaited_intent(&self, result: &Result<Response>) -> Option<String> {
+    pub(crate) fn awaited_intent(&self, result: &Result<Box<Response>>) -> Option<String> {
         let Self::Allowed(allowed) = self else { return None };
         let name = result.as_ref().ok()?.awaited_intent.as_ref()?;
         Some(format!("{INTENTS}{}{name}", allowed.target.mount.data_prefix()))

@@ -100,8 +100,8 @@ pub(crate) async fn serve(state: &ReadState, mut request: Request) -> Result<Res
     match (result, audited) {
         (result, None) => result,
         (Ok(response), Some(audited)) => {
-            let closed = write_response_entry(audited, Ok(response), false).await;
-            closed.map_err(|_| audit_failure(state))
+            let closed = write_response_entry(audited, Ok(Box::new(response)), false).await;
+            closed.map(|it| *it).map_err(|_| audit_failure(state))
         }
         (Err(reason), Some(audited)) => {
             audited.trail.close_as_forwarded().await;
@@ -167,7 +167,7 @@ async fn attempt<'r>(
     if transaction.has_writes() || needs_active_node(&response) {
         return Err(Forward::Endpoint);
     }
-    let response = for_client(decided, response).map_err(|_| Forward::Refused)?;
+    let response = for_client(decided, *response).map_err(|_| Forward::Refused)?;
     let confirmation = state.confirmation().await.ok_or(Forward::Unavailable)?;
     if !is_current(state, allowed, starts, &keys, &confirmation)? {
         return Ok(Validated::Outdated(confirmation.number));
