@@ -165,7 +165,7 @@ impl RequestHead<'_> {
 /// Returns the name of the namespace in the header, which is empty for the root. A value that is not
 /// ASCII names no namespace, and must not select the root.
 pub(crate) fn namespace_name(headers: &HeaderMap) -> &str {
-    let name = headers.get(&NAMESPACE).map_or("", |value| value.to_str().unwrap_or("?"));
+    let name = header(headers, &NAMESPACE).map_or("", |value| value.to_str().unwrap_or("?"));
     Some(name.trim().trim_matches('/')).filter(|&name| name != "root").unwrap_or_default()
 }
 
@@ -223,7 +223,7 @@ pub(crate) fn media_type(headers: &HeaderMap) -> &str {
 }
 
 pub(crate) fn token(headers: &HeaderMap) -> Option<Secret<String>> {
-    let own = headers.get(&TOKEN).map(|value| value.as_bytes().trim_ascii());
+    let own = header(headers, &TOKEN).map(|value| value.as_bytes().trim_ascii());
     // A proxy may add a header with another scheme.
     let bearer = || headers.get_all(AUTHORIZATION).iter().find_map(bearer);
     let token = own.filter(|token| !token.is_empty()).or_else(bearer)?;
@@ -257,8 +257,14 @@ fn wrap(headers: &HeaderMap) -> Result<Option<Wrap>, Error> {
     Ok(Some(wrap).filter(|wrap| !wrap.ttl.is_zero()))
 }
 
+/// Returns the first value of a header. A request has few headers, so comparing their names is faster
+/// than hashing this one.
+pub(crate) fn header<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a HeaderValue> {
+    headers.iter().find_map(|(own, value)| (own == name).then_some(value))
+}
+
 fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> &'a str {
-    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().trim()
+    header(headers, name).and_then(|value| value.to_str().ok()).unwrap_or_default().trim()
 }
 
 /// Returns the headers that audit devices and mounts can use.

@@ -24,6 +24,9 @@ pub(crate) enum PathKind<'a> {
 
 /// Classifies the path of a request, which may be percent-encoded.
 pub(crate) fn classify(raw: &str) -> PathKind<'_> {
+    if let Some(path) = raw.strip_prefix("/v1/").filter(|path| *path != "sys" && is_plain(raw)) {
+        return PathKind::Api(Cow::Borrowed(path));
+    }
     let Ok(decoded) = percent_decode_str(raw).decode_utf8() else {
         return PathKind::Unprintable;
     };
@@ -40,6 +43,15 @@ pub(crate) fn classify(raw: &str) -> PathKind<'_> {
         Cow::Borrowed(path) => api_path(path, Cow::Borrowed),
         Cow::Owned(path) => api_path(&path, |rest| Cow::Owned(rest.to_owned())),
     }
+}
+
+/// Reports whether a path needs neither decoding nor normalizing. The first byte is not checked.
+fn is_plain(raw: &str) -> bool {
+    raw.as_bytes().windows(2).all(|pair| match pair {
+        [b'/', b'/' | b'.'] | [_, b'%'] => false,
+        [_, byte] => byte.is_ascii_graphic(),
+        _ => false,
+    })
 }
 
 fn api_path<'a, 'b>(path: &'b str, keep: impl Fn(&'b str) -> Cow<'a, str>) -> PathKind<'a> {

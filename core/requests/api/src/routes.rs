@@ -24,7 +24,7 @@ use crate::{
     body, client_header,
     connectivity::CONNECTIVITY,
     cors,
-    decode::{Method, NAMESPACE, RequestHead, namespace_name},
+    decode::{Method, NAMESPACE, RequestHead, header, namespace_name},
     encode::{self, RequestInfo},
     error_log, forwarded,
     forwarder::BoxError,
@@ -70,7 +70,7 @@ impl Router {
         if self.is_cluster_port() {
             // The standby adds the headers of the listener that the client uses.
             response.omit_default_headers = true;
-        } else if let Some(namespace) = parts.headers.get(&NAMESPACE) {
+        } else if let Some(namespace) = header(&parts.headers, &NAMESPACE) {
             response.headers.push((NAMESPACE, namespace.clone()));
         }
         // For HTTP/1, hyper omits the body of a response to HEAD and keeps its `Content-Length`.
@@ -136,8 +136,8 @@ impl Router {
             let response = self.counted(&head, self.serve(&head, &body, reservation).await)?;
             return self.add_log_stream(&head, response, guard);
         };
-        let response = public::handle(endpoint.handler, self.public_call(&head, &body)).await?;
-        Ok(redact::apply(self.settings.redaction, &path, response))
+        let handled = Box::pin(public::handle(endpoint.handler, self.public_call(&head, &body)));
+        Ok(redact::apply(self.settings.redaction, &path, handled.await?))
     }
 
     fn public_call<'a>(&'a self, head: &'a RequestHead<'a>, body: &'a [u8]) -> PublicCall<'a> {
