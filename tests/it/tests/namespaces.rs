@@ -270,3 +270,15 @@ async fn namespaces_are_audited_measured_and_restored() {
     server.until("serve the restored namespace", async |_| get(&admin, "kv/a").await == 200).await;
     assert_eq!(root.list("sys/namespaces").await.unwrap(), ["a/"]);
 }
+
+#[tokio::test]
+async fn pages_of_namespaces_are_sorted_by_path() {
+    let (_server, root) = TestServer::dev().await;
+    for name in ["a", "a-b", "b"] {
+        root.write(&format!("sys/namespaces/{name}"), &json!({})).await.unwrap();
+    }
+    for (after, page) in [("", ["a-b/", "a/"]), ("a-b/", ["a/", "b/"])] {
+        let request = ApiRequest::list("sys/namespaces").query("after", after).query("limit", "2");
+        assert_eq!(root.send(&request).await.unwrap().data().unwrap()["keys"], json!(page));
+    }
+}

@@ -119,11 +119,10 @@ pub(crate) async fn resolve<'p>(
     Ok((namespace, mounts, path))
 }
 
-/// Returns the records of the children of the request's namespace, or of all its descendants.
+/// Returns the records of all descendants of the request's namespace, by their relative paths.
 pub(crate) async fn below(
     sys: &Services,
     view: &dyn View,
-    is_recursive: bool,
 ) -> Result<BTreeMap<String, Arc<NamespaceRecord>>> {
     let root = view.in_namespace("")?;
     let root: &dyn View = &PeekView(&*root);
@@ -133,7 +132,7 @@ pub(crate) async fn below(
             NamespaceRecord::children(root, &parent).await.map(Some)
         });
         for child in level.await?.into_iter().flatten() {
-            parents.extend(is_recursive.then(|| child.uuid.clone()));
+            parents.push(child.uuid.clone());
             let path = child.path.strip_prefix(&*sys.namespace.path).unwrap_or_default().to_owned();
             found.insert(path, child);
         }
@@ -141,9 +140,40 @@ pub(crate) async fn below(
     Ok(found)
 }
 
+/// Returns the first children after a path, like [`below`], and reads no other records.
+async fn children_after(
+    sys: &Services,
+    view: &dyn View,
+    after: &str,
+    limit: usize,
+) -> Result<BTreeMap<String, Arc<NamespaceRecord>>> {
+    let root = view.in_namespace("")?;
+    let root: &dyn View = &PeekView(&*root);
+    let parent: &str = &sys.namespace.uuid;
+    let mut paths = NamespaceRecord::child_names(root, parent, 0).await?;
+    // The slash changes the order: `a-b/` precedes `a/`.
+    paths.iter_mut().for_each(|name| name.push('/'));
+    paths.retain(|path| path.as_str() > after);
+    paths.sort_unstable();
+    let mut found = BTreeMap::new();
+    // A namespace that is deleted meanwhile must not make the page look like the last one.
+    while found.len() < limit && !paths.is_empty() {
+        let next: Vec<String> = paths.drain(..paths.len().min(limit - found.len())).collect();
+        let records = logical::read_each(next, |path| async move {
+            let child = NamespaceRecord::child(root, parent, path.trim_end_matches('/')).await?;
+            Ok(child.map(|record| (path, record)))
+        });
+        found.extend(records.await?);
+    }
+    Ok(found)
+}
+
 async fn list(sys: &Services, cx: Context<'_>, paging: Paging) -> Result<Reply<Listing>> {
-    let found = below(sys, cx.view, cx.operation == Operation::Scan).await?;
     let limit = if paging.limit() == 0 { usize::MAX } else { paging.limit() };
+    let found = match cx.operation == Operation::Scan {
+        true => below(sys, cx.view).await?,
+        false => children_after(sys, cx.view, &paging.after, limit).await?,
+    };
     let page = found.into_iter().filter(|(path, _)| *path > paging.after).take(limit);
     let key_info: BTreeMap<_, _> = page.map(|(path, record)| (path, details(&record))).collect();
     let keys: Vec<_> = key_info.keys().cloned().collect();

@@ -198,7 +198,7 @@ struct Path {
 
 /// Returns all namespaces, each followed by its mounts.
 async fn all_paths(sys: &Services, cx: &Context<'_>) -> Result<Vec<Path>> {
-    let below = namespaces::below(sys, cx.view, true).await?;
+    let below = namespaces::below(sys, cx.view).await?;
     let mut paths = Vec::new();
     for namespace in [Namespace::root()].into_iter().chain(below.values().map(|it| it.namespace()))
     {
