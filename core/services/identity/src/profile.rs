@@ -73,9 +73,10 @@ impl Profile {
         stamp: Stamp,
     ) -> Result<Self> {
         let mut direct = graph.parents(view, &entity.id).await?;
-        for merged in &entity.merged_ids {
-            direct.extend(graph.parents(view, merged).await?);
-        }
+        let of_merged = store::read_each(entity.merged_ids.clone(), |id| async move {
+            graph.parents(view, &id).await.map(Some)
+        });
+        direct.extend(of_merged.await?.into_iter().flatten());
         for alias in entity.aliases.iter().filter(|alias| !alias.groups.is_empty()) {
             // No login could ever end a membership that comes from a disabled auth method.
             if mounts.auth_method(&alias.mount_accessor).is_none() {
@@ -83,13 +84,13 @@ impl Profile {
                 mounts.check_auth_methods()?;
                 continue;
             }
-            for (id, matched) in &alias.groups {
-                let node = graph.node(view, id).await?;
-                let of_group = node.as_ref().and_then(|node| node.group.alias.as_ref());
-                if of_group.is_some_and(|it| {
-                    it.id == *matched && it.mount_accessor == alias.mount_accessor
+            let ids: Vec<String> = alias.groups.keys().cloned().collect();
+            for Node { group, .. } in graph.read_nodes(view, ids).await? {
+                if group.alias.as_ref().is_some_and(|it| {
+                    alias.groups.get(&group.id) == Some(&it.id)
+                        && it.mount_accessor == alias.mount_accessor
                 }) {
-                    direct.insert(id.clone());
+                    direct.insert(group.id.clone());
                 }
             }
         }
@@ -195,16 +196,21 @@ impl Graph {
         view: &dyn View,
         ids: &BTreeSet<String>,
     ) -> Result<BTreeMap<String, Arc<Group>>> {
-        let (mut found, mut open) = (BTreeMap::new(), Vec::from_iter(ids.clone()));
-        while let Some(id) = open.pop() {
-            if !found.contains_key(&id)
-                && let Some(node) = self.node(view, &id).await?
-            {
-                open.extend(node.parents.iter().cloned());
-                found.insert(id, node.group);
+        let (mut found, mut level) = (BTreeMap::<String, Arc<Group>>::new(), ids.clone());
+        while !level.is_empty() {
+            let ids = Vec::from_iter(std::mem::take(&mut level));
+            for node in self.read_nodes(view, ids).await? {
+                level.extend(node.parents.iter().cloned());
+                found.insert(node.group.id.clone(), node.group);
             }
+            level.retain(|id| !found.contains_key(id));
         }
         Ok(found)
+    }
+
+    /// Returns the groups with these IDs that exist, and reads the unknown ones concurrently.
+    async fn read_nodes(&self, view: &dyn View, ids: Vec<String>) -> Result<Vec<Node>> {
+        store::read_each(ids, |id| async move { self.node(view, &id).await }).await
     }
 
     async fn pending(&self, view: &dyn View) -> Result<&BTreeMap<String, Arc<Members>>> {
