@@ -1,4 +1,4 @@
-"""One server on the loopback interface with TLS, and a client for it."""
+"""Starts servers with TLS on the loopback interface, and sends requests to them."""
 
 import contextlib
 import http.client
@@ -75,7 +75,9 @@ class Server:
     process: subprocess.Popen[bytes]
     port: int
     tls: ssl.SSLContext
+    folder: Path
     token: str = ""
+    unseal_key: str = ""
 
     def connect(self) -> contextlib.closing[Connection]:
         return contextlib.closing(Connection(self.port, self.tls))
@@ -97,11 +99,20 @@ class Server:
             time.sleep(0.1)
 
     def initialize(self) -> None:
-        self.wait_for("sys/seal-status")
         shares = {"secret_shares": 1, "secret_threshold": 1}
         keys = self.call(Request("PUT", "sys/init", "", shares))
-        self.call(Request("PUT", "sys/unseal", "", {"key": keys["keys"][0]}))
-        self.token = keys["root_token"]
+        self.token, self.unseal_key = keys["root_token"], keys["keys"][0]
+
+    def join(self, leader: "Server") -> None:
+        body = {
+            "leader_api_addr": f"https://127.0.0.1:{leader.port}",
+            "leader_ca_cert": (leader.folder / "cert.pem").read_text(),
+        }
+        self.call(Request("POST", "sys/storage/raft/join", "", body))
+        self.token, self.unseal_key = leader.token, leader.unseal_key
+
+    def unseal(self) -> None:
+        self.call(Request("PUT", "sys/unseal", "", {"key": self.unseal_key}))
         self.wait_for("sys/mounts")
 
     @contextlib.contextmanager
@@ -117,14 +128,15 @@ def configure(folder: Path, storage: str, settings: str) -> int:
     """Writes a certificate and `server.hcl`, and returns the port of the API."""
     certificate = (
         "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365"
-        " -subj /CN=localhost -addext subjectAltName=DNS:localhost -keyout key.pem -out cert.pem"
+        " -subj /CN=localhost -addext subjectAltName=DNS:localhost,IP:127.0.0.1 -keyout key.pem -out cert.pem"
     )
     subprocess.run(certificate.split(), cwd=folder, check=True, capture_output=True)
     loopback = ("127.0.0.1", 0)
     with socket.create_server(loopback) as api, socket.create_server(loopback) as peers:
         port, cluster_port = api.getsockname()[1], peers.getsockname()[1]
     (folder / "data").mkdir()
-    raft = f'path = "{folder}/data"\nnode_id = "one"'
+    # Instrumented servers are slow, and must not lose their leadership.
+    raft = f'path = "{folder}/data"\nnode_id = "{port}"\nperformance_multiplier = 5'
     (folder / "server.hcl").write_text(f"""
         storage "{storage}" {{
           {raft if storage == "raft" else ""}
@@ -146,7 +158,11 @@ def configure(folder: Path, storage: str, settings: str) -> int:
 
 @contextlib.contextmanager
 def start(
-    command: Sequence[str], folder: Path, storage: str = "raft", settings: str = ""
+    command: Sequence[str],
+    folder: Path,
+    storage: str = "raft",
+    settings: str = "",
+    leader: Server | None = None,
 ) -> Iterator[Server]:
     """Yields an unsealed server, and then kills it. `command` ends with the binary."""
     port = configure(folder, storage, settings)
@@ -160,8 +176,13 @@ def start(
             env={"PATH": os.environ["PATH"], "HOME": str(folder)},
         )
     try:
-        server = Server(process, port, tls)
-        server.initialize()
+        server = Server(process, port, tls, folder)
+        server.wait_for("sys/seal-status")
+        if leader:
+            server.join(leader)
+        else:
+            server.initialize()
+        server.unseal()
         yield server
     except (OSError, Failure, subprocess.SubprocessError) as error:
         ending = log.read_text(errors="replace")[-2000:]
