@@ -1,14 +1,15 @@
 """Runs the benchmarks, and writes their tables and their chart into the manual. `tests/bench/run page` calls it.
 
-usage: page.py PROGRAMS VAULT LIBRARY
+usage: page.py PROGRAMS VAULT LIBRARY [TABLE ...]
 
-Each result is kept beside the programs, under the digest of all of them. So an interrupted run continues, and the
-page never mixes two builds.
+Each result is kept beside the programs, under the digest of all of them. So an interrupted run continues.
+With names of tables, the other tables stay. The page says for each table which build and machine it is from.
 """
 
 import hashlib
 import os
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -24,7 +25,10 @@ COMPONENT = ROOT / "tests/components/storage-rust-mem.wasm"
 # The commands whose tables make up each table of the page.
 COMMANDS = {
     "vault": ["clusters --peer {vault} --seconds 3"],
+    "instructions": ["instructions.py"],
+    "neighbour": ["clusters --peer {vault} --parts neighbour --seconds 10"],
     "failovers": ["clusters --parts failovers --runs 3 --seconds 10"],
+    "large-failover": ["clusters --peer {vault} --parts large-failover"],
     "storages": ["clusters --parts storages --seconds 2"],
     "steady": ["clusters --parts soak --seconds 60 --rounds 4"],
     "zones": ["clusters --parts soak --seconds 30 --rounds 2 --latency 2 --sync 5"],
@@ -51,6 +55,9 @@ def measure(programs: Path, command: str, results: Path, names: dict[str, str]) 
         words = [str(programs / program), "--binary", str(programs / "strongroom")]
         if program == "plugins":
             words = ["taskset", "-c", "0", str(programs / program)]
+        elif program.endswith(".py"):
+            script = Path(__file__).with_name(program)
+            words = [sys.executable, "-B", str(script), str(programs / "strongroom")]
         print(command, flush=True)
         # The disk would otherwise write the files of the last command during this one.
         os.sync()
@@ -95,8 +102,8 @@ def condense(tables: list[Table]) -> list[Table]:
 
 def render(table: Table) -> str:
     head, alignment, *rows = [f"| {' | '.join(row)} |" for row in table]
-    head = head.replace("the peer", "Vault").replace("peer", "Vault")
-    return "\n".join([head, alignment.replace(" ", ""), *rows])
+    text = "\n".join([head, alignment.replace(" ", ""), *rows])
+    return re.sub(r"\b(the )?peer\b", "Vault", text)
 
 
 def machine(programs: Path, vault: str) -> str:
@@ -106,36 +113,42 @@ def machine(programs: Path, vault: str) -> str:
     ]
     model = re.findall(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
     processor = f"{len(os.sched_getaffinity(0))} cores ({model[0] if model else os.uname().machine})"
-    return f"The figures are those of {own} and {' '.join(peer.split()[:2]).rstrip(',')}, on {processor}."
+    return f"Measured with {own} and {' '.join(peer.split()[:2]).rstrip(',')}, on {processor}."
+
+
+def split(page: str, name: str) -> tuple[str, str, str]:
+    """Returns the text before a table of the page, the table with its caption, and the text after it."""
+    before, marker, rest = page.partition(f"<!-- {name} -->\n")
+    table, end, after = rest.partition("<!-- end -->")
+    if not end:
+        sys.exit(f"{PAGE} lacks the comments <!-- {name} --> and <!-- end -->")
+    return before + marker, table, end + after
 
 
 def main() -> None:
     programs, vault, library = Path(sys.argv[1]).resolve(), sys.argv[2], sys.argv[3]
-    digest = hashlib.sha256()
+    chosen = sys.argv[4:] or list(COMMANDS)
+    if unknown := set(chosen) - set(COMMANDS):
+        sys.exit(f"unknown table {min(unknown)}; choose from {', '.join(COMMANDS)}")
+    if "instructions" in chosen and not shutil.which("valgrind"):
+        sys.exit("valgrind is missing; install it: apt install valgrind")
+    caption = machine(programs, vault)
+    digest = hashlib.sha256(caption.encode())
     for name in ("strongroom", "clusters", "migration", "plugins", vault):
-        digest.update((programs / name).read_bytes())
+        if (programs / name).exists():
+            digest.update((programs / name).read_bytes())
     results = programs / "results" / digest.hexdigest()[:16]
     results.mkdir(parents=True, exist_ok=True)
     names = {"vault": vault, "library": library, "component": str(COMPONENT)}
-    tables = {
-        name: condense(
-            [
-                table
-                for command in commands
-                for table in parse(measure(programs, command, results, names))
-            ]
-        )
-        for name, commands in COMMANDS.items()
-    }
-    texts = {name: "\n\n".join(map(render, found)) for name, found in tables.items()}
-    page = PAGE.read_text()
-    for name, text in (texts | {"machine": machine(programs, vault)}).items():
-        before, marker, rest = page.partition(f"<!-- {name} -->\n")
-        if not marker:
-            sys.exit(f"{PAGE} lacks the comment <!-- {name} -->")
-        page = f"{before}{marker}{text}\n{rest[rest.index('<!-- end -->') :]}"
-    PAGE.write_text(page)
-    CHART.write_text(chart.draw(tables["vault"][0], tables["failovers"][0]))
+    for name in chosen:
+        outputs = [measure(programs, it, results, names) for it in COMMANDS[name]]
+        tables = condense(parse("\n".join(outputs)))
+        text = "\n\n".join([*map(render, tables), f"*{caption}*"])
+        before, _, after = split(PAGE.read_text(), name)
+        page = f"{before}{text}\n{after}"
+        PAGE.write_text(page)
+        charted = [parse(split(page, it)[1])[0] for it in ("vault", "failovers")]
+        CHART.write_text(chart.draw(*charted))
 
 
 if __name__ == "__main__":

@@ -2,12 +2,15 @@
 //!
 //! The client does as little as possible, because it must not be slower than the server.
 
-use std::pin::Pin;
+use std::{
+    net::{Ipv4Addr, SocketAddr},
+    pin::Pin,
+};
 
 use rustls_pki_types::ServerName;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
-    net::TcpStream,
+    net::{TcpSocket, TcpStream},
 };
 use tokio_rustls::TlsConnector;
 
@@ -38,6 +41,18 @@ impl HttpConnection {
     /// Opens an HTTP connection to the benchmarked server.
     pub async fn open(target: &HttpTarget) -> Result<Self> {
         let stream = TcpStream::connect(target.address).await.map_err(Error::io("connecting"))?;
+        Self::over(stream, target).await
+    }
+
+    /// Opens an HTTP connection from a local address, so that the server sees another client.
+    pub async fn open_from(target: &HttpTarget, source: Ipv4Addr) -> Result<Self> {
+        let socket = TcpSocket::new_v4().map_err(Error::io("connecting"))?;
+        socket.bind(SocketAddr::from((source, 0))).map_err(Error::io("connecting"))?;
+        let stream = socket.connect(target.address).await.map_err(Error::io("connecting"))?;
+        Self::over(stream, target).await
+    }
+
+    async fn over(stream: TcpStream, target: &HttpTarget) -> Result<Self> {
         stream.set_nodelay(true).map_err(Error::io("connecting"))?;
         let stream: Pin<Box<dyn Stream>> = match &target.ca {
             None => Box::pin(stream),
@@ -68,11 +83,16 @@ impl HttpConnection {
         Ok(self.exchange(request).await?.0)
     }
 
+    /// Sends an HTTP request, and leaves its response unread.
+    pub async fn send(&mut self, request: &[u8]) -> Result<()> {
+        self.stream.write_all(request).await.map_err(Error::io("sending"))?;
+        self.stream.flush().await.map_err(Error::io("sending"))
+    }
+
     /// Sends a request and reads the response into the buffer. Returns the status, and the start
     /// and end of the body.
     async fn exchange(&mut self, request: &[u8]) -> Result<(u16, usize, usize)> {
-        self.stream.write_all(request).await.map_err(Error::io("sending"))?;
-        self.stream.flush().await.map_err(Error::io("sending"))?;
+        self.send(request).await?;
         self.buffer.clear();
         loop {
             if let Some((status, head, length)) = head(&self.buffer)

@@ -52,8 +52,8 @@ pub(crate) struct Cluster {
     pub(crate) settings: &'static str,
     surroundings: Surroundings,
     binary: PathBuf,
-    /// The nodes' `storage` stanza. `None` means `raft`.
-    stanza: Option<String>,
+    /// The `storage` stanza of the nodes that start from now on. `None` means `raft`.
+    pub(crate) stanza: Option<String>,
     is_secure: bool,
     seal: Seal,
     /// Body of the request that unseals a node with [`Seal::Shamir`].
@@ -94,6 +94,17 @@ impl Cluster {
         settings: &'static str,
     ) -> Result<Self> {
         Self { settings, ..Self::new(binary, None, true, Seal::Shamir)? }.with_nodes(count).await
+    }
+
+    /// Works like [`Self::start_any_server_with`], for one node on another storage backend.
+    pub(crate) async fn start_any_server_on(
+        binary: &Path,
+        stanza: String,
+        settings: &'static str,
+    ) -> Result<Self> {
+        Self { settings, ..Self::new(binary, Some(stanza), true, Seal::Shamir)? }
+            .with_nodes(1)
+            .await
     }
 
     /// Starts three nodes with Raft and TLS that unseal themselves.

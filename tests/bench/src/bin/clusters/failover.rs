@@ -79,7 +79,7 @@ pub(crate) async fn once(cluster: &mut Cluster, fault: Fault) -> Result<Duration
 ///
 /// A standby may forward a write to the failed node and get no response. So new writes follow at
 /// short intervals, each to another secret.
-async fn first_write(nodes: &[ServerProcess], token: &str) -> Result<()> {
+pub(crate) async fn first_write(nodes: &[ServerProcess], token: &str) -> Result<()> {
     let start = Instant::now();
     let mut attempts = JoinSet::new();
     let mut round = 0;

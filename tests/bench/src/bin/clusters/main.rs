@@ -12,12 +12,15 @@ mod bare_disk;
 mod bare_store;
 mod cluster;
 mod comparison;
+mod database;
 mod engines;
 mod external;
 mod failover;
 mod import;
+mod large_failover;
 mod lock_ttl;
 mod logins;
+mod neighbour;
 mod one_node;
 mod population;
 mod relay;
@@ -71,7 +74,8 @@ fn duration(args: &Args) -> Result<Duration> {
 fn main() -> Result<()> {
     let args = if std::env::args().any(|word| word == "--peer") {
         Args::parse(&[
-            "binary", "peer", "parts", "nodes", "seconds", "rounds", "entries", "plugin",
+            "binary", "peer", "parts", "nodes", "seconds", "rounds", "entries", "plugin", "floods",
+            "leases", "mounts", "latency",
         ])?
     } else {
         Args::parse(&[
@@ -95,8 +99,11 @@ async fn run_with_peer(args: &Args) -> Result<()> {
         None => comparison::run(args).await,
         Some("import") => import::run(args).await,
         Some("plugin") => external::run(args).await,
+        Some("neighbour") => neighbour::run(args).await,
+        Some("large-failover") => large_failover::run(args).await,
         Some(_) => {
-            Err(Error::Usage("with --peer, --parts can only be import or plugin".to_owned()))
+            let parts = "import, plugin, neighbour or large-failover";
+            Err(Error::Usage(format!("with --peer, --parts can only be {parts}")))
         }
     }
 }

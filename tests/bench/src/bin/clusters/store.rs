@@ -11,7 +11,7 @@ use testkit::postgresql;
 
 use tokio::time::sleep;
 
-use crate::{bare_store::etcd_leader, cluster::child_command};
+use crate::{bare_store::etcd_leader, cluster::child_command, relay};
 
 /// Time in which etcd elects a leader, with its default settings.
 const ELECTION_TIME: Duration = Duration::from_secs(4);
@@ -68,7 +68,18 @@ impl Store {
             StoreKind::Postgresql => ("postgresql", "connection_url"),
         };
         let urls = self.urls().join(",");
-        format!("storage \"{label}\" {{\n {key} = \"{urls}\"\n ha_enabled = true\n}}\n")
+        format!("storage \"{label}\" {{\n {key} = \"{urls}\"\n ha_enabled = \"true\"\n}}\n")
+    }
+
+    /// Returns the stanza of a node that reaches etcd with this additional time for a round trip.
+    pub(crate) async fn distant_etcd_stanza(&self, round_trip: Duration) -> Result<String> {
+        let mut urls = Vec::new();
+        for member in &self.members {
+            urls.push(format!("http://{}", relay::start(member.target.address, round_trip).await?));
+        }
+        // With `sync`, the node would learn the direct addresses from etcd.
+        let settings = "ha_enabled = \"true\"\n sync = \"false\"";
+        Ok(format!("storage \"etcd\" {{\n address = \"{}\"\n {settings}\n}}\n", urls.join(",")))
     }
 
     /// Returns the URL of each etcd member, or of the PostgreSQL server.
