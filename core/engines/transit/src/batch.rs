@@ -1,8 +1,10 @@
 //! What the operations on data share: base64 as Vault reads it, and the status of a batch.
 
+use std::sync::LazyLock;
+
 use base64::{
-    DecodeError, Engine as _, alphabet,
-    engine::{GeneralPurpose, GeneralPurposeConfig},
+    DecodeError, Engine as _,
+    engine::{self, GeneralPurposeConfig},
 };
 use sdk::{Data, Error, Outcome, Reply, Result};
 use serde::Serialize;
@@ -11,10 +13,15 @@ use zeroize::Zeroizing;
 /// Maximum number of items in `batch_input`.
 pub(crate) const ITEMS_MAX: usize = 10_000;
 
-const BASE64: GeneralPurpose = GeneralPurpose::new(
-    &alphabet::STANDARD,
-    GeneralPurposeConfig::new().with_decode_allow_trailing_bits(true),
-);
+const CONFIG: GeneralPurposeConfig =
+    GeneralPurposeConfig::new().with_decode_allow_trailing_bits(true);
+
+/// The base64 encoding of the clients' data. Without SIMD instructions, it costs more than AES.
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
+pub(crate) static BASE64: LazyLock<engine::Simd> = LazyLock::new(|| engine::Simd::standard(CONFIG));
+#[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
+pub(crate) static BASE64: LazyLock<engine::GeneralPurpose> =
+    LazyLock::new(|| engine::GeneralPurpose::new(&base64::alphabet::STANDARD, CONFIG));
 
 /// Decodes base64. A byte order mark, line breaks and blanks at both ends are ignored.
 pub(crate) fn decode(text: &str) -> Result<Zeroizing<Vec<u8>>> {

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use aws_lc_rs::aead::{self, Aad, LessSafeKey, Nonce, UnboundKey};
-use base64::{Engine as _, prelude::BASE64_STANDARD};
+use base64::Engine as _;
 use chacha20poly1305::{
     KeyInit as _, XChaCha20Poly1305, XNonce,
     aead::{Aead as _, Payload},
@@ -58,7 +58,7 @@ pub(crate) fn encrypt(
     };
     let mut ciphertext = prefix(number);
     ciphertext.reserve_exact(bytes.len().div_ceil(3) * 4);
-    BASE64_STANDARD.encode_string(bytes, &mut ciphertext);
+    batch::BASE64.encode_string(bytes, &mut ciphertext);
     Ok((ciphertext, number))
 }
 

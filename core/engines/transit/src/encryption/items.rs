@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use base64::{Engine as _, prelude::BASE64_STANDARD};
+use base64::Engine as _;
 use sdk::{Code, Context, Encoded, Error, JsonSchema, Reply, Result};
 use serde::{Deserialize, Serialize};
 
@@ -261,7 +261,7 @@ impl Item {
             _ => cipher::decrypt(key, text(&self.ciphertext), options)?,
         };
         if action == Action::Decrypt {
-            let plaintext = Some(BASE64_STANDARD.encode(&*plaintext));
+            let plaintext = Some(batch::BASE64.encode(&*plaintext));
             return Ok(ItemResult { plaintext, ..ItemResult::default() });
         }
         let options = Options { padding_scheme: text(new_padding), ..options };
