@@ -44,6 +44,10 @@ class Side:
             rules = {path: {"capabilities": capabilities} for path in USER_PATHS}
             server.require("PUT", f"sys/policies/acl/{name}", {"policy": json.dumps({"path": rules})})
         self.set_policy({"unused": {"capabilities": ["deny"]}})
+        self.keep_objects()
+
+    def keep_objects(self) -> None:
+        """Makes the present tokens and entities outlast all sequences."""
         self.initial[ACCESSORS] = self.names("LIST", ACCESSORS)
         self.replace_tokens()
         self.entities = self.names("LIST", "identity/entity/id")
