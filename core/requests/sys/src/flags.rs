@@ -11,6 +11,7 @@ static SYS: LazyLock<FlagIndex> = LazyLock::new(FlagIndex::of::<Services>);
 static TOKEN: LazyLock<FlagIndex> = LazyLock::new(access::token_endpoint_flags);
 
 /// Reports whether a full path leads to an endpoint of `sys/` or `auth/token/` that has a flag.
+#[inline]
 pub fn has_flag(path: &str, flag: Flag) -> bool {
     let flags = match path.strip_prefix("sys/") {
         Some(path) => of_sys(path),

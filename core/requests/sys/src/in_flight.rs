@@ -61,6 +61,7 @@ impl Shard {
 
 impl InFlight {
     /// Lists a request until the returned guard is dropped. `path` is the part below `/v1/`.
+    #[inline]
     pub fn add(&self, method: &str, path: &str, client: SocketAddr) -> InFlightGuard<'_> {
         static THREADS: AtomicUsize = AtomicUsize::new(0);
         thread_local!(static SHARD: usize = THREADS.fetch_add(1, Ordering::Relaxed) % SHARDS);
@@ -93,6 +94,7 @@ impl InFlight {
 }
 
 impl Drop for InFlightGuard<'_> {
+    #[inline]
     fn drop(&mut self) {
         let mut requests = self.shard.lock();
         if let Some(slot) = requests.slots.get_mut(self.index) {

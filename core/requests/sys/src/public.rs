@@ -82,6 +82,7 @@ pub(crate) const ENDPOINTS: &[PublicEndpoint] = &[
 
 impl PublicEndpoint {
     /// Returns the public endpoint at a full path.
+    #[inline]
     pub fn at(path: &str) -> Option<&'static Self> {
         let path = path.strip_prefix("sys/")?;
         ENDPOINTS.iter().find(|endpoint| endpoint.path == path)
