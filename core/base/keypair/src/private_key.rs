@@ -6,7 +6,7 @@ use std::{
 };
 
 use aws_lc_rs::{
-    encoding::{AsDer, EcPrivateKeyRfc5915Der, Pkcs8V1Der, PublicKeyX509Der},
+    encoding::{AsDer, EcPrivateKeyRfc5915Der, Pkcs8V1Der},
     rsa::{self, KeySize, PrivateDecryptingKey},
     signature::{EcdsaKeyPair, Ed25519KeyPair, KeyPair},
 };
@@ -136,9 +136,12 @@ impl PrivateKey {
     pub(crate) fn new(pair: Pair) -> Result<Self> {
         let public = match &pair {
             Pair::Rsa(pair, _) => PublicKey::from_der(pair.public_key().as_ref()),
-            Pair::Ecdsa(_, pair) => {
-                let der: PublicKeyX509Der<'_> = pair.public_key().as_der()?;
-                PublicKey::from_der(der.as_ref())
+            Pair::Ecdsa(curve, pair) => {
+                // An uncompressed point has one byte before its two coordinates.
+                let point = pair.public_key().as_ref().get(1..).unwrap_or_default();
+                let (x, y) = point.split_at(point.len() / 2);
+                let (curve, x, y) = (*curve, x.to_vec(), y.to_vec());
+                PublicKey::from_components(Components::Ecdsa { curve, x, y })
             }
             Pair::Ed25519(pair) => {
                 PublicKey::from_components(Components::Ed25519(pair.public_key().as_ref().to_vec()))
