@@ -16,17 +16,17 @@ pub(super) fn are_kept(old: &str, new: &str) -> bool {
 /// numbered members, such as the versions of a secret.
 fn paths(json: &str) -> Vec<u64> {
     let (mut found, mut outer) = (Vec::with_capacity(128), Vec::new());
-    let (mut parent, mut path, mut text, mut next) = (0, 0, "", 0);
+    let (mut parent, mut path, mut text, mut next) = (0, 0, [].as_slice(), 0);
     while let Some(byte) = json.as_bytes().get(next) {
         next += 1;
         match byte {
             b'"' => {
-                text = string(json.get(next..).unwrap_or_default());
+                text = string(json.as_bytes().get(next..).unwrap_or_default());
                 next += text.len() + 1;
             }
             b':' => {
-                let name = text.trim_start_matches(|it: char| it.is_ascii_digit());
-                path = name.bytes().fold(mix(parent, b'"'), mix);
+                let name = text.iter().copied().skip_while(u8::is_ascii_digit);
+                path = name.fold(mix(parent, b'"'), mix);
                 found.push(path);
             }
             b'{' => outer.push(std::mem::replace(&mut parent, path)),
@@ -42,8 +42,11 @@ fn mix(hash: u64, byte: u8) -> u64 {
 }
 
 /// Returns the text before the first quote that is not escaped.
-fn string(rest: &str) -> &str {
-    let mut texts = rest.match_indices('"').filter_map(|(end, _)| rest.get(..end));
-    let backslashes = |text: &str| text.len() - text.trim_end_matches('\\').len();
-    texts.find(|text| backslashes(text).is_multiple_of(2)).unwrap_or(rest)
+fn string(rest: &[u8]) -> &[u8] {
+    // Most texts are short names, for which a plain loop is faster than a search.
+    let mut end = 0;
+    while let Some(&byte) = rest.get(end).filter(|byte| **byte != b'"') {
+        end += if byte == b'\\' { 2 } else { 1 };
+    }
+    rest.get(..end).unwrap_or(rest)
 }
