@@ -1,17 +1,28 @@
 //! Reads and writes storage records as JSON.
 
-use logical::{Result, View};
+use bytes::Bytes;
+use logical::{Parse, Result, View};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::Error;
 
+/// A JSON record for `View::get_parsed`, which decodes it again only after a change.
+pub(crate) struct Cached<T>(pub(crate) T);
+
+impl<T: DeserializeOwned + Send + Sync + 'static> Parse for Cached<T> {
+    fn parse(key: &str, value: Bytes) -> Result<Self> {
+        decode(key, &value).map(Self)
+    }
+}
+
 /// Reads a JSON record from the storage. If it cannot be decoded, the error names its key.
 pub(crate) async fn get<T: DeserializeOwned>(view: &dyn View, key: &str) -> Result<Option<T>> {
-    let Some(bytes) = view.get(key).await? else { return Ok(None) };
-    match serde_json::from_slice(&bytes) {
-        Ok(record) => Ok(Some(record)),
-        Err(source) => Err(Error::Corrupt { key: key.to_owned(), source }.into()),
-    }
+    view.get(key).await?.map(|bytes| decode(key, &bytes)).transpose()
+}
+
+fn decode<T: DeserializeOwned>(key: &str, bytes: &[u8]) -> Result<T> {
+    serde_json::from_slice(bytes)
+        .map_err(|source| Error::Corrupt { key: key.to_owned(), source }.into())
 }
 
 /// Writes a record to the storage as JSON.

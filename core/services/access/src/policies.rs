@@ -126,8 +126,14 @@ impl Policies {
 
     /// Reports whether a policy exists. A damaged one does.
     pub async fn exists(&self, view: &dyn View, name: &str, now: Timestamp) -> Result<bool> {
-        let stored = logical::Error::unless_damaged(self.get(view, name, now).await)?;
-        Ok(stored.is_none_or(|stored| stored.is_some()))
+        let name = name.to_lowercase();
+        if name == ROOT {
+            return Ok(true);
+        }
+        let Ok(key) = checked_key(&name) else { return Ok(false) };
+        let stored = logical::Error::unless_damaged(view.get_parsed(&key).await)?;
+        let is_live = |record: Arc<json::Cached<PolicyRecord>>| record.0.is_live(now);
+        Ok(stored.is_none_or(|stored| stored.is_some_and(is_live)))
     }
 
     /// Returns a policy. The name is case-insensitive. The text of `root` is empty.
