@@ -202,7 +202,7 @@ pub(crate) async fn name_of(view: &dyn View, role_id: &str) -> Result<Option<Str
 }
 
 fn index_key(role_id: &str) -> String {
-    hex::encode(crypto::sha256(role_id.as_bytes()))
+    crypto::sha256_hex(role_id.as_bytes())
 }
 
 /// Removes the blanks, line ends and byte order mark that a value from a file has.

@@ -10,6 +10,19 @@ pub fn sha256(bytes: &[u8]) -> [u8; 32] {
     to_array(&digest::digest(&digest::SHA256, bytes))
 }
 
+/// Returns the SHA-256 hash of `bytes` in lower-case hex.
+pub fn sha256_hex(bytes: &[u8]) -> String {
+    to_hex(&sha256(bytes))
+}
+
+/// Works like `hex::encode`, which takes longer than the hash itself.
+pub(crate) fn to_hex(hash: &[u8; 32]) -> String {
+    let mut digits = vec![0; 2 * hash.len()];
+    // The buffer has the right length, and the digits are ASCII.
+    let _ = hex::encode_to_slice(hash, &mut digits);
+    String::from_utf8(digits).unwrap_or_default()
+}
+
 /// Returns the SHA-384 hash of `bytes`.
 pub fn sha384(bytes: &[u8]) -> [u8; 48] {
     to_array(&digest::digest(&digest::SHA384, bytes))

@@ -26,7 +26,7 @@ impl Hmac {
 
     /// Returns the HMAC of a message in lower-case hex.
     pub fn sign_hex(&self, message: &[u8]) -> String {
-        hex::encode(self.sign(message))
+        crate::hash::to_hex(&self.sign(message))
     }
 
     /// Returns the HMAC of a message as ASCII hex digits, without an allocation.

@@ -23,7 +23,7 @@ pub use crate::{
     aead::Aead,
     compare::ct_eq,
     error::{Error, Result},
-    hash::{sha1, sha256, sha384, sha512},
+    hash::{sha1, sha256, sha256_hex, sha384, sha512},
     hmac::Hmac,
     pgp::PgpKey,
     root_key::RootKey,

@@ -56,7 +56,7 @@ where
 
 /// Returns the index key of the name of an entity or a group. Names are case-insensitive.
 pub(crate) fn name_key(name: &str) -> String {
-    hex::encode(crypto::sha256(folded(name).as_bytes()))
+    crypto::sha256_hex(folded(name).as_bytes())
 }
 
 /// Returns the index key of the name of an alias within its auth method.
@@ -67,6 +67,9 @@ pub(crate) fn alias_key(mount_accessor: &str, name: &str) -> String {
 /// Converts a name to lower case. Characters that only look like a letter, such as the Kelvin sign,
 /// stay as they are: otherwise a user with such a name would get the entity of another user.
 pub(crate) fn folded(name: &str) -> String {
+    if name.is_ascii() {
+        return name.to_ascii_lowercase();
+    }
     let fold = |letter: char| {
         let lower = letter.to_lowercase().next().unwrap_or(letter);
         if lower.to_uppercase().eq([letter]) { lower } else { letter }

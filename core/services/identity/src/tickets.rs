@@ -123,5 +123,5 @@ impl<T: Record> Tickets<T> {
 }
 
 fn digest(text: &str) -> String {
-    hex::encode(crypto::sha256(text.as_bytes()))
+    crypto::sha256_hex(text.as_bytes())
 }

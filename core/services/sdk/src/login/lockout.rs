@@ -209,5 +209,5 @@ impl<'a> Lockout<'a> {
 }
 
 fn hashed(name: &str) -> String {
-    hex::encode(crypto::sha256(name.as_bytes()))
+    crypto::sha256_hex(name.as_bytes())
 }
