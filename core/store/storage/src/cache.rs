@@ -38,9 +38,9 @@ const SHARDS_MAX: usize = 64;
 const SHARD_ENTRIES_MIN: usize = 64;
 /// Folder of the namespaces. The layout of the storage repeats below `namespaces/<uuid>/`.
 const NAMESPACES: &str = "namespaces/";
-/// Prefix of the records, names and IDs of namespaces. They are always cached, because each request
-/// to a namespace reads them.
-const NAMESPACE_RECORDS: &str = "core/namespace";
+/// Prefixes that are never excluded. Each request to a namespace reads its record, name or ID, and
+/// each login the record of its auth method.
+const ALWAYS_CACHED: [&str; 2] = ["core/namespace", "core/auth/"];
 
 /// Limits of the storage cache.
 #[derive(Clone, Debug)]
@@ -169,7 +169,8 @@ impl Cache {
     fn is_cacheable(&self, key: &str) -> bool {
         let below = key.strip_prefix(NAMESPACES).and_then(|rest| rest.split_once('/'));
         let key = below.map_or(key, |(_uuid, key)| key);
-        key.starts_with(NAMESPACE_RECORDS) || !self.excluded.iter().any(|it| key.starts_with(it))
+        ALWAYS_CACHED.iter().any(|it| key.starts_with(it))
+            || !self.excluded.iter().any(|it| key.starts_with(it))
     }
 
     /// Registers the start of storage writes with the cache. Their keys are not cached until the
