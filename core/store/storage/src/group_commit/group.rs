@@ -61,6 +61,9 @@ impl<'a> Group<'a> {
     /// first batch is always included.
     pub fn new(waiting: &'a [impl GroupMember], limits: &Capabilities, group_max: usize) -> Self {
         let mut group = Self::default();
+        let writes: usize = waiting.iter().map(|batch| batch.writes().len()).sum();
+        group.writes.reserve(writes.min(limits.max_batch_ops));
+        group.written.reserve(writes.min(limits.max_batch_ops));
         for batch in waiting {
             let is_member =
                 group.len == 0 || (group.len < group_max && group.has_room(batch, limits));
@@ -152,8 +155,9 @@ impl<'a> Group<'a> {
     /// Returns the versions of the writes of one batch in a group commit. A value that a later
     /// batch has replaced never had a version of its own, so it gets one that no check accepts.
     fn versions(&self, versions: &[Version], own: Range<usize>) -> Vec<Version> {
+        let repeats_keys = self.written.len() < self.writes.len();
         let of_write = |(write, version): (&Write, &Version)| {
-            let last = self.written.get(write.key());
+            let last = if repeats_keys { self.written.get(write.key()) } else { None };
             if last.is_some_and(|last| *last >= own.end) { Version::NONE } else { *version }
         };
         let writes = self.writes.iter().zip(versions);
