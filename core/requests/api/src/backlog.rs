@@ -19,6 +19,7 @@ use crate::{
     response::HttpResponse,
 };
 
+mod large_reads;
 mod pool;
 #[cfg(test)]
 mod tests;
@@ -49,6 +50,7 @@ pub struct Backlog {
     usual: AdmissionLimits,
     /// Urgent requests count separately, so that other requests never cause their rejection.
     urgent: AdmissionLimits,
+    large_reads: large_reads::LargeReads,
     hasher: RandomState,
     full_log: LogLimiter,
 }
@@ -76,6 +78,7 @@ impl Backlog {
             small: Pool::new(bytes / 8),
             usual: limits(),
             urgent: limits(),
+            large_reads: large_reads::LargeReads::default(),
             hasher: RandomState::new(),
             full_log: LogLimiter::default(),
         }

@@ -354,9 +354,12 @@ impl Router {
             node.handle(request).await
         });
         let abandon = || self.shared.backlog.abandon(head);
-        match run::with_time_limit(work, duration_max, &abandon, || run::offload::tenant(head))
-            .await
-        {
+        let turn = self.shared.backlog.read_turn(head).await;
+        let on_large = || {
+            turn.set_large(head);
+            run::offload::tenant(head)
+        };
+        match run::with_time_limit(work, duration_max, &abandon, on_large).await {
             Ok(response) => Ok(Some(encode::response(response, &info))),
             Err(error)
                 if error.code == Code::Standby && (self.node.has_ha() || self.node.relays()) =>

@@ -75,3 +75,24 @@ fn abandoned_revocations_have_their_own_limit() {
     drop(held);
     backlog.admit(&head(&a, 1, "kv/a")).unwrap();
 }
+
+#[tokio::test]
+async fn large_reads_of_one_path_take_turns() {
+    let (backlog, [a, b]) = (Backlog::default(), ["a", "b"].map(parts));
+    let [large, other_path, other_token] = [(&a, "kv/a"), (&a, "kv/b"), (&b, "kv/a")]
+        .map(|(token, path)| RequestHead { method: Method::Get, ..head(token, 1, path) });
+    let mut running = Vec::new();
+    for _ in 0..large_reads::LARGE_READS_MAX {
+        let turn = backlog.read_turn(&large).await;
+        turn.set_large(&large);
+        running.push(turn);
+    }
+    let waits = |head: &RequestHead<'_>| {
+        let mut context = std::task::Context::from_waker(std::task::Waker::noop());
+        std::pin::pin!(backlog.read_turn(head)).poll(&mut context).is_pending()
+    };
+    assert!(waits(&large) && !waits(&other_path) && !waits(&other_token));
+    assert!(!waits(&head(&a, 1, "kv/a")), "a write waits");
+    running.pop();
+    assert!(!waits(&large));
+}

@@ -49,8 +49,12 @@ impl Router {
         });
         let limit = self.settings.limits.max_request_duration;
         let abandon = || self.shared.backlog.abandon(head);
-        let result =
-            run::with_time_limit(work, limit, &abandon, || run::offload::tenant(head)).await;
+        let turn = self.shared.backlog.read_turn(head).await;
+        let on_large = || {
+            turn.set_large(head);
+            run::offload::tenant(head)
+        };
+        let result = run::with_time_limit(work, limit, &abandon, on_large).await;
         *reservation = Arc::into_inner(reserved).unwrap_or_default();
         match result {
             Ok(response) => Some(encode::response(response, &info)),
