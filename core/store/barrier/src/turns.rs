@@ -70,10 +70,10 @@ impl Store {
         waiting.retain(|commit| !commit.result.is_closed());
         let limits = self.limits.with_batches(PARALLEL_MAX, self.limits.max_value_bytes / 2);
         storage::order_fairly(&mut waiting, &limits);
-        // The oldest commit stays first, so each one gets its turn.
         let is_journaled = waiting.first().is_some_and(Waiting::has_record);
         waiting.sort_by_key(|commit| commit.has_record() != is_journaled);
         let count = waiting.partition_point(|commit| commit.has_record() == is_journaled);
+        let others = waiting.len() - count;
         let alike = waiting.get_mut(..count).unwrap_or_default();
         let results = match (Journal { store: self }).settle(unfinished).await {
             // This error belongs to the last commit.
@@ -89,6 +89,8 @@ impl Store {
                 None => rest.push(commit),
             }
         }
+        // Commits with and without a record alternate, so a backlog of one kind cannot starve the other.
+        rest.rotate_right(others);
         self.waiting.lock().splice(0..0, rest);
         // The callers have their results, so their next commits gather meanwhile.
         Journal { store: self }.tidy(unfinished).await;

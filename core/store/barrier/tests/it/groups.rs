@@ -199,3 +199,41 @@ async fn each_single_write_gets_its_own_result() {
         assert_eq!(storage.raw(name).is_some(), result.is_ok(), "{name}");
     }
 }
+
+/// Queues one commit for each list of keys behind a first one, and cuts the power after `writes`
+/// further writes. Reports for each commit whether it has succeeded.
+async fn written_first(commits: &[String], writes: usize) -> Vec<bool> {
+    let (storage, barrier) = fresh(Kind::Plain).await;
+    let start = |keys: &str| {
+        let t = barrier.begin();
+        for key in keys.split(' ') {
+            t.put(key, "1");
+        }
+        tokio::spawn(t.commit())
+    };
+    storage.hold_next();
+    let (first, mut tasks) = (start("first"), Vec::new());
+    storage.held().await;
+    for keys in commits {
+        tasks.push(start(keys));
+        tokio::task::yield_now().await;
+    }
+    storage.power(Power::CutAfter(writes + 1));
+    storage.release();
+    first.await.unwrap().unwrap();
+    join_all(tasks).await.into_iter().map(|result| result.unwrap().is_ok()).collect()
+}
+
+#[tokio::test]
+async fn a_backlog_of_single_writes_does_not_starve_the_journal() {
+    // One single write, the record, its two entries, and its deletion.
+    let written = written_first(&["a", "a", "a", "b c"].map(String::from), 5).await;
+    assert_eq!(written, [true, false, false, true]);
+}
+
+#[tokio::test]
+async fn a_backlog_of_one_mount_leaves_room_in_the_next_turn() {
+    let mut commits: Vec<_> = (0..128).map(|number| format!("logical/a/{number}")).collect();
+    commits.push("logical/b/0".to_owned());
+    assert_eq!(written_first(&commits, 128).await[126..], [true, false, true]);
+}
