@@ -76,8 +76,11 @@ impl Wrapping {
     }
 
     /// Returns the wrapping token in a JWT, or `None` if this server has not signed the JWT.
-    pub fn token_in_jwt(&self, jwt: &str) -> Option<Secret<String>> {
-        self.jwts.token_in_jwt(jwt)
+    pub async fn token_in_jwt(&self, token: &str) -> Option<Secret<String>> {
+        if jwt::is_jwt(token) {
+            logical::budget::spend(logical::budget::LARGE).await;
+        }
+        self.jwts.token_in_jwt(token)
     }
 
     /// Returns the public key that verifies wrapping tokens in JWT format.
@@ -163,10 +166,7 @@ impl Wrapping {
         token: &str,
         now: Timestamp,
     ) -> Result<(String, TokenEntry)> {
-        if jwt::is_jwt(token) {
-            logical::budget::spend(logical::budget::LARGE).await;
-        }
-        let inside = self.token_in_jwt(token);
+        let inside = self.token_in_jwt(token).await;
         let token = inside.as_ref().map_or(token, |token| token.expose());
         let found = self.tokens.lookup(view, token, now).await?;
         let found = found.filter(|(_, entry)| entry.policies.as_slice() == [POLICY]);

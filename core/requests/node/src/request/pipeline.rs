@@ -298,7 +298,7 @@ pub(super) async fn identify_client<'r>(
         Some(token) => {
             // A wrapping token in JWT format contains the actual token.
             let inside = match routed.takes_wrapping_token() {
-                true => routed.namespace.access.wrapping.token_in_jwt(token.expose()),
+                true => routed.namespace.access.wrapping.token_in_jwt(token.expose()).await,
                 false => None,
             };
             let token = inside.as_ref().unwrap_or(token).expose();

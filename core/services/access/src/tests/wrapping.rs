@@ -79,7 +79,11 @@ async fn wrapping_token_can_be_a_jwt() -> Result<()> {
     let server = TestServer::new().await?;
     let info = wrap_as(&server, 60, WrapFormat::Jwt).await?;
     let jwt = info.token.expose();
-    let inside = server.access.wrapping.token_in_jwt(jwt).map(|token| token.expose().clone());
+    let mut checking = Box::pin(server.access.wrapping.token_in_jwt(jwt));
+    let step =
+        checking.as_mut().poll(&mut std::task::Context::from_waker(std::task::Waker::noop()));
+    assert!(step.is_pending(), "the slow check does not use up the budget of its task");
+    let inside = checking.await.map(|token| token.expose().clone());
     assert!(inside.is_some_and(|token| token.starts_with("s.")));
     let view = server.store.begin();
     let details = server.access.wrapping.lookup(&view, jwt, server.now()).await?;
