@@ -171,6 +171,23 @@ async fn namespaces_exclude_the_same_keys_and_their_records_are_held() {
 }
 
 #[tokio::test]
+async fn records_of_auth_methods_are_cached_until_they_change() {
+    for key in ["core/auth/1", "namespaces/1/core/auth/1"] {
+        let probe = Probe::new();
+        let cache = cached(&probe);
+        for value in ["1", "2"] {
+            put(&*cache, key, value).await.unwrap();
+            check(&cache, &probe, key, Some(value), 0).await;
+        }
+        // A standby learns that the active node has changed the record.
+        put(&probe.inmem, key, "3").await.unwrap();
+        cache.forget(key);
+        check(&cache, &probe, key, Some("3"), 1).await;
+        check(&cache, &probe, key, Some("3"), 1).await;
+    }
+}
+
+#[tokio::test]
 async fn forget_and_purge() {
     let probe = Probe::new();
     let cache = cached(&probe);

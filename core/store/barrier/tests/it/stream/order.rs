@@ -220,3 +220,27 @@ async fn commits_stay_concurrent_without_replication() {
     slow.await.unwrap().unwrap();
     assert!(super::records(&storage).is_empty() && storage.raw("core/history").is_none());
 }
+
+#[tokio::test]
+async fn tenants_take_turns_but_none_overtakes_the_change_of_an_owner() {
+    let (probe, node) = limited(Kind::Checked, 12, 1 << 20).await;
+    let mut keys: Vec<_> = (0..20).map(|number| format!("logical/a/{number}")).collect();
+    keys.extend(["logical/b/0", "owner/c", "owned/c/0"].map(String::from));
+    probe.inner.hold_next();
+    let mut commits = Vec::new();
+    for key in &keys {
+        let transaction = node.begin();
+        transaction.put(key, "1");
+        commits.push(node.spawn(transaction).await);
+    }
+    probe.inner.held().await;
+    probe.inner.release();
+    for commit in commits {
+        commit.await.unwrap().unwrap();
+    }
+    // The commit of mount b follows the running commit and the oldest waiting one.
+    keys[2..=20].rotate_right(1);
+    let buffered = node.log().buffered(0, usize::MAX).unwrap().unwrap();
+    let changes = buffered.into_iter().flat_map(|commit| commit.changes);
+    assert_eq!(changes.map(|change| change.key).collect::<Vec<_>>(), keys);
+}
