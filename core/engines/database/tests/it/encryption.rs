@@ -17,13 +17,18 @@ use crate::{
 /// Variable with the connection that a child process of a test writes.
 const CHILD_CONFIG: &str = "STRONGROOM_TEST_CONNECTION";
 
-/// Returns an authority with a server certificate for `db.test`, and a client certificate.
+/// Returns an authority with a server certificate for two host names, and a client certificate.
 fn authority() -> Authority {
     let authority = Authority::default();
-    authority.issue("server", "root", "/CN=db.test", &["subjectAltName=DNS:db.test"]);
+    authority.issue("server", "root", "/CN=db.test", &["subjectAltName=DNS:db.test,DNS:localhost"]);
     authority.issue("client", "root", "/CN=client", &[]);
     authority.issue("other", "other", "/CN=other", &[AUTHORITY]);
     authority
+}
+
+/// Returns the settings with a host name in place of the server's IP address.
+fn by_name(settings: &Value) -> Value {
+    settings.to_string().replace("127.0.0.1", "localhost").parse().unwrap()
 }
 
 /// Writes a new connection for each case. An empty text means that the login works.
@@ -86,6 +91,7 @@ async fn postgresql_is_verified_as_sslmode_says() {
         (json!({"tls_ca": format!("\u{feff}{}", root.replace('\n', "\r\n"))}), ""),
         (json!({"tls_ca": other}), "certificate"),
         (with(&url("sslmode=verify-full"), json!({"tls_ca": root})), "db.test"),
+        (with(&by_name(&url("sslmode=verify-full")), json!({"tls_ca": root})), ""),
         (with(&url("sslmode=disable"), json!({"tls_ca": root})), "would ignore"),
         (file("root.pem"), ""),
         (file("other.pem"), "certificate"),
@@ -116,6 +122,7 @@ async fn mariadb_is_verified_as_the_settings_say() {
         (url("?tls=true"), "certificate"),
         (trusting.clone(), ""),
         (json!({"tls_ca": ca.read("root.pem")}), "db.test"),
+        (with(&by_name(&url("")), json!({"tls_ca": ca.read("root.pem")})), ""),
         (with(&trusting, json!({"tls_ca": ca.read("other.pem")})), "certificate"),
         (with(&trusting, json!({"username": "client"})), "Access denied"),
         (with(&trusting, json!({"username": "client", "tls_certificate_key": both})), ""),

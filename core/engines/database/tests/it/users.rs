@@ -1,6 +1,6 @@
 //! Tests of dynamic users of PostgreSQL.
 
-use std::time::Duration;
+use std::{future::poll_fn, sync::Arc, task::Poll, time::Duration};
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use sdk::Code;
@@ -23,6 +23,7 @@ async fn dynamic_users_of_postgresql() {
     a_revoked_owner_has_no_access(&server).await;
     filled_statements_have_a_limit(&server).await;
     a_name_without_quotes_has_no_capitals(&server).await;
+    a_revocation_overtakes_waiting_creations(&server).await;
     a_kept_lock_prevents_no_revocation(&server).await;
 }
 
@@ -82,6 +83,30 @@ async fn a_user_lives_as_long_as_its_lease(server: &Server) {
     mount.end(&user).await;
     assert!(!exists(server, &user));
     assert_eq!(mount.storage.keys(), ["config/db"]);
+}
+
+async fn a_revocation_overtakes_waiting_creations(server: &Server) {
+    let mut mount = Mount::on(server).await;
+    mount.set("config/db", json!({"max_open_connections": 1})).await;
+    mount.role(CREATE_ROLE, "").await;
+    let user = mount.user().await;
+    let mut waiting = Vec::new();
+    for _ in 0..40 {
+        let mut client = Mount::new();
+        client.backend = Arc::clone(&mount.backend);
+        client.storage = mount.storage.fork();
+        waiting.push(Box::pin(async move { client.request_user().await.unwrap() }));
+    }
+    let creations = poll_fn(|context| {
+        waiting.retain_mut(|request| request.as_mut().poll(context).is_pending());
+        if waiting.len() < 20 { Poll::Ready(()) } else { Poll::Pending }
+    });
+    tokio::select! {
+        biased;
+        () = creations => panic!("the revocation has waited behind most creations"),
+        revoked = mount.revoke(&user.lease) => revoked.unwrap(),
+    }
+    assert!(!exists(server, &user));
 }
 
 async fn statements_have_several_forms(server: &Server) {
