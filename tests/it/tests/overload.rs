@@ -124,6 +124,25 @@ async fn abandoned_reads_are_cancelled_and_abandoned_writes_are_limited() {
 }
 
 #[tokio::test]
+async fn a_stop_completes_an_abandoned_write() {
+    let (mut server, root, keys) =
+        TestServer::unsealed_with_listener(&format!("{INMEM}{AUDIT}"), OPEN_METRICS).await;
+    let mut pipe = block_audit(&server).await;
+    let stream = send(&server, "PUT cubbyhole/a", &keys.root_token, r#"{"a":1}"#).await;
+    until_running(&root, 1).await;
+    drop(stream);
+    server.signal("TERM");
+    server.logged("waiting for requests whose clients have left").await;
+    // Each read fails when the pipe is empty.
+    let mut bytes = Vec::new();
+    pipe.read_to_end(&mut bytes).unwrap_err();
+    assert!(server.ended().success());
+    pipe.read_to_end(&mut bytes).unwrap_err();
+    let text = String::from_utf8_lossy(&bytes);
+    assert_eq!(text.lines().filter(|line| line.contains("cubbyhole/a")).count(), 2);
+}
+
+#[tokio::test]
 async fn a_half_closed_connection_gets_its_slow_and_its_pipelined_response() {
     let (server, root, keys) =
         TestServer::unsealed_with_listener(&format!("{INMEM}{AUDIT}"), OPEN_METRICS).await;

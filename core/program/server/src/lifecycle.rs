@@ -2,10 +2,11 @@
 
 use std::{sync::Arc, time::Duration};
 
-use api::Server;
+use api::{Backlog, Server};
 use config::{Config, LoadedConfig};
 use node::Node;
 use plugin_api::Storage;
+use tokio::time::{Instant, sleep};
 
 use crate::{
     conditions,
@@ -31,6 +32,8 @@ mod tests;
 
 /// Time limit for open requests, and then for sealing, when the server stops.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
+/// Interval at which a stop checks whether the abandoned requests have ended.
+const ABANDONED_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs a server until SIGTERM or SIGINT, or until its storage is damaged.
 ///
@@ -119,7 +122,7 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
     let registrations = Registrations::start(&config, &node);
     let outcome = run_until_stop(&node, storage.as_ref(), signals, &reload).await;
     let servers = link_ports.with_servers(servers);
-    tokio::join!(registrations.stop(), stop(servers, &node, storage.as_ref(), &log));
+    tokio::join!(registrations.stop(), stop(servers, &shared.backlog, &node, &*storage, &log));
     upkeep.abort();
     outcome
 }
@@ -223,9 +226,16 @@ fn serve_listeners(listeners: Vec<api::Listener>, node: &Arc<Node>) -> Vec<Serve
     listeners.into_iter().map(serve).collect()
 }
 
-async fn stop(servers: Vec<Server>, node: &Node, storage: &dyn Storage, log: &Log) {
+async fn stop(
+    servers: Vec<Server>,
+    backlog: &Backlog,
+    node: &Node,
+    storage: &dyn Storage,
+    log: &Log,
+) {
+    let deadline = Instant::now() + STOP_TIMEOUT;
     for server in servers {
-        if !server.shutdown(STOP_TIMEOUT).await {
+        if !server.shutdown(STOP_TIMEOUT).await || !finish_abandoned(backlog, deadline).await {
             tracing::warn!(
                 "some requests did not finish within {STOP_TIMEOUT:?} and were cancelled"
             );
@@ -236,6 +246,21 @@ async fn stop(servers: Vec<Server>, node: &Node, storage: &dyn Storage, log: &Lo
     if let Err(error) = storage.close().await {
         tracing::error!(%error, "cannot close the storage; the server stops anyway");
     }
+}
+
+/// Waits for requests that have no connection any more. They may have committed, and still need
+/// their audit entries. Reports whether all have ended before the deadline.
+async fn finish_abandoned(backlog: &Backlog, deadline: Instant) -> bool {
+    if backlog.has_abandoned_requests() {
+        tracing::info!("waiting for requests whose clients have left");
+    }
+    while backlog.has_abandoned_requests() {
+        if Instant::now() >= deadline {
+            return false;
+        }
+        sleep(ABANDONED_INTERVAL).await;
+    }
+    true
 }
 
 /// Waits until the node is sealed, but no longer than `timeout`: the storage may hang. The keys are

@@ -105,6 +105,11 @@ impl Backlog {
         self.limits(head).abandoned.take(self.client(head), 1)
     }
 
+    /// Reports whether a request still runs after its client has left.
+    pub fn has_abandoned_requests(&self) -> bool {
+        !self.usual.abandoned.is_empty() || !self.urgent.abandoned.is_empty()
+    }
+
     /// Counts a response until its body is sent. If the budget is full, replaces a repeatable
     /// response by status 503.
     pub(crate) fn hold(&self, head: &RequestHead<'_>, response: &mut HttpResponse) {

@@ -46,6 +46,10 @@ impl Pool {
         Arc::new(Self { max, total: AtomicUsize::new(0), usage: Mutex::default() })
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.total.load(Ordering::Relaxed) == 0
+    }
+
     /// Reports whether any client may have reached a limit.
     pub(super) fn is_busy(&self) -> bool {
         self.total.load(Ordering::Relaxed) >= self.max / 4
