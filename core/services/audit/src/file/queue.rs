@@ -84,9 +84,8 @@ impl FileDevice {
         let (waiter, result) = oneshot::channel();
         {
             let mut queue = self.0.queue.lock();
-            let is_full = queue.next.entries.len() >= STALLED_BYTES_MAX;
             match entry {
-                Some(_) if is_full && queue.busy_time() >= STALL_TIME => return Err(stalled()),
+                Some(_) if queue.is_full() => return Err(stalled()),
                 Some(entry) => {
                     queue.next.entries.extend_from_slice(entry);
                     queue.next.writers.push(waiter);
@@ -118,6 +117,14 @@ impl Device for FileDevice {
 }
 
 impl Queue {
+    /// Reports whether further entries are refused. While all requests wait for their entries, the
+    /// limits for requests bound the queue. A refusal could then lose the only entry of a commit.
+    fn is_full(&self) -> bool {
+        self.next.entries.len() >= STALLED_BYTES_MAX
+            && self.busy_time() >= STALL_TIME
+            && self.next.writers.iter().any(Waiter::is_closed)
+    }
+
     fn busy_time(&self) -> Duration {
         self.busy_since.map(|since| since.elapsed()).unwrap_or_default()
     }

@@ -140,13 +140,16 @@ async fn a_stalled_file_keeps_entries_up_to_a_limit() {
     let device = open_at(&format!("/dev/fd/{}", writer.as_raw_fd()), None).unwrap();
     let entry = vec![b'x'; queue::STALLED_BYTES_MAX];
     // The first entry blocks the write, and the second one fills the queue.
-    for _ in 0..2 {
-        assert!(unless_stalled(&device, STALL_TIME, device.write(&entry)).await.is_none());
-    }
+    assert!(unless_stalled(&device, STALL_TIME, device.write(&entry)).await.is_none());
+    let mut second = device.write(&entry);
+    assert!(unless_stalled(&device, STALL_TIME, &mut second).await.is_none());
+    // The limit applies only after a request has continued without its entry.
+    assert!(unless_stalled(&device, STALL_TIME, device.write(b"x")).await.is_none());
+    drop(second);
     assert_eq!(device.write(b"refused").await.unwrap_err().kind(), io::ErrorKind::TimedOut);
     drop((device, writer));
     let read = tokio::task::spawn_blocking(move || io::copy(&mut reader, &mut io::sink()));
-    assert_eq!(read.await.unwrap().unwrap(), 2 * entry.len() as u64);
+    assert_eq!(read.await.unwrap().unwrap(), 2 * entry.len() as u64 + 1);
 }
 
 #[test]
