@@ -61,7 +61,7 @@ impl Broker {
             let enabled = old.devices.iter().filter(|it| !it.declared);
             let enabled = enabled.filter(|it| !has_name(&next, &it.record.path));
             let devices = next.iter().chain(enabled).cloned().collect();
-            State { devices, headers: old.headers.clone() }
+            State::new(devices, old.headers.clone())
         });
         let state = Arc::clone(&self.state);
         view.on_commit(Box::new(move || log_changes(&before, &state.load().devices)));

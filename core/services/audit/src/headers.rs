@@ -58,7 +58,7 @@ impl Broker {
         self.change(view, move |old| {
             let mut headers = Headers::clone(&old.headers);
             change(&mut headers);
-            State { devices: old.devices.clone(), headers: Arc::new(headers) }
+            State::new(old.devices.clone(), Arc::new(headers))
         });
         Ok(())
     }

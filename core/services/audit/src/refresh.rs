@@ -21,7 +21,7 @@ impl Broker {
     pub async fn refresh(&self, view: &dyn View, keys: &[&str]) -> Result<()> {
         if keys.contains(&headers::KEY) {
             let headers = Arc::new(headers::read(view).await?);
-            self.change(view, move |old| State { headers: Arc::clone(&headers), ..old.clone() });
+            self.change(view, move |old| State::new(old.devices.clone(), Arc::clone(&headers)));
         }
         for uuid in keys.iter().filter_map(|key| key.strip_prefix(RECORDS)) {
             self.refresh_device(view, uuid.to_owned()).await?;
@@ -49,7 +49,7 @@ impl Broker {
         };
         self.change(view, move |old| {
             let kept = old.devices.iter().filter(|it| it.record.uuid != uuid);
-            State { devices: kept.chain(&opened).cloned().collect(), headers: old.headers.clone() }
+            State::new(kept.chain(&opened).cloned().collect(), old.headers.clone())
         });
         Ok(())
     }

@@ -49,7 +49,7 @@ impl Broker {
         }
         warn_of_missing(view, &devices).await?;
         let headers = Arc::new(headers::read(view).await?);
-        self.change(view, move |_| State { devices: devices.clone(), headers: headers.clone() });
+        self.change(view, move |_| State::new(devices.clone(), headers.clone()));
         Ok(())
     }
 
@@ -105,7 +105,7 @@ impl Broker {
         let opened = Arc::new(OpenDevice { record, declared: false, format, device, results });
         self.change(view, move |old| {
             let devices = old.devices.iter().chain([&opened]).cloned().collect();
-            State { devices, headers: old.headers.clone() }
+            State::new(devices, old.headers.clone())
         });
         Ok(())
     }
@@ -131,7 +131,7 @@ impl Broker {
         }));
         self.change(view, move |old| {
             let kept = old.devices.iter().filter(|opened| opened.record.uuid != uuid);
-            State { devices: kept.cloned().collect(), headers: old.headers.clone() }
+            State::new(kept.cloned().collect(), old.headers.clone())
         });
         Ok(true)
     }

@@ -28,7 +28,6 @@ pub struct Broker {
     /// Restrictions on audit devices that clients enable.
     pub(crate) restrictions: DeviceRestrictions,
     meters: Arc<Meters>,
-    reads: Semaphore,
 }
 
 /// Metrics of the audit logging of requests and responses.
@@ -43,10 +42,29 @@ struct Meter {
 }
 
 /// Audit devices and audited headers in use.
-#[derive(Clone, Default)]
 pub(crate) struct State {
     pub devices: Vec<Arc<OpenDevice>>,
     pub headers: Arc<Headers>,
+    /// Each state has its own permits, because reads that hang in a replaced device keep theirs.
+    reads: Semaphore,
+}
+
+impl Default for State {
+    fn default() -> Self {
+        Self::new(Vec::new(), Arc::default())
+    }
+}
+
+impl State {
+    pub(crate) fn new(devices: Vec<Arc<OpenDevice>>, headers: Arc<Headers>) -> Self {
+        Self { devices, headers, reads: Semaphore::new(READS_MAX) }
+    }
+
+    /// Waits until a read may write its request entry. Fails if its client leaves meanwhile.
+    async fn admit_read(&self) -> Result<SemaphorePermit<'_>> {
+        let permit = async { self.reads.acquire().await.map_err(Error::internal) };
+        unless_abandoned(true, pin!(permit)).await
+    }
 }
 
 /// An open audit device and its entry format.
@@ -73,19 +91,7 @@ impl Broker {
                 failures: metrics::counter!("vault.audit.log_response_failure"),
             },
         });
-        Self {
-            state: Arc::default(),
-            clock,
-            restrictions,
-            meters,
-            reads: Semaphore::new(READS_MAX),
-        }
-    }
-
-    /// Waits until a read may write its request entry. Fails if its client leaves meanwhile.
-    async fn admit_read(&self) -> Result<SemaphorePermit<'_>> {
-        let permit = async { self.reads.acquire().await.map_err(Error::internal) };
-        unless_abandoned(true, pin!(permit)).await
+        Self { state: Arc::default(), clock, restrictions, meters }
     }
 
     /// Writes the audit entry of a request. `error` is the reason why the request will be refused,
@@ -97,9 +103,9 @@ impl Broker {
         if state.devices.is_empty() {
             return Ok(Trail { open: None });
         }
-        let _permit = match info.operation.reads().then(|| self.reads.try_acquire()) {
+        let _permit = match info.operation.reads().then(|| state.reads.try_acquire()) {
             Some(Ok(permit)) => Some(permit),
-            Some(Err(_)) => Some(Box::pin(self.admit_read()).await?),
+            Some(Err(_)) => Some(Box::pin(state.admit_read()).await?),
             None => None,
         };
         let (began, now) = (Instant::now(), self.clock.now());

@@ -39,7 +39,7 @@ fn broker(limits: &[usize]) -> Broker {
         })
     };
     let devices = limits.iter().enumerate().map(opened).collect();
-    broker.state.store(Arc::new(State { devices, headers: Arc::default() }));
+    broker.state.store(Arc::new(State::new(devices, Arc::default())));
     broker
 }
 
@@ -108,7 +108,7 @@ async fn response_entry_has_the_latest_decision() {
         results: Results::default(),
     })];
     let broker = Broker::new(Clock::System, DeviceRestrictions::default());
-    broker.state.store(Arc::new(State { devices, headers: Arc::default() }));
+    broker.state.store(Arc::new(State::new(devices, Arc::default())));
     let request = request();
     let policies = ["first".to_owned()];
     let first = info(&request, Permission::Granted(&policies));
@@ -162,9 +162,9 @@ fn with_device(broker: &Broker, device: Arc<dyn Device>) -> Arc<OpenDevice> {
     let record = DeviceRecord::new("new".to_owned(), "new", DeviceOptions::default());
     let (format, results) = (record.format("salt"), Results::default());
     let opened = Arc::new(OpenDevice { record, declared: false, format, device, results });
-    let mut state = State::clone(&broker.state.load());
-    state.devices.push(Arc::clone(&opened));
-    broker.state.store(Arc::new(state));
+    let mut devices = broker.state.load().devices.clone();
+    devices.push(Arc::clone(&opened));
+    broker.state.store(Arc::new(State::new(devices, Arc::default())));
     opened
 }
 
@@ -204,4 +204,19 @@ async fn a_hanging_device_stops_requests_unless_another_accepts_them() {
         assert!(!broker.health().failures.is_empty());
         assert_eq!(broker.health().refuses_requests, !is_served);
     }
+}
+
+#[tokio::test]
+async fn reads_in_a_hanging_device_do_not_block_a_new_device() {
+    let (broker, request) = (broker(&[]), request());
+    let info = info(&request, Permission::Unidentified);
+    with_device(&broker, Arc::new(HangingDevice));
+    let mut context = std::task::Context::from_waker(std::task::Waker::noop());
+    let mut hanging: Vec<_> = (0..READS_MAX).map(|_| Box::pin(broker.open(&info, None))).collect();
+    for read in &mut hanging {
+        assert!(read.as_mut().poll(&mut context).is_pending());
+    }
+    with_device(&broker, Arc::new(SmallDevice(usize::MAX.into())));
+    let opened = tokio::time::timeout(STALL_TIME, broker.open(&info, None)).await;
+    assert!(opened.is_ok_and(|trail| trail.is_ok()));
 }
