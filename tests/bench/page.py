@@ -130,13 +130,16 @@ def main() -> None:
     chosen = sys.argv[4:] or list(COMMANDS)
     if unknown := set(chosen) - set(COMMANDS):
         sys.exit(f"unknown table {min(unknown)}; choose from {', '.join(COMMANDS)}")
-    if "instructions" in chosen and not shutil.which("valgrind"):
-        sys.exit("valgrind is missing; install it: apt install valgrind")
+    for table, tool in (("instructions", "valgrind"), ("zones", "strace")):
+        if table in chosen and not shutil.which(tool):
+            sys.exit(f"{tool} is missing; install it: apt install {tool}")
     caption = machine(programs, vault)
     digest = hashlib.sha256(caption.encode())
     for name in ("strongroom", "clusters", "migration", "plugins", vault):
         if (programs / name).exists():
             digest.update((programs / name).read_bytes())
+    for name in ("instructions.py", "server.py"):
+        digest.update(Path(__file__).with_name(name).read_bytes())
     results = programs / "results" / digest.hexdigest()[:16]
     results.mkdir(parents=True, exist_ok=True)
     names = {"vault": vault, "library": library, "component": str(COMPONENT)}
