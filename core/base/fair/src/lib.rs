@@ -8,6 +8,7 @@
 //! that a namespace cannot use it up with many mounts.
 
 use std::{
+    cell::Cell,
     collections::BTreeMap,
     future::poll_fn,
     hash::{BuildHasher, Hash, RandomState},
@@ -59,6 +60,19 @@ struct Account<T> {
     /// Value of the clock at the last release, or else at the first ticket.
     since: u64,
     members: BTreeMap<u64, T>,
+}
+
+thread_local!(static POLLS_NEED_PERMITS: Cell<bool> = const { Cell::new(false) });
+
+/// Declares that the tasks of this thread wait for a permit before each poll.
+pub fn set_polls_need_permits() {
+    POLLS_NEED_PERMITS.set(true);
+}
+
+/// Reports whether the calling task waits for a permit before each poll. It must then leave work
+/// that other tenants wait for to another task.
+pub fn polls_need_permits() -> bool {
+    POLLS_NEED_PERMITS.get()
 }
 
 // === impl Tenant ===

@@ -1,7 +1,8 @@
 //! Commits that are not cancelled together with their request.
 //!
 //! If a commit were cancelled halfway, the store could change while the caches do not. A commit
-//! gets a task of its own only when its caller gives up, because a new task wakes another thread.
+//! gets a task of its own only when it must, because a new task wakes another thread: when its
+//! caller gives up, or would keep other commits waiting while it waits for a thread.
 
 use std::{
     future::poll_fn,
@@ -21,7 +22,16 @@ pub(crate) fn detached<T: Send + 'static>(
     work: impl Future<Output = Result<T>> + Send + 'static,
 ) -> impl Future<Output = Result<T>> {
     let mut commit = RunningCommit(Some(Box::pin(work)));
-    poll_fn(move |context| commit.poll(context))
+    let mut has_task = false;
+    poll_fn(move |context| {
+        let step = commit.poll(context);
+        if step.is_ready() || has_task || !fair::polls_need_permits() {
+            return step;
+        }
+        has_task = true;
+        commit.move_to_task();
+        commit.poll(context)
+    })
 }
 
 /// Returns the error of a commit that has ended without a result.
@@ -37,6 +47,15 @@ type CommitFuture<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
 struct RunningCommit<T: Send + 'static>(Option<CommitFuture<T>>);
 
 impl<T: Send> RunningCommit<T> {
+    fn move_to_task(&mut self) {
+        if let Ok(runtime) = Handle::try_current()
+            && let Some(future) = self.0.take()
+        {
+            let task = runtime.spawn(future);
+            self.0 = Some(Box::pin(async { task.await.map_err(|_| unknown_outcome())? }));
+        }
+    }
+
     /// Polls the running storage commit. After a panic, its outcome is unknown.
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Result<T>> {
         let Some(mut future) = self.0.take() else { return Poll::Pending };
@@ -56,5 +75,28 @@ impl<T: Send> Drop for RunningCommit<T> {
         {
             runtime.spawn(future);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{pin::pin, time::Duration};
+
+    use futures_util::FutureExt;
+    use tokio::{sync::oneshot, task::yield_now, time::timeout};
+
+    use super::detached;
+
+    #[tokio::test]
+    async fn a_commit_goes_on_while_its_caller_waits_for_a_thread() {
+        fair::set_polls_need_permits();
+        let (end, ended) = oneshot::channel();
+        let mut commit = pin!(detached(async {
+            yield_now().await;
+            Ok(end.send(()).is_ok())
+        }));
+        assert!(commit.as_mut().now_or_never().is_none());
+        timeout(Duration::from_secs(60), ended).await.unwrap().unwrap();
+        assert!(commit.await.unwrap());
     }
 }

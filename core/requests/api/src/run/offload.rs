@@ -56,8 +56,11 @@ impl<T> Drop for AbortOnDrop<T> {
 impl Pool {
     fn start(name: &str) -> Option<Self> {
         let shared = available_parallelism().map_or(1, NonZero::get);
-        let built =
-            Builder::new_multi_thread().worker_threads(shared + RESERVE).thread_name(name).build();
+        let built = Builder::new_multi_thread()
+            .worker_threads(shared + RESERVE)
+            .thread_name(name)
+            .on_thread_start(fair::set_polls_need_permits)
+            .build();
         let report = |error: &io::Error| {
             tracing::error!(%error, pool = name, "cannot start a thread pool; its work may delay other requests");
         };
