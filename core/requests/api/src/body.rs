@@ -3,6 +3,7 @@
 use std::{
     error::Error as StdError,
     pin::pin,
+    sync::atomic::{AtomicUsize, Ordering},
     time::{Duration, Instant},
 };
 
@@ -46,8 +47,9 @@ where
     }
     let bytes_max = hint.upper().unwrap_or(u64::MAX).min(limits.max_request_size);
     let mut buffer = BodyBuffer { bytes_max, ..BodyBuffer::default() };
-    let mut rate = RateCheck::new(timeouts.read, Instant::now());
-    let mut timer = pin!(sleep(rate.wait(Instant::now())));
+    let received = AtomicUsize::new(0);
+    // A body that has arrived with its headers never starts this timer.
+    let mut timer = pin!(until_too_slow(timeouts.read, &received));
     loop {
         tokio::select! {
             biased;
@@ -58,16 +60,21 @@ where
                 }
                 Some(Ok(frame)) => if let Ok(chunk) = frame.into_data() {
                     buffer.push(chunk, reservation)?;
+                    received.store(buffer.len(), Ordering::Relaxed);
                 },
             },
             () = timer.as_mut() => {
-                let now = Instant::now();
-                if !rate.is_fast_enough(buffer.len(), now) {
-                    return Err(HttpResponse::empty_error(StatusCode::REQUEST_TIMEOUT).closing());
-                }
-                timer.as_mut().reset((now + rate.wait(now)).into());
+                return Err(HttpResponse::empty_error(StatusCode::REQUEST_TIMEOUT).closing());
             }
         }
+    }
+}
+
+/// Waits until a body exceeds its time limit, or the number of `received` bytes grows too slowly.
+async fn until_too_slow(limit: Option<Duration>, received: &AtomicUsize) {
+    let mut rate = RateCheck::new(limit, Instant::now());
+    while rate.is_fast_enough(received.load(Ordering::Relaxed), Instant::now()) {
+        sleep(rate.wait(Instant::now())).await;
     }
 }
 

@@ -28,7 +28,7 @@ use crate::{
     run::offload,
     stream::Stream,
     tls::{Loaded, bounded_chain},
-    wakes::with_second_poll,
+    wakes::{only_when_woken, with_second_poll},
 };
 
 /// Maximum duration of the TLS handshake.
@@ -296,7 +296,7 @@ async fn supervise<C: GracefulConnection>(
                 }
                 return;
             }
-            _ = stop.wait_for(|stop| *stop), if !stopping => {
+            _ = only_when_woken(stop.wait_for(|stop| *stop)), if !stopping => {
                 (finishing, stopping) = (true, true);
                 monitor.set_stopping();
                 grace.reset();
@@ -305,7 +305,7 @@ async fn supervise<C: GracefulConnection>(
             _ = grace.tick(), if stopping => if !monitor.delays_stop() {
                 return;
             },
-            _ = check_timer.tick() => match monitor.check(Instant::now()) {
+            _ = only_when_woken(check_timer.tick()) => match monitor.check(Instant::now()) {
                 Verdict::Keep => {}
                 Verdict::Finish if finishing => return,
                 Verdict::Finish => {

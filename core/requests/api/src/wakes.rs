@@ -1,11 +1,11 @@
-//! Saves the trip through the scheduler when a connection wakes its own task.
+//! Saves needless wake-ups and polls in the task of a connection.
 //!
 //! hyper wakes the task of an HTTP/1 connection whenever that same task reads a request body. Tokio
 //! then queues the task again and wakes an idle thread, which costs two system calls.
 
 use std::{
     future::poll_fn,
-    pin::Pin,
+    pin::{Pin, pin},
     sync::{
         Arc,
         atomic::{AtomicU8, Ordering::AcqRel},
@@ -34,15 +34,32 @@ impl Wake for Interceptor {
     }
 }
 
+/// Returns an interceptor for the current task, and its waker. It begins as woken.
+async fn intercept() -> (Arc<Interceptor>, Waker) {
+    let task = poll_fn(|context| Poll::Ready(context.waker().clone())).await;
+    let interceptor = Arc::new(Interceptor { state: AtomicU8::new(WOKEN), task });
+    (Arc::clone(&interceptor), Waker::from(interceptor))
+}
+
+/// Awaits a future that stays in one task, and skips its poll when something else wakes that task.
+/// Each poll of the signal to stop takes a lock that many connections share.
+pub(crate) async fn only_when_woken<F: Future>(future: F) -> F::Output {
+    let mut future = pin!(future);
+    let (interceptor, waker) = intercept().await;
+    poll_fn(move |_| match interceptor.state.swap(0, AcqRel) {
+        0 => Poll::Pending,
+        _ => future.as_mut().poll(&mut Context::from_waker(&waker)),
+    })
+    .await
+}
+
 /// Awaits a future that stays in one task. If it is woken during a poll and `may_repeat` returns
 /// `true`, it is polled once more immediately.
 pub(crate) async fn with_second_poll<F: Future>(
     mut future: Pin<&mut F>,
     may_repeat: impl Fn() -> bool,
 ) -> F::Output {
-    let task = poll_fn(|context| Poll::Ready(context.waker().clone())).await;
-    let interceptor = Arc::new(Interceptor { state: AtomicU8::new(0), task });
-    let waker = Waker::from(Arc::clone(&interceptor));
+    let (interceptor, waker) = intercept().await;
     poll_fn(move |context| {
         for _ in 0..2 {
             interceptor.state.swap(POLLING, AcqRel);
@@ -62,10 +79,7 @@ pub(crate) async fn with_second_poll<F: Future>(
 
 #[cfg(test)]
 mod tests {
-    use std::{
-        cell::{Cell, RefCell},
-        pin::pin,
-    };
+    use std::cell::{Cell, RefCell};
 
     use super::*;
 
@@ -74,6 +88,22 @@ mod tests {
     impl Wake for Count {
         fn wake(self: Arc<Self>) {
             self.0.fetch_add(1, AcqRel);
+        }
+    }
+
+    #[test]
+    fn a_future_is_polled_at_first_and_after_its_wake_up() {
+        let wakers = RefCell::new(Vec::new());
+        let mut outer = pin!(only_when_woken(poll_fn(|context| {
+            wakers.borrow_mut().push(context.waker().clone());
+            Poll::<()>::Pending
+        })));
+        for polls in 1..3 {
+            for _ in 0..3 {
+                assert!(outer.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+            }
+            assert_eq!(wakers.borrow().len(), polls);
+            wakers.borrow()[0].wake_by_ref();
         }
     }
 
