@@ -17,7 +17,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     batch,
-    key::prefix,
+    key::PREFIX,
     kind::{KeyType, shown},
     record::{Record, Version},
 };
@@ -56,10 +56,8 @@ pub(crate) fn encrypt(
             Error::invalid(format!("failed to RSA encrypt the plaintext: {error}"))
         })?,
     };
-    let mut ciphertext = prefix(number);
-    ciphertext.reserve_exact(bytes.len().div_ceil(3) * 4);
-    batch::BASE64.encode_string(bytes, &mut ciphertext);
-    Ok((ciphertext, number))
+    let (digits, encoded) = (number.to_string(), batch::BASE64.encode(bytes));
+    Ok(([PREFIX, digits.as_str(), ":", encoded.as_str()].concat(), number))
 }
 
 /// Decrypts a ciphertext with the version that it names.

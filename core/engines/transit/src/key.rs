@@ -15,7 +15,7 @@ use crate::{
 /// Units of work for parsing or deriving the private key of one version.
 pub(crate) const PRIVATE_KEY_UNITS: usize = 16;
 
-const PREFIX: &str = "vault:v";
+pub(crate) const PREFIX: &str = "vault:v";
 const MISSING_CONTEXT: &str = "missing 'context' for key derivation; the key was created using a \
                                derived key, which means additional, per-request information must \
                                be included in order to perform operations with the key";

@@ -227,7 +227,10 @@ pub(crate) fn token(headers: &HeaderMap) -> Option<Secret<String>> {
     // A proxy may add a header with another scheme.
     let bearer = || headers.get_all(AUTHORIZATION).iter().find_map(bearer);
     let token = own.filter(|token| !token.is_empty()).or_else(bearer)?;
-    let token = String::from_utf8_lossy(token).into_owned();
+    let token = match str::from_utf8(token) {
+        Ok(valid) => valid.to_owned(),
+        Err(_) => String::from_utf8_lossy(token).into_owned(),
+    };
     (!token.is_empty()).then(|| Secret::new(token))
 }
 

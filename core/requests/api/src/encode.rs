@@ -7,7 +7,7 @@ use logical::{Data, Envelope, Operation, Outcome, Raw, Request, Response, budget
 
 use crate::{
     archive,
-    json_writer::{BODY_BYTES, write},
+    json_writer::{BODY_BYTES, escape_from, write_unescaped},
     response::HttpResponse,
     run::offload,
 };
@@ -116,15 +116,16 @@ fn envelope(response: &Response, info: &RequestInfo) -> Vec<u8> {
         // The most frequent responses are mostly fixed text, which needs no search for escapes.
         (Some(data), Some(mount_type)) if has_only_encoded_data(response) => {
             out.extend_from_slice(br#"{"request_id":"#);
-            write(&mut out, request_id);
+            write_unescaped(&mut out, request_id);
             out.extend_from_slice(BEFORE_DATA);
-            write(&mut out, &**data);
+            write_unescaped(&mut out, &**data);
             out.extend_from_slice(AFTER_DATA);
-            write(&mut out, &**mount_type);
+            write_unescaped(&mut out, &**mount_type);
             out.push(b'}');
         }
-        _ => write(&mut out, &Envelope { request_id, response }),
+        _ => write_unescaped(&mut out, &Envelope { request_id, response }),
     }
+    escape_from(&mut out, 0);
     // Recorded responses of OpenBao end without a newline if they are unwrapped or have a status
     // other than 200.
     if matches!(response.outcome, Outcome::Done | Outcome::Found) && !response.unwrapped {

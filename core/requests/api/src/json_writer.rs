@@ -11,6 +11,13 @@ pub(crate) const BODY_BYTES: usize = 1024;
 
 /// Appends a value as JSON to a buffer.
 pub(crate) fn write<T: Serialize + ?Sized>(out: &mut Vec<u8>, value: &T) {
+    let start = out.len();
+    write_unescaped(out, value);
+    escape_from(out, start);
+}
+
+/// Appends a value as plain JSON. The caller must call [`escape_from`] afterwards.
+pub(crate) fn write_unescaped<T: Serialize + ?Sized>(out: &mut Vec<u8>, value: &T) {
     let before = out.len();
     if let Err(error) = serde_json::to_writer(&mut *out, value) {
         // Only values that JSON cannot represent fail, such as a map whose keys are not strings.
@@ -18,7 +25,6 @@ pub(crate) fn write<T: Serialize + ?Sized>(out: &mut Vec<u8>, value: &T) {
         out.truncate(before);
         out.extend_from_slice(b"null");
     }
-    escape_from(out, before);
 }
 
 /// Returns the JSON body of an error. An empty text gives an empty list of errors.
@@ -43,7 +49,7 @@ pub(crate) fn line(value: &impl Serialize) -> Bytes {
 
 /// Adds the escapes to the JSON text that begins at `start`. In valid JSON, the characters that need
 /// them occur only inside strings.
-fn escape_from(out: &mut Vec<u8>, start: usize) {
+pub(crate) fn escape_from(out: &mut Vec<u8>, start: usize) {
     let text = out.get(start..).unwrap_or_default();
     let found = [memchr3(b'<', b'>', b'&', text), memchr(0xe2, text)];
     let Some(first) = found.into_iter().flatten().min() else { return };

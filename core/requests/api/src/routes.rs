@@ -294,8 +294,9 @@ impl Router {
             } else {
                 // A second attempt is rare, and its memory is not counted.
                 let mut reservation = std::mem::take(&mut reservation);
-                let request = self.decode(head, body, &mut reservation).await?;
-                self.handle(head, self.complete(head, request, id.as_deref()), reservation).await?
+                let mut request = self.decode(head, body, &mut reservation).await?;
+                self.complete(head, &mut request, id.as_deref());
+                self.handle(head, request, reservation).await?
             };
             match response {
                 Some(response) => return Ok(response),
@@ -315,19 +316,13 @@ impl Router {
     }
 
     /// Adds to a decoded request what a standby or the listener has decided about it.
-    fn complete(
-        &self,
-        head: &RequestHead<'_>,
-        mut request: logical::Request,
-        id: Option<&str>,
-    ) -> logical::Request {
+    fn complete(&self, head: &RequestHead<'_>, request: &mut logical::Request, id: Option<&str>) {
         if let Some(id) = id {
             id.clone_into(&mut request.id);
         }
         if self.demands_token(head) {
             request.headers.push((TOKEN_REQUIRED.to_owned(), String::new()));
         }
-        request
     }
 
     /// Passes a request to the request pipeline of this node and encodes the response. Returns
