@@ -145,7 +145,7 @@ impl Sink {
         let entries: &[u8] = if self.torn { &[b"\n", entries].concat() } else { entries };
         let written = match &mut self.target {
             Target::File(open) => open.file.write_all(entries),
-            Target::Stdout => io::stdout().write_all(entries).and_then(|()| io::stdout().flush()),
+            Target::Stdout => write_stdout(entries),
             Target::Stderr => io::stderr().write_all(entries),
             Target::Discard => Ok(()),
         };
@@ -178,6 +178,19 @@ impl Sink {
         }
         Ok(())
     }
+}
+
+/// Writes entries to standard output. Under systemd or with `2>&1`, the server's log uses the same
+/// socket or pipe. The kernel splits large writes, so the log must wait until the entries are complete.
+fn write_stdout(entries: &[u8]) -> io::Result<()> {
+    let is_shared = match (rustix::fs::fstat(io::stdout()), rustix::fs::fstat(io::stderr())) {
+        (Ok(output), Ok(log)) => (output.st_dev, output.st_ino) == (log.st_dev, log.st_ino),
+        _ => false,
+    };
+    let mut output = io::stdout().lock();
+    let _log = is_shared.then(|| io::stderr().lock());
+    output.write_all(entries)?;
+    output.flush()
 }
 
 fn open(path: &Path, mode: u32) -> io::Result<File> {

@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use serde_json::{Value, json};
 use testkit::poll;
 
 use super::{metrics, value};
@@ -81,4 +82,20 @@ async fn a_stalled_audit_device_gets_its_entries_later() {
     assert_eq!(entries.lines().filter(|line| line.contains("cubbyhole/marker")).count(), 2);
     expect_line(&mut reader, "cubbyhole/marker");
     expect_line(&mut reader, "cubbyhole/marker");
+}
+
+#[tokio::test]
+async fn log_lines_do_not_split_audit_entries() {
+    let devices = "audit \"file\" \"a\" { options { file_path = \"stdout\" } }\n\
+                   audit \"file\" \"b\" { options { file_path = \"discard\" } }\n";
+    let (mut server, root, keys) = TestServer::unsealed(&format!("{FILE}{devices}")).await;
+    server.stop();
+    // The warning about this key and the entries are larger than the buffer of the socket.
+    let (_process, reader) = start(&server, &format!("{} = 1\n", "k".repeat(500_000)));
+    server.ready().await;
+    server.unseal(&keys).await;
+    root.write("cubbyhole/marker", &json!({"values": vec!["a"; 5000]})).await.unwrap();
+    let lines = reader.lines().map(Result::unwrap);
+    let entries = lines.filter(|line| line.contains("cubbyhole/marker")).take(2);
+    assert_eq!(entries.filter(|line| serde_json::from_str::<Value>(line).is_ok()).count(), 2);
 }
