@@ -16,16 +16,14 @@ impl Pattern {
         path: &'p str,
         mut capture: impl FnMut(&'static str, &'p str),
     ) -> bool {
+        // A router tries many patterns, and their literal beginning excludes most of them.
+        let literal = self.0.bytes().take_while(|&want| want != b':');
+        if literal.zip(path.bytes()).any(|(want, got)| want != got) {
+            return false;
+        }
         let mut pattern = self.0;
         let mut rest = path;
         loop {
-            // A router tries many patterns, and the first byte of a segment excludes most of them.
-            if let ([want, ..], [got, ..]) = (pattern.as_bytes(), rest.as_bytes())
-                && *want != b':'
-                && want != got
-            {
-                return false;
-            }
             if let Some((name, tail)) = rest_name(pattern) {
                 let text = if tail.is_empty() { Some(rest) } else { before(rest, tail) };
                 return text.inspect(|text| capture(name, text)).is_some();
