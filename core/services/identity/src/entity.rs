@@ -6,8 +6,9 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use jiff::Timestamp;
-use logical::{PeekView, Result, View};
+use logical::{Parse, PeekView, Result, View};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -78,6 +79,19 @@ pub struct EntityAlias {
     pub(crate) updated: Timestamp,
 }
 
+/// An entity with the [`store::alias_key`] of each alias.
+struct KeyedEntity {
+    entity: Entity,
+    alias_keys: Vec<String>,
+}
+
+impl Parse for KeyedEntity {
+    fn parse(key: &str, value: Bytes) -> Result<Self> {
+        let entity: Entity = sdk::decode(key, &value)?;
+        Ok(Self { alias_keys: entity.aliases.iter().map(EntityAlias::key).collect(), entity })
+    }
+}
+
 // === impl Entity ===
 
 impl Entity {
@@ -132,6 +146,22 @@ impl Entity {
     ) -> Result<Option<(Self, EntityAlias)>> {
         let entity: Option<String> = store::get(view, ALIAS_NAMES, key).await?;
         Self::with_alias(view, entity, |alias| alias.key() == key).await
+    }
+
+    /// Works like [`by_alias_key`](Self::by_alias_key), but decodes an unchanged entity only once.
+    pub(crate) async fn of_login(
+        view: &dyn View,
+        key: &str,
+    ) -> Result<Option<(Self, EntityAlias)>> {
+        let id: Option<String> = store::get(view, ALIAS_NAMES, key).await?;
+        let Some(id) = id.filter(|id| store::is_id(id)) else { return Ok(None) };
+        let Some(cached) = view.get_parsed::<KeyedEntity>(&format!("{ENTITIES}{id}")).await? else {
+            // The entity may have been merged into another one.
+            return Box::pin(Self::with_alias(view, Some(id), |alias| alias.key() == key)).await;
+        };
+        let mut aliases = cached.entity.aliases.iter().zip(&cached.alias_keys);
+        let found = aliases.find(|(_, own)| *own == key);
+        Ok(found.map(|(alias, _)| (cached.entity.clone(), alias.clone())))
     }
 
     async fn with_alias(

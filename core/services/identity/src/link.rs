@@ -68,8 +68,8 @@ impl Link {
         Ok(found.await?.into_iter().collect())
     }
 
-    async fn find(&self, view: &dyn View) -> Result<Option<(Entity, EntityAlias)>> {
-        Entity::by_alias_key(view, &store::alias_key(&self.mount_accessor, &self.name)).await
+    fn alias_key(&self) -> String {
+        store::alias_key(&self.mount_accessor, &self.name)
     }
 
     fn is_stored_in(&self, alias: &EntityAlias, groups: &BTreeMap<String, String>) -> bool {
@@ -106,7 +106,7 @@ impl Identities {
         let mount_view = self.mount_view(view)?;
         let view: &dyn View = &PeekView(&mount_view);
         let change = || Change(Work::Link(link.clone()));
-        let Some((entity, alias)) = link.find(view).await? else {
+        let Some((entity, alias)) = Entity::of_login(view, &link.alias_key()).await? else {
             return if link.creates { Err(change().request(memo)) } else { Ok(None) };
         };
         if (entity.disabled && link.creates)
@@ -148,7 +148,7 @@ impl Identities {
         now: Timestamp,
     ) -> Result<()> {
         let groups = link.external_groups(view).await?;
-        let found = link.find(view).await?;
+        let found = Entity::by_alias_key(view, &link.alias_key()).await?;
         let is_new = found.is_none();
         let (mut entity, mut alias) = match found {
             Some((_, alias)) if link.is_stored_in(&alias, &groups) => return Ok(()),
