@@ -333,16 +333,16 @@ impl Tokens {
 
 /// Returns the ID of a token in the store with this HMAC key.
 pub(crate) fn id(hmac: &Hmac, token: &str) -> String {
-    format!("h{}", hmac.sign_hex(token.as_bytes()))
+    ["h", &hmac.sign_hex(token.as_bytes())].concat()
 }
 
 fn accessor_key(salt: &str, accessor: &str) -> String {
-    let name = crypto::sha1(format!("{salt}{accessor}").as_bytes());
-    format!("{ACCESSORS}{}", hex::encode(name))
+    let name = crypto::sha1([salt, accessor].concat().as_bytes());
+    [ACCESSORS, &hex::encode(name)].concat()
 }
 
 fn id_key(id: &str) -> String {
-    format!("{IDS}{id}")
+    [IDS, id].concat()
 }
 
 pub(crate) fn children_marker(parent: &str) -> String {

@@ -24,7 +24,7 @@ pub(crate) async fn get<T: Record>(view: &dyn View, folder: &str, id: &str) -> R
     if !is_id(id) {
         return Ok(None);
     }
-    let key = format!("{folder}{id}");
+    let key = [folder, id].concat();
     view.get(&key).await?.map(|value| sdk::decode(&key, &value)).transpose()
 }
 

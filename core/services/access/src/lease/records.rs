@@ -163,7 +163,7 @@ pub(crate) fn is_id(id: &str) -> bool {
 }
 
 fn key(id: &str) -> String {
-    format!("{LEASES}{id}")
+    [LEASES, id].concat()
 }
 
 /// Returns the storage key of the marker which says that a token has had leases.
