@@ -2,6 +2,7 @@
 //!
 //! Each value is serialized directly into one buffer, which becomes the body without a copy.
 
+use fair::Tenant;
 use http::{HeaderValue, StatusCode};
 use logical::{Data, Envelope, Operation, Outcome, Raw, Request, Response, budget};
 
@@ -14,6 +15,8 @@ use crate::{
 
 /// Size of a usual response body without its data.
 const ENVELOPE_BYTES: usize = 256;
+/// Maximum unused capacity of a response body.
+const SPARE_BYTES_MAX: usize = 16 << 10;
 const BEFORE_DATA: &[u8] = br#","lease_id":"","renewable":false,"lease_duration":0,"data":"#;
 const AFTER_DATA: &[u8] = br#","wrap_info":null,"warnings":null,"auth":null,"mount_type":"#;
 
@@ -34,11 +37,20 @@ impl RequestInfo {
     }
 }
 
-/// Encodes the response to a request.
-pub(crate) fn response(response: Response, info: &RequestInfo) -> HttpResponse {
-    let units = budget::of_bytes(encoded_bytes(&response));
-    let is_large = response.data.as_ref().map_or(units, budget::of_data) >= budget::LARGE;
-    offload::computation(is_large, || encode(response, info))
+/// Reports whether the encoding of a response would delay other requests.
+pub(crate) fn is_large(response: &Response) -> bool {
+    let units = budget::of_bytes(encoded_bytes(response));
+    response.data.as_ref().map_or(units, budget::of_data) >= budget::LARGE
+}
+
+/// Encodes a response on the threads for large requests.
+pub(crate) fn large_response(
+    large: Response,
+    info: RequestInfo,
+    tenant: Tenant,
+) -> impl Future<Output = HttpResponse> {
+    let encoding = offload::request(Box::pin(async move { Ok(response(large, &info)) }), tenant);
+    async { encoding.await.unwrap_or_else(HttpResponse::from) }
 }
 
 /// Returns the size of the data that the backend has encoded itself.
@@ -46,7 +58,8 @@ fn encoded_bytes(response: &Response) -> usize {
     response.encoded_data.as_ref().map_or(0, |text| text.get().len())
 }
 
-fn encode(mut response: Response, info: &RequestInfo) -> HttpResponse {
+/// Encodes the response to a request.
+pub(crate) fn response(mut response: Response, info: &RequestInfo) -> HttpResponse {
     let headers = std::mem::take(&mut response.headers);
     let mut encoded = match (response.archive.take(), response.raw.take()) {
         (Some(archive), _) => archive::response(&archive),
@@ -130,6 +143,10 @@ fn envelope(response: &Response, info: &RequestInfo) -> Vec<u8> {
     // other than 200.
     if matches!(response.outcome, Outcome::Done | Outcome::Found) && !response.unwrapped {
         out.push(b'\n');
+    }
+    // The budget for unread responses counts only the length.
+    if out.capacity() - out.len() > SPARE_BYTES_MAX {
+        out.shrink_to_fit();
     }
     out
 }

@@ -355,6 +355,9 @@ impl Router {
             run::offload::tenant(head)
         };
         match run::with_time_limit(work, duration_max, &abandon, on_large).await {
+            Ok(response) if encode::is_large(&response) => {
+                Ok(Some(encode::large_response(response, info, on_large()).await))
+            }
             Ok(response) => Ok(Some(encode::response(response, &info))),
             Err(error)
                 if error.code == Code::Standby && (self.node.has_ha() || self.node.relays()) =>

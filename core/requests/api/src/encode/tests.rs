@@ -235,3 +235,11 @@ fn encoded_data_has_the_same_envelope_as_parsed_data() {
         assert_eq!(got, want);
     }
 }
+
+#[test]
+fn a_large_body_needs_little_more_memory_than_its_length() {
+    let response = Response::data(object(json!({"value": "x".repeat(1 << 20)})));
+    let info = RequestInfo { id: "ID".to_owned(), operation: Operation::Read };
+    let body = super::envelope(&response, &info);
+    assert!(body.capacity() <= body.len() + super::SPARE_BYTES_MAX, "{}", body.capacity());
+}

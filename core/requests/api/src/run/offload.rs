@@ -108,7 +108,7 @@ pub(crate) fn tenant(head: &RequestHead<'_>) -> Tenant {
 }
 
 /// Continues a request on the threads for large requests. Returns a future for its result.
-pub(super) fn request<T: Send + 'static>(future: BoxFuture<T>, tenant: Tenant) -> BoxFuture<T> {
+pub(crate) fn request<T: Send + 'static>(future: BoxFuture<T>, tenant: Tenant) -> BoxFuture<T> {
     let Some(pool) = &*REQUESTS else { return future };
     let task = pool.spawn(tenant, future);
     Box::pin(async move {

@@ -57,6 +57,9 @@ impl Router {
         let result = run::with_time_limit(work, limit, &abandon, on_large).await;
         *reservation = Arc::into_inner(reserved).unwrap_or_default();
         match result {
+            Ok(response) if encode::is_large(&response) => {
+                Some(encode::large_response(response, info, on_large()).await)
+            }
             Ok(response) => Some(encode::response(response, &info)),
             Err(error) if error.code == Code::Standby => None,
             Err(error) => Some(logged(error).into()),
