@@ -146,6 +146,7 @@ async fn add_version(
     data: Box<RawValue>,
     config: &Config,
 ) -> Result<()> {
+    record.compare_with_stored(&super::store::key(path), cx.view);
     let whole_room = cx.view.value_room();
     let is_separable = archival::keep_current(cx, path, record).await?;
     background::remove(cx.view, path, record.push(data, config, cx.now, Author::of(cx)))?;

@@ -61,6 +61,9 @@ pub(super) struct Record<D> {
     /// Size of the data that a new version has replaced, in bytes. `None` if the data is unchanged.
     #[serde(skip)]
     replaced_bytes: Option<usize>,
+    /// Whether the stored record is known to have no field of a newer release.
+    #[serde(skip)]
+    knows_all_fields: bool,
 }
 
 /// Format of the storage entry from which a KV secret's record was read.
@@ -128,6 +131,13 @@ impl Record<Box<RawValue>> {
         Self { replaced_bytes: Some(0), ..Self::empty(now, RawValue::NULL.to_owned()) }
     }
 
+    /// Compares the unchanged record with its stored form. If they are equal, its next write needs no
+    /// search for unknown fields, which takes longer.
+    pub(super) fn compare_with_stored(&mut self, key: &str, view: &dyn sdk::View) {
+        let is_equal = |stored: Bytes| sdk::encode(key, self).is_ok_and(|own| own == stored);
+        self.knows_all_fields = view.seen(key).is_some_and(is_equal);
+    }
+
     /// Adds a version to the secret. Returns the numbers of the versions to remove, whose data is
     /// still stored.
     pub(super) fn push(
@@ -162,7 +172,7 @@ impl Record<Box<RawValue>> {
     /// other metadata, for which compression makes room.
     pub(super) fn encode(&self, key: &str, view: &dyn sdk::View) -> sdk::Result<Bytes> {
         let room = view.value_room();
-        let stored = view.seen(key);
+        let stored = if self.knows_all_fields { None } else { view.seen(key) };
         let old = stored.as_deref().and_then(|value| compression::expand(value).ok());
         let keep_unknown = |value| sdk::keep_unknown(old.as_deref(), value, sdk::recode::<Self>);
         let mut value = keep_unknown(sdk::encode(key, self)?);
@@ -242,6 +252,7 @@ impl<D> Record<D> {
             data,
             origin: Origin::default(),
             replaced_bytes: None,
+            knows_all_fields: false,
         }
     }
 

@@ -231,7 +231,7 @@ async fn read_older(
     }
 }
 
-fn key(path: &str) -> String {
+pub(super) fn key(path: &str) -> String {
     ["keys/", path].concat()
 }
 
