@@ -53,7 +53,7 @@ pub(crate) async fn login(
     let mut is_known = false;
     if let Some(open) = &open {
         let (secrets, hash) = (Secrets::of(cx.view, open), open.hash(secret_id));
-        let stored = secrets.get(&hash).await?;
+        let stored = secrets.get_cached(&hash).await?;
         is_known = stored.is_some();
         if let Some(mut secret) = stored.filter(|it| it.is_live(cx.now)) {
             let mut login = admit(&cx, &open.role, Some(&secret))?;

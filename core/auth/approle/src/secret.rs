@@ -1,10 +1,11 @@
 //! The stored form of secret IDs, and their indexes by accessor and by expiry time.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
+use bytes::Bytes;
 use jiff::Timestamp;
 use logical::PrefixView;
-use sdk::{Result, Seconds, View};
+use sdk::{Parse, Result, Seconds, View};
 use serde::{Deserialize, Serialize};
 
 use crate::{network::Network, role::OpenRole};
@@ -19,7 +20,7 @@ pub(crate) const EXPIRIES: &str = "expiry/";
 pub(crate) const KEYS_PER_SECRET: usize = 3;
 
 /// The record of a secret ID. It does not contain the secret ID itself.
-#[derive(Deserialize, Serialize)]
+#[derive(Clone, Deserialize, Serialize)]
 pub(crate) struct Secret {
     pub(crate) accessor: String,
     /// Remaining logins; 0 for no limit.
@@ -32,6 +33,12 @@ pub(crate) struct Secret {
     pub(crate) metadata: BTreeMap<String, String>,
     pub(crate) cidr_list: Vec<Network>,
     pub(crate) token_bound_cidrs: Vec<Network>,
+}
+
+impl Parse for Secret {
+    fn parse(key: &str, value: Bytes) -> Result<Self> {
+        sdk::decode(key, &value)
+    }
 }
 
 impl Secret {
@@ -85,6 +92,12 @@ impl<'a> Secrets<'a> {
     pub(crate) async fn get(&self, hash: &str) -> Result<Option<Secret>> {
         let key = self.key(hash);
         self.view.get(&key).await?.map(|value| sdk::decode(&key, &value)).transpose()
+    }
+
+    /// Works like [`get`](Self::get), but decodes an unchanged record only once.
+    pub(crate) async fn get_cached(&self, hash: &str) -> Result<Option<Secret>> {
+        let view: &dyn View = &self.view;
+        Ok(view.get_parsed(&self.key(hash)).await?.map(Arc::unwrap_or_clone))
     }
 
     /// Returns the HMAC and the record of the secret ID with this accessor.
