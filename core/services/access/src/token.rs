@@ -337,8 +337,11 @@ pub(crate) fn id(hmac: &Hmac, token: &str) -> String {
 }
 
 fn accessor_key(salt: &str, accessor: &str) -> String {
-    let name = crypto::sha1([salt, accessor].concat().as_bytes());
-    [ACCESSORS, &hex::encode(name)].concat()
+    [ACCESSORS, &hex::encode(accessor_hash(salt, accessor))].concat()
+}
+
+fn accessor_hash(salt: &str, accessor: &str) -> [u8; 20] {
+    crypto::sha1([salt, accessor].concat().as_bytes())
 }
 
 fn id_key(id: &str) -> String {

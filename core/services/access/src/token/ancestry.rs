@@ -15,7 +15,7 @@ use serde::Deserialize;
 use crate::{
     TokenEntry, Tokens, json,
     time::earlier,
-    token::{IDS, foreign::is_foreign, id_key},
+    token::{IDS, accessor_hash, foreign::is_foreign, id_key},
 };
 
 /// Maximum number of ancestors of a token. A request with a token that is not cached reads all of
@@ -58,12 +58,12 @@ struct ListedToken {
 }
 
 impl Tokens {
-    /// Returns the accessors of all valid tokens, in no particular order.
+    /// Returns the accessors of all valid tokens, in the order of their index.
     pub async fn accessors(&self, view: &dyn View, now: Timestamp) -> Result<Vec<String>> {
         let ids = view.list(IDS, "", 0).await?.keys;
         // The ancestors are read only for the first children of a parent.
         let valid_parents = &Mutex::new(HashSet::from([String::new()]));
-        read_each(ids, |id| async move {
+        let mut accessors = read_each(ids, |id| async move {
             let token = json::get::<ListedToken>(&PeekView(view), &id_key(&id)).await?;
             let Some(ListedToken { accessor, parent, path, created, expires }) = token else {
                 return Ok(None);
@@ -80,7 +80,9 @@ impl Tokens {
             }
             Ok(Box::pin(self.entry(view, &id, now)).await?.map(|_| accessor))
         })
-        .await
+        .await?;
+        accessors.sort_by_cached_key(|accessor| accessor_hash(&self.salt, accessor));
+        Ok(accessors)
     }
 
     /// Returns a service token, unless the token or one of its ancestors has ended.
