@@ -20,8 +20,9 @@ use tokio::time::sleep;
 
 use crate::relay;
 
-/// Maximum time until the nodes of a cluster have the expected states.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(180);
+/// Maximum time until the nodes of a cluster have the expected states. With much data, a join or
+/// an activation takes minutes.
+pub(crate) const TIMEOUT: Duration = Duration::from_mins(15);
 
 /// The way in which the nodes of a cluster are unsealed.
 #[derive(Clone, Copy, Eq, PartialEq)]

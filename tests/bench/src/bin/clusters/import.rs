@@ -22,6 +22,8 @@ const POLICY: &str = r#"{"policy": "path \"kv/*\" { capabilities = [\"read\"] }"
 /// Time between two samples of a process's memory.
 const SAMPLE: Duration = Duration::from_millis(20);
 const CONFIG: &str = "strongroom.hcl";
+/// On a slow machine, a large restore can exceed the default of 90 seconds.
+const PEER_SETTINGS: &str = "default_max_request_duration = \"1h\"\n";
 
 /// The duration of a step in seconds, and its peak memory in MiB.
 struct Cost {
@@ -48,7 +50,7 @@ pub(crate) async fn run(args: &Args) -> Result<()> {
 async fn measure(binary: &Path, peer: &Path, count: usize) -> Result<()> {
     let folder = tempfile::tempdir().map_err(Error::io("making a folder"))?;
     let folder = folder.path();
-    let source = Cluster::start_any_server(peer, 1).await?;
+    let source = Cluster::start_any_server_with(peer, 1, PEER_SETTINGS).await?;
     let token = fill(&source, count).await?;
     complete(snapshot_command(peer, &source, "save")?, folder).await?;
     let size = fs::metadata(folder.join("backup.snap")).map_err(Error::io("saving a snapshot"))?;

@@ -12,15 +12,14 @@ use tokio::time::sleep;
 
 use crate::{
     bare_store::etcd_leader,
-    cluster::Cluster,
+    cluster::{Cluster, TIMEOUT},
     database::{self, Database},
     failover::first_write,
     store::{Store, StoreKind},
     table::print,
 };
 
-/// The mounts of the due leases. They sort before and after `auth/`, where all other leases are, so
-/// that no order of loading has an advantage.
+/// The mounts of the due leases. They sort before and after `auth/`, where all other leases are.
 const DATABASE_MOUNTS: [&str; 2] = ["a-database", "z-database"];
 /// The leases must expire before the HA lock of the killed node does.
 const LEASE_TTL: &str = "5s";
@@ -29,7 +28,6 @@ const SETTINGS: &str = "ha_lock_ttl = \"15s\"\n";
 /// Prefixes of the HA lock in etcd: that of Strongroom, and that of Vault.
 const LOCKS: [&str; 2] = ["/vault//core/lock", "/vault/core/lock/"];
 const INTERVAL: Duration = Duration::from_millis(10);
-const WAIT_MAX: Duration = Duration::from_mins(20);
 
 #[derive(Clone, Copy)]
 struct Sizes {
@@ -121,7 +119,7 @@ async fn wait(
 ) -> Result<Instant> {
     let start = Instant::now();
     while !is_done().await? {
-        if start.elapsed() > WAIT_MAX {
+        if start.elapsed() > TIMEOUT {
             return Err(node.failure(&format!("the wait for {event} has timed out")));
         }
         sleep(INTERVAL).await;

@@ -12,8 +12,8 @@ use crate::{
     table::print_value,
 };
 
-/// Duration of the load around a switch.
-const LOAD_TIME: Duration = Duration::from_secs(8);
+/// Duration of the load around a switch. It must outlast the checks that precede the switch.
+const LOAD_TIME: Duration = Duration::from_secs(20);
 /// Time from the start of that load to the switch. It includes the warm-up.
 const LEAD_TIME: Duration = Duration::from_secs(2);
 /// Writes per second. A fixed rate counts the wait of each write that is due during the pause.
