@@ -125,6 +125,16 @@ def split(page: str, name: str) -> tuple[str, str, str]:
     return before + marker, table, end + after
 
 
+def publish(name: str, output: str, caption: str) -> None:
+    """Replaces a table of the page with the output of its commands, and draws the chart."""
+    text = "\n\n".join([*map(render, condense(parse(output))), f"*{caption}*"])
+    before, _, after = split(PAGE.read_text(), name)
+    page = f"{before}{text}\n{after}"
+    PAGE.write_text(page)
+    charted = [parse(split(page, it)[1])[0] for it in ("vault", "failovers")]
+    CHART.write_text(chart.draw(*charted))
+
+
 def main() -> None:
     programs, vault, library = Path(sys.argv[1]).resolve(), sys.argv[2], sys.argv[3]
     chosen = sys.argv[4:] or list(COMMANDS)
@@ -143,15 +153,20 @@ def main() -> None:
     results = programs / "results" / digest.hexdigest()[:16]
     results.mkdir(parents=True, exist_ok=True)
     names = {"vault": vault, "library": library, "component": str(COMPONENT)}
+    failed: list[str] = []
     for name in chosen:
-        outputs = [measure(programs, it, results, names) for it in COMMANDS[name]]
-        tables = condense(parse("\n".join(outputs)))
-        text = "\n\n".join([*map(render, tables), f"*{caption}*"])
-        before, _, after = split(PAGE.read_text(), name)
-        page = f"{before}{text}\n{after}"
-        PAGE.write_text(page)
-        charted = [parse(split(page, it)[1])[0] for it in ("vault", "failovers")]
-        CHART.write_text(chart.draw(*charted))
+        try:
+            outputs = [measure(programs, it, results, names) for it in COMMANDS[name]]
+        except subprocess.CalledProcessError as error:
+            print(f"{error.stdout}{error}", file=sys.stderr)
+            failed.append(name)
+        else:
+            publish(name, "\n".join(outputs), caption)
+    if failed:
+        sys.exit(
+            "some measurements have failed, and their tables are unchanged; "
+            f"repeat them: tests/bench/run page {' '.join(failed)}"
+        )
 
 
 if __name__ == "__main__":
