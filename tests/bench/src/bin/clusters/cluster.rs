@@ -20,8 +20,8 @@ use tokio::time::sleep;
 
 use crate::relay;
 
-/// Maximum time until the nodes of a cluster have the expected states. With much data, a join or
-/// an activation takes minutes.
+/// Maximum time until the nodes of a cluster have the expected states. It leaves room for a join
+/// with much data on a slow machine.
 pub(crate) const TIMEOUT: Duration = Duration::from_mins(15);
 
 /// The way in which the nodes of a cluster are unsealed.
