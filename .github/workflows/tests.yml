@@ -57,7 +57,7 @@ jobs:
       - if: matrix.part == 'slow'
         run: tests/run build slow ui_slow schemathesis growth
       - if: matrix.part == 'builds'
-        run: tests/run macos from_git outside
+        run: tests/run semver macos from_git outside
 
   quick:
     strategy:

@@ -117,9 +117,14 @@ nextest_from_source() {
   echo "building cargo-nextest $1"
   rm "$TOOLS/bin/cargo-nextest"
   sed -i '\|/cargo-nextest\t|d' "$MISSING"
+  from_crate cargo-nextest "$1"
+}
+
+# Builds version $2 of the program $1, unless it is installed.
+from_crate() {
   # In the repository, cargo would use the settings of its workspace.
   (cd / && CARGO_PROFILE_DEV_DEBUG=false env -u CARGO_TARGET_DIR \
-    cargo install --quiet --locked --debug --root "$TOOLS" "cargo-nextest@$1")
+    cargo install --quiet --locked --debug --root "$TOOLS" "$1@$2")
 }
 
 # Installs Vault. Tests use its command line as a client, and tests/bench/run compares with its server.
