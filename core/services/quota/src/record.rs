@@ -91,27 +91,29 @@ pub struct Config {
     pub audits: bool,
     /// Whether responses have the headers `X-Ratelimit-*` and `Retry-After`.
     pub sends_headers: bool,
-    /// Paths without a rate limit, relative to each namespace.
+    /// Path prefixes without a rate limit, relative to each namespace.
     pub exempt_paths: Vec<String>,
-    /// Paths without a rate limit, relative to the root namespace.
+    /// Path prefixes without a rate limit, relative to the root namespace.
     pub absolute_exempt_paths: Vec<String>,
 }
 
+/// These entries are not prefixes. Otherwise `sys/health-x` would evade all rate limits by default.
+const DEFAULT_EXEMPT_PATHS: [&str; 7] = [
+    "sys/generate-recovery-token/attempt",
+    "sys/generate-recovery-token/update",
+    "sys/generate-root/attempt",
+    "sys/generate-root/update",
+    "sys/health",
+    "sys/seal-status",
+    "sys/unseal",
+];
+
 impl Default for Config {
     fn default() -> Self {
-        let exempt = [
-            "sys/generate-recovery-token/attempt",
-            "sys/generate-recovery-token/update",
-            "sys/generate-root/attempt",
-            "sys/generate-root/update",
-            "sys/health",
-            "sys/seal-status",
-            "sys/unseal",
-        ];
         Self {
             audits: false,
             sends_headers: false,
-            exempt_paths: exempt.map(str::to_owned).into(),
+            exempt_paths: DEFAULT_EXEMPT_PATHS.map(str::to_owned).into(),
             absolute_exempt_paths: Vec::new(),
         }
     }
@@ -120,10 +122,23 @@ impl Default for Config {
 impl Config {
     /// Reports whether a path in a namespace has no rate limit.
     pub fn exempts(&self, namespace_path: &str, path: &str) -> bool {
-        let mut absolute = self.absolute_exempt_paths.iter();
-        self.exempt_paths.iter().any(|pattern| matches(pattern, path))
-            || absolute.any(|pattern| matches(pattern, &format!("{namespace_path}{path}")))
+        let absolute = &self.absolute_exempt_paths;
+        is_exempt(&self.exempt_paths, path)
+            || (!absolute.is_empty() && is_exempt(absolute, &format!("{namespace_path}{path}")))
     }
+}
+
+/// Reports whether a list of prefixes exempts a path. As in Vault, the longest matching prefix
+/// decides, and a leading `!` makes it an exception.
+fn is_exempt(entries: &[String], path: &str) -> bool {
+    let matching = entries.iter().filter(|entry| !entry.is_empty()).filter_map(|entry| {
+        let exception = entry.strip_prefix('!').map(|rest| rest.trim_start_matches('/'));
+        let pattern = exception.unwrap_or(entry.as_str());
+        let prefix = pattern.strip_suffix('*').unwrap_or(pattern);
+        let is_below = path.starts_with(prefix) && !DEFAULT_EXEMPT_PATHS.contains(&entry.as_str());
+        (is_below || matches(pattern, path)).then_some((prefix.len(), exception.is_none()))
+    });
+    matching.max_by_key(|&(length, _)| length).is_some_and(|(_, exempts)| exempts)
 }
 
 /// Reports whether a path equals a pattern, or begins with the part before a final `*`. A final `/`

@@ -9,7 +9,7 @@ use std::{
 use logical::{Code, Twin, testing::Memory};
 
 use crate::{
-    Kind, Limit, Place, Quotas, RateLimit, Record, Scope, Uncounted,
+    Config, Kind, Limit, Place, Quotas, RateLimit, Record, Scope, Uncounted,
     rate::{CLIENTS_MAX, Clients},
 };
 
@@ -136,4 +136,18 @@ async fn leases_count_once_and_only_while_they_exist() {
     assert_eq!(quota.lease_count(), Some(2));
     quotas.remove_lease(&root, "old");
     assert_eq!(quota.lease_count(), Some(1));
+}
+
+#[test]
+fn the_longest_exempt_prefix_decides_and_the_defaults_are_exact() {
+    let mut config = Config::default();
+    config.exempt_paths.extend(["", "kv/abc*", "!kv/ab", "kv/a", "kv/d/"].map(String::from));
+    config.absolute_exempt_paths.extend(["team/kv/z", "!/team/kv/zz"].map(String::from));
+    for path in ["sys/health", "kv/a", "kv/a/x", "kv/ax", "kv/abcx", "kv/d", "kv/d/x", "kv/zx"] {
+        assert!(config.exempts("team/", path), "{path}");
+    }
+    for path in ["", "sys/health-x", "sys/health/x", "kv/", "kv/abx", "kv/dx", "kv/zz"] {
+        assert!(!config.exempts("team/", path), "{path}");
+    }
+    assert!(!config.exempts("", "kv/zx"));
 }

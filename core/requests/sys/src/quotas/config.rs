@@ -17,9 +17,9 @@ struct Settings {
     enable_rate_limit_audit_logging: Option<bool>,
     /// Whether responses show the client's rate in the headers `X-Ratelimit-*` and `Retry-After`.
     enable_rate_limit_response_headers: Option<bool>,
-    /// Paths without a rate limit, in every namespace. A path may end in `*`.
+    /// Path prefixes without a rate limit, in every namespace. A leading `!` marks an exception.
     rate_limit_exempt_paths: Option<Vec<String>>,
-    /// Paths without a rate limit, relative to the root namespace. A path may end in `*`.
+    /// Like `rate_limit_exempt_paths`, but relative to the root namespace.
     absolute_rate_limit_exempt_paths: Option<Vec<String>>,
 }
 
