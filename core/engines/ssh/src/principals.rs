@@ -13,8 +13,9 @@ use crate::{
 
 /// Maximum number of principals. OpenSSH refuses a certificate with more.
 const PRINCIPALS_MAX: usize = 256;
-const TEMPLATE_RULE: &str = "the token's entity needs a value for it, without \"*\", \"?\" and \
-                             \",\", and without blanks at its ends";
+const TEMPLATE_RULE: &str = "the token's entity needs a value for it, without \"*\" and \"?\", and \
+                             without blanks at its ends; a value with \",\" needs \
+                             allow_commas_in_identity_templates in the role";
 
 /// Returns the sorted principals of a certificate, and fails unless the role allows all of them.
 pub(crate) fn resolve(

@@ -110,6 +110,10 @@ impl Area for Ssh {
         for ((mount, ..), before) in MOUNTS.iter().zip(&self.signers) {
             assert_eq!(&signer(api, &self.folder, mount).await, before);
         }
+        for (name, has_lists) in [("full", true), ("plain", false)] {
+            let role = api.read(&format!("ssh/roles/{name}")).await;
+            assert_eq!(role["allow_commas_in_identity_templates"], has_lists, "{name}");
+        }
         let [used, unused, revoked] = self.passwords.as_slice() else { unreachable!() };
         let login = json!({"username": "admin", "ip": "192.0.2.7", "role_name": "office"});
         assert_eq!(verify(api, unused).await, (200, login));

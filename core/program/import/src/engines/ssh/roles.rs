@@ -71,9 +71,10 @@ fn role(part: &Part<'_>, mut record: Record) -> Result<Data> {
     }
     let templates = ["allowed_domains_template", "allowed_users_template", "default_user_template"];
     if record.has_unguarded_template(&templates, "allow_commas_in_identity_templates") {
+        record.set("allow_commas_in_identity_templates", true);
         part.note(
-            "Roles with templates now refuse values with a comma, unless you set \
-             allow_commas_in_identity_templates.",
+            "Roles with templates get allow_commas_in_identity_templates, so a value can still list \
+             several principals. Turn it off if users can choose their own names or metadata.",
         );
     }
     for name in ["ttl", "max_ttl"] {
