@@ -284,3 +284,19 @@ async fn many_versions_are_removed_in_steps() {
         check(&mut m, read, 200, "/data/data/new", want).await;
     }
 }
+
+#[tokio::test]
+async fn turning_off_a_check_that_the_mount_requires_gets_a_warning() {
+    for name in ["cas_required", "metadata_cas_required"] {
+        let mut m = Mount::kv("2");
+        check(&mut m, (Update, "metadata/a", json!({name: false})), 204, "", Value::Null).await;
+        write(&mut m, "config", json!({name: true})).await;
+        for (operation, version) in [(Update, 1), (Patch, 2)] {
+            let off = json!({name: false, "metadata_cas": version});
+            let body = m.send(operation, "metadata/a", off).await.body.unwrap();
+            assert!(body["warnings"][0].as_str().unwrap().contains(name), "{body}");
+        }
+        let on = json!({name: true, "metadata_cas": 3});
+        check(&mut m, (Patch, "metadata/a", on), 204, "", Value::Null).await;
+    }
+}

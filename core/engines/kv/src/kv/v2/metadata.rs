@@ -130,15 +130,28 @@ async fn write(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply> {
         None if is_patch => return Ok(data::nothing_to_patch()),
         None => Record::new(cx.now),
     };
+    let config = Config::load(cx.view).await?;
     // The check uses the old settings, but a request without settings does not need it.
-    let checked = cas::check_metadata(input.metadata_cas, &Config::load(cx.view).await?, &record);
+    let checked = cas::check_metadata(input.metadata_cas, &config, &record);
     if input.apply(&mut record, is_patch)? {
         checked?;
         record.metadata_version += 1;
         record.updated = cx.now;
         kv.store.save(cx.view, path, &record)?;
     }
-    Ok(Reply::none())
+    let mut reply = Reply::none();
+    for (name, change, is_mandated) in [
+        ("cas_required", &input.cas_required, config.cas_required),
+        ("metadata_cas_required", &input.metadata_cas_required, config.metadata_cas_required),
+    ] {
+        if is_mandated && matches!(change, Change::Clear | Change::Set(false)) {
+            reply = reply.with_warning(format!(
+                "{name:?} set to false, but is mandated by backend config; the check stays \
+                 required until you change the config of the mount"
+            ));
+        }
+    }
+    Ok(reply)
 }
 
 async fn delete(kv: &Kv2, cx: Context<'_>, input: AtPath) -> Result<Reply> {

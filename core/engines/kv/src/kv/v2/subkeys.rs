@@ -51,12 +51,16 @@ async fn read(kv: &Kv2, cx: Context<'_>, input: Read) -> Result<Reply<Subkeys>> 
     Ok(audited(Reply::new(&Subkeys { metadata: found.metadata, subkeys })?).with_outcome(outcome))
 }
 
-/// Replaces all JSON values except objects with null. Objects nested deeper than `levels` become
-/// null too.
+/// Replaces all JSON values except objects with null. Nested objects become null too if they are
+/// empty, or deeper than `levels`.
 fn shape(value: Value, levels: usize) -> Value {
     match value {
         Value::Object(members) if levels > 0 => {
-            members.into_iter().map(|(name, member)| (name, shape(member, levels - 1))).collect()
+            let nested = |member: Value| match member.as_object() {
+                Some(object) if object.is_empty() => Value::Null,
+                _ => shape(member, levels - 1),
+            };
+            members.into_iter().map(|(name, member)| (name, nested(member))).collect()
         }
         Value::Object(_)
         | Value::Array(_)

@@ -13,7 +13,8 @@ fn check(levels: usize, want: Value) {
 fn subkeys_are_cut_at_the_depth() {
     check(0, Value::Null);
     check(1, json!({"a": null, "b": null, "g": null}));
-    check(2, json!({"a": null, "b": {"c": null, "d": null}, "g": {}}));
-    check(3, json!({"a": null, "b": {"c": null, "d": {"e": null}}, "g": {}}));
-    check(usize::MAX, json!({"a": null, "b": {"c": null, "d": {"e": null}}, "g": {}}));
+    check(2, json!({"a": null, "b": {"c": null, "d": null}, "g": null}));
+    check(3, json!({"a": null, "b": {"c": null, "d": {"e": null}}, "g": null}));
+    check(usize::MAX, json!({"a": null, "b": {"c": null, "d": {"e": null}}, "g": null}));
+    assert_eq!(shape(json!({}), usize::MAX), json!({}));
 }
