@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use base64::{Engine as _, prelude::BASE64_STANDARD};
 use sdk::{Error, Result};
 
 /// Maximum length of the text. A batch token contains the metadata, and has a limit itself.
@@ -18,7 +17,7 @@ pub(crate) fn parse(text: &str) -> Result<BTreeMap<String, String>> {
         return Err(invalid(&format!("it has {} bytes, the limit is {BYTES_MAX}", text.len())));
     }
     let text = crate::role::trim(text);
-    let decoded = BASE64_STANDARD.decode(text).ok().and_then(|it| String::from_utf8(it).ok());
+    let decoded = crypto::base64::decode(text).ok().and_then(|it| String::from_utf8(it).ok());
     let text = decoded.as_deref().unwrap_or(text).trim();
     let pairs = match text.starts_with('{') {
         true => serde_json::from_str(text).ok(),

@@ -6,7 +6,6 @@
 
 use std::collections::BTreeMap;
 
-use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Uri, header};
 use sdk::{Error, JsonSchema, Result, Sensitive};
@@ -111,7 +110,7 @@ fn decode(text: &str, field: &str) -> Result<String> {
     if text.len() > PART_BYTES_MAX {
         return Err(Error::invalid(format!("{field} can have at most {PART_BYTES_MAX} bytes")));
     }
-    let bytes = BASE64_STANDARD.decode(text.replace(['\r', '\n'], "")).ok();
+    let bytes = crypto::base64::decode(text).ok();
     let text = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
     text.ok_or_else(|| Error::invalid(format!("failed to base64 decode {field}")))
 }

@@ -6,6 +6,7 @@
 //! Start reading at [`Aead`], then [`random`] and [`shamir`].
 
 pub mod aead;
+pub mod base64;
 pub mod compare;
 pub mod error;
 pub mod hash;

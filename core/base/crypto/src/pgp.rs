@@ -2,8 +2,6 @@
 //!
 //! Without the cargo feature `pgp`, every key is refused with an error that names the feature.
 
-use base64::{Engine, engine::general_purpose::STANDARD};
-
 #[cfg(not(feature = "pgp"))]
 use self::missing::Recipient;
 #[cfg(feature = "pgp")]
@@ -31,7 +29,7 @@ impl PgpKey {
         if text.starts_with("keybase:") {
             return Err(Error::PgpKey("Keybase user names are not supported; send the PGP key"));
         }
-        let key = STANDARD.decode(text).map_err(|_| Error::PgpKey("illegal base64 data"))?;
+        let key = crate::base64::decode(text).map_err(|_| Error::PgpKey("illegal base64 data"))?;
         if key.len() > PGP_KEY_BYTES_MAX {
             let reason = "it is longer than 128 KiB; export it without the signatures of others";
             return Err(Error::PgpKey(reason));

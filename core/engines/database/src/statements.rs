@@ -2,7 +2,6 @@
 
 use std::borrow::Cow;
 
-use base64::{Engine as _, prelude::BASE64_STANDARD};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use sdk::{Error, Result};
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
@@ -40,7 +39,7 @@ impl Statements {
             return vec![default.to_owned()];
         }
         let unpack = |item: &String| {
-            let decoded = BASE64_STANDARD.decode(trim(item).replace(['\r', '\n'], "")).ok();
+            let decoded = crypto::base64::decode(trim(item)).ok();
             let decoded = decoded.and_then(|bytes| String::from_utf8(bytes).ok());
             let text = trim(decoded.as_deref().unwrap_or(item));
             serde_json::from_str::<Vec<String>>(text).unwrap_or_else(|_| vec![text.to_owned()])

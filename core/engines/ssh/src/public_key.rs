@@ -1,6 +1,5 @@
 //! Public keys in the formats of SSH.
 
-use base64::{Engine as _, prelude::BASE64_STANDARD};
 use keypair::{Components, Curve};
 use sdk::{Error, Result};
 use ssh_key::{
@@ -27,8 +26,9 @@ pub(crate) fn parse(text: &str) -> Result<KeyData> {
     if text.contains("PRIVATE KEY-----") {
         return Err(invalid("it is a private key; send the file that ends in .pub"));
     }
-    let bytes = base64_part(&text).and_then(|part| BASE64_STANDARD.decode(part).ok());
-    let key = bytes.and_then(|bytes| PublicKey::from_bytes(&bytes).ok()).ok_or_else(|| {
+    let parse = |part: &str| PublicKey::from_bytes(&crypto::base64::decode(part).ok()?).ok();
+    let key = base64_part(&text).as_deref().and_then(parse);
+    let key = key.or_else(|| parse(wrapped_part(&text)?)).ok_or_else(|| {
         invalid("it is damaged or in another format; send a line such as \"ssh-ed25519 AAAA...\"")
     })?;
     match key.key_data() {
@@ -53,6 +53,11 @@ fn base64_part(text: &str) -> Option<String> {
     };
     let lines = block.lines().map(str::trim).skip_while(|line| !line.starts_with("AAAA"));
     Some(lines.take_while(|line| !line.starts_with("----")).collect())
+}
+
+/// Returns the base64 of a key that spans several lines. It follows the key type, or stands alone.
+fn wrapped_part(text: &str) -> Option<&str> {
+    text.trim().split(' ').take(2).take_while(|word| !word.contains('#')).last()
 }
 
 fn is_on_curve(key: &EcdsaPublicKey) -> bool {

@@ -1,6 +1,5 @@
 //! Decodes unseal keys and recovery keys in the forms in which people paste, pipe or save them.
 
-use base64::{Engine, engine::general_purpose::STANDARD};
 use crypto::Secret;
 use logical::{Error, Result};
 use seal::{KEY_BYTES_MAX, KEY_BYTES_MIN};
@@ -15,7 +14,7 @@ pub fn decode_key(text: &str) -> Result<Secret<Vec<u8>>> {
     // Some texts are valid in both forms, but only one of them has the length of a key.
     let key = match hex::decode(text) {
         Ok(key) if (KEY_BYTES_MIN..=KEY_BYTES_MAX).contains(&key.len()) => Some(key),
-        in_hex => STANDARD.decode(text).ok().or(in_hex.ok()),
+        in_hex => crypto::base64::decode(text).ok().or(in_hex.ok()),
     };
     let key = key.filter(|key| !key.is_empty()).map(Secret::new);
     key.ok_or_else(|| Error::invalid("'key' must be a valid hex or base64 string"))
@@ -30,6 +29,8 @@ fn is_invisible(c: char) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use base64::{Engine, engine::general_purpose::STANDARD};
+
     use super::*;
 
     #[test]

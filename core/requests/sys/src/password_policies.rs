@@ -1,6 +1,5 @@
 //! `sys/policies/password`: rules for passwords, and passwords that are generated from them.
 
-use base64::{Engine, engine::general_purpose::STANDARD};
 use sdk::{
     Code, Collection, Context, Error, Flag, JsonSchema, Keys, Paging, PasswordPolicy, Reply,
     Result, Routes, View,
@@ -80,7 +79,8 @@ async fn write(_: &Services, cx: Context<'_>, input: Write) -> Result<Reply> {
         return Err(Error::listed(Code::InvalidRequest, "missing policy"));
     }
     check_entropy_source(&stored.entropy_source)?;
-    let decoded = STANDARD.decode(&stored.policy).ok().and_then(|it| String::from_utf8(it).ok());
+    let decoded =
+        crypto::base64::decode(&stored.policy).ok().and_then(|it| String::from_utf8(it).ok());
     stored.policy = decoded.unwrap_or(stored.policy);
     let policy = PasswordPolicy::parse(&stored.policy)?;
     POLICIES.put(cx.view, &name, &stored)?;

@@ -126,8 +126,7 @@ async fn read<E: RawAccess>(_: &E, cx: Context<'_>, input: Entry) -> Result<Repl
 async fn write<E: RawAccess>(_: &E, cx: Context<'_>, input: NewEntry) -> Result<Reply> {
     let text = input.content.value;
     let value = match input.entry.encoding.as_str() {
-        "base64" => BASE64_STANDARD
-            .decode(text)
+        "base64" => crypto::base64::decode(text)
             .map_err(|_| Error::invalid("the value is not valid base64"))?,
         "" => text.into_bytes(),
         other => return Err(Error::invalid(format!("invalid encoding \"{other}\""))),

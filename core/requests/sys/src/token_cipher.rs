@@ -66,7 +66,7 @@ impl TokenCipher {
 
 /// Decrypts a token that was encrypted with a one-time password.
 pub(crate) fn decrypt(encoded: &str, otp: &str) -> Result<String> {
-    let token = STANDARD_NO_PAD.decode(encoded.trim_end_matches('='));
+    let token = crypto::base64::decode_unpadded(encoded);
     let token = token.map_err(|_| Error::invalid("error decoding base64'd token"))?;
     if token.len() != otp.len() {
         return Err(Error::invalid("the encoded token and the OTP have different lengths"));

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use base64::{Engine, engine::general_purpose::STANDARD};
 use identity::{Identities, Profile};
 use jiff::Timestamp;
 use logical::{Namespace, PeekView, Result, View, budget, keys_below};
@@ -359,7 +358,7 @@ fn check_version(
 
 /// Decodes the text of a policy if it is in base64.
 fn decode_text(text: &str) -> String {
-    let bytes = STANDARD.decode(text).ok();
+    let bytes = crypto::base64::decode(text).ok().filter(|bytes| !bytes.is_empty());
     bytes.and_then(|bytes| String::from_utf8(bytes).ok()).unwrap_or_else(|| text.to_owned())
 }
 

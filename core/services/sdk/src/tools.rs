@@ -57,8 +57,7 @@ pub struct Random {
 /// Returns the hash of the input. The path may have the segment `:urlalgorithm`.
 pub async fn hash<E>(_: &E, _: Context<'_>, input: HashInput) -> Result<Reply<Hash>> {
     budget::spend(budget::of_bytes(input.input.len())).await;
-    // Programs such as base64 break long lines.
-    let data = STANDARD.decode(input.input.replace(['\r', '\n'], ""));
+    let data = crypto::base64::decode(&input.input);
     let data = data.map_err(|_| Error::invalid("unable to decode input as base64"))?;
     let algorithm = input.urlalgorithm.or(input.algorithm);
     let algorithm = algorithm.as_deref().unwrap_or("sha2-256");

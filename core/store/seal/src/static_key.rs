@@ -4,7 +4,6 @@
 use std::{path::Path, sync::Arc};
 
 use async_trait::async_trait;
-use base64::{Engine, engine::general_purpose::STANDARD};
 use crypto::{Aead, Secret, aead::NONCE_BYTES, random, sha256};
 use plugin_api::{
     Blob, EnvironmentLookup, Error, ErrorKind, Op, Opened, Provider, Result, Seal, SealStatus,
@@ -178,7 +177,8 @@ fn decode(text: &[u8]) -> Option<Secret<Vec<u8>>> {
             return Some(Secret::new(raw.to_vec()));
         }
     }
-    let key = hex::decode(trimmed).ok().or_else(|| STANDARD.decode(trimmed).ok()).map(Secret::new);
+    let key =
+        hex::decode(trimmed).ok().or_else(|| crypto::base64::decode(trimmed).ok()).map(Secret::new);
     key.filter(|key| key.expose().len() == KEY_BYTES)
 }
 

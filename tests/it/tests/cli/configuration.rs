@@ -45,6 +45,9 @@ async fn policies_mean_what_they_say_or_are_refused() {
         fails(2, "policy write cr cr.hcl", &["Code: 400", "end with CR only"]),
         ok("policy fmt cr.hcl", &["Success!"]),
         ok("policy write cr cr.hcl", &["Success!"]),
+        ok("policy write base64 -", &["Success!"])
+            .stdin("cGF0aCAiYyIgeyBwb2xp\r\nY3kgPSAicmVhZCIgfQ==\n"),
+        ok("policy read base64", &["path \"c\""]),
         ok("policy write p -", &["Success!"]).stdin(
             "path \"a\" { capabilities = [\"read\", \"subscribe\", \"recover\"]
                         subscribe_event_types = [\"*\"] }",

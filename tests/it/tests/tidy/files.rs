@@ -171,6 +171,17 @@ fn only_the_pipeline_authorizes_requests() {
 }
 
 #[test]
+fn engines_and_auth_methods_share_the_base64_decoder() {
+    let complaint = |file: File| {
+        let is_engine = ["core/engines/", "core/auth/"].iter().any(|it| file.path.starts_with(it));
+        (is_engine && !file.is_test() && file.text.contains("STANDARD.decode(")).then(|| {
+            format!("{}: call crypto::base64::decode, which allows line breaks", file.path)
+        })
+    };
+    assert_none(sources().into_iter().filter_map(complaint).collect());
+}
+
+#[test]
 fn tests_share_code_through_the_testkit() {
     let allowed = [
         // A feature selects one of two modules.

@@ -1,7 +1,6 @@
 //! The OCSP responder (RFC 6960). The issuers sign its responses themselves.
 
 use ::x509::ocsp::{self, Answer, CertId, Failure, Request, ResponseData, Status};
-use base64::{Engine as _, prelude::BASE64_STANDARD};
 use sdk::{Context, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, View, Writes};
 use serde::Deserialize;
 use tokio::sync::Semaphore;
@@ -60,7 +59,7 @@ async fn post(engine: &Pki, cx: Context<'_>, _: Nothing) -> Result<Reply> {
 }
 
 async fn get(engine: &Pki, cx: Context<'_>, input: InPath) -> Result<Reply> {
-    respond(engine, &cx, &BASE64_STANDARD.decode(input.req).unwrap_or_default()).await
+    respond(engine, &cx, &crypto::base64::decode(input.req).unwrap_or_default()).await
 }
 
 async fn respond(engine: &Pki, cx: &Context<'_>, request: &[u8]) -> Result<Reply> {

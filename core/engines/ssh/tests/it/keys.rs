@@ -23,6 +23,7 @@ async fn public_keys_are_read_as_people_save_them() {
         format!("# AAAA\n\n  {}\n", PUBLIC_KEY.replace(' ', "\t")),
         format!("\u{fffd}\u{fffd}{wide}\r\0\n\0"),
         PUBLIC_KEY.replace("ssh-ed25519 ", ""),
+        format!("{}\r\n{} comment\n", &PUBLIC_KEY[..40], &PUBLIC_KEY[40..]),
         keygen.run("-e -f a.pub").replace('\n', "\r\n"),
     ] {
         let signed = sign(&mut kit, json!({"public_key": text})).await.unwrap();

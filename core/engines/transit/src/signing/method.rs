@@ -151,10 +151,12 @@ impl Method {
     /// Reports whether an encoded signature is valid for an input.
     pub(crate) fn verify(&self, key: &PublicKey, input: &[u8], encoded: &str) -> Result<bool> {
         let signature = match self.scheme.format {
-            Format::Der => STANDARD.decode(encoded),
-            Format::Fixed => URL_SAFE_NO_PAD.decode(encoded),
+            Format::Der => crypto::base64::decode(encoded).ok(),
+            Format::Fixed => {
+                crypto::base64::decode_with(encoded, |line| URL_SAFE_NO_PAD.decode(line)).ok()
+            }
         };
-        let signature = signature.map_err(|_| {
+        let signature = signature.ok_or_else(|| {
             Error::invalid("invalid base64 signature value; check marshaling_algorithm")
         })?;
         let is_der = matches!(self.kind, KeyKind::Ecdsa(_)) && self.scheme.format == Format::Der;

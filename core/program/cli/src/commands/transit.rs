@@ -95,7 +95,7 @@ fn read_key(word: &str) -> Outcome<crypto::Secret<Vec<u8>>> {
         false => "encode its bytes with the program base64",
     };
     text.retain(|it| !it.is_whitespace());
-    let key = STANDARD.decode(text).ok().filter(|key| !key.is_empty());
+    let key = crypto::base64::decode(text).ok().filter(|key| !key.is_empty());
     key.map(crypto::Secret::new)
         .ok_or_else(|| Failure::Local(format!("The key is empty or not in base64; {advice}")))
 }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use config::{CertificateDecoder, CertificateHeader, network};
 use http::HeaderMap;
@@ -54,7 +53,7 @@ fn decode(decoders: &[CertificateDecoder], value: &[u8]) -> Option<Arc<[Bytes]>>
         bytes = match decoder {
             CertificateDecoder::Url => percent_decode(&bytes).collect(),
             CertificateDecoder::Base64 => {
-                STANDARD.decode(str::from_utf8(&bytes).ok()?.trim_matches(':')).ok()?
+                crypto::base64::decode(str::from_utf8(&bytes).ok()?.trim_matches(':')).ok()?
             }
             // Some proxies encode a space as `+`, and others leave the `+` of Base64 as it is.
             CertificateDecoder::Pem => {

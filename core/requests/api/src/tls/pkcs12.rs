@@ -2,7 +2,6 @@
 
 use std::{env, path::Path};
 
-use base64::{Engine, engine::general_purpose::STANDARD};
 use config::Password;
 use crypto::Secret;
 use p12_keystore::{KeyStore, Pkcs12ImportPolicy::Strict, error::Error as Pkcs12Error};
@@ -25,7 +24,7 @@ pub(super) fn load(path: &Path, password: &Password) -> Result<Identity> {
     let broken = |why: String| Error::InvalidFile { setting: FILE, path: path.to_owned(), why };
     let content = read(FILE, path)?;
     // The client of Azure writes the file as base64 text, unless it is told to decode it.
-    let decoded = STANDARD.decode(content.expose().trim_ascii()).map(Secret::new);
+    let decoded = crypto::base64::decode(content.expose().trim_ascii()).map(Secret::new);
     let content = decoded.unwrap_or(content);
     let store = KeyStore::from_pkcs12(content.expose(), resolve(password)?.expose(), Strict);
     let store = store.map_err(|error| match error {

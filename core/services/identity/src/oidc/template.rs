@@ -4,7 +4,6 @@
 
 use std::collections::BTreeMap;
 
-use base64::{Engine, prelude::BASE64_STANDARD};
 use jiff::Timestamp;
 use sdk::{Data, Error, Placeholder, Result, Scanner};
 use serde_json::{Value, json};
@@ -21,7 +20,7 @@ const RESERVED: [&str; 10] =
 
 /// Decodes the template of a role or a scope if it is in base64, and checks it.
 pub(super) fn prepare(template: &mut String) -> Result<()> {
-    let decoded = BASE64_STANDARD.decode(template.replace(['\r', '\n'], "").trim());
+    let decoded = crypto::base64::decode(template.trim());
     if let Some(text) = decoded.ok().and_then(|bytes| String::from_utf8(bytes).ok()) {
         *template = text;
     }

@@ -78,7 +78,7 @@ pub(super) fn public_key(private_key: &LinkSecret) -> Result<String> {
 
 fn encrypt(public_key: &str, content: &[u8]) -> Result<Vec<u8>> {
     let text: String = public_key.chars().filter(char::is_ascii_graphic).collect();
-    let key = STANDARD.decode(text).ok().and_then(|key| key.try_into().ok());
+    let key = crypto::base64::decode(text).ok().and_then(|key| key.try_into().ok());
     key.and_then(|key| sealed_box::seal(&key, content).ok()).ok_or_else(|| {
         Error::invalid(
             "secondary_public_key: this is not a valid key; copy the whole result of \

@@ -133,9 +133,8 @@ impl Serialize for Base64 {
 
 impl<'de> Deserialize<'de> for Base64 {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        // The program `base64` breaks its output into lines.
-        let text = String::deserialize(deserializer)?.replace(['\r', '\n'], "");
-        BASE64_STANDARD.decode(text).map(Self).map_err(|_| D::Error::custom("expected base64"))
+        let text = String::deserialize(deserializer)?;
+        crypto::base64::decode(text).map(Self).map_err(|_| D::Error::custom("expected base64"))
     }
 }
 

@@ -1,6 +1,5 @@
 //! `operator generate-root`: creates a root token with the consent of the key holders.
 
-use base64::{Engine, prelude::BASE64_STANDARD_NO_PAD};
 use client::ApiRequest;
 use serde_json::json;
 use terminal::{
@@ -200,7 +199,7 @@ fn decode(args: &Args, token: &str) -> Outcome {
             "give it with -otp",
         )?,
     };
-    let encrypted = BASE64_STANDARD_NO_PAD.decode(token.trim().trim_end_matches('='));
+    let encrypted = crypto::base64::decode_unpadded(token.trim());
     let encrypted = encrypted.map_err(|error| invalid(error.to_string()))?;
     if encrypted.len() != otp.len() {
         let (token, otp) = (encrypted.len(), otp.len());

@@ -2,6 +2,7 @@
 
 use std::{fs, process::Command, sync::Arc};
 
+use base64::{Engine, engine::general_purpose::STANDARD};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use rustls::sign::CertifiedKey;
 use tempfile::TempDir;
@@ -67,7 +68,8 @@ fn chains_in_any_order_are_sorted() {
         let file = export(&folder, &pem, password, options);
         assert_eq!(load_with(&file, password).unwrap().cert, expected);
         // The client of Azure writes base64 text.
-        let text = STANDARD.encode(fs::read(&file).unwrap()) + "\n";
+        let mut text = STANDARD.encode(fs::read(&file).unwrap()) + "\n";
+        text.insert_str(76, "\r\n");
         fs::write(&file, text).unwrap();
         assert_eq!(load_with(&file, password).unwrap().cert, expected);
     }
