@@ -151,15 +151,14 @@ impl<'a> Api<'a> {
     }
 
     /// Returns the region for which IAM takes signatures, and its URL.
-    fn home(&self) -> Result<(&'static str, &'static str)> {
+    fn home(&self) -> Result<(&'static str, String)> {
         aws::iam_endpoint(&self.access.partition)
             .ok_or_else(|| Error::invalid("the partition of the ARN is unknown"))
     }
 
     async fn iam(&self, action: &'static str, parameter: &str, name: &str) -> Result<Bytes> {
         let (region, url) = self.home()?;
-        let url =
-            endpoint(&self.config.iam_endpoint, "iam_endpoint")?.unwrap_or_else(|| url.into());
+        let url = endpoint(&self.config.iam_endpoint, "iam_endpoint")?.unwrap_or(url);
         let parameters = &[("Version", "2010-05-08"), (parameter, name)];
         let call = Call { service: "iam", region, url, action, parameters };
         self.send(&call, &self.credentials().await?).await

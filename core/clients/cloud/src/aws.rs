@@ -2,6 +2,7 @@
 
 mod chain;
 mod errors;
+mod partition;
 mod propagation;
 mod stanza;
 mod transport;
@@ -26,6 +27,7 @@ use self::transport::Transport;
 pub use self::{
     chain::{access_key_id, ca_file, profile_changes, sdk_config, variables},
     errors::{explanation, is_temporary, retries},
+    partition::{domains, iam_endpoint, partition_of, url},
     propagation::Propagation,
     stanza::storage_credentials,
 };
@@ -129,50 +131,5 @@ pub fn check_region(region: &str) -> Result<()> {
     match region.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-') {
         true => Ok(()),
         false => Err(invalid("region must be a name such as eu-west-1")),
-    }
-}
-
-/// Returns the URL of a service in a region.
-pub fn url(service: &str, region: &str, fips: bool, dual_stack: bool) -> String {
-    let domain = match (region.split('-').next(), dual_stack) {
-        (Some("cn"), false) => "amazonaws.com.cn",
-        (Some("cn"), true) => "api.amazonwebservices.com.cn",
-        (Some("eusc"), _) => "amazonaws.eu",
-        (_, false) => "amazonaws.com",
-        (_, true) => "api.aws",
-    };
-    // In GovCloud, the usual endpoint of EC2 is the one for FIPS.
-    let has_one_endpoint = service == "ec2" && region.starts_with("us-gov-") && !dual_stack;
-    let suffix = if fips && !has_one_endpoint { "-fips" } else { "" };
-    format!("https://{service}{suffix}.{region}.{domain}")
-}
-
-/// Returns the region for which the IAM of a partition takes signatures, and its URL.
-pub fn iam_endpoint(partition: &str) -> Option<(&'static str, &'static str)> {
-    Some(match partition {
-        "aws" => ("us-east-1", "https://iam.amazonaws.com"),
-        "aws-cn" => ("cn-north-1", "https://iam.cn-north-1.amazonaws.com.cn"),
-        "aws-us-gov" => ("us-gov-west-1", "https://iam.us-gov.amazonaws.com"),
-        "aws-eusc" => ("eusc-de-east-1", "https://iam.eusc-de-east-1.amazonaws.eu"),
-        _ => return None,
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::url;
-
-    #[test]
-    fn each_partition_has_its_domain() {
-        assert_eq!(url("ec2", "eu-west-1", false, false), "https://ec2.eu-west-1.amazonaws.com");
-        assert_eq!(
-            url("ecs", "cn-north-1", false, false),
-            "https://ecs.cn-north-1.amazonaws.com.cn"
-        );
-        assert_eq!(url("ec2", "us-east-1", true, true), "https://ec2-fips.us-east-1.api.aws");
-        assert_eq!(
-            url("ec2", "us-gov-east-1", true, false),
-            "https://ec2.us-gov-east-1.amazonaws.com"
-        );
     }
 }

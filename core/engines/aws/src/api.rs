@@ -76,9 +76,9 @@ impl<'a> Api<'a> {
         let (region, url) = match endpoint(&self.config.iam_endpoint, "iam_endpoint")? {
             Some(url) => (region, url),
             None => {
-                let home = aws::iam_endpoint(partition(&region));
+                let home = aws::iam_endpoint(aws::partition_of(&region));
                 let (region, url) = home.ok_or_else(|| Error::internal("unknown partition"))?;
-                (region.to_owned(), url.to_owned())
+                (region.to_owned(), url)
             }
         };
         self.send(&Target { service: "iam", region, url }, action, with).await
@@ -295,11 +295,6 @@ async fn own_credentials(
     let credentials = Environment::load(&http, variables).await.credentials(OWN_KEY).await?;
     let expiry = credentials.expiry();
     Ok((credentials, expiry))
-}
-
-fn partition(region: &str) -> &'static str {
-    let starts = [("cn-", "aws-cn"), ("us-gov-", "aws-us-gov"), ("eusc-", "aws-eusc")];
-    starts.iter().find(|(start, _)| region.starts_with(start)).map_or("aws", |(_, name)| name)
 }
 
 fn upstream(error: plugin_api::Error) -> Error {

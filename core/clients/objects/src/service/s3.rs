@@ -19,7 +19,6 @@ use crate::Bucket;
 
 /// Region that Vault uses if nothing names one.
 const DEFAULT_REGION: &str = "us-east-1";
-const AWS_DOMAINS: [&str; 2] = [".amazonaws.com", ".amazonaws.com.cn"];
 
 pub(crate) async fn open(settings: &mut Settings, context: &Context) -> Result<Bucket> {
     let name = take_name(settings, "bucket")?;
@@ -47,7 +46,8 @@ pub(crate) async fn open(settings: &mut Settings, context: &Context) -> Result<B
         .map_err(|error| config_error(error.to_string()))?;
     let mut bucket = Bucket::new(store, format!("s3://{name}"), context);
     let host = url.host_str().unwrap_or_default();
-    bucket.keeps_empty_folders = !AWS_DOMAINS.iter().any(|domain| host.ends_with(domain));
+    bucket.keeps_empty_folders =
+        !aws::domains().any(|domain| host.ends_with(&format!(".{domain}")));
     Ok(bucket)
 }
 
@@ -55,8 +55,7 @@ pub(crate) async fn open(settings: &mut Settings, context: &Context) -> Result<B
 fn bucket_url(settings: &mut Settings, bucket: &str, region: &str) -> Result<Url> {
     let scheme = if settings.take_bool("disable_ssl")? == Some(true) { "http" } else { "https" };
     let is_forced = settings.take_bool("s3_force_path_style")? == Some(true);
-    let country = if region.starts_with("cn-") { ".cn" } else { "" };
-    let default = || format!("s3.{region}.amazonaws.com{country}");
+    let default = || aws::url("s3", region, false, false).replacen("https", scheme, 1);
     let url = parse_endpoint(&settings.take_filled("endpoint").unwrap_or_else(default), scheme)?;
     // A wildcard certificate does not cover a name with a dot.
     let fits_host = bucket.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-'));
