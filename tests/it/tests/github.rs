@@ -137,6 +137,7 @@ async fn only_members_log_in_and_renewals_ask_again() {
     root.write("auth/github/config", json!({"base_url": second.url()})).await;
     log_in(&root, "eve").await;
     with_another_server(&root).await;
+    with_a_secondary_rate_limit(&root).await;
     assert!(!server.log().contains("token-of-"));
 
     assert_eq!(root.send("DELETE sys/auth/github", Value::Null).await.0, 204);
@@ -236,4 +237,11 @@ async fn with_another_server(root: &Caller) {
     root.refused(LOGIN, token_of("eve"), 502, "status 302").await;
     assert!(heads.try_iter().last().unwrap().starts_with("GET /user/orgs?per_page=100&page=2 "));
     assert!(seen.try_recv().is_err());
+}
+
+async fn with_a_secondary_rate_limit(root: &Caller) {
+    let body = r#"{"message": "You have exceeded a secondary rate limit."}"#;
+    let (url, _) = scripted(&[("403 Forbidden\r\nx-ratelimit-remaining: 4000", body)]).unwrap();
+    root.write("auth/github/config", json!({"base_url": url, "organization_id": 3})).await;
+    root.refused(LOGIN, token_of("eve"), 502, "secondary rate limit").await;
 }

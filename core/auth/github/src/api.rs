@@ -125,9 +125,19 @@ impl Api {
         let request = request.map_err(|_| Error::invalid("the token or base_url is malformed"))?;
         let response = self.client.query(request).await?;
         let (status, headers) = (response.status().as_u16(), response.headers());
-        let is_limited = headers.contains_key(header::RETRY_AFTER)
+        let is_limited = status == 429
+            || headers.contains_key(header::RETRY_AFTER)
             || headers.get("x-ratelimit-remaining").is_some_and(|left| left == "0");
+        // Only the message identifies a secondary rate limit. Older servers call it abuse detection.
+        let is_secondary = || {
+            let body = String::from_utf8_lossy(response.body());
+            body.contains("secondary rate limit") || body.contains("abuse detection")
+        };
         match (status, token) {
+            (403 | 429, _) if is_secondary() => Err(Error::new(
+                Code::Upstream,
+                "a secondary rate limit of GitHub is reached; wait at least a minute and try again",
+            )),
             (403 | 429, _) if is_limited => Err(Error::new(
                 Code::Upstream,
                 "the rate limit of GitHub is reached; try again later",
