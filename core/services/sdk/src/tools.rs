@@ -67,10 +67,12 @@ pub async fn hash<E>(_: &E, _: Context<'_>, input: HashInput) -> Result<Reply<Ha
 }
 
 /// Returns random bytes. The path may have the segments `:source` and `:urlbytes`.
-pub async fn random<E>(_: &E, _: Context<'_>, input: RandomInput) -> Result<Reply<Random>> {
+pub async fn random<E>(_: &E, cx: Context<'_>, input: RandomInput) -> Result<Reply<Random>> {
     // A single segment of the path is either the source or the number of bytes.
-    let (source, in_path) = match input.urlbytes {
-        Some(word) if input.source.is_none() && is_source(&word) => (Some(word), None),
+    let segments = cx.path.trim_end_matches('/').split_once("random/");
+    let has_both = segments.is_some_and(|(_, rest)| rest.contains('/'));
+    let (source, in_path) = match input.urlbytes.filter(|text| !text.is_empty()) {
+        Some(word) if !has_both && is_source(&word) => (Some(word), None),
         in_path => (input.source, in_path),
     };
     if source.as_deref().is_some_and(|source| !source.is_empty() && !is_source(source)) {

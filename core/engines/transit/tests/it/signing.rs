@@ -105,6 +105,7 @@ async fn wrong_parameters_are_refused_with_their_cause() {
         ("verify/ecdsa-p256", mixed, "must all provide"),
         ("hmac/ed25519/none", json!({}), "invalid hash algorithm"),
         ("hash", json!({ "input": null }), "input missing"),
+        ("random/all/all", json!({}), "not a number"),
         ("random/0", json!({}), "cannot be less than 1"),
     ] {
         let parameters = with(&json!({ "input": b64("text") }), parameters);
@@ -138,5 +139,9 @@ async fn hashes_and_random_bytes_need_no_key() {
     assert_eq!(hash["sum"], "23097d223405d8228642a477bda255b32aadbce4bda0b3f7e36c9da7");
     let first = kit.write("random/all/16", json!({ "format": "hex" })).await.unwrap();
     assert_eq!(first["random_bytes"].as_str().unwrap().len(), 32);
+    for path in ["random", "random/platform", "random/all"] {
+        let body = json!({ "source": "platform", "bytes": 3, "urlbytes": "" });
+        assert_eq!(kit.write(path, body).await.unwrap()["random_bytes"].as_str().unwrap().len(), 4);
+    }
     assert_ne!(kit.write("random/16", json!({ "format": "hex" })).await.unwrap(), first);
 }
