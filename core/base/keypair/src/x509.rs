@@ -13,7 +13,8 @@ const fn oid(text: &str) -> ObjectIdentifier {
 }
 
 const ED25519: ObjectIdentifier = oid("1.3.101.112");
-const PSS: ObjectIdentifier = oid("1.2.840.113549.1.1.10");
+/// Identifier of RSA-PSS signatures, and of keys that may make no others.
+pub const PSS: ObjectIdentifier = oid("1.2.840.113549.1.1.10");
 const MGF1: ObjectIdentifier = oid("1.2.840.113549.1.1.8");
 /// Length of the salt if the parameters of RSA-PSS have none.
 const SALT_BYTES_DEFAULT: u16 = 20;

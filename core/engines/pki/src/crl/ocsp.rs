@@ -138,7 +138,7 @@ async fn status(view: &dyn View, id: &CertId, issuer: &Issuer) -> Result<Status>
     Ok(if all.is_empty() { Status::Good } else { Status::Unknown })
 }
 
-/// Signs a response. Go's OCSP client cannot verify RSA-PSS, so RSA always uses PKCS #1 v1.5.
+/// Signs a response. Go's OCSP client cannot verify RSA-PSS, so only an RSA-PSS key uses it.
 fn sign((signer, data): &(Signer, Vec<u8>)) -> Result<Vec<u8>> {
     signer.seal(Scheme { use_pss: false, ..signer.issuer.revocation_scheme() }, data)
 }

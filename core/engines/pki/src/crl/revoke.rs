@@ -131,7 +131,8 @@ async fn revoke_with_key(_: &Pki, cx: Context<'_>, input: TargetWithKey) -> Resu
     let public_key = cx.compute(input.private_key, |pem| {
         Ok(Key::from_pem("private_key", pem.expose())?.public_key().to_vec())
     });
-    if *public_key.await? != certificate.public_key {
+    let public_key = public_key.await?;
+    if !certificate.is_for_key(&public_key) {
         return Err(Error::invalid("provided private key does not match certificate's public key"));
     }
     respond(&cx, &certificate).await

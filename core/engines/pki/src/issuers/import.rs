@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{Records, defaults::KEYLESS_DEFAULT, request::NO_URLS};
 use crate::{
     Pki, crl,
-    x509::{Certificate, Key, pem_blocks},
+    x509::{Certificate, Key, Scheme, pem_blocks},
 };
 
 /// Maximum number of certificates in one bundle.
@@ -133,6 +133,11 @@ async fn import(
     for id in restore_revocations(&cx, &mut records, first_new).await? {
         reply =
             reply.with_warning(format!("the issuer {id} is revoked, and issues no certificates"));
+    }
+    let mut schemes =
+        bundle.certificates.iter().map(|it| Scheme::default().for_issuer(&it.public_key));
+    if let Some(error) = schemes.find_map(Result::err) {
+        reply = reply.with_warning(error.public);
     }
     let new = records.issuers.iter().skip(first_new);
     let signing = new.filter(|it| !it.key_id.is_empty() && it.revocation_time.is_none());

@@ -206,7 +206,8 @@ impl Records {
         }
         let record = self.put_key(view, &crypto::random::uuid(), key, name)?;
         for issuer in self.issuers.iter_mut().filter(|it| it.key_id.is_empty()) {
-            if Certificate::from_der(&issuer.certificate.0)?.public_key == key.public_key() {
+            let wanted = Certificate::from_der(&issuer.certificate.0)?.signing_key();
+            if wanted.as_deref() == Some(key.public_key()) {
                 issuer.key_id.clone_from(&record.id);
                 if self.default_issuer.is_empty() {
                     self.default_issuer.clone_from(&issuer.id);
@@ -238,7 +239,8 @@ impl Records {
 
     /// Adds an issuer. Call [`link`](Self::link) afterwards.
     pub(super) fn add_issuer(&mut self, id: &str, certificate: &Certificate) -> &mut IssuerRecord {
-        let key = self.keys.iter().find(|it| it.public_key.0 == certificate.public_key);
+        let wanted = certificate.signing_key();
+        let key = wanted.and_then(|wanted| self.keys.iter().find(|it| it.public_key.0 == wanted));
         if key.is_some() && self.default_issuer.is_empty() {
             id.clone_into(&mut self.default_issuer);
         }

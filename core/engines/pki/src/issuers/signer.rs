@@ -103,6 +103,7 @@ impl Signer {
             key: &self.key,
             urls: &self.urls,
         };
+        let scheme = scheme.for_issuer(&self.issuer.certificate.public_key)?;
         let certificate = template.sign(serial.unwrap_or_else(Serial::random), &parent, scheme)?;
         // The check reads the result, so it sees the same names as a client.
         self.issuer.name_constraints.iter().try_for_each(|it| certificate.check_names(it))?;
@@ -115,12 +116,12 @@ impl Signer {
     }
 
     pub(crate) fn algorithm(&self, scheme: Scheme) -> Result<AlgorithmIdentifier> {
-        self.key.algorithm(scheme)
+        self.key.algorithm(scheme.for_issuer(&self.issuer.certificate.public_key)?)
     }
 
     /// Returns the sequence of `content`, the algorithm and the signature, as in a CRL.
     pub(crate) fn seal(&self, scheme: Scheme, content: &[u8]) -> Result<Vec<u8>> {
-        self.key.seal(scheme, content)
+        self.key.seal(scheme.for_issuer(&self.issuer.certificate.public_key)?, content)
     }
 }
 

@@ -8,8 +8,8 @@ use x509_cert::{
 };
 
 use super::{
-    AltNames, Constraints, DER_BYTES_MAX, Extension, KeyUsage, Name, NameConstraints, Oid, Serial,
-    check_size, check_unique, invalid, is_signed_by, oid, pem, pem_blocks,
+    AltNames, Constraints, DER_BYTES_MAX, Extension, KeyUsage, Name, NameConstraints, Oid, Scheme,
+    Serial, check_size, check_unique, invalid, is_signed_by, oid, pem, pem_blocks,
 };
 
 /// A certificate in DER, with its fields.
@@ -147,6 +147,22 @@ impl Certificate {
     pub(crate) fn public_key_bits(&self) -> Vec<u8> {
         let info = SubjectPublicKeyInfoRef::from_der(&self.public_key);
         info.map(|it| it.subject_public_key.raw_bytes().to_vec()).unwrap_or_default()
+    }
+
+    /// Reports whether the certificate is for a [public key](super::Key::public_key). It may encode
+    /// that key in another way, such as a compressed point.
+    pub(crate) fn is_for_key(&self, public_key: &[u8]) -> bool {
+        self.normalized_key().is_some_and(|own| own == public_key)
+    }
+
+    /// Returns the public key of the private key with which this CA can sign, if there can be one.
+    pub(crate) fn signing_key(&self) -> Option<Vec<u8>> {
+        Scheme::default().for_issuer(&self.public_key).ok()?;
+        self.normalized_key()
+    }
+
+    fn normalized_key(&self) -> Option<Vec<u8>> {
+        keypair::PublicKey::from_der(&self.public_key).ok().map(|key| key.der().to_vec())
     }
 
     /// Reports whether this certificate names `parent` as its issuer, and has its signature.

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use keypair::{Curve, Digest, KeyKind, PrivateKey, PublicKey};
+use keypair::{Curve, Digest, KeyKind, Padding, PrivateKey, PublicKey, Salt};
 use sdk::{Context, Error, Result};
 use x509_cert::{
     AlgorithmIdentifier,
-    der::{Tag, asn1::BitStringRef},
+    der::{Decode, Tag, asn1::BitStringRef},
+    spki::SubjectPublicKeyInfoOwned,
 };
 use zeroize::Zeroizing;
 
@@ -122,6 +123,33 @@ impl Scheme {
                  256, 384 or 512"
             ))),
         }
+    }
+
+    /// Adapts the scheme to the `SubjectPublicKeyInfo` of an issuer. An RSA-PSS key demands that
+    /// padding, and may demand a digest and a minimum salt length (RFC 4055, section 3.3).
+    pub(crate) fn for_issuer(self, public_key: &[u8]) -> Result<Self> {
+        let algorithm = SubjectPublicKeyInfoOwned::from_der(public_key).ok().map(|it| it.algorithm);
+        let Some(algorithm) = algorithm.filter(|it| it.oid == keypair::x509::PSS) else {
+            return Ok(self);
+        };
+        if algorithm.parameters.is_none() {
+            return Ok(Self { use_pss: true, ..self });
+        }
+        let key = PublicKey::from_der(public_key).ok();
+        let demanded = key.and_then(|key| keypair::x509::scheme(key.kind(), &algorithm));
+        let bits = match demanded.map(|it| (it.digest, it.padding)) {
+            Some((Digest::Sha256, Padding::Pss(Salt::Bytes(..=32)))) => 256,
+            Some((Digest::Sha384, Padding::Pss(Salt::Bytes(..=48)))) => 384,
+            Some((Digest::Sha512, Padding::Pss(Salt::Bytes(..=64)))) => 512,
+            _ => {
+                return Err(Error::invalid(
+                    "a CA cannot sign, because its RSA-PSS key has unsupported parameters; use \
+                     SHA-256, SHA-384 or SHA-512 for both the message and the mask, and a salt no \
+                     longer than the hash",
+                ));
+            }
+        };
+        Ok(Self { bits, use_pss: true, ..self })
     }
 
     fn for_key(self, kind: KeyKind) -> keypair::Scheme {

@@ -79,3 +79,42 @@ async fn a_bad_bundle_stores_nothing() {
     }
     assert_refused(&mut kit, "keys/import", json!({"pem_bundle": key.repeat(2)}), "several").await;
 }
+
+/// Returns a new root certificate for a private key.
+fn root_for(openssl: &Openssl, key: &str) -> String {
+    let line = format!(
+        "req -config /dev/null -x509 -key in.pem -subj /CN=Root -addext {AUTHORITY} \
+         -addext keyUsage=critical,keyCertSign,cRLSign -addext subjectKeyIdentifier=hash"
+    );
+    openssl.run(&line, key)
+}
+
+const PSS_WITH_SHA384: &str = "genpkey -algorithm RSA-PSS -pkeyopt rsa_pss_keygen_md:sha384";
+
+#[tokio::test]
+async fn a_ca_signs_with_an_rsa_pss_key_or_a_compressed_point() {
+    let openssl = files();
+    for line in [
+        "genpkey -algorithm RSA-PSS".to_owned(),
+        format!("{PSS_WITH_SHA384} -pkeyopt rsa_pss_keygen_mgf1_md:sha384"),
+        "ec -in ca.key -conv_form compressed".to_owned(),
+    ] {
+        let key = openssl.run(&line, "");
+        let root = root_for(&openssl, &key);
+        let mut kit = mount_now();
+        kit.write("config/ca", json!({"pem_bundle": format!("{key}{root}")})).await.unwrap();
+        kit.write("roles/web", json!({"allow_any_name": true, "key_type": "ec"})).await.unwrap();
+        let request = json!({"common_name": "web.test", "ttl": "1h"});
+        let leaf = kit.write("issue/web", request).await.unwrap();
+        openssl.verify(&text(&leaf["certificate"]), &[], &root);
+    }
+}
+
+#[tokio::test]
+async fn unsupported_pss_parameters_get_a_warning() {
+    let (mut kit, openssl) = (mount_now(), Openssl::default());
+    let key = openssl.run(&format!("{PSS_WITH_SHA384} -pkeyopt rsa_pss_keygen_mgf1_md:sha256"), "");
+    let bundle = json!({"pem_bundle": root_for(&openssl, &key)});
+    let reply = kit.send(Operation::Update, "config/ca", bundle).await.unwrap();
+    assert!(reply.warnings.iter().any(|it| it.contains("unsupported parameters")));
+}
