@@ -1,6 +1,6 @@
 //! Creates the HTTP client from the settings, with its certificates and its token.
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{io, path::Path, sync::Arc, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use plugin_api::{Error, ErrorKind, Result};
@@ -47,6 +47,19 @@ fn trust(settings: &Tls) -> Result<Trust> {
     let (None, Some(path)) = (&settings.ca_file, &settings.ca_path) else {
         return outbound::trust(settings.ca_file.as_deref(), "tls_ca_file");
     };
+    // Other errors stay fatal, because the path may have certificates that restrict the trust.
+    let is_stale = match Files::default().list(path) {
+        Ok(files) => files.is_empty(),
+        Err(error) => error.kind() == io::ErrorKind::NotFound,
+    };
+    if is_stale {
+        tracing::warn!(
+            "CONSUL_CAPATH names {}, which is missing or empty, so connections to Consul trust the \
+             certificate authorities of the system; correct or remove the variable",
+            path.display()
+        );
+        return outbound::trust(None, "tls_ca_file");
+    }
     Trust::from_path(path).map_err(|error| invalid(format!("CONSUL_CAPATH: {error}")))
 }
 

@@ -49,11 +49,16 @@ impl Files {
     /// Reads a file with credentials in UTF-8, or in UTF-16 with a byte order mark. Removes the
     /// white space around the text.
     pub fn text(&mut self, path: &Path) -> io::Result<Secret<String>> {
+        self.text_up_to(path, TEXT_BYTES_MAX)
+    }
+
+    /// Reads a file as [`text`](Self::text) does, with another size limit.
+    pub fn text_up_to(&mut self, path: &Path, bytes_max: u64) -> io::Result<Secret<String>> {
         let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
             let units = bytes.as_chunks().0.iter().copied().map(unit);
             char::decode_utf16(units).collect::<Result<String, _>>().ok()
         };
-        let text = match self.read(path, TEXT_BYTES_MAX)?.as_slice() {
+        let text = match self.read(path, bytes_max)?.as_slice() {
             [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
             [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
             other => str::from_utf8(other).ok().map(str::to_owned),

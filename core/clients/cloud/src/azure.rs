@@ -5,6 +5,7 @@ mod certificate;
 mod credential;
 mod identity;
 mod login;
+mod metadata;
 mod transport;
 
 use http::Uri;

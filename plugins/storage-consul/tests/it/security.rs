@@ -126,6 +126,10 @@ async fn tls_verifies_both_sides() {
     open_with(&[], &variables).await.unwrap();
     variables[2].0 = "CONSUL_CAPATH";
     open_with(&[], &variables).await.unwrap();
+    // With a stale path, the authorities of the system apply. They do not know this agent.
+    variables[2].1 = "/nonexistent";
+    let error = open_with(&[], &variables).await.err().unwrap();
+    assert!(error.kind == ErrorKind::Unavailable && error.message.contains("certif"), "{error}");
 
     let misnamed = format!("https://localhost:{port}");
     for (address, settings) in [(&url, identity), (&misnamed, &all[..])] {

@@ -1,9 +1,10 @@
 //! The search for credentials: variables, profiles, a web identity, the container, the instance.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
+    io::ErrorKind,
     iter::successors,
-    path::PathBuf,
+    path::{Path, PathBuf},
     pin::pin,
     task::{Context, Poll, Waker},
 };
@@ -59,6 +60,8 @@ const OLD_NAMES: [(&str, &str); 2] =
 /// The two files with profiles: their variables, and their paths in the home folder.
 const CONFIG_FILE: (&str, &str) = ("AWS_CONFIG_FILE", ".aws/config");
 const CREDENTIALS_FILE: (&str, &str) = ("AWS_SHARED_CREDENTIALS_FILE", ".aws/credentials");
+/// Maximum size of a file with profiles. Tools for SSO write a profile for each account and role.
+const FILE_BYTES_MAX: u64 = 4 << 20;
 /// Maximum number of profiles that name each other as their source. They may form a circle.
 const SOURCE_PROFILES_MAX: usize = 32;
 
@@ -80,6 +83,9 @@ type ProfileSource = ([Option<PathBuf>; 2], Option<String>);
 /// The last content of the files in which a profile was complete. It belongs to the process, because
 /// clients are created again after errors, reloads and failovers.
 static LAST_COMPLETE: Mutex<BTreeMap<ProfileSource, EnvConfigFiles>> = Mutex::new(BTreeMap::new());
+
+/// The files about which the log has a warning. Each search for credentials reads them again.
+static REPORTED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 
 /// Returns the variables for the SDK from an environment that can only be asked by name.
 pub fn variables(environment: &dyn Fn(&str) -> Option<String>) -> Variables {
@@ -141,21 +147,28 @@ pub fn access_key_id(
 
 /// Reports whether the selected profile names a source of credentials. If so, changes the variables
 /// so that the SDK tries no later source. It would take the role of the machine after a mistake in the
-/// profile, or if it cannot read a file with profiles, which is an error here.
+/// profile. For the same reason, an unreadable file is an error if it may hide the only source.
 pub(super) fn keep_to_profile(variables: &mut Variables) -> Result<bool> {
-    for file @ (variable, _) in [CONFIG_FILE, CREDENTIALS_FILE] {
-        let named = variables.contains_key(variable);
-        if let Some(path) = path(variables, file).filter(|path| named || path.exists()) {
-            Files::default().text(&path).map_err(|error| {
-                let path = path.display();
-                invalid(format!("the variable {variable} or HOME names {path}: {error}"))
-            })?;
-        }
-    }
     let profiles = profiles(variables, &mut Files::default()).ok_or_else(|| {
         invalid("a file with the profiles of AWS, such as ~/.aws/config, is malformed; correct it")
     })?;
-    if !SOURCE_KEYS.iter().any(|key| profiles.get(key).is_some()) {
+    let has_source = SOURCE_KEYS.iter().any(|key| profiles.get(key).is_some());
+    for file @ (variable, _) in [CONFIG_FILE, CREDENTIALS_FILE] {
+        let named = variables.contains_key(variable);
+        if let Some(path) = path(variables, file).filter(|path| named || path.exists())
+            && let Err(error) = Files::default().text_up_to(&path, FILE_BYTES_MAX)
+        {
+            let problem =
+                format!("the variable {variable} or HOME names {}: {error}", path.display());
+            let is_harmless =
+                file == CONFIG_FILE && (has_source || error.kind() == ErrorKind::NotFound);
+            if !is_harmless {
+                return Err(invalid(problem));
+            }
+            warn_once(&path, &format!("{problem}; correct the file or the variable"));
+        }
+    }
+    if !has_source {
         return Ok(false);
     }
     if !selected_chain(&profiles).any(|profile| profile.get("credential_source").is_some()) {
@@ -233,7 +246,17 @@ fn parse(variables: &Variables, files: &EnvConfigFiles) -> Option<ProfileSet> {
 /// Reads the two files with profiles, because the SDK refuses UTF-16 and a byte order mark. The SDK
 /// gets the other cases, such as a missing file.
 fn profile_files(variables: &Variables, files: &mut Files) -> EnvConfigFiles {
-    let mut read = |file| Some(files.text(&path(variables, file)?).ok()?.expose().clone());
+    let selected = variables.get("AWS_PROFILE").map_or("default", String::as_str);
+    let mut read = |file| {
+        let path = path(variables, file)?;
+        let text = files.text_up_to(&path, FILE_BYTES_MAX).ok()?;
+        let usable = without_malformed_sections(text.expose(), selected);
+        if usable.len() < text.expose().len() {
+            let name = path.display();
+            warn_once(&path, &format!("ignoring malformed AWS profiles in {name}; correct them"));
+        }
+        Some(usable)
+    };
     let files = EnvConfigFiles::builder();
     let files = match read(CONFIG_FILE) {
         Some(text) => files.with_contents(EnvConfigFileKind::Config, text),
@@ -242,5 +265,35 @@ fn profile_files(variables: &Variables, files: &mut Files) -> EnvConfigFiles {
     match read(CREDENTIALS_FILE) {
         Some(text) => files.with_contents(EnvConfigFileKind::Credentials, text).build(),
         None => files.include_default_credentials_file(true).build(),
+    }
+}
+
+/// Removes malformed sections, for which the SDK would reject all profiles. Keeps a section that may
+/// have the credentials of the `selected` profile, so that no other identity replaces them.
+fn without_malformed_sections(text: &str, selected: &str) -> String {
+    let is_valid = |text: &str| {
+        let files = EnvConfigFiles::builder().with_contents(EnvConfigFileKind::Config, text);
+        parse(&Variables::new(), &files.build()).is_some()
+    };
+    if is_valid(text) {
+        return text.to_owned();
+    }
+    let is_heading = |line: &str| line.trim_start().starts_with('[');
+    let is_needed = |section: &str| {
+        let first = section.lines().next().unwrap_or_default();
+        let name = first.split(']').next().unwrap_or_default().trim_end();
+        let is_selected =
+            name.strip_suffix(selected).is_some_and(|it| it.ends_with(['[', ' ', '\t']));
+        let section = section.to_ascii_lowercase();
+        (is_selected || !is_heading(first)) && SOURCE_KEYS.iter().any(|key| section.contains(*key))
+    };
+    let lines: Vec<&str> = text.split_inclusive('\n').collect();
+    let sections = lines.chunk_by(|_, next| !is_heading(next)).map(|lines| lines.concat());
+    sections.filter(|it: &String| is_valid(it) || is_needed(it)).collect()
+}
+
+fn warn_once(file: &Path, text: &str) {
+    if REPORTED.lock().insert(file.to_owned()) {
+        tracing::warn!("{text}");
     }
 }

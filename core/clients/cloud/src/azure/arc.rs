@@ -110,7 +110,7 @@ fn challenge_file(error: &Error) -> Option<&str> {
     Some(header.split_once("realm=")?.1.trim().trim_matches('"'))
 }
 
-fn parse_token(body: &[u8]) -> Option<AccessToken> {
+pub(super) fn parse_token(body: &[u8]) -> Option<AccessToken> {
     let json: Value = serde_json::from_slice(body).ok()?;
     let expiry = json.get("expires_on")?;
     let expiry = expiry.as_i64().or_else(|| expiry.as_str()?.parse().ok())?;

@@ -13,7 +13,10 @@ use azure_identity::{
     UserAssignedId, WorkloadIdentityCredential, WorkloadIdentityCredentialOptions,
 };
 
-use super::{Identity, ManagedIdentity, arc::ArcCredential, certificate::CertificateAssertion};
+use super::{
+    Identity, ManagedIdentity, arc::ArcCredential, certificate::CertificateAssertion,
+    metadata::MetadataCredential,
+};
 
 impl Identity {
     /// Creates a credential without an access token, and reads its files. `entra` is the client for
@@ -47,6 +50,9 @@ impl Identity {
                 }))?
             }
             Self::Arc(agent) => Arc::new(ArcCredential::new(agent, machine.clone())?),
+            Self::Managed(identity) if MetadataCredential::is_needed() => {
+                Arc::new(MetadataCredential::new(identity.clone(), machine.clone()))
+            }
             Self::Managed(identity) => {
                 ManagedIdentityCredential::new(Some(ManagedIdentityCredentialOptions {
                     user_assigned_id: match identity {

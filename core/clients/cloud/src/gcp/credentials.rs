@@ -181,17 +181,28 @@ impl CredentialSettings {
         if self.scopes.is_empty() { builder } else { builder.with_scopes(self.scopes.clone()) }
     }
 
-    /// Reads and checks the JSON of the credentials. Returns `None` for the machine's identity.
-    fn document(&self, files: &mut Files) -> Result<Option<Value>, String> {
+    /// Reports whether the credentials have `"disable_oauth": true`, as keys for emulators do.
+    pub fn disables_oauth(&self) -> bool {
+        let document = self.json(&mut Files::default()).ok().flatten();
+        document.is_some_and(|it| it.get("disable_oauth") == Some(&Value::Bool(true)))
+    }
+
+    /// Reads the JSON of the credentials. Returns `None` for the machine's identity.
+    fn json(&self, files: &mut Files) -> Result<Option<Value>, String> {
         let text = match &self.source {
             Source::File(path) => files.text(path).map_err(|it| it.to_string())?,
             Source::Text(text, _) => text.read(files),
             Source::Machine { .. } => return Ok(None),
         };
         let text = text.expose().trim_start_matches('\u{feff}');
-        let mut document: Value = serde_json::from_str(text).map_err(|error| {
+        serde_json::from_str(text).map(Some).map_err(|error| {
             format!("line {} is not valid JSON; use the file as Google provides it", error.line())
-        })?;
+        })
+    }
+
+    /// Reads and checks the JSON of the credentials. Returns `None` for the machine's identity.
+    fn document(&self, files: &mut Files) -> Result<Option<Value>, String> {
+        let Some(mut document) = self.json(files)? else { return Ok(None) };
         let found = type_of(&document);
         if !TYPES.contains(&found) {
             return Err(format!("its field \"type\" must be one of {}", TYPES.join(", ")));

@@ -113,12 +113,18 @@ fn login(client_id: Option<String>, authority: &str, context: &Context) -> Resul
     variables.extend(client_id.map(|id| ("AZURE_CLIENT_ID".to_owned(), id.trim().to_owned())));
     let has = |name| variables.contains_key(name);
     let is_pod = has("AZURE_FEDERATED_TOKEN_FILE");
-    let is_application =
-        is_pod || has("AZURE_CLIENT_SECRET") || has("AZURE_CLIENT_CERTIFICATE_PATH");
-    // The managed identity would take the place of the application, and may have more rights.
-    if is_application && !(has("AZURE_TENANT_ID") && has("AZURE_CLIENT_ID")) {
+    if !(has("AZURE_TENANT_ID") && has("AZURE_CLIENT_ID")) {
         let problem = "the login to Azure is incomplete; set AZURE_TENANT_ID and AZURE_CLIENT_ID";
-        return Err(config_error(problem));
+        // The managed identity would take the place of the application, and may have more rights.
+        if is_pod || has("AZURE_CLIENT_SECRET") {
+            return Err(config_error(problem));
+        }
+        // Version 0.1.0 ignores this variable, so servers with a managed identity may have it.
+        if has("AZURE_CLIENT_CERTIFICATE_PATH") {
+            tracing::warn!(
+                "using the managed identity, not AZURE_CLIENT_CERTIFICATE_PATH: {problem}"
+            );
+        }
     }
     // Unlike the seal, the storage prefers the token of a pod to a secret.
     if is_pod {

@@ -1,6 +1,7 @@
 //! The settings and credentials of Google Cloud Storage.
 
 use std::{
+    future::ready,
     sync::Arc,
     time::{Duration, SystemTime},
 };
@@ -25,8 +26,19 @@ pub(crate) fn open(settings: &mut Settings, context: &Context) -> Result<Bucket>
     let name = take_name(settings, "bucket")?;
     let endpoint = settings.take_filled("endpoint");
     let url = parse_endpoint(endpoint.as_deref().unwrap_or(DEFAULT_ENDPOINT), "https")?;
-    let login = Arc::new(Login::new(credentials(settings, context)?));
-    let tokens = Tokens(tokens(login.clone()));
+    let credentials = credentials(settings, context)?;
+    let login = Arc::new(Login::new(credentials.clone()));
+    let tokens = Tokens(match credentials.check() {
+        Ok(()) => tokens(login.clone()),
+        Err(_) if credentials.disables_oauth() => {
+            tracing::warn!(
+                "requests to gs://{name} have no access token, because the key has \
+                 \"disable_oauth\"; use a complete key unless the service is an emulator"
+            );
+            Cache::new(|| ready(Ok((GcpCredential { bearer: String::new() }, None))))
+        }
+        Err(error) => return Err(error),
+    });
     let builder = GoogleCloudStorageBuilder::new()
         .with_bucket_name(&name)
         .with_base_url(base(&url))
@@ -46,7 +58,7 @@ fn credentials(settings: &mut Settings, context: &Context) -> Result<CredentialS
     if is_inline {
         found.permit_only("service_account".to_owned(), "a key outside a file");
     }
-    found.check().map(|()| found)
+    Ok(found)
 }
 
 /// Returns the cache of access tokens. [`TOKEN_TIME`] is so short that it keeps asking `login`.

@@ -166,11 +166,16 @@ async fn s3_takes_no_role_of_the_machine_instead_of_a_broken_profile() {
         [("AWS_EC2_METADATA_DISABLED", "true"), ("AWS_CONTAINER_CREDENTIALS_FULL_URI", &login)];
     let missing = folder.path().join("missing").display().to_string();
     let typo = write(&folder, "typo", "[default]\nrole_arn = arn:role\nsource_profile = typo\n");
-    let malformed = write(&folder, "malformed", "[default\n");
-    for (file, text) in
-        [(&missing, "/missing: "), (&typo, "credentials"), (&malformed, "malformed")]
-    {
-        for variable in ["AWS_SHARED_CREDENTIALS_FILE", "AWS_CONFIG_FILE"] {
+    let malformed = write(&folder, "malformed", "[default\nrole_arn = arn:role\n");
+    let directory = folder.path().display().to_string();
+    let both = ["AWS_SHARED_CREDENTIALS_FILE", "AWS_CONFIG_FILE"];
+    for (file, text, names) in [
+        (&missing, "/missing: ", &both[..1]),
+        (&directory, "directory", &both[..]),
+        (&typo, "credentials", &both[..]),
+        (&malformed, "malformed", &both[..]),
+    ] {
+        for &variable in names {
             let variables = [role[0], role[1], (variable, file)];
             let (error, requests) = stub.open(Cloud::S3, &[], &variables).await;
             assert!(error.message.contains(text) && requests.is_empty(), "{error}: {requests}");
@@ -179,12 +184,59 @@ async fn s3_takes_no_role_of_the_machine_instead_of_a_broken_profile() {
 }
 
 #[tokio::test]
+async fn s3_tolerates_faults_outside_the_credentials_of_its_profile() {
+    let (stub, folder) = (Stub::start(None).await, TempDir::new().unwrap());
+    let key = "[old]\nrole_arn\n[default]\naws_access_key_id = own\naws_secret_access_key = s\n";
+    let key = write(&folder, "credentials", key);
+    for config in [
+        folder.path().join("missing").display().to_string(),
+        folder.path().display().to_string(),
+        write(&folder, "large", &"[profile other]\nregion = us-east-1\n".repeat(2000)),
+        write(
+            &folder,
+            "malformed",
+            "text\n[default]\nregion\n[profile not-default\nrole_arn = a\n",
+        ),
+    ] {
+        let variables = [
+            ("AWS_EC2_METADATA_DISABLED", "true"),
+            ("AWS_SHARED_CREDENTIALS_FILE", &key),
+            ("AWS_CONFIG_FILE", &config),
+        ];
+        stub.expect(Cloud::S3, &[], &variables, &["credential=own/"]).await;
+    }
+}
+
+#[tokio::test]
+async fn gcs_takes_the_key_of_an_emulator() {
+    let key = r#"{"type": "service_account", "private_key": "", "disable_oauth": true}"#;
+    Stub::start(None).await.expect(Cloud::Gcs, &[("credentials", key)], &[], &["put /b/"]).await;
+}
+
+#[tokio::test]
+async fn azure_ignores_leftover_variables() {
+    let stub = Stub::start(None).await;
+    let origin = format!("http://{}", stub.address);
+    let variables = [
+        ("AZURE_POD_IDENTITY_AUTHORITY_HOST", origin.as_str()),
+        ("AZURE_CLIENT_CERTIFICATE_PATH", "/nonexistent"),
+    ];
+    let texts = ["get /metadata/identity/", "client_id=mine", "bearer identity"];
+    stub.expect(Cloud::Azure, &[("client_id", "mine")], &variables, &texts).await;
+    // The SDK reads this variable from the process, so the test runs again in a child process.
+    if std::env::var_os("MSI_ENDPOINT").is_none() {
+        let mut child = std::process::Command::new(std::env::current_exe().unwrap());
+        child.arg("azure_ignores_leftover_variables").env("MSI_ENDPOINT", &origin);
+        let output = child.output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stdout).contains(" 1 passed"), "{output:?}");
+    }
+}
+
+#[tokio::test]
 async fn azure_takes_no_managed_identity_instead_of_an_incomplete_login() {
     let stub = Stub::start(None).await;
     let login = format!("http://{}/login", stub.address);
-    for name in
-        ["AZURE_CLIENT_SECRET", "AZURE_CLIENT_CERTIFICATE_PATH", "AZURE_FEDERATED_TOKEN_FILE"]
-    {
+    for name in ["AZURE_CLIENT_SECRET", "AZURE_FEDERATED_TOKEN_FILE"] {
         let variables = [(name, "value"), ("IDENTITY_ENDPOINT", &login), ("IDENTITY_HEADER", "h")];
         let (error, requests) = stub.open(Cloud::Azure, &[], &variables).await;
         assert!(error.message.contains("incomplete") && requests.is_empty(), "{name}: {error}");
