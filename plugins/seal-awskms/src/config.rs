@@ -134,8 +134,11 @@ fn with_role(
         return Ok((credentials, None));
     }
     let Some(arn) = arn.or_else(|| variable("AWS_ROLE_ARN")) else {
-        let problem =
-            "is missing; a session name or token file needs it, or the variable AWS_ROLE_ARN";
+        if token_file.is_none() {
+            warn("the setting \"role_session_name\" has no effect without \"role_arn\"");
+            return Ok((credentials, None));
+        }
+        let problem = "is missing; a token file needs it, or the variable AWS_ROLE_ARN";
         return invalid("role_arn", problem);
     };
     let role =

@@ -105,11 +105,18 @@ fn errors_name_the_setting() {
         (&[("access_key", "env://NOT_SET"), ("secret_key", "s")], "access_key"),
         (&[("access_key", "file:///not/there"), ("secret_key", "s")], "access_key"),
         (&[("web_identity_token_file", "/token")], "role_arn"),
-        (&[("role_session_name", "s")], "role_arn"),
         (&[("regoin", "us-east-1")], "regoin"),
     ] {
         let error = read(settings, &[]).unwrap_err();
         assert_eq!(error.kind, ErrorKind::ConfigInvalid);
         assert!(error.message.contains(&format!("\"{name}\"")), "{error}");
     }
+}
+
+#[test]
+fn a_session_name_without_a_role_is_ignored() {
+    let values = [("kms_key_id", "k"), ("role_session_name", "s")];
+    let values = values.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let config = Config::from_settings(Settings::new(values.into()), &|_| None).unwrap();
+    assert_eq!((config.credentials, config.role), (Credentials::Default, None));
 }
