@@ -40,14 +40,6 @@ const NEEDED: [&str; 4] = ["authorization", "content-type", "x-amz-date", "x-amz
 /// The headers that change how the receiver reads a request.
 const FRAMING: [&str; 7] =
     ["connection", "content-encoding", "expect", "te", "trailer", "transfer-encoding", "upgrade"];
-/// The domains of STS in all partitions.
-const DOMAINS: [&str; 5] = [
-    "amazonaws.com",
-    "amazonaws.com.cn",
-    "amazonaws.eu",
-    "api.aws",
-    "api.amazonwebservices.com.cn",
-];
 
 /// The parameters of a login that describe the signed request.
 #[derive(Default, Deserialize, JsonSchema)]
@@ -259,7 +251,9 @@ fn host(given: &HeaderMap, url: &Uri, endpoint: &str) -> Result<HeaderValue> {
     let name = signed.strip_suffix(":443").unwrap_or(signed);
     let is_sts = match name.splitn(3, '.').collect::<Vec<_>>().as_slice() {
         ["sts", "amazonaws", "com"] => true,
-        ["sts" | "sts-fips", region, domain] => is_region(region) && DOMAINS.contains(domain),
+        ["sts" | "sts-fips", region, domain] => {
+            is_region(region) && cloud::aws::domains().any(|it| it == *domain)
+        }
         _ => false,
     };
     HeaderValue::from_str(signed).ok().filter(|_| is_sts || is_endpoint).ok_or_else(|| {
