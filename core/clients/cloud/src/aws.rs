@@ -2,7 +2,6 @@
 
 mod chain;
 mod errors;
-mod partition;
 mod propagation;
 mod stanza;
 mod transport;
@@ -27,10 +26,10 @@ use self::transport::Transport;
 pub use self::{
     chain::{access_key_id, ca_file, profile_changes, sdk_config, variables},
     errors::{explanation, is_temporary, retries},
-    partition::{domains, iam_endpoint, partition_of, url},
     propagation::Propagation,
     stanza::storage_credentials,
 };
+pub use crate::aws_partitions::{domains, iam_endpoint, partition_of, url};
 use crate::{Http, Variables, failed, invalid, reason};
 
 /// Header of the requests to APIs that take a form, such as STS, IAM and EC2.

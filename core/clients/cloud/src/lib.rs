@@ -7,6 +7,7 @@
 
 #[cfg(feature = "aws")]
 pub mod aws;
+pub mod aws_partitions;
 #[cfg(feature = "azure")]
 pub mod azure;
 pub mod cache;

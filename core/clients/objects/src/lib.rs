@@ -18,6 +18,8 @@ mod transport;
 use std::sync::Arc;
 
 pub use object_store;
+
+pub use cloud::aws_partitions::domains as aws_domains;
 use plugin_api::EnvironmentLookup;
 
 pub use crate::{

@@ -3,8 +3,8 @@
 use config::Stanza;
 use node::{SnapshotSchedule, StorageType};
 
-/// Domains in which a bucket's name means the same bucket at every endpoint.
-const CLOUD_DOMAINS: [&str; 3] = [".amazonaws.com", ".core.windows.net", ".googleapis.com"];
+/// Domains in which a bucket's name means the same bucket at every endpoint, besides those of AWS.
+const CLOUD_DOMAINS: [&str; 2] = ["core.windows.net", "googleapis.com"];
 
 pub(super) fn is_in_storage(schedule: &SnapshotSchedule, storage: &Stanza) -> bool {
     let setting = |name: &str| storage.settings.get(name).map_or("", String::as_str);
@@ -37,8 +37,19 @@ fn service(endpoint: &str) -> String {
     let rest = endpoint.split_once("://").map_or(endpoint, |(_, rest)| rest).to_ascii_lowercase();
     let host = rest.split('/').next().unwrap_or_default();
     let host = host.trim_end_matches(":443").trim_end_matches(":80");
-    match CLOUD_DOMAINS.iter().any(|domain| host.ends_with(domain)) {
+    match objects::aws_domains().chain(CLOUD_DOMAINS).any(|it| host.ends_with(&format!(".{it}"))) {
         true => String::new(),
         false => host.replace("localhost", "127.0.0.1"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::service;
+
+    #[test]
+    fn each_aws_partition_is_the_default_service() {
+        assert_eq!(service("https://s3.eusc-de-east-1.amazonaws.eu"), "");
+        assert_eq!(service("https://not-amazonaws.eu"), "not-amazonaws.eu");
     }
 }
