@@ -2,12 +2,12 @@
 
 use std::{
     fs::{self, File},
-    io::{self, Write},
-    os::unix::fs::OpenOptionsExt,
+    io,
     path::{Path, PathBuf},
     time::Duration,
 };
 
+use atomic_file::Draft;
 use plugin_api::{Error, ErrorKind, Result, Secret};
 use rustix::fs::{FlockOperation, flock};
 
@@ -208,17 +208,9 @@ impl NodeFolder {
 
     /// Writes a file so that a crash leaves either the whole file or none.
     pub(crate) fn write(&self, name: &str, content: &[u8]) -> Result<()> {
-        let write = || {
-            let temporary = self.path.join(format!("{name}.new"));
-            let mut options = File::options();
-            options.write(true).create(true).truncate(true).mode(0o600);
-            let mut file = options.open(&temporary)?;
-            file.write_all(content)?;
-            file.sync_all()?;
-            fs::rename(&temporary, self.path.join(name))?;
-            File::open(&self.path)?.sync_all()
-        };
-        write().map_err(|error| self.failed("write", name, &error))
+        Draft::at(&self.path.join(format!("{name}.new")), 0o600)
+            .and_then(|draft| draft.with_content(content)?.commit(&self.path.join(name)))
+            .map_err(|error| self.failed("write", name, &error))
     }
 
     /// Deletes a file durably, if it exists.

@@ -1,12 +1,11 @@
 //! The folder with a node's key, its certificate and the record of its enrollment.
 
 use std::{
-    fs::{self, File},
-    io::{self, Write},
-    os::unix::fs::OpenOptionsExt,
+    fs, io,
     path::{Path, PathBuf},
 };
 
+use atomic_file::Draft;
 use peering::{NewNode, NodeKey, SharedSettings, Ticket};
 use serde::{Deserialize, Serialize};
 
@@ -115,16 +114,9 @@ impl PeerFolder {
         let temporary = path.with_extension("new");
         let replace = || {
             fs::create_dir_all(&self.0)?;
-            remove(&temporary)?;
-            let mut file =
-                File::options().write(true).create_new(true).mode(mode).open(&temporary)?;
-            file.write_all(content.as_bytes())?;
-            file.sync_all()?;
-            fs::rename(&temporary, path)?;
-            File::open(&self.0)?.sync_all()
+            Draft::at(&temporary, mode)?.with_content(content.as_bytes())?.commit(path)
         };
         replace().map_err(|error| {
-            let _ = remove(&temporary);
             Error(format!(
                 "cannot write {}: {}; check the free space and the permissions of the folder",
                 path.display(),

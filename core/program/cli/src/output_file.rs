@@ -7,12 +7,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use tempfile::NamedTempFile;
+use atomic_file::Draft;
 
 /// The destination of binary output. It changes only when the output is complete.
 pub(crate) enum OutputFile {
     /// A regular file, which a new one replaces. Only its owner may read the new file.
-    Replaced { draft: NamedTempFile, path: PathBuf },
+    Replaced { draft: Draft, path: PathBuf },
     /// An open file, such as the standard output, which gets a copy of the draft.
     Stream { draft: File, target: File },
 }
@@ -40,13 +40,13 @@ impl OutputFile {
 
     fn replacing(path: PathBuf) -> io::Result<Self> {
         let path = std::path::absolute(path)?;
-        Ok(Self::Replaced { draft: NamedTempFile::new_in(path.parent().unwrap_or(&path))?, path })
+        Ok(Self::Replaced { draft: Draft::beside(&path)?, path })
     }
 
     /// Returns the temporary file that takes the output.
     pub(crate) fn draft(&self) -> &File {
         match self {
-            Self::Replaced { draft, .. } => draft.as_file(),
+            Self::Replaced { draft, .. } => draft.file(),
             Self::Stream { draft, .. } => draft,
         }
     }
@@ -54,12 +54,7 @@ impl OutputFile {
     /// Moves the output to its destination, and makes it durable if that is a file.
     pub(crate) fn finish(self) -> io::Result<()> {
         match self {
-            Self::Replaced { draft, path } => {
-                draft.as_file().sync_all()?;
-                draft.persist(&path)?;
-                // The owner of a drop box may write to it, but cannot open it.
-                File::open(path.parent().unwrap_or(&path)).map_or(Ok(()), |it| it.sync_all())
-            }
+            Self::Replaced { draft, path } => draft.commit(&path),
             Self::Stream { mut draft, mut target } => {
                 draft.rewind()?;
                 io::copy(&mut draft, &mut target)?;

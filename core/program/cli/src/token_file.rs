@@ -4,14 +4,9 @@
 //! `STRONGROOM_TOKEN_PATH` (`BAO_`, `VAULT_`). Only the owner can read the file. If the user has
 //! configured a [`TokenHelper`], it replaces the file.
 
-use std::{
-    env, fs,
-    io::{self, Write},
-    path::{Path, PathBuf},
-};
+use std::{env, fs, io, path::PathBuf};
 
 use client::{ClientSettings, Token};
-use tempfile::NamedTempFile;
 use terminal::{
     failure::{Failure, Outcome},
     out, pairs, pasted,
@@ -46,7 +41,7 @@ pub(crate) fn may_exist() -> bool {
 pub(crate) fn store(server: &ClientSettings, token: &Token) -> Outcome {
     let stored = TokenHelper::configured().and_then(|helper| match (helper, path()) {
         (Some(helper), _) => helper.store(server, token),
-        (None, Some(path)) => write(&path, token)
+        (None, Some(path)) => atomic_file::write_private(&path, token.expose().as_bytes())
             .map_err(|error| format!("write {}: {}", path.display(), pairs::cause(&error))),
         (None, None) => Err("there is no home directory; set STRONGROOM_TOKEN_PATH".to_owned()),
     });
@@ -63,16 +58,6 @@ fn read() -> Result<Option<Token>, String> {
         Ok(_) | Err(_) => {}
     }
     Ok(Token::parse(pasted::clean(&pairs::read_file(&path.to_string_lossy())?)))
-}
-
-fn write(path: &Path, token: &Token) -> io::Result<()> {
-    // Other processes never see a part of the token, because the file is renamed when it is
-    // complete. A temporary file has the mode 0600.
-    let mut file = NamedTempFile::new_in(path.parent().unwrap_or(path))?;
-    file.write_all(token.expose().as_bytes())?;
-    file.as_file().sync_all()?;
-    file.persist(path)?;
-    Ok(())
 }
 
 fn path() -> Option<PathBuf> {

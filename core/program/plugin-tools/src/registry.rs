@@ -4,13 +4,13 @@
 //! digest of the OCI manifest therefore fixes every byte that is installed.
 
 use std::{
-    fs::{self, File, Permissions},
-    io::Write as _,
+    fs::{self, Permissions},
     os::unix::fs::PermissionsExt as _,
     panic::AssertUnwindSafe,
     path::{Path, PathBuf},
 };
 
+use atomic_file::Draft;
 use futures_util::{FutureExt as _, TryStreamExt as _};
 use oci_client::{
     Reference,
@@ -127,11 +127,9 @@ pub fn install(
     let staged = staging
         .path()
         .join(format!("{}.wasm", title.filter(|it| is_plain(it)).unwrap_or("plugin")));
-    let mut written = File::create(&staged).map_err(failed)?;
-    written.write_all(&bytes).map_err(failed)?;
+    let draft = Draft::at(&staged, 0o600).and_then(|it| it.with_content(&bytes)).map_err(failed)?;
     // The server may run as another user, and refuses a file that others can change.
-    written.set_permissions(Permissions::from_mode(0o644)).map_err(failed)?;
-    written.sync_all().map_err(failed)?;
+    draft.file().set_permissions(Permissions::from_mode(0o644)).map_err(failed)?;
     let shown = staged.display().to_string();
     let named = |error: Error| Error::new(error.to_string().replace(&shown, &source.whole()));
     let path = folder.join(loadable_name(&shown).map_err(named)?);
@@ -141,7 +139,7 @@ pub fn install(
             path.display()
         )));
     }
-    fs::rename(&staged, &path).map_err(failed)?;
+    draft.commit(&path).map_err(failed)?;
     let file = PluginFile::read(&path.display().to_string())?;
     let (name, sha256, stanza) = (file.manifest()?.name.clone(), file.sha256(), file.stanza()?);
     Ok(InstalledPlugin { name, path: file.path, sha256, stanza })

@@ -3,17 +3,12 @@
 //! This module only writes `cache_file`. The listener watches this file like any other certificate.
 
 use std::{
-    collections::BTreeMap,
-    fs::{DirBuilder, File},
-    io::{self, Write},
-    os::unix::fs::DirBuilderExt,
-    path::Path,
+    collections::BTreeMap, fs::DirBuilder, io, os::unix::fs::DirBuilderExt, path::Path,
     time::Duration,
 };
 
 use config::{Config, KeyVaultCertificate};
 use plugin_api::{ErrorKind, Op, Secret};
-use tempfile::NamedTempFile;
 use tls::Identity;
 use tokio::{
     sync::Mutex,
@@ -134,11 +129,7 @@ fn write(path: &Path, content: &[u8]) -> io::Result<()> {
     let path = std::path::absolute(path)?;
     let folder = path.parent().unwrap_or(&path);
     DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-    let mut file = NamedTempFile::new_in(folder)?;
-    file.write_all(content)?;
-    file.as_file().sync_all()?;
-    file.persist(&path)?;
-    File::open(folder)?.sync_all()
+    atomic_file::write_private(&path, content)
 }
 
 /// Returns the certificate of an earlier download, if its file is intact.

@@ -3,11 +3,12 @@
 use std::{
     ffi::OsString,
     fs::{self, DirBuilder, File, Permissions},
-    io::{self, ErrorKind, Write},
-    os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown, lchown},
+    io::{self, ErrorKind},
+    os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, fchown, lchown},
     path::Path,
 };
 
+use atomic_file::Draft;
 use terminal::{
     failure::{Failure, Outcome},
     pairs,
@@ -44,28 +45,23 @@ pub(super) fn write(path: &Path, content: &[u8], readers: Readers) -> Outcome {
     let mut name = OsString::from(".");
     name.extend([path.file_name().unwrap_or_default(), ".new".as_ref()]);
     let temporary = path.with_file_name(name);
-    remove(&temporary)?;
-    let written = write_new(&temporary, content, readers)
-        .and_then(|()| fs::rename(&temporary, path))
-        .and_then(|()| sync_parent(path));
-    written.map_err(|error| {
-        drop(fs::remove_file(&temporary));
-        failed("write", path, &error)
-    })
+    let written = create_draft(&temporary, readers)
+        .and_then(|draft| draft.with_content(content)?.commit(path));
+    written.map_err(|error| failed("write", path, &error))
 }
 
-fn write_new(path: &Path, content: &[u8], readers: Readers) -> io::Result<()> {
-    let mut file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
+fn create_draft(path: &Path, readers: Readers) -> io::Result<Draft> {
+    let draft = Draft::at(path, 0o600)?;
+    let file = draft.file();
     match readers {
         Readers::Nobody => {}
         Readers::Group(group) => {
-            fchown(&file, None, Some(group))?;
+            fchown(file, None, Some(group))?;
             file.set_permissions(Permissions::from_mode(0o640))?;
         }
         Readers::Everybody => file.set_permissions(Permissions::from_mode(0o644))?,
     }
-    file.write_all(content)?;
-    file.sync_all()
+    Ok(draft)
 }
 
 fn sync_parent(path: &Path) -> io::Result<()> {

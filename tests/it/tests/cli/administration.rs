@@ -108,9 +108,10 @@ async fn commands_without_permission() {
 }
 
 #[test]
-fn a_policy_file_is_formatted() {
+fn a_policy_file_is_formatted_through_a_link() {
     let terminal = Terminal::new("http://127.0.0.1:9", "");
-    let file = terminal.home.path().join("p.hcl");
+    let file = terminal.home.path().join("target.hcl");
+    std::os::unix::fs::symlink(&file, terminal.home.path().join("p.hcl")).unwrap();
     std::fs::write(&file, "path \"a\"   {\ncapabilities=[\"read\",\"list\"]\n}\n").unwrap();
     terminal.check(&[
         ok("policy fmt {home}/p.hcl", &["Success! Formatted policy: {home}/p.hcl\n"]),

@@ -81,6 +81,7 @@ const FORBIDDEN: &[(&str, &[&str])] = &[
 /// The crates of this repository that a provider may use.
 const FOR_PROVIDERS: &[&str] = &[
     "plugin-api",
+    "atomic-file",
     "backoff",
     "watched",
     "tls",

@@ -2,11 +2,10 @@
 
 mod explain;
 
-use std::{fs, io::Write, path::Path};
+use std::path::Path;
 
 use client::ApiRequest;
 use serde_json::{Value, json};
-use tempfile::NamedTempFile;
 use terminal::{
     args::Args,
     command::{Arguments, Command},
@@ -152,21 +151,20 @@ fn format(args: &Args) -> Outcome {
         .map_err(|error| Failure::Local(format!("Error reading source file: {error}")))?;
     let formatted = policy_format::format(&hcl::text::with_line_feeds(&text))
         .map_err(|error| Failure::Local(format!("Failed to parse policy: {error}")))?;
-    let written = if formatted == text { Ok(()) } else { replace(path, &formatted) };
-    written.map_err(|error| {
+    let written = if formatted == text {
+        Ok(true)
+    } else {
+        atomic_file::edit(Path::new(path), formatted.as_bytes())
+    };
+    let keeps_owner = written.map_err(|error| {
         let cause = pairs::cause(&error);
         Failure::Local(format!("Error writing result: write {path}: {cause}"))
     })?;
+    if !keeps_owner {
+        out::warning(&format!(
+            "WARNING! Cannot keep the owner or group of {path}; restore them with chown as root."
+        ));
+    }
     out::line(&format!("Success! Formatted policy: {path}"));
-    Ok(())
-}
-
-/// Replaces a file atomically, so that a full disk never leaves a part of the policy.
-fn replace(path: &str, text: &str) -> std::io::Result<()> {
-    let mut file = NamedTempFile::new_in(Path::new(path).parent().unwrap_or(Path::new("")))?;
-    file.write_all(text.as_bytes())?;
-    file.as_file().set_permissions(fs::metadata(path)?.permissions())?;
-    file.as_file().sync_all()?;
-    file.persist(path)?;
     Ok(())
 }

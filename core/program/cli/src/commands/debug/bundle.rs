@@ -7,9 +7,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use atomic_file::Draft;
 use flate2::{Compression, write::GzEncoder};
 use serde_json::Value;
-use tempfile::{NamedTempFile, TempDir};
+use tempfile::TempDir;
 use terminal::failure::{Failure, Outcome};
 
 /// Endings of the name of an archive.
@@ -69,12 +70,12 @@ impl Bundle {
     fn write_archive(&self) -> io::Result<()> {
         let name = self.output.file_name().unwrap_or_default().to_string_lossy();
         let stem = EXTENSIONS.iter().find_map(|extension| name.strip_suffix(extension));
-        let file = NamedTempFile::new_in(self.output.with_file_name("."))?;
-        let mut archive = tar::Builder::new(GzEncoder::new(file.as_file(), Compression::default()));
+        let draft = Draft::beside(&self.output)?;
+        let mut archive = tar::Builder::new(GzEncoder::new(draft.file(), Compression::default()));
         archive
             .append_dir_all(stem.filter(|it| !it.is_empty()).unwrap_or("debug"), &self.folder)?;
-        archive.into_inner()?.finish()?.sync_all()?;
-        file.persist_noclobber(&self.output).map(drop).map_err(|error| error.error)
+        archive.into_inner()?.finish()?;
+        draft.commit_new(&self.output)
     }
 }
 

@@ -2,13 +2,13 @@
 
 use std::{
     fs,
-    io::{self, ErrorKind, Write},
+    io::{self, ErrorKind},
     path::Path,
 };
 
+use atomic_file::Draft;
 use client::{ApiRequest, Reply};
 use serde_json::Value;
-use tempfile::NamedTempFile;
 use terminal::{
     args::Args,
     command::{Arguments, Command},
@@ -165,14 +165,6 @@ fn save(path: &Path, text: &str, overwrite: bool) -> io::Result<()> {
     if fs::symlink_metadata(path).is_ok_and(|found| !found.is_file()) {
         return Err(io::Error::other("it is not a regular file; give the path of a file, or -"));
     }
-    // A temporary file has this mode from the start.
-    let mut file = NamedTempFile::new_in(path.parent().unwrap_or(Path::new("")))?;
-    file.write_all(text.as_bytes())?;
-    file.as_file().sync_all()?;
-    if overwrite {
-        file.persist(path)?
-    } else {
-        file.persist_noclobber(path)?
-    };
-    Ok(())
+    let draft = Draft::beside(path)?.with_content(text.as_bytes())?;
+    if overwrite { draft.commit(path) } else { draft.commit_new(path) }
 }
