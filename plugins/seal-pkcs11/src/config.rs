@@ -14,8 +14,13 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
+const NO_HMAC: &str = "AES-GCM and RSA-OAEP need no HMAC";
 /// Settings of Vault that are accepted without effect, with the reason.
-const WITHOUT_EFFECT: [(&str, &str); 3] = [
+const WITHOUT_EFFECT: [(&str, &str); 7] = [
+    ("hmac_key_label", NO_HMAC),
+    ("hmac_key_id", NO_HMAC),
+    ("hmac_mechanism", NO_HMAC),
+    ("default_hmac_key_label", NO_HMAC),
     ("force_rw_session", "the seal always opens read-write sessions"),
     ("max_parallel", "the seal sends one request at a time"),
     ("rsa_encrypt_local", "\"disable_software_encryption\" decides where RSA keys encrypt"),
@@ -79,24 +84,16 @@ impl Config {
     }
 }
 
-/// Removes the PKCS#11 settings that only Vault has. Fails if a setting asks for behavior that this
-/// provider does not support.
+/// Removes the PKCS#11 settings that only Vault has, and warns that they have no effect.
 fn check_settings_of_vault(settings: &mut Settings) -> Result<()> {
     for warning in settings.take_without_effect(&WITHOUT_EFFECT) {
         tracing::warn!("seal \"pkcs11\": {warning}");
     }
     if settings.take_bool("generate_key")? == Some(true) {
-        let problem = "must not be true, because the server creates no keys in an HSM; create the \
-                       key with the tools of the HSM";
-        return invalid("generate_key", problem);
-    }
-    for name in ["hmac_key_label", "hmac_key_id", "hmac_mechanism", "default_hmac_key_label"] {
-        if settings.take(name).is_some() {
-            return invalid(
-                name,
-                "has no use, because AES-GCM and RSA-OAEP need no HMAC; remove it",
-            );
-        }
+        tracing::warn!(
+            "seal \"pkcs11\": the setting \"generate_key\" has no effect; if the key is missing, \
+             create it with the tools of the HSM"
+        );
     }
     Ok(())
 }

@@ -104,7 +104,7 @@ impl OaepHash {
 
 /// Parses a decimal number, or a hexadecimal one that begins with `0x`.
 pub(crate) fn number(text: &str) -> Option<u64> {
-    match text.strip_prefix("0x") {
+    match text.to_ascii_lowercase().strip_prefix("0x") {
         Some(digits) => u64::from_str_radix(digits, 16).ok(),
         None => text.parse().ok(),
     }

@@ -17,9 +17,8 @@ mod transport;
 
 use std::sync::Arc;
 
-pub use object_store;
-
 pub use cloud::aws_partitions::domains as aws_domains;
+pub use object_store;
 use plugin_api::EnvironmentLookup;
 
 pub use crate::{

@@ -4,6 +4,7 @@
 use std::{path::Path, sync::Arc};
 
 use async_trait::async_trait;
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use crypto::{Aead, Secret, aead::NONCE_BYTES, random, sha256};
 use plugin_api::{
     Blob, EnvironmentLookup, Error, ErrorKind, Op, Opened, Provider, Result, Seal, SealStatus,
@@ -50,7 +51,7 @@ impl StaticProvider {
     /// Returns `None` if both are missing.
     async fn key(&self, settings: &mut Settings, which: &str) -> Result<Option<NamedKey>> {
         let (id_name, key_name) = (format!("{which}_key_id"), format!("{which}_key"));
-        let key = settings.take(&key_name).map(Secret::new);
+        let key = settings.take_filled(&key_name).map(Secret::new);
         match (settings.take(&id_name).filter(|id| !id.is_empty()), key) {
             (None, None) => Ok(None),
             (None, Some(_)) => Err(invalid(format!("the setting \"{id_name}\" is missing"))),
@@ -169,7 +170,7 @@ async fn read_file(name: &str, path: &str) -> Result<Secret<Vec<u8>>> {
     Ok(Secret::new(bytes))
 }
 
-/// Parses a key of 32 bytes: raw, hexadecimal or base64. A trailing line break is ignored.
+/// Parses a key of 32 bytes: raw, hexadecimal, base64 or base64url. Ignores a trailing line break.
 fn decode(text: &[u8]) -> Option<Secret<Vec<u8>>> {
     let trimmed = text.trim_ascii_end();
     for raw in [text, trimmed] {
@@ -177,8 +178,8 @@ fn decode(text: &[u8]) -> Option<Secret<Vec<u8>>> {
             return Some(Secret::new(raw.to_vec()));
         }
     }
-    let key =
-        hex::decode(trimmed).ok().or_else(|| crypto::base64::decode(trimmed).ok()).map(Secret::new);
+    let key = hex::decode(trimmed).ok().or_else(|| crypto::base64::decode(trimmed).ok());
+    let key = key.or_else(|| URL_SAFE_NO_PAD.decode(trimmed).ok()).map(Secret::new);
     key.filter(|key| key.expose().len() == KEY_BYTES)
 }
 

@@ -33,6 +33,7 @@ fn a_mechanism_has_a_name_and_a_number() {
         ("CKM_AES_GCM", Mechanism::AesGcm),
         ("AES_GCM", Mechanism::AesGcm),
         ("0x1087", Mechanism::AesGcm),
+        ("0X1087", Mechanism::AesGcm),
         ("4231", Mechanism::AesGcm),
         ("CKM_RSA_PKCS_OAEP", Mechanism::RsaOaep),
         ("0x0009", Mechanism::RsaOaep),
@@ -74,9 +75,10 @@ fn the_pin_comes_from_a_variable_or_a_file() {
 }
 
 #[test]
-fn settings_of_vault_are_accepted_if_they_ask_for_the_same() {
+fn settings_of_vault_are_accepted() {
     let settings = [
-        ("generate_key", "false"),
+        ("generate_key", "true"),
+        ("hmac_key_label", "h"),
         ("force_rw_session", "true"),
         ("max_parallel", "1"),
         ("rsa_encrypt_local", "true"),
@@ -100,8 +102,6 @@ fn errors_name_the_setting() {
         (&[("mechanism", "0x1085")], "mechanism"),
         (&[("rsa_oaep_hash", "md5")], "rsa_oaep_hash"),
         (&[("disable_software_encryption", "maybe")], "disable_software_encryption"),
-        (&[("generate_key", "true")], "generate_key"),
-        (&[("hmac_key_label", "h")], "hmac_key_label"),
         (&[("key_lable", "unseal")], "key_lable"),
     ] {
         let error = read(changes).unwrap_err();

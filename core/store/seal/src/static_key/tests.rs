@@ -42,6 +42,7 @@ async fn keys_are_read_in_all_encodings() {
         HEX,
         &HEX.to_uppercase(),
         BASE64,
+        "x-9CidqQ0iwtWB_JO42OdTcRKZchRgczsIFX0ev_LnU",
         "env://KEY",
         &file("hex", HEX.as_bytes()),
         &file("line", line.as_bytes()),
@@ -109,6 +110,7 @@ async fn invalid_settings_are_rejected() {
         assert!(!error.message.contains(HEX));
     };
     let (id, key) = (("current_key_id", "one"), ("current_key", HEX));
+    assert!(open(&[id, key, ("previous_key_id", ""), ("previous_key", "")]).await.is_ok());
     check(&[], "\"current_key\" is missing").await;
     check(&[id], "\"current_key\" is missing").await;
     check(&[key], "\"current_key_id\" is missing").await;
