@@ -66,15 +66,20 @@ impl Registry for PodLabels {
     }
 }
 
-/// Returns the labels for a state. They have Vault's names, which existing services select.
+/// Returns the labels for a state. The Services of Vault's Helm chart select `vault-active`, and
+/// those of OpenBao's chart select `openbao-active`, so each label has both names.
 fn labels(state: HealthState) -> BTreeMap<&'static str, String> {
     let is_unsealed = matches!(state, HealthState::Active | HealthState::Standby);
-    BTreeMap::from([
-        ("vault-active", (state == HealthState::Active).to_string()),
-        ("vault-initialized", (state != HealthState::Uninitialized).to_string()),
-        ("vault-sealed", (!is_unsealed).to_string()),
-        ("vault-perf-standby", false.to_string()),
+    let labels = [
+        (["vault-active", "openbao-active"], (state == HealthState::Active).to_string()),
+        (
+            ["vault-initialized", "openbao-initialized"],
+            (state != HealthState::Uninitialized).to_string(),
+        ),
+        (["vault-sealed", "openbao-sealed"], (!is_unsealed).to_string()),
+        (["vault-perf-standby", "openbao-perf-standby"], false.to_string()),
         // The value of a label cannot contain "+".
-        ("vault-version", VERSION.replace('+', "-")),
-    ])
+        (["vault-version", "openbao-version"], VERSION.replace('+', "-")),
+    ];
+    labels.into_iter().flat_map(|(names, value)| names.map(|name| (name, value.clone()))).collect()
 }

@@ -148,7 +148,12 @@ async fn settled(api: &ApiServer, pods: &[Pod]) -> usize {
                 return false;
             }
         }
-        true
+        // The active and standby Services of vault-helm 0.34.1 and openbao-helm 0.29.2 select these.
+        ["vault-active", "openbao-active"].into_iter().all(|label| {
+            let standbys = selected(api, &json!({ label: "false" }));
+            selected(api, &json!({ label: "true" })) == names
+                && pods.iter().all(|pod| standbys.contains(&pod.name) != names.contains(&pod.name))
+        })
     })
     .await;
     active.get()

@@ -45,9 +45,12 @@ pub(super) async fn labels_follow_the_node_after_faults(api: &ApiServer) {
     api.allow("single", "server", "patch");
     server.logged("the labels of the pod are up to date again").await;
     let version = server.client(None).health().await.unwrap().member("version").cloned().unwrap();
+    let version = version.as_str().unwrap().replace('+', "-");
     let want = json!({
         "app": "kept", "vault-active": "true", "vault-initialized": "true", "vault-sealed": "false",
-        "vault-perf-standby": "false", "vault-version": version.as_str().unwrap().replace('+', "-"),
+        "vault-perf-standby": "false", "vault-version": version,
+        "openbao-active": "true", "openbao-initialized": "true", "openbao-sealed": "false",
+        "openbao-perf-standby": "false", "openbao-version": version,
     });
     assert_eq!(labels(api, "single", "one"), want);
 
