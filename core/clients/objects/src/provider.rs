@@ -57,7 +57,8 @@ impl Provider for ObjectProvider {
 fn options(cloud: Cloud, settings: &mut Settings) -> Result<Options> {
     if settings.take_bool("ha_enabled")? == Some(true) {
         let problem = "is not supported, because this storage serves one server; remove it, or use \
-                       a storage for clusters, such as raft";
+                       a storage for clusters, such as raft. \"strongroom operator import\" moves \
+                       the data of Vault there";
         return invalid("ha_enabled", problem);
     }
     if cloud == Cloud::Gcs {

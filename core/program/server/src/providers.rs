@@ -37,6 +37,23 @@ const OPTIONAL: [(ProviderKind, &str); 20] = [
     (ProviderKind::Seal, "transit"),
 ];
 
+/// Storage backends of Vault that no build has, and that `operator import` cannot read.
+const ONLY_IN_VAULT: [&str; 13] = [
+    "aerospike",
+    "alicloudoss",
+    "cassandra",
+    "cockroachdb",
+    "couchdb",
+    "couchdb_transactional",
+    "foundationdb",
+    "manta",
+    "mssql",
+    "oci",
+    "spanner",
+    "swift",
+    "zookeeper",
+];
+
 type Bundled = (ProviderKind, Arc<dyn Provider>);
 
 /// Returns all bundled providers. A storage that has an HA lock occurs twice, so that an
@@ -146,10 +163,37 @@ pub fn remedy(error: &plugin_host::Error) -> String {
         plugin_host::Error::NotFound { kind, label, .. } if is_optional(*kind, label) => {
             format!("; to add it, build the server with: cargo build --release --features {label}")
         }
-        plugin_host::Error::NotFound { .. } => "; name one of these".to_owned(),
+        plugin_host::Error::NotFound { kind, label, .. } => {
+            format!("; name one of these{}", migration_path(*kind, label))
+        }
         plugin_host::Error::WrongKind { kind: ProviderKind::HaLock, .. } => {
             "; set ha_enabled = true in this stanza, or name another provider".to_owned()
         }
         _ => String::new(),
+    }
+}
+
+/// Returns a sentence on how to leave a storage backend or HA lock of Vault or OpenBao that no build
+/// has. It is empty for other labels.
+fn migration_path(kind: ProviderKind, label: &str) -> &'static str {
+    const IMPORT: &str = ". To move the data of Vault, run \"strongroom operator import\"";
+    let is_only_in_vault = ONLY_IN_VAULT.contains(&label);
+    match (kind, label) {
+        (ProviderKind::Storage, "pebbledb") => {
+            ". To move the data of OpenBao, copy it to a storage \"raft\" with \"bao operator \
+             migrate\", start OpenBao there, and save a snapshot. Then run \"strongroom operator \
+             import -from=SNAPSHOT\""
+        }
+        (ProviderKind::Storage, _) if is_only_in_vault => {
+            ". To move the data of Vault, copy it to a storage \"file\" with \"vault operator \
+             migrate\". Then run \"strongroom operator import\""
+        }
+        (ProviderKind::Storage, "file_transactional") => IMPORT,
+        (ProviderKind::HaLock, _)
+            if is_only_in_vault || is_optional(ProviderKind::Storage, label) =>
+        {
+            IMPORT
+        }
+        _ => "",
     }
 }

@@ -165,7 +165,10 @@ async fn open_lock(
 pub fn storage_problem(capabilities: &Capabilities) -> Option<&'static str> {
     (!capabilities.atomic_batch() || !capabilities.checks).then_some(
         "this storage cannot check and write in one step, so a node that is no longer active could \
-         still change data; use another storage for several nodes, or remove ha_enabled and ha_storage",
+         still change data; use another storage for several nodes, such as raft or dynamodb, or \
+         remove ha_enabled and ha_storage for a single server. To move the data of Vault or \
+         OpenBao, configure an empty storage in a new file, and run \"strongroom operator import \
+         -from=OLD.hcl -config=NEW.hcl\"",
     )
 }
 

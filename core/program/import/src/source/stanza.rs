@@ -42,6 +42,11 @@ pub(super) const RAFT_REMEDY: &str = "the folder of a Raft storage cannot be imp
      one node may lack the newest writes; save a snapshot with \"vault operator raft snapshot save \
      backup.snap\" (or \"bao …\"), stop all nodes, and import with -from=backup.snap";
 
+/// Says how to import the data of PebbleDB. OpenBao is removing its storage `file`.
+const PEBBLEDB_REMEDY: &str = "the import cannot read the storage \"pebbledb\"; stop OpenBao, copy \
+     its data to a storage \"raft\" with \"bao operator migrate\", and start it there. Then run \
+     \"bao operator raft snapshot save backup.snap\", stop it, and import with -from=backup.snap";
+
 /// A stanza `storage` or `ha_storage` in the configuration of Vault or OpenBao.
 #[derive(Clone)]
 pub struct SourceStanza {
@@ -79,6 +84,7 @@ impl SourceStanza {
             "azure" => Box::new(bucket::Objects::new(Cloud::Azure, self, environment)),
             "gcs" => Box::new(bucket::Objects::new(Cloud::Gcs, self, environment)),
             "raft" => return Err(Error::fatal(RAFT_REMEDY)),
+            "pebbledb" => return Err(Error::fatal(PEBBLEDB_REMEDY)),
             kind if kind.starts_with("inmem") => {
                 return Err(Error::fatal(
                     "the storage \"inmem\" exists only in the memory of its server, so it cannot be \

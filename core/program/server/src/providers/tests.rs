@@ -32,3 +32,21 @@ fn a_missing_provider_names_its_cargo_feature() {
         assert!(!missing(ProviderKind::Storage, label).contains("--features"));
     }
 }
+
+#[test]
+fn a_storage_of_vault_or_openbao_names_its_migration_path() {
+    let missing = |kind, label: &str| {
+        remedy(&Error::NotFound { kind, label: label.to_owned(), known: Vec::new() })
+    };
+    for (kind, label, step) in [
+        (ProviderKind::Storage, "pebbledb", "bao operator migrate"),
+        (ProviderKind::Storage, "spanner", "vault operator migrate"),
+        (ProviderKind::Storage, "file_transactional", "name one of these"),
+        (ProviderKind::HaLock, "zookeeper", "name one of these"),
+        (ProviderKind::HaLock, "gcs", "name one of these"),
+    ] {
+        let text = missing(kind, label);
+        assert!(text.contains(step) && text.contains("operator import"), "{label}: {text}");
+    }
+    assert_eq!(missing(ProviderKind::Storage, "flie"), "; name one of these");
+}

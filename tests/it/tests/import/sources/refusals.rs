@@ -67,6 +67,7 @@ async fn other_storages_and_contents_are_explained() {
         (folder("other"), "no Vault or OpenBao was initialized there"),
         (folder_stanza(&ours.folder().join("data")), "contains data of Strongroom"),
         ("storage \"cassandra\" {}\n".to_owned(), "vault operator migrate"),
+        ("storage \"pebbledb\" {}\n".to_owned(), "bao operator migrate"),
         ("storage \"inmem\" {}\n".to_owned(), "exists only in the memory"),
     ] {
         check_refused(&vault, &config(&vault, &stanza), expected).await;

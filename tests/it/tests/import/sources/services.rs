@@ -18,7 +18,7 @@ use crate::{
     dynamodb::Dynamodb,
     formats::databases::etcd_dump,
     import::harness::{Destination, OldVault, files},
-    support::FILE,
+    support::{FILE, TestServer, cluster_listener, free_address},
 };
 
 /// The tables that an operator creates for Vault, which creates none itself.
@@ -212,6 +212,34 @@ async fn s3_is_read_below_its_path() {
     let stanza =
         format!("storage \"s3\" {{\n{} path = \"old/vault\"\n}}\n", service.stanza(BUCKET));
     check_storage(&stanza, false, 1100, || service.names(BUCKET)).await;
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn s3_with_a_lock_in_dynamodb_moves_as_its_error_says() {
+    let (service, dynamodb) = (Service::start(Cloud::S3), Dynamodb::start());
+    let (bucket, lock) = (service.stanza(BUCKET), dynamodb.stanza_for("admin", ""));
+    let stanzas = format!("storage \"s3\" {{\n{bucket}}}\nha_{lock}");
+    let mut vault = OldVault::start(VERSION, &stanzas).await;
+    fill(&vault, 1).await;
+    let from = config(&vault, &stanzas);
+    check_refused(&vault, &from, "a server holds the HA lock").await;
+    vault.stop().await;
+    let before = (service.names(BUCKET), dynamodb.dump());
+
+    let mut refused =
+        TestServer::launch_at(free_address(), &stanzas, &cluster_listener(), Vec::new());
+    assert!(!refused.ended().success());
+    assert!(refused.log().contains("operator import -from="), "{}", refused.log());
+
+    let new = Destination::new(&vault, &dynamodb.stanza_for("server", "table = \"new\""));
+    let outcome = new.import(&vault, &from, &[]).await;
+    assert!(outcome.succeeded, "{}", outcome.text);
+    let _server = new.start(&vault).await;
+    for (path, content) in secrets(1) {
+        assert!(vault.api.read(&path).await == content, "{path}");
+    }
+    assert_eq!((service.names(BUCKET), dynamodb.dump()), before);
 }
 
 #[tokio::test]
