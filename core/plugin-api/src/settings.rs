@@ -120,6 +120,9 @@ impl Settings {
 
     /// Removes a provider setting and parses its value. `expected` describes the valid values for
     /// the error, and completes "the setting must be …".
+    ///
+    /// After [`tolerating_unknown`](Self::tolerating_unknown), an empty value that `parse` rejects
+    /// counts as missing, with a warning. Templates for Vault leave such values.
     pub fn take_parsed<T>(
         &mut self,
         name: &str,
@@ -128,7 +131,13 @@ impl Settings {
     ) -> Result<Option<T>> {
         let Some(text) = self.take(name) else { return Ok(None) };
         let invalid = || invalid_setting(name, &format!("must be {expected}, not \"{text}\""));
-        parse(&text).map(Some).ok_or_else(invalid)
+        match (parse(&text), &self.warn) {
+            (None, Some(warn)) if text.is_empty() => {
+                warn(format!("the setting \"{name}\" is empty, so its default applies"));
+                Ok(None)
+            }
+            (value, _) => value.map(Some).ok_or_else(invalid),
+        }
     }
 
     /// Removes a Boolean provider setting and returns its value.
@@ -139,6 +148,13 @@ impl Settings {
     /// Removes a provider setting that is a whole number, and returns its value.
     pub fn take_number<T: FromStr>(&mut self, name: &str) -> Result<Option<T>> {
         self.take_parsed(name, "a whole number", |text| text.parse().ok())
+    }
+
+    /// Removes a limit such as `max_parallel`. Returns `None` for zero and negative numbers, which
+    /// select the default in Vault.
+    pub fn take_limit(&mut self, name: &str) -> Result<Option<usize>> {
+        let limit = self.take_number::<i128>(name)?.filter(|limit| *limit > 0);
+        Ok(limit.map(|limit| usize::try_from(limit).unwrap_or(usize::MAX)))
     }
 
     /// Removes a provider setting that is a size, and returns its value in bytes.

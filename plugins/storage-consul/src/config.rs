@@ -15,6 +15,7 @@ const PATH_BYTES_MAX: usize = 256;
 /// Default of `max_parallel`. An agent accepts 200 connections from one address, and a burst of
 /// requests can open twice as many connections as it uses.
 const PARALLEL: usize = 64;
+const PARALLEL_MAX: usize = 4096;
 /// Number of operations that all versions of Consul accept in a transaction.
 const TXN_OPS: usize = 64;
 /// Default value of Consul's limit `txn_max_req_len`.
@@ -106,11 +107,10 @@ impl Config {
             tls: Tls::from_settings(&mut settings, &variable)?,
             proxies: Proxies::from_environment(lookup)?,
             ha_enabled: settings.take_bool("ha_enabled")?.unwrap_or(true),
-            // Vault uses its default for 0.
-            max_parallel: match take_within(&mut settings, "max_parallel", 0..=4096)? {
-                None | Some(0) => PARALLEL,
-                Some(number) => number,
-            },
+            max_parallel: settings
+                .take_limit("max_parallel")?
+                .unwrap_or(PARALLEL)
+                .min(PARALLEL_MAX),
             max_txn_ops: take_within(&mut settings, "max_txn_ops", TXN_OPS..=128)?
                 .unwrap_or(TXN_OPS),
             max_request_bytes: settings.take_size("max_request_bytes")?.unwrap_or(REQUEST_BYTES),
@@ -171,7 +171,9 @@ impl Address {
         };
         // Errors name the address, so it must not contain a password.
         let is_plain = known(scheme).is_some() && !rest.contains(['@', '?', '#']);
-        match Url::parse(&format!("{scheme}://{}/", rest.trim_end_matches('/'))) {
+        // As in Go, `:8500` is a port of this machine.
+        let host = if rest.starts_with(':') { "127.0.0.1" } else { "" };
+        match Url::parse(&format!("{scheme}://{host}{}/", rest.trim_end_matches('/'))) {
             Ok(url) if is_plain => Ok(Self { url, socket }),
             _ => invalid("address", "must be HOST:PORT, https://HOST:PORT or unix:///PATH"),
         }

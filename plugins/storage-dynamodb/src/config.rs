@@ -61,7 +61,7 @@ impl Config {
         // A client remembers its last refusal, so the requests for credentials have their own.
         let login = Http::with_trust(trust.clone(), proxies.clone())?;
         // As in Vault, 0 means the default number of requests, and -1 that of retries.
-        let parallel = settings.take_number::<usize>("max_parallel")?.filter(|it| *it > 0);
+        let parallel = settings.take_limit("max_parallel")?;
         let retries = settings.take_number::<i32>("dynamodb_max_retries")?;
         let retries = retries.and_then(|it| u32::try_from(it).ok());
         let config = Self {

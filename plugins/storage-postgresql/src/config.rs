@@ -46,12 +46,12 @@ pub(crate) struct Config {
 impl Config {
     /// Reads the storage's settings. Fails if one is missing, unknown or invalid.
     pub(crate) fn from_settings(mut settings: Settings) -> Result<Self> {
-        let url = Secret::new(settings.require("connection_url")?);
+        let url = Secret::new(take_url(&mut settings)?);
         refuse_lost_protection(&mut settings)?;
         let entries = take_table(&mut settings, "table")?;
         let locks = take_table(&mut settings, "ha_table")?;
-        let connections_max = settings.take_number("max_parallel")?;
-        let idle_max = settings.take_number("max_idle_connections")?;
+        let connections_max = settings.take_limit("max_parallel")?;
+        let idle_max = settings.take_number::<i128>("max_idle_connections")?;
         let config = Self {
             url,
             tables: Tables::new(
@@ -60,8 +60,10 @@ impl Config {
             ),
             has_default_table: entries.is_none(),
             ha_enabled: settings.take_bool("ha_enabled")?.unwrap_or_default(),
-            connections_max: connections_max.unwrap_or(CONNECTIONS_MAX).max(1),
-            idle_max: idle_max.unwrap_or(usize::MAX),
+            connections_max: connections_max
+                .map_or(CONNECTIONS_MAX, |it| u32::try_from(it).unwrap_or(u32::MAX)),
+            // As in Vault, a negative number keeps no connection.
+            idle_max: idle_max.map_or(usize::MAX, |it| usize::try_from(it).unwrap_or_default()),
             creates_tables: !settings.take_bool("skip_create_table")?.unwrap_or_default(),
         };
         for warning in settings.take_without_effect(&WITHOUT_EFFECT) {
@@ -70,6 +72,16 @@ impl Config {
         settings.finish()?;
         Ok(config)
     }
+}
+
+/// Takes `connection_url`. It may be missing if variables of libpq select the database.
+fn take_url(settings: &mut Settings) -> Result<String> {
+    let variables = ["PGHOST", "PGHOSTADDR", "PGPORT", "PGDATABASE", "PGUSER", "PGSERVICE"];
+    let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
+    let default = variables.into_iter().any(is_set).then(String::new);
+    settings.take("connection_url").or(default).ok_or_else(|| {
+        invalid("the setting \"connection_url\" is missing; set it, or variables such as PGHOST")
+    })
 }
 
 /// Fails for settings that ask for a protection which the storage would not give.

@@ -1,8 +1,8 @@
 //! The settings of the stanza `storage "raft"`.
 
-use std::{path::PathBuf, time::Duration};
+use std::{fmt::Display, path::PathBuf, time::Duration};
 
-use plugin_api::{Result, Settings, settings::invalid, transport::MESSAGE_BYTES_MAX};
+use plugin_api::{Result, Settings, transport::MESSAGE_BYTES_MAX};
 
 /// Settings of Vault and OpenBao that this provider accepts, although it does not need them.
 const WITHOUT_EFFECT: [(&str, &str); 9] = [
@@ -63,16 +63,15 @@ impl RaftSettings {
     pub(crate) fn read(mut settings: Settings) -> Result<Self> {
         let path = PathBuf::from(settings.require("path")?);
         let node_id = settings.take_filled("node_id");
-        let parse = |text: &str| text.parse().ok().filter(|factor| *factor <= 10);
-        let factor = settings.take_parsed("performance_multiplier", "from 0 to 10", parse)?;
+        // As in Vault, 0 means the default.
+        let factor = settings.take_number::<u32>("performance_multiplier")?.unwrap_or(1).max(1);
         let read = Self {
             path,
             node_id,
             trailing_logs: settings.take_number("trailing_logs")?.unwrap_or(10_000),
             max_entry_bytes: size(&mut settings, "max_entry_size", 1 << 20)?,
             max_batch_bytes: size(&mut settings, "max_transaction_size", 8 << 20)?,
-            // As in Vault, 0 means the default.
-            timing: Timing::with_multiplier(factor.unwrap_or(1).max(1)),
+            timing: Timing::with_multiplier(at_most("performance_multiplier", factor, 10)),
             checkpoint_bytes: 64 << 20,
             #[cfg(test)]
             bug: None,
@@ -86,8 +85,13 @@ impl RaftSettings {
 }
 
 fn size(settings: &mut Settings, name: &str, default: usize) -> Result<usize> {
-    match settings.take_size(name)?.unwrap_or(default) {
-        size @ ..=COMMAND_BYTES_MAX => Ok(size),
-        size => invalid(name, &format!("must be at most {COMMAND_BYTES_MAX}, not {size}")),
+    Ok(at_most(name, settings.take_size(name)?.unwrap_or(default), COMMAND_BYTES_MAX))
+}
+
+/// Lowers a setting to its maximum, with a warning, because Vault starts with larger values.
+fn at_most<T: Ord + Display>(name: &str, value: T, max: T) -> T {
+    if value > max {
+        tracing::warn!("storage \"raft\": the setting \"{name}\" is too large; using {max}");
     }
+    value.min(max)
 }

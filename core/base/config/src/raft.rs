@@ -99,9 +99,10 @@ impl RetryJoin {
         let body = hcl::parse_json(text).map_err(|error| error.to_string())?;
         let entries = body.items.iter().map(|item| Entry { file: &file, item }).collect();
         let mut section = Section::root(entries);
-        let join = block(&mut section).and_then(|join| match section.rest().next() {
+        let mut ignored = Vec::new();
+        let join = block(&mut section, &mut ignored).and_then(|join| match section.rest().next() {
             Some(unknown) => Err(unknown.error("is not known in a retry_join block; remove it")),
-            None => Ok(join),
+            None => ignored.pop().map_or(Ok(join), Err),
         });
         join.map_err(|error| match error {
             Error::Setting { key, problem, .. } => format!("{key}: {problem}"),
@@ -119,11 +120,11 @@ pub(crate) fn read(
     if !env.is_clustered(&storage.label(0)) {
         return Ok(None);
     }
-    let mut retry_join = Vec::new();
-    for mut section in storage.sections("retry_join", 0)? {
-        retry_join.push(block(&mut section)?);
-        section.warn_unknown(warnings);
-    }
+    let entry = storage.entry("retry_join");
+    let retry_join = match entry.zip(entry.and_then(|it| it.item.value.scalar())) {
+        Some((entry, text)) => blocks_of_text(entry, text, warnings)?,
+        None => blocks(storage, warnings)?,
+    };
     let non_voter = storage.flag("retry_join_as_non_voter")?;
     let non_voter = env.parsed("RAFT_RETRY_JOIN_AS_NON_VOTER", flag)?.or(non_voter);
     let retry_join_as_non_voter = non_voter.unwrap_or(false);
@@ -134,12 +135,34 @@ pub(crate) fn read(
     Ok(Some(RaftJoin { retry_join, retry_join_as_non_voter }))
 }
 
-fn block(block: &mut Section<'_>) -> Result<RetryJoin> {
-    let leader = leader(block)?;
+/// Reads `retry_join` in the form of a string with a JSON list, which Vault accepts too.
+fn blocks_of_text(
+    entry: Entry<'_>,
+    text: &str,
+    warnings: &mut Vec<String>,
+) -> Result<Vec<RetryJoin>> {
+    let body = hcl::parse_json(&format!("{{\"retry_join\": {text}}}"))
+        .map_err(|_| entry.error("must be a block, or a string with a JSON list of objects"))?;
+    blocks(&mut Section::of_object(entry, &body), warnings)
+}
+
+fn blocks(storage: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Vec<RetryJoin>> {
+    let (mut joins, mut ignored) = (Vec::new(), Vec::new());
+    for mut section in storage.sections("retry_join", 0)? {
+        joins.push(block(&mut section, &mut ignored)?);
+        section.warn_unknown(warnings);
+    }
+    warnings.extend(ignored.iter().map(Error::to_string));
+    Ok(joins)
+}
+
+/// Reads a `retry_join` block. `ignored` receives an error for each key that has no effect.
+fn block(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<RetryJoin> {
+    let leader = leader(block, ignored)?;
     let leader_tls_servername = block.text("leader_tls_servername")?;
-    let leader_ca_cert = pem(block, "leader_ca_cert", "leader_ca_cert_file")?;
-    let certificate = pem(block, "leader_client_cert", "leader_client_cert_file")?;
-    let key = pem(block, "leader_client_key", "leader_client_key_file")?;
+    let leader_ca_cert = pem(block, "leader_ca_cert", "leader_ca_cert_file", ignored)?;
+    let certificate = pem(block, "leader_client_cert", "leader_client_cert_file", ignored)?;
+    let key = pem(block, "leader_client_key", "leader_client_key_file", ignored)?;
     let leader_client_cert = match (certificate, key) {
         (Some(certificate), Some(key)) => Some((certificate, key)),
         (None, None) => None,
@@ -156,7 +179,7 @@ fn block(block: &mut Section<'_>) -> Result<RetryJoin> {
     Ok(RetryJoin { leader, leader_tls_servername, leader_ca_cert, leader_client_cert, location })
 }
 
-fn leader(block: &mut Section<'_>) -> Result<JoinAddress> {
+fn leader(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<JoinAddress> {
     let api = block.parsed("leader_api_addr", address::api_addr)?;
     let name = block.parsed("auto_join", host_name_or_search)?;
     let scheme = block.parsed("auto_join_scheme", |scheme| match scheme {
@@ -164,8 +187,9 @@ fn leader(block: &mut Section<'_>) -> Result<JoinAddress> {
         other => Err(format!("must be https or http, not \"{other}\"")),
     })?;
     let port = block.parsed("auto_join_port", |port| match port.parse::<u16>() {
-        Ok(port) if port > 0 => Ok(port),
-        _ => Err(format!("must be a port from 1 to 65535, not \"{port}\"")),
+        Ok(0) => Ok(API_PORT),
+        Ok(port) => Ok(port),
+        Err(_) => Err(format!("must be a port from 1 to 65535, not \"{port}\"")),
     })?;
     match (api, name) {
         (None, Some(name)) => {
@@ -177,9 +201,11 @@ fn leader(block: &mut Section<'_>) -> Result<JoinAddress> {
             })
         }
         (Some(api), None) if scheme.is_none() && port.is_none() => Ok(JoinAddress::Api(api)),
-        (Some(_), None) => {
+        (Some(api), None) => {
             let key = if scheme.is_some() { "auto_join_scheme" } else { "auto_join_port" };
-            Err(block.error(key, "has no effect with leader_api_addr, which is a complete URL"))
+            let problem = "has no effect with leader_api_addr, which is a complete URL";
+            ignored.push(block.error(key, problem));
+            Ok(JoinAddress::Api(api))
         }
         (Some(_), Some(_)) => {
             let problem =
@@ -211,12 +237,15 @@ fn host_name_or_search(text: &str) -> Result<String, String> {
 }
 
 /// Reads a setting that is given either as PEM text or as the path of a PEM file.
-fn pem(block: &mut Section<'_>, text: &'static str, file: &'static str) -> Result<Option<Pem>> {
-    match (block.text(text)?, block.text(file)?) {
-        (Some(_), Some(_)) => {
-            Err(block
-                .error(text, format!("cannot be set together with {file}: remove one of them")))
-        }
-        (text, file) => Ok(text.map(Pem::Text).or(file.map(|path| Pem::File(path.into())))),
+fn pem(
+    block: &mut Section<'_>,
+    text: &'static str,
+    file: &'static str,
+    ignored: &mut Vec<Error>,
+) -> Result<Option<Pem>> {
+    let (content, path) = (block.text(text)?, block.text(file)?);
+    if content.is_some() && path.is_some() {
+        ignored.push(block.error(text, format!("has no effect with {file}: remove one of them")));
     }
+    Ok(path.map(|path| Pem::File(path.into())).or(content.map(Pem::Text)))
 }

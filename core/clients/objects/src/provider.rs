@@ -70,8 +70,7 @@ fn options(cloud: Cloud, settings: &mut Settings) -> Result<Options> {
     let parse =
         |text: &str| duration::parse(text).ok().filter(|it| (TTL_MIN..=TTL_MAX).contains(it));
     let ttl = settings.take_parsed("lease_ttl", "a duration from \"3s\" to \"60s\"", parse)?;
-    // As in Vault, 0 means the default.
-    let parallel = settings.take_number::<usize>("max_parallel")?.filter(|it| *it > 0);
+    let parallel = settings.take_limit("max_parallel")?;
     let path = settings.take("path").unwrap_or_default();
     let path = path.trim_matches('/');
     let is_valid = check_key(path).is_ok()

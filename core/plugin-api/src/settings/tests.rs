@@ -98,3 +98,17 @@ fn a_secret_may_begin_like_a_source() {
 fn debug_output_has_no_values() {
     assert_eq!(format!("{:?}", settings(&["pin"])), "{\"pin\"}");
 }
+
+#[test]
+fn empty_values_and_limits_below_1_select_the_default() {
+    let with = |value: &str| Settings::new([("limit".to_owned(), value.to_owned())].into());
+    for (value, want) in [("-1", None), ("0", None), ("1", Some(1))] {
+        assert_eq!(with(value).take_limit("limit").unwrap(), want);
+    }
+    let (sender, warnings) = std::sync::mpsc::channel();
+    let mut empty = with("").tolerating_unknown(&[], move |text| sender.send(text).unwrap());
+    assert_eq!(empty.take_limit("limit").unwrap(), None);
+    assert!(warnings.try_recv().unwrap().contains("is empty"));
+    with("").take_limit("limit").unwrap_err();
+    with("x").tolerating_unknown(&[], drop).take_limit("limit").unwrap_err();
+}

@@ -18,7 +18,7 @@ async fn mistakes_name_their_setting() {
         ("address", &other_scheme),
         ("scheme", "tcp"),
         ("path", "a//b"),
-        ("max_parallel", "-1"),
+        ("max_parallel", "many"),
         ("max_txn_ops", "8"),
         ("max_request_bytes", "1000"),
         ("consistency_mode", "stale"),
@@ -42,7 +42,7 @@ async fn a_unix_socket_and_the_keys_of_vault_are_accepted() {
     let settings = [
         ("path", "/a/b"),
         ("consistency_mode", "default"),
-        ("max_parallel", "0"),
+        ("max_parallel", "10000"),
         ("session_ttl", "15s"),
         ("lock_wait_time", "15s"),
         ("service", "vault"),
@@ -55,4 +55,8 @@ async fn a_unix_socket_and_the_keys_of_vault_are_accepted() {
     assert_eq!(consul.dump()[0]["Key"], "a/b/c");
     let alone = open_with(&[("address", &socket), ("ha_enabled", "false")], &[]).await.unwrap();
     assert!(alone.ha_lock.is_none());
+    let without_host = consul.address().replace("127.0.0.1", "");
+    assert!(
+        storage(&without_host, &settings).await.unwrap().get(op(), "c").await.unwrap().is_some()
+    );
 }

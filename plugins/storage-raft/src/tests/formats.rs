@@ -91,3 +91,12 @@ fn a_performance_multiplier_of_0_means_the_default() {
     let settings = Settings::new(values.map(|(key, value)| (key.into(), value.into())).into());
     assert_eq!(RaftSettings::read(settings).unwrap().timing.election_max.as_millis(), 600);
 }
+
+#[test]
+fn settings_above_their_maximum_are_lowered() {
+    let values = [("path", "."), ("performance_multiplier", "20"), ("max_entry_size", "1GiB")];
+    let settings = Settings::new(values.map(|(key, value)| (key.into(), value.into())).into());
+    let read = RaftSettings::read(settings).unwrap();
+    assert_eq!(read.timing.election_max.as_secs(), 6);
+    assert_eq!(read.max_entry_bytes, crate::settings::COMMAND_BYTES_MAX);
+}

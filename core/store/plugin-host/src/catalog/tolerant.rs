@@ -54,11 +54,15 @@ struct Tolerant {
 }
 
 impl Tolerant {
-    fn prepare(&self, settings: Settings) -> Settings {
+    fn prepare(&self, mut settings: Settings) -> Settings {
         let server_keys = match (self.kind, self.properties().placement) {
             (ProviderKind::Seal, _) => SEAL_KEYS,
             (_, Placement::Clustered) => CLUSTERED_KEYS,
-            _ => STORAGE_KEYS,
+            _ => {
+                // The server has read this key, and left it in the stanza for plugins.
+                settings.take("advertise_addr");
+                STORAGE_KEYS
+            }
         };
         let stanza = format!("{} \"{}\"", self.kind, self.name());
         let logged = Arc::clone(&self.logged);

@@ -65,10 +65,6 @@ fn invalid_retry_join_blocks_are_rejected() {
             "auto_join: cannot be set together with leader_api_addr: write two retry_join blocks",
         ),
         (
-            "leader_api_addr = \"http://a\" auto_join_port = 1",
-            "auto_join_port: has no effect with leader_api_addr, which is a complete URL",
-        ),
-        (
             "auto_join = \"https://a\"",
             "auto_join: must be a host name that resolves to the addresses of the nodes, or a search \
              such as \"provider=k8s\"; for a URL, use leader_api_addr",
@@ -78,12 +74,8 @@ fn invalid_retry_join_blocks_are_rejected() {
             "auto_join_scheme: must be https or http, not \"ftp\"",
         ),
         (
-            "auto_join = \"a\" auto_join_port = 0",
-            "auto_join_port: must be a port from 1 to 65535, not \"0\"",
-        ),
-        (
-            "auto_join = \"a\" leader_ca_cert = \"b\" leader_ca_cert_file = \"c\"",
-            "leader_ca_cert: cannot be set together with leader_ca_cert_file: remove one of them",
+            "auto_join = \"a\" auto_join_port = 65536",
+            "auto_join_port: must be a port from 1 to 65535, not \"65536\"",
         ),
         (
             "auto_join = \"a\" leader_client_cert_file = \"b\"",
@@ -148,4 +140,41 @@ fn a_search_is_kept_whole_and_hidden_in_debug_output() {
     let text = crate::SearchText("provider=aws key=SECRET".to_owned());
     assert_eq!(join.leader, JoinAddress::Search { text, scheme: "https".to_owned(), port: 8200 });
     assert!(!format!("{join:?}").contains("SECRET"));
+}
+
+#[test]
+fn keys_of_retry_join_that_vault_ignores_cause_a_warning() {
+    let keys = r#"retry_join { leader_api_addr = "http://a" auto_join_scheme = "http"
+        leader_ca_cert = "b" leader_ca_cert_file = "c" }"#;
+    let loaded = load_whole("c.hcl", &raft(keys)).unwrap();
+    assert_eq!(
+        loaded.warnings,
+        [
+            "c.hcl:1: auto_join_scheme: has no effect with leader_api_addr, which is a complete URL",
+            "c.hcl:1: leader_ca_cert: has no effect with leader_ca_cert_file: remove one of them",
+        ]
+    );
+    let join = loaded.config.raft.unwrap().retry_join.remove(0);
+    assert_eq!(join.leader_ca_cert, Some(Pem::File("c".into())));
+    RetryJoin::from_json(r#"{"leader_api_addr": "http://a", "auto_join_port": 1}"#).unwrap_err();
+}
+
+#[test]
+fn retry_join_may_be_a_string_with_json() {
+    let text = raft(r#"retry_join = "[{\"auto_join\": \"a\", \"auto_join_port\": 0}]""#);
+    let join = load_whole("c.hcl", &text).unwrap().config.raft.unwrap().retry_join.remove(0);
+    assert!(matches!(join.leader, JoinAddress::Host { port: 8200, .. }));
+    let want = "retry_join: must be a block, or a string with a JSON list of objects";
+    check_error("retry_join = \"a\"", want);
+}
+
+#[test]
+fn advertise_addr_is_the_last_choice_for_a_shared_storage() {
+    let api_addr = |label: &str, more: &str| {
+        let text = format!("storage {label:?} {{ advertise_addr = \"http://a:1\" {more} }}");
+        load_whole("c.hcl", &text).unwrap().config.api_addr.unwrap_or_default()
+    };
+    assert_eq!(api_addr("consul", ""), "http://a:1");
+    assert_eq!(api_addr("consul", "redirect_addr = \"http://r:1\""), "http://r:1");
+    assert_eq!(api_addr("consul", "advertise_addr = \"no URL\""), "");
 }
