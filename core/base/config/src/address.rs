@@ -1,6 +1,11 @@
 //! Addresses of listeners (`host:port`) and of nodes (URLs).
 
-use std::fmt;
+use std::{
+    fmt, io,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs as _, UdpSocket},
+};
+
+use rustix::io::Errno;
 
 /// Host and port of a listener.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -24,7 +29,7 @@ impl Address {
         let host = match host.strip_prefix('[') {
             Some(inner) => {
                 let inner = inner.strip_suffix(']').unwrap_or_default();
-                let ip = inner.parse::<std::net::Ipv6Addr>();
+                let ip = inner.split_once('%').map_or(inner, |(ip, _zone)| ip).parse::<IpAddr>();
                 ip.map_err(|_| error("the text in brackets is not an IPv6 address"))?;
                 inner
             }
@@ -35,6 +40,27 @@ impl Address {
             None => host,
         };
         Ok(Self { host: host.to_owned(), port })
+    }
+
+    /// Returns the socket addresses to bind. Blocks while it resolves a host name.
+    ///
+    /// As in Go, IPv4 comes first, and an empty host or `::` means all interfaces, also on a kernel
+    /// without IPv6.
+    pub fn resolve(&self) -> io::Result<Vec<SocketAddr>> {
+        self.resolve_with(|| {
+            let error = UdpSocket::bind((Ipv6Addr::LOCALHOST, 0)).err();
+            error.and_then(|error| Errno::from_io_error(&error)) != Some(Errno::AFNOSUPPORT)
+        })
+    }
+
+    fn resolve_with(&self, has_ipv6: fn() -> bool) -> io::Result<Vec<SocketAddr>> {
+        let host = if self.host.is_empty() { "::" } else { self.host.as_str() };
+        if host.parse::<Ipv6Addr>().is_ok_and(|ip| ip.is_unspecified()) && !has_ipv6() {
+            return Ok(vec![SocketAddr::from((Ipv4Addr::UNSPECIFIED, self.port))]);
+        }
+        let mut addresses: Vec<_> = (host, self.port).to_socket_addrs()?.collect();
+        addresses.sort_by_key(SocketAddr::is_ipv6);
+        Ok(addresses)
     }
 
     /// Returns the address with the next port, or `None` after port 65535. Port 0 stays 0.
@@ -70,6 +96,21 @@ pub(crate) fn cluster_addr(text: &str) -> Result<String, String> {
         true => Ok(format!("https://{authority}")),
         false => Ok(format!("https://{authority}:8201")),
     }
+}
+
+/// Returns the plain form of a node's URL that Vault tolerates: with a path, with another or no
+/// scheme, or without a host.
+pub(crate) fn repaired(text: &str) -> Option<String> {
+    let (scheme, rest) = text.trim().split_once("://").unwrap_or(("", text.trim()));
+    let authority = rest.split(['/', '?', '#']).next()?;
+    let authority = match Address::parse(authority) {
+        Ok(address) if address.host.is_empty() => format!("127.0.0.1:{}", address.port),
+        Ok(address) => address.to_string(),
+        Err(_) if scheme.is_empty() => return None,
+        Err(_) => authority.to_owned(),
+    };
+    let scheme = if scheme.eq_ignore_ascii_case("http") { "http" } else { "https" };
+    Some(format!("{scheme}://{authority}"))
 }
 
 /// Returns a URL with the host of `url`, and with the given scheme and port.
@@ -112,7 +153,10 @@ fn split(text: &str) -> Result<(&str, &str), String> {
         return Err(error("only a host and a port may follow"));
     }
     if has_port(authority) {
-        Address::parse(authority)?;
+        let host = Address::parse(authority)?.host;
+        if authority.starts_with('[') && host.parse::<Ipv6Addr>().is_err() {
+            return Err(error("the text in brackets is not an IPv6 address"));
+        }
     }
     Ok((scheme, authority))
 }

@@ -144,16 +144,20 @@ const WITHOUT_EFFECT: &[&str] = &[
     "enable_post_unseal_trace",
     "enable_response_header_raft_node_id",
     "enable_ui",
+    "enable_unauthenticated_access",
     "entropy",
     "experiments",
     "imprecise_lease_role_tracking",
     "license_path",
     "log_requests_level",
+    "observations",
     "plugin_auto_download",
     "plugin_auto_register",
     "plugin_download_behavior",
     "plugin_download_max_size",
+    "plugin_tmpdir",
     "post_unseal_trace_directory",
+    "remove_irrevocable_lease_after",
     "replication",
     "reporting",
     "request_limiter",
@@ -162,6 +166,7 @@ const WITHOUT_EFFECT: &[&str] = &[
     "unsafe_relative_paths",
 ];
 
+const SIGNED_DURATIONS: &[&str] = &["default_lease_ttl", "default_max_request_duration"];
 const SERVER_IDENTITY: &str = "disable_server_identity_in_namespaces";
 const LEASE_TTL: Duration = Duration::from_secs(768 * 3600);
 const REQUEST_DURATION: Duration = RequestLimits::DEFAULT.max_request_duration;
@@ -175,11 +180,11 @@ impl Config {
         files: &str,
         env: Environment<'_>,
     ) -> Result<LoadedConfig> {
-        let mut warnings = Vec::new();
+        let mut warnings = root.discard_negative(SIGNED_DURATIONS);
         let storages = storage::read(root, files, env, &mut warnings)?;
-        let seals = seal::read(root, env, &mut warnings)?;
+        let (seals, ttls) = (seal::read(root, env, &mut warnings)?, lease_ttls(root)?);
         let listeners = listeners(root, env, &mut warnings)?;
-        let (urls, ttls) = (addresses(root, &storages, &listeners, env)?, lease_ttls(root)?);
+        let urls = addresses(root, &storages, &listeners, env, &mut warnings)?;
         let config = Self {
             witness: witness::read(root, &storages, &seals)?,
             seals,
@@ -280,13 +285,13 @@ fn addresses(
     storages: &storage::Storages,
     listeners: &[ListenerStanza],
     env: Environment<'_>,
+    warnings: &mut Vec<String>,
 ) -> Result<(Option<String>, Option<String>)> {
     let api = env.api_addr().or(root.located("api_addr")?).or(storages.api_addr.clone());
     let cluster =
         env.cluster_addr().or(root.located("cluster_addr")?).or(storages.cluster_addr.clone());
-    let api = checked("api_addr", api, |text| env.address(text, address::api_addr))?;
-    let cluster =
-        checked("cluster_addr", cluster, |text| env.address(text, address::cluster_addr))?;
+    let api = checked("api_addr", api, env, address::api_addr, warnings)?;
+    let cluster = checked("cluster_addr", cluster, env, address::cluster_addr, warnings)?;
     // A single node with a clustered storage needs both addresses, but should need no settings.
     let default = || default_api_addr(listeners, cluster.as_deref());
     let api = api.or_else(|| storages.raft.as_ref().and_then(|_| default()));
@@ -339,14 +344,25 @@ fn disable_clustering(root: &mut Section<'_>, storages: &storage::Storages) -> R
     Ok(is_disabled)
 }
 
+/// Checks the URL of this node. Repairs the forms that Vault tolerates, with a warning.
 fn checked(
     key: &str,
     given: Option<(String, Location)>,
-    check: impl Fn(&str) -> Result<String, String>,
+    env: Environment<'_>,
+    check: fn(&str) -> Result<String, String>,
+    warnings: &mut Vec<String>,
 ) -> Result<Option<String>> {
     let Some((text, location)) = given else { return Ok(None) };
-    let key = key.to_owned();
-    check(&text).map(Some).map_err(|problem| Error::Setting { location, key, problem })
+    let url = env.address(&text, |text| Ok(text.to_owned())).and_then(|text| {
+        check(&text).or_else(|problem| {
+            let url = address::repaired(&text).and_then(|url| check(&url).ok());
+            if let Some(url) = &url {
+                warnings.push(format!("{location}: {key}: {problem}; the server uses {url}"));
+            }
+            url.ok_or(problem)
+        })
+    });
+    url.map(Some).map_err(|problem| Error::Setting { location, key: key.to_owned(), problem })
 }
 
 /// Returns the port on which the first TCP listener accepts other nodes.

@@ -107,9 +107,9 @@ pub struct UnixSocket {
     pub path: PathBuf,
     /// Permission bits of the listener's Unix socket.
     pub mode: Option<u32>,
-    /// Numeric user ID of the owner of the Unix socket.
+    /// Name or numeric ID of the owner of the Unix socket.
     pub user: Option<String>,
-    /// Numeric group ID of the Unix socket.
+    /// Name or numeric ID of the group of the Unix socket.
     pub group: Option<String>,
 }
 
@@ -173,10 +173,7 @@ fn listener(
     env: Environment<'_>,
     warnings: &mut Vec<String>,
 ) -> Result<ListenerStanza> {
-    let bind = bind(section, env)?;
-    if matches!(bind, Bind::Tcp(_)) {
-        section.warn_without_effect(&["socket_mode", "socket_user", "socket_group"], warnings);
-    }
+    let bind = bind(section, env, warnings)?;
     let cluster_address = cluster_address(section, &bind, env)?;
     let is_for_metrics = section.parsed("role", is_metrics_role)?;
     section.parsed("chroot_namespace", root_namespace)?;
@@ -184,7 +181,7 @@ fn listener(
     metrics.only |= is_for_metrics == Some(true);
     let proxy_protocol = proxy::read(section, &bind, warnings)?;
     let key_vault = key_vault::read(section)?;
-    let tls = tls::read(section, key_vault.as_ref(), warnings)?;
+    let tls = tls::read(section, &bind, key_vault.as_ref(), warnings)?;
     let forwarded_for = forwarded::read(section, warnings)?;
     let (proxies, protocol) = (forwarded_for.as_ref(), proxy_protocol.as_ref());
     let listener = ListenerStanza {
@@ -195,10 +192,10 @@ fn listener(
         key_vault: key_vault.filter(|_| tls.is_some()),
         tls,
         limits: limits::requests(section, request_duration)?,
-        timeouts: limits::timeouts(section)?,
+        timeouts: limits::timeouts(section, warnings)?,
         forwarded_for,
         redaction: redaction(section)?,
-        response_headers: headers::read(section)?,
+        response_headers: headers::read(section, warnings)?,
         metrics,
         require_request_header: section.flag("require_request_header")?.unwrap_or(false),
         disable_unauthed_rekey_endpoints: section
@@ -264,7 +261,7 @@ fn warn(section: &mut Section<'_>, key: &'static str, text: &str, warnings: &mut
 
 /// Reads the `telemetry` block of a listener.
 fn metrics(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<MetricsSettings> {
-    let Some(mut inner) = section.section("telemetry", 0)? else { return Ok(Default::default()) };
+    let Some(mut inner) = section.merged("telemetry")? else { return Ok(Default::default()) };
     let metrics = MetricsSettings {
         unauthenticated: inner.flag("unauthenticated_metrics_access")?.unwrap_or(false),
         only: inner.flag("metrics_only")?.unwrap_or(false),
@@ -276,24 +273,40 @@ fn metrics(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Metr
     Ok(metrics)
 }
 
-fn bind(section: &mut Section<'_>, env: Environment<'_>) -> Result<Bind> {
-    let mode = section.parsed("socket_mode", |text| {
-        u32::from_str_radix(text, 8).map_err(|_| format!("must be like 0660, not \"{text}\""))
-    })?;
-    let (user, group) = (section.text("socket_user")?, section.text("socket_group")?);
-    match section.label(0).as_str() {
+fn bind(
+    section: &mut Section<'_>,
+    env: Environment<'_>,
+    warnings: &mut Vec<String>,
+) -> Result<Bind> {
+    match kind(section, warnings).as_str() {
         "tcp" => {
+            section.warn_without_effect(&["socket_mode", "socket_user", "socket_group"], warnings);
             let address = section.parsed("address", |text| env.address(text, Address::parse))?;
             let standard = || Address { host: "127.0.0.1".to_owned(), port: 8200 };
             Ok(Bind::Tcp(address.unwrap_or_else(standard)))
         }
-        "unix" => match section.text("address")? {
-            Some(path) => Ok(Bind::Unix(UnixSocket { path: path.into(), mode, user, group })),
-            None => Err(section.error("address", "a unix listener needs the path of its socket")),
-        },
+        "unix" => Ok(Bind::Unix(UnixSocket {
+            path: section.text("address")?.as_deref().unwrap_or("/run/vault.sock").into(),
+            mode: section.parsed("socket_mode", |text| {
+                let mode = u32::from_str_radix(text, 8);
+                mode.map_err(|_| format!("must be like 0660, not \"{text}\""))
+            })?,
+            user: section.text("socket_user")?,
+            group: section.text("socket_group")?,
+        })),
         other => {
             let problem = format!("a listener is \"tcp\" or \"unix\", not \"{other}\"");
             Err(section.error("listener", problem))
         }
     }
+}
+
+/// Returns the type of a listener in lower case. A valid key `type` takes precedence over the label.
+fn kind(section: &mut Section<'_>, warnings: &mut Vec<String>) -> String {
+    let given = section.text("type").unwrap_or_default().unwrap_or_default().to_lowercase();
+    if matches!(given.as_str(), "tcp" | "unix") {
+        return given;
+    }
+    warn(section, "type", "has no effect, because it is not tcp or unix", warnings);
+    section.label(0).to_lowercase()
 }

@@ -52,14 +52,18 @@ impl Config {
         let paths: Vec<_> = paths.iter().chain(&from_env).collect();
         let expected = Expected::of_configuration(env)?;
         let check = |path: &Path| expected.map_or(Ok(()), |expected| expected.check(path));
-        let mut sources = Vec::new();
+        let mut unique: Vec<(PathBuf, PathBuf)> = Vec::new();
         for path in &paths {
             check(path)?;
             for file in files(path)? {
                 check(&file)?;
-                sources.push(source(&file)?);
+                // The entry points of container images add the folder of a file that -config names.
+                let real = fs::canonicalize(&file).unwrap_or_else(|_| file.clone());
+                unique.retain(|(earlier, _)| *earlier != real);
+                unique.push((real, file));
             }
         }
+        let sources = unique.iter().map(|(_, file)| source(file)).collect::<Result<Vec<_>>>()?;
         if sources.is_empty() {
             let folder = paths.first().map(|folder| folder.display().to_string());
             return Err(folder.map_or(Error::NoPaths, Error::NoFiles));

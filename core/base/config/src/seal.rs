@@ -43,6 +43,10 @@ pub struct HealthChecks {
 /// Settings of the `seal` stanza that are accepted, but have no effect.
 const WITHOUT_EFFECT: &[&str] = &["purpose"];
 
+/// Settings that identify the key of a seal. They are not secret, and equal on all nodes.
+const KEY_NAMES: &str = "crypto_key current_key_id key_id key_label key_name key_ring kms_key_id \
+                         mount_path vault_name";
+
 /// Returns Vault's default intervals for the health checks of a seal.
 impl Default for HealthChecks {
     fn default() -> Self {
@@ -63,7 +67,7 @@ pub(crate) fn read(
 ) -> Result<Vec<SealStanza>> {
     let mut seals = Vec::new();
     for key in ["seal", "kms", "hsm"] {
-        for mut section in root.sections(key, 1)? {
+        for mut section in root.providers(key)? {
             if seals.len() == SEALS_MAX {
                 return Err(Error::TooManySeals(section.location()));
             }
@@ -88,7 +92,26 @@ pub(crate) fn read(
     }
     apply_seal_type(env, &mut seals);
     variables::apply(env, &mut seals, warnings);
+    name_successor(&mut seals);
     Ok(seals)
+}
+
+/// Names the new seal of a migration between two unnamed seals of one type.
+///
+/// The disabled seal keeps the default name, under which it is stored. The new seal takes over that
+/// name once the disabled stanza is gone. Another migration may come first, so the temporary name
+/// depends on the key. It is stored, so its calculation must not change.
+fn name_successor(seals: &mut [SealStanza]) {
+    let disabled: Vec<_> =
+        seals.iter().filter(|it| it.disabled).map(|it| it.name.clone()).collect();
+    for SealStanza { stanza, name, .. } in seals.iter_mut().filter(|seal| !seal.disabled) {
+        if *name == stanza.label && stanza.label != "shamir" && disabled.contains(&stanza.label) {
+            let values = KEY_NAMES.split(' ').filter_map(|key| stanza.settings.get(key));
+            let bytes = values.flat_map(|value| value.bytes().chain([0]));
+            let hash = bytes.fold(0_u32, |hash, byte| hash.wrapping_mul(257) ^ u32::from(byte));
+            *name = format!("{}-{hash:08x}", stanza.label);
+        }
+    }
 }
 
 /// Applies the variable `SEAL_TYPE`, which sets the type of the seal, unless there are several.

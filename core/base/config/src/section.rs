@@ -4,9 +4,13 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use hcl::{Body, Item, Value, units};
+use hcl::{Block, Body, Item, Value, units};
 
 use crate::error::{Error, Location, Result};
+
+/// The storage backends and seals that this server shares with Vault or OpenBao.
+const PROVIDERS: &str = "azure consul dynamodb etcd file gcs inmem mysql postgresql raft s3 \
+                         awskms azurekeyvault gcpckms pkcs11 shamir static transit";
 
 /// A setting or a block, with the path of its file.
 #[derive(Clone, Copy)]
@@ -139,6 +143,27 @@ impl<'a> Section<'a> {
         }
     }
 
+    /// Removes the entries with one of `keys`, so that their values cannot cause an error.
+    pub(crate) fn discard(&mut self, keys: &[&str]) {
+        self.entries.retain(|entry| !keys.contains(&entry.item.key.as_str()));
+    }
+
+    /// Removes the negative durations among `keys`, with which Vault starts. Returns the warnings.
+    pub(crate) fn discard_negative(&mut self, keys: &[&str]) -> Vec<String> {
+        let mut warnings = Vec::new();
+        self.entries.retain(|entry| {
+            let Item { key, value, .. } = entry.item;
+            let is_negative = keys.contains(&key.as_str())
+                && value.scalar().is_some_and(|text| text.starts_with('-'));
+            if is_negative {
+                let location = entry.location();
+                warnings.push(format!("{location}: {key} has no effect, because it is negative"));
+            }
+            !is_negative
+        });
+        warnings
+    }
+
     /// Returns the last configuration entry with this key.
     pub(crate) fn entry(&mut self, key: &'static str) -> Option<Entry<'a>> {
         self.read.insert(key);
@@ -222,13 +247,38 @@ impl<'a> Section<'a> {
             let blocks = entry
                 .item
                 .blocks(labels)
+                .or_else(|cause| labeled_by_keys(entry.item).ok_or(cause))
                 .map_err(|cause| Error::Syntax { file: file.to_string(), cause })?;
             sections.extend(blocks.into_iter().map(|block| Self {
                 entries: block.body.items.iter().map(|item| Entry { file, item }).collect(),
-                read: BTreeSet::new(),
+                read: keys_of_labels(key, &block),
                 labels: block.labels,
                 location: Location { file: Arc::clone(file), line: block.at.line },
             }));
+        }
+        Ok(sections)
+    }
+
+    /// Returns the settings of all blocks with this key as one section.
+    pub(crate) fn merged(&mut self, key: &'static str) -> Result<Option<Self>> {
+        Ok(self.sections(key, 0)?.into_iter().reduce(|mut all, next| {
+            all.entries.extend(next.entries);
+            all
+        }))
+    }
+
+    /// Returns the stanzas of providers with this key. Vault's types may have upper-case letters,
+    /// unless a plugin has exactly this name.
+    pub(crate) fn providers(&mut self, key: &'static str) -> Result<Vec<Self>> {
+        let plugins = self.sections("plugin", 2).unwrap_or_default();
+        let mut sections = self.sections(key, 1)?;
+        for label in sections.iter_mut().flat_map(|section| &mut section.labels) {
+            let written: &str = label;
+            let known = PROVIDERS.split(' ').find(|known| known.eq_ignore_ascii_case(written));
+            let is_plugin = plugins.iter().any(|plugin| plugin.label(1) == written);
+            if let Some(known) = known.filter(|_| !is_plugin) {
+                *label = known;
+            }
         }
         Ok(sections)
     }
@@ -244,6 +294,43 @@ impl<'a> Section<'a> {
             (first, _) => Ok(first),
         }
     }
+}
+
+/// Returns the keys that can replace the labels of a stanza, or `None` if it needs exact labels.
+fn label_keys(stanza: &str) -> Option<&'static [&'static str]> {
+    match stanza {
+        "listener" | "user_lockout" => Some(&["type"]),
+        "audit" => Some(&["type", "path"]),
+        "plugin" => Some(&["type", "name"]),
+        "telemetry" => Some(&[]),
+        _ => None,
+    }
+}
+
+/// Reads stanzas such as `listener { type = "tcp" }`, and ignores the labels that they have.
+fn labeled_by_keys(item: &Item) -> Option<Vec<Block<'_>>> {
+    let keys = label_keys(&item.key)?;
+    // In JSON, a label is one more level of objects.
+    [item.labels.len(), 1].into_iter().find_map(|labels| {
+        let mut blocks = item.blocks(labels).ok()?;
+        for block in &mut blocks {
+            let body = block.body;
+            let values = keys.iter().map(|key| body.last(key)?.value.as_str());
+            block.labels = values.collect::<Option<Vec<_>>>()?;
+        }
+        Some(blocks)
+    })
+}
+
+/// Returns the keys of a stanza that only state its labels.
+fn keys_of_labels<'a>(stanza: &str, block: &Block<'a>) -> BTreeSet<&'a str> {
+    let mut keys = BTreeSet::new();
+    for (&key, &label) in label_keys(stanza).unwrap_or_default().iter().zip(&block.labels) {
+        if block.body.last(key).and_then(|item| item.value.as_str()) == Some(label) {
+            keys.insert(key);
+        }
+    }
+    keys
 }
 
 /// Parses a boolean in the notations that Go accepts.

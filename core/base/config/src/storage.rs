@@ -27,9 +27,9 @@ pub(crate) fn read(
     env: Environment<'_>,
     warnings: &mut Vec<String>,
 ) -> Result<Storages> {
-    let storage = either(root, "storage", "backend")?;
+    let storage = either(root, "storage", "backend", warnings)?;
     let mut section = storage.ok_or_else(|| Error::NoStorage(files.to_owned()))?;
-    let mut ha = either(root, "ha_storage", "ha_backend")?;
+    let mut ha = either(root, "ha_storage", "ha_backend", warnings)?;
     let mut storages = Storages {
         api_addr: section.located("redirect_addr")?,
         cluster_addr: section.located("cluster_addr")?,
@@ -64,17 +64,28 @@ pub(crate) fn read(
     Ok(storages)
 }
 
-/// Returns the stanza with this name or with its old name.
+/// Returns the stanza with this name or with its old name. A later file replaces the stanza of an
+/// earlier file, as in Vault.
 fn either<'a>(
     root: &mut Section<'a>,
     name: &'static str,
     old: &'static str,
+    warnings: &mut Vec<String>,
 ) -> Result<Option<Section<'a>>> {
-    match (root.section(name, 1)?, root.section(old, 1)?) {
-        (Some(first), Some(second)) => {
-            let (location, first) = (second.location(), first.location());
-            Err(Error::Duplicate { location, first, stanza: name })
+    let mut sections = root.providers(name)?;
+    sections.extend(root.providers(old)?);
+    sections.sort_by_cached_key(|section| {
+        let file = section.location().file;
+        root.entries().iter().position(|entry| *entry.file == file)
+    });
+    for (earlier, later) in sections.iter().zip(sections.iter().skip(1)) {
+        let (first, location) = (earlier.location(), later.location());
+        if first.file == location.file {
+            return Err(Error::Duplicate { location, first, stanza: name });
         }
-        (new, old) => Ok(new.or(old)),
+        warnings.push(format!(
+            "{first}: {name} has no effect, because the stanza at {location} replaces it"
+        ));
     }
+    Ok(sections.pop())
 }

@@ -55,6 +55,7 @@ pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Result
             earlier.location()
         )
     }));
+    warnings.extend(section.discard_negative(&["prometheus_retention_time"]));
     let retention = section.duration("prometheus_retention_time")?;
     section.warn_without_effect(WITHOUT_EFFECT, warnings);
     section.warn_with_consequence(FILTERS, warnings);

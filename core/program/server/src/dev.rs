@@ -134,7 +134,8 @@ fn listener(address: &str, certificate: Option<&Certificate>) -> Map<String, Val
 
 fn url(address: &str, has_tls: bool) -> String {
     let scheme = if has_tls { "https" } else { "http" };
-    format!("{scheme}://{address}")
+    let host = if address.starts_with(':') { "127.0.0.1" } else { "" };
+    format!("{scheme}://{host}{address}")
 }
 
 /// Initializes and unseals the node, creates the root token, and mounts `secret/`.
@@ -210,4 +211,13 @@ async fn send(node: &Node, token: &Secret<String>, path: &str, data: Value) -> l
 
 fn failed(error: logical::Error) -> Error {
     Error::new(format!("cannot prepare the development server: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_url_of_an_address_without_host_is_local() {
+        assert_eq!(super::url(":8200", false), "http://127.0.0.1:8200");
+        assert_eq!(super::url("[::1]:8200", true), "https://[::1]:8200");
+    }
 }

@@ -10,7 +10,10 @@ use std::{
 
 use config::{Address, Bind, UnixSocket};
 use node::Node;
-use tokio::net::{TcpListener, TcpSocket, UnixListener, lookup_host};
+use tokio::{
+    net::{TcpListener, TcpSocket, UnixListener},
+    task::spawn_blocking,
+};
 
 use crate::{
     Error, ListenerSettings, Result, Server, SharedState,
@@ -78,11 +81,12 @@ fn bind_text(bind: &Bind) -> String {
 /// configuration key of the address, for errors.
 pub(crate) async fn tcp(setting: &'static str, address: &Address) -> Result<TcpListener> {
     let broken = |source| Error::Address { setting, address: address.to_string(), source };
-    // Without a host, the server listens on all interfaces, for IPv6 and IPv4.
-    let host = if address.host.is_empty() { "::" } else { &address.host };
+    let owned = address.clone();
+    let resolved = spawn_blocking(move || owned.resolve()).await;
+    let candidates = resolved.unwrap_or_else(|error| Err(error.into())).map_err(broken)?;
     let mut last =
         io::Error::new(io::ErrorKind::AddrNotAvailable, "the host name has no IP address");
-    for candidate in lookup_host((host, address.port)).await.map_err(broken)? {
+    for candidate in candidates {
         match open(candidate) {
             Ok(socket) => return Ok(socket),
             Err(error) => last = error,
@@ -106,14 +110,8 @@ fn open(address: SocketAddr) -> io::Result<TcpListener> {
 fn unix(socket: &UnixSocket) -> Result<UnixListener> {
     let UnixSocket { path, mode, user, group } = socket;
     let broken = |source| Error::Socket { path: path.clone(), source };
-    let number = |name: &Option<String>| match name.as_deref().map(str::parse::<u32>) {
-        None => Ok(None),
-        Some(Ok(number)) => Ok(Some(number)),
-        Some(Err(_)) => Err(broken(io::Error::other(
-            "socket_user and socket_group must be numbers; `id` shows them",
-        ))),
-    };
-    let (user, group) = (number(user)?, number(group)?);
+    let user = owner_id("socket_user", user.as_deref(), "/etc/passwd").map_err(broken)?;
+    let group = owner_id("socket_group", group.as_deref(), "/etc/group").map_err(broken)?;
     // A server that was killed leaves its socket file behind. Other files are kept, and binding
     // then fails.
     if fs::symlink_metadata(path).is_ok_and(|file| file.file_type().is_socket()) {
@@ -127,4 +125,29 @@ fn unix(socket: &UnixSocket) -> Result<UnixListener> {
         chown(path, user, group).map_err(broken)?;
     }
     Ok(listener)
+}
+
+/// Returns the ID of a user or group, given as a number or as a name in the file `database`.
+fn owner_id(setting: &str, name: Option<&str>, database: &str) -> io::Result<Option<u32>> {
+    let Some(name) = name else { return Ok(None) };
+    let id = name.parse::<u32>().ok().or_else(|| {
+        let bytes = fs::read(database).ok()?;
+        let text = String::from_utf8_lossy(&bytes);
+        let line = text.lines().find(|line| line.split(':').next() == Some(name))?;
+        line.split(':').nth(2)?.parse().ok()
+    });
+    id.map(Some).ok_or_else(|| {
+        io::Error::other(format!(
+            "{setting} {name:?} is not in {database}; correct it, or give the numeric ID"
+        ))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn owners_are_names_or_numbers() {
+        let id = |name| super::owner_id("socket_user", Some(name), "/etc/passwd").ok().flatten();
+        assert_eq!(["root", "7", "roo"].map(id), [Some(0), Some(7), None]);
+    }
 }

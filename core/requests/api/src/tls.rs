@@ -245,6 +245,15 @@ fn client_authorities(settings: &TlsSettings) -> Result<Option<Arc<Trust>>> {
             let why = "tls_require_and_verify_client_cert needs tls_client_ca_file";
             return Err(Error::Tls(why.to_owned()));
         }
+        // Vault reads this file only if it requires client certificates.
+        (ClientCertificates::Requested, Some(path)) if !path.exists() => {
+            tracing::warn!(
+                "{SETTING} {} is missing, so the listener ignores client certificates; correct or \
+                 remove this key",
+                path.display()
+            );
+            return Ok(None);
+        }
         (_, Some(path)) => path,
     };
     let trust = Trust::from_pem(read(SETTING, path)?.expose());

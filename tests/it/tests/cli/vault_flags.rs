@@ -15,7 +15,7 @@ const CASES: &[Case] = &[
     fails(1, "read -snapshot-id=a sys/mounts", &["-snapshot-id: Not supported"]),
     fails(1, "list -snapshot-id=a sys/policy", &["-snapshot-id: Not supported"]),
     fails(1, "operator init -consul-auto", &["-consul-auto: Not supported"]),
-    fails(1, "server -dev-cluster-json=a", &["-dev-cluster-json: Not supported"]),
+    fails(1, "server -dev-cluster-json=a", &["-dev-cluster-json: Has no effect"]),
     fails(
         1,
         "server -experiment=a -pprof-dump-dir=b -exit-on-core-shutdown",

@@ -120,6 +120,33 @@ async fn seals_are_added_replaced_and_migrated() {
     assert_eq!(data(&server.root, "kv/a").await, json!({"n": 1}));
 }
 
+#[tokio::test]
+async fn unnamed_seals_of_one_type_are_migrated_repeatedly() {
+    let unnamed = |digit: char, settings: &str| {
+        stanza(&digit.to_string(), digit, settings).replace(&format!("name = \"{digit}\""), "")
+    };
+    let first = unnamed('1', "");
+    let server = TestServer::with_config(&format!("{first}{FILE}")).await;
+    let keys = server.client(None).init(&one_recovery_key()).await.unwrap();
+    server.active().await;
+    let root = server.client(Some(&keys.root_token));
+    mount_kv(&root).await;
+    root.write("kv/a", &json!({"n": 1})).await.unwrap();
+    let rest = fs::read_to_string(server.config()).unwrap().replace(&first, "");
+    let mut server = Fixture { server, root, token: keys.root_token, rest };
+    for (old, new, name) in [('1', '2', "static-00003232"), ('2', '3', "static-00003333")] {
+        server.configure(&[unnamed(old, " disabled = true\n"), unnamed(new, "")]);
+        server.server.restart().await;
+        server.run(&["operator", "unseal", "-migrate", &keys.recovery_keys[0]]);
+        server.server.active().await;
+        server.has_seals(&[name]).await;
+    }
+    server.restart().await;
+    server.configure(&[unnamed('3', "")]);
+    server.restart().await;
+    server.has_seals(&["static"]).await;
+}
+
 /// The template in C returns its nonce apart from the ciphertext, and needs it back in this form.
 #[tokio::test]
 async fn a_seal_plugin_survives_a_refused_reload_and_works_as_one_of_several() {

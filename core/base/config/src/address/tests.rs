@@ -14,6 +14,7 @@ fn listener_addresses_are_parsed() {
     good("127.0.0.1:8200", "127.0.0.1", 8200);
     good("[::1]:8200", "::1", 8200);
     good("localhost:0", "localhost", 0);
+    good("[fe80::1%eth0]:1", "fe80::1%eth0", 1);
     good(":8200", "", 8200);
     let bad = |text: &str, want: &str| {
         let error = Address::parse(text).unwrap_err();
@@ -26,6 +27,21 @@ fn listener_addresses_are_parsed() {
     bad("[::1:1", "the text in brackets is not an IPv6 address");
     bad("a/b:1", "the host is not a valid name");
     bad("{{ GetPrivateIP }}:8200", "templates are not supported here");
+}
+
+#[test]
+fn only_all_interfaces_fall_back_to_ipv4() {
+    for (text, with_ipv6, without) in [
+        (":1", "[::]:1", "0.0.0.0:1"),
+        ("[::]:1", "[::]:1", "0.0.0.0:1"),
+        ("[::1]:1", "[::1]:1", "[::1]:1"),
+        ("[127.0.0.1]:1", "127.0.0.1:1", "127.0.0.1:1"),
+        ("localhost:1", "127.0.0.1:1", "127.0.0.1:1"),
+    ] {
+        let address = Address::parse(text).unwrap();
+        assert_eq!(address.resolve_with(|| true).unwrap()[0].to_string(), with_ipv6);
+        assert_eq!(address.resolve_with(|| false).unwrap()[0].to_string(), without);
+    }
 }
 
 #[test]

@@ -12,6 +12,7 @@ mod ha_lock;
 mod listeners;
 mod lockout;
 mod raft;
+mod vault_forms;
 
 /// Loads a configuration from `text`, with an in-memory storage stanza added.
 fn load(text: &str) -> Result<LoadedConfig, String> {
@@ -142,8 +143,8 @@ fn invalid_values_are_rejected() {
     );
     refuses("log_format = \"xml\"", "c.hcl:1: log_format: must be standard or json, not \"xml\"");
     refuses(
-        "api_addr = \"vault:8200\"",
-        "c.hcl:1: api_addr: the https:// is missing; write a URL like https://vault.example.com:8200, not \"vault:8200\"",
+        "api_addr = \"vault\"",
+        "c.hcl:1: api_addr: the https:// is missing; write a URL like https://vault.example.com:8200, not \"vault\"",
     );
     refuses(
         "cache_size = \"many\"",

@@ -1,6 +1,6 @@
 //! The `custom_response_headers` block of a listener.
 
-use hcl::{Body, Value};
+use hcl::Value;
 
 use crate::{
     error::Result,
@@ -54,61 +54,47 @@ impl StatusPattern {
 }
 
 /// Reads the block `custom_response_headers`. The result has the order of the file.
-pub(super) fn read(section: &mut Section<'_>) -> Result<Vec<ResponseHeaders>> {
-    let Some(inner) = section.section("custom_response_headers", 0)? else {
-        return Ok(Vec::new());
-    };
-    inner.rest().map(by_status).collect()
+pub(super) fn read(
+    section: &mut Section<'_>,
+    warnings: &mut Vec<String>,
+) -> Result<Vec<ResponseHeaders>> {
+    let blocks = section.sections("custom_response_headers", 1)?;
+    blocks.iter().map(|block| by_status(block, warnings)).collect()
 }
 
-fn by_status(entry: Entry<'_>) -> Result<ResponseHeaders> {
-    let status = StatusPattern::parse(&entry.item.key).ok_or_else(|| {
-        entry.error("must be \"default\", a class like \"4xx\" or a status like \"404\"")
+fn by_status(block: &Section<'_>, warnings: &mut Vec<String>) -> Result<ResponseHeaders> {
+    let label = block.label(0);
+    let status = StatusPattern::parse(&label).ok_or_else(|| {
+        block.error(&label, "must be \"default\", a class like \"4xx\" or a status like \"404\"")
     })?;
-    let headers = match &entry.item.value {
-        Value::Object(body) => headers(entry, body)?,
-        // In JSON, the headers may be a list of objects.
-        Value::List(values) => {
-            let mut all = Vec::new();
-            for value in values {
-                let Value::Object(body) = value else {
-                    return Err(entry.error("must be an object of headers"));
-                };
-                all.extend(headers(entry, body)?);
-            }
-            all
-        }
-        other => {
-            return Err(entry.error(format!("must be an object of headers, not {}", other.kind())));
-        }
-    };
+    let mut headers = Vec::new();
+    for entry in block.rest() {
+        let (name, value) = (&entry.item.key, value(entry)?);
+        let problem = if name.to_ascii_lowercase().starts_with("x-vault-") {
+            "headers that begin with X-Vault- are the server's own"
+        } else if name.is_empty() || !name.bytes().all(is_token) {
+            "it is not a valid header name"
+        } else {
+            headers.push((name.clone(), value));
+            continue;
+        };
+        warnings.push(format!("{}: {name:?} has no effect: {problem}", entry.location()));
+    }
     Ok(ResponseHeaders { status, headers })
 }
 
-fn headers(entry: Entry<'_>, body: &Body) -> Result<Vec<(String, String)>> {
-    let mut headers = Vec::new();
-    for item in &body.items {
-        let entry = Entry { file: entry.file, item };
-        if item.key.to_ascii_lowercase().starts_with("x-vault-") {
-            return Err(entry.error("headers that begin with X-Vault- are the server's own"));
-        }
-        if item.key.is_empty() || !item.key.bytes().all(is_token) {
-            return Err(entry.error("is not a valid header name"));
-        }
-        // A string is not split at commas, because a header value may contain them.
-        let values = match &item.value {
-            Value::List(_) => texts(&item.value),
-            single => single.scalar().map(|text| vec![text.to_owned()]),
-        };
-        let values = values.ok_or_else(|| entry.error("must be a list of strings"))?;
-        if values.iter().any(|value| value.contains(|c: char| c.is_control())) {
-            return Err(entry.error("must not hold line breaks or other control characters"));
-        }
-        headers.push((item.key.clone(), values.join("; ")));
-    }
-    Ok(headers)
+/// Returns the value of a header. Line breaks, such as those of a heredoc, become spaces.
+fn value(entry: Entry<'_>) -> Result<String> {
+    // A string is not split at commas, because a header value may contain them.
+    let values = match &entry.item.value {
+        list @ Value::List(_) => texts(list),
+        single => single.scalar().map(|text| vec![text.to_owned()]),
+    };
+    let values = values.ok_or_else(|| entry.error("must be a list of strings"))?;
+    let values: Vec<_> = values.iter().map(|it| it.trim().replace(char::is_control, " ")).collect();
+    Ok(values.join("; "))
 }
 
 fn is_token(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.')
+    byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte)
 }

@@ -64,8 +64,12 @@ pub(super) fn requests(section: &mut Section<'_>, duration: Duration) -> Result<
 }
 
 /// Reads the `http_*` settings of a listener.
-pub(super) fn timeouts(section: &mut Section<'_>) -> Result<HttpTimeouts> {
-    let mut timeout = |key, default: u64| -> Result<Option<Duration>> {
+pub(super) fn timeouts(
+    section: &mut Section<'_>,
+    warnings: &mut Vec<String>,
+) -> Result<HttpTimeouts> {
+    let mut timeout = |key: &'static str, default: u64| -> Result<Option<Duration>> {
+        warnings.extend(section.discard_negative(&[key]));
         let timeout = section.duration(key)?.unwrap_or(Duration::from_secs(default));
         Ok(Some(timeout).filter(|timeout| !timeout.is_zero()))
     };

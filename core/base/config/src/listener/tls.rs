@@ -2,7 +2,7 @@
 
 use std::{fmt, path::PathBuf, time::Duration};
 
-use super::{KeyVaultCertificate, warn};
+use super::{Bind, KeyVaultCertificate, warn};
 use crate::{
     error::{Error, Result},
     section::Section,
@@ -98,10 +98,14 @@ const RELOAD_DEFAULT: Duration = Duration::from_secs(30);
 /// Reads the `tls_*` settings. Returns `None` if TLS is disabled.
 pub(super) fn read(
     section: &mut Section<'_>,
+    bind: &Bind,
     key_vault: Option<&KeyVaultCertificate>,
     warnings: &mut Vec<String>,
 ) -> Result<Option<TlsSettings>> {
     let disabled = section.flag("tls_disable")?.unwrap_or(false);
+    if disabled {
+        section.discard(&["tls_min_version", "tls_max_version", "tls_disable_client_certs"]);
+    }
     let certificate = certificate(section);
     let min_version = min_version(section, warnings)?;
     let max_version = section.parsed("tls_max_version", version)?.unwrap_or(TlsVersion::Tls13);
@@ -116,6 +120,11 @@ pub(super) fn read(
             let text = "has no effect, because tls_disable is set: all clients are served";
             warn(section, "tls_require_and_verify_client_cert", text, warnings);
         }
+        return Ok(None);
+    }
+    // Vault never uses TLS on a Unix socket.
+    let is_plain = matches!(bind, Bind::Unix(_)) && key_vault.is_none() && lacks_files(section);
+    if is_plain && client_certificates != ClientCertificates::Required {
         return Ok(None);
     }
     if min_version > max_version {
@@ -139,6 +148,10 @@ pub(super) fn read(
         client_ca_file,
         auto_reload,
     }))
+}
+
+fn lacks_files(section: &mut Section<'_>) -> bool {
+    matches!(certificate(section), Err(Error::NoCertificate { .. }))
 }
 
 fn certificate(section: &mut Section<'_>) -> Result<CertificateFiles> {

@@ -100,10 +100,6 @@ fn files_that_cannot_be_loaded_are_named() {
         "error loading configuration from DIR/a.hcl: At 1:1: listener must be a block with 1 name(s) before its brace",
     );
     check(
-        &[("a.hcl", STORAGE), ("b.hcl", "\nstorage \"file\" { path = \"x\" }")],
-        "DIR/b.hcl:2: a second storage stanza (the first is at DIR/a.hcl:1): keep one of them",
-    );
-    check(
         &[("a.hcl", "storage \"inmem\" {}\nbackend \"inmem\" {}")],
         "DIR/a.hcl:2: a second storage stanza (the first is at DIR/a.hcl:1): keep one of them",
     );
@@ -191,4 +187,13 @@ fn the_path_may_come_from_the_environment() {
     let path = folder.path().display().to_string();
     let env = |name: &str| (name == "VAULT_CONFIG_PATH").then(|| path.clone());
     assert!(Config::load(&[], &env).is_ok());
+}
+
+#[test]
+fn a_later_file_replaces_the_storage_and_each_file_counts_once() {
+    let later = r#"backend "File" {} listener "unix" {}"#;
+    let folder = folder(&[("a.hcl", STORAGE), ("b.hcl", later)]);
+    let loaded = load(&[folder.path(), &folder.path().join("./b.hcl")]).unwrap();
+    assert_eq!((&*loaded.config.storage.label, loaded.config.listeners.len()), ("file", 1));
+    assert!(matches!(&*loaded.warnings, [one] if one.contains("a.hcl:1: storage has no effect")));
 }

@@ -29,11 +29,7 @@ pub(super) const CONSUL: &[Flag] = &[
     ),
 ];
 
-pub(super) const CLUSTER_JSON: &[Flag] = &[Flag::new(
-    &["dev-cluster-json"],
-    FlagType::Text,
-    "Not supported: no such file is written. -dev-nodes prints the addresses and the root token.",
-)];
+const ONLY_FOR_CLIENTS: &str = "Has no effect: only client commands use this flag.";
 
 pub(super) const SERVER: &[Flag] = &[
     Flag::new(
@@ -43,6 +39,29 @@ pub(super) const SERVER: &[Flag] = &[
     ),
     Flag::new(&["experiment"], FlagType::List, "Has no effect: the server has no experiments."),
     Flag::new(&["pprof-dump-dir"], FlagType::Text, "Has no effect: the server writes no profiles."),
+    Flag::new(
+        &["dev-cluster-json"],
+        FlagType::Text,
+        "Has no effect: no such file is written. -dev-nodes prints the addresses and the root token.",
+    ),
+    Flag::new(
+        &["dev-ha", "dev-transactional"],
+        FlagType::Bool,
+        "Has no effect beyond that of -dev. For a cluster, use -dev-nodes.",
+    ),
+    Flag::new(
+        &["dev-latency", "dev-latency-jitter"],
+        FlagType::Text,
+        "Has no effect: the storage backend is never delayed.",
+    ),
+    Flag::new(&["address"], FlagType::Text, ONLY_FOR_CLIENTS),
+    Flag::new(&["ca-cert"], FlagType::Text, ONLY_FOR_CLIENTS),
+    Flag::new(&["ca-path"], FlagType::Text, ONLY_FOR_CLIENTS),
+    Flag::new(&["client-cert"], FlagType::Text, ONLY_FOR_CLIENTS),
+    Flag::new(&["client-key"], FlagType::Text, ONLY_FOR_CLIENTS),
+    Flag::new(&["tls-server-name"], FlagType::Text, ONLY_FOR_CLIENTS),
+    Flag::new(&["tls-skip-verify"], FlagType::Bool, ONLY_FOR_CLIENTS),
+    Flag::new(&["non-interactive"], FlagType::Bool, ONLY_FOR_CLIENTS),
 ];
 
 pub(super) const MOUNT: &[Flag] = &[

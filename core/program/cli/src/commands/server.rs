@@ -47,7 +47,7 @@ pub(super) const COMMANDS: &[Command] = &[Command {
             "strongroom server -config=/etc/strongroom/config.hcl",
         ),
     ],
-    flags: &[FLAGS, lacking::CLUSTER_JSON, lacking::SERVER],
+    flags: &[FLAGS, lacking::SERVER],
     globals: Globals::None,
     arguments: Arguments::Exactly(0),
     run,
@@ -161,13 +161,12 @@ const FLAGS: &[Flag] = &[
 ];
 
 /// Flags that start a development server.
-const DEV_FLAGS: [&str; 2] = ["dev", "dev-tls"];
+const DEV_FLAGS: [&str; 3] = ["dev", "dev-tls", "dev-ha"];
 
 fn run(args: &Args) -> Outcome {
-    lacking::refuse(args, lacking::CLUSTER_JSON)?;
     lacking::warn(args, lacking::SERVER);
     let is_dev = |flag: &Flag| flag.name().starts_with("dev") && args.flags.has(flag.name());
-    if args.flags.is("recovery") && FLAGS.iter().any(is_dev) {
+    if args.flags.is("recovery") && FLAGS.iter().chain(lacking::SERVER).any(is_dev) {
         return Err(Failure::local("-recovery cannot be used with a development server"));
     }
     if let Some(folder) = args.flags.text("dev-node-dir") {

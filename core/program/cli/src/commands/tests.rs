@@ -27,6 +27,7 @@ fn lines_of_general_commands() {
     check("print token", Ok(""));
     check("server -config=a.hcl -config b -log-level=warn -log-format=json", Ok(""));
     check("server -dev -dev-root-token-id=r -dev-listen-address=h:1 -dev-no-store-token", Ok(""));
+    check("server -dev-ha -dev-latency=1 -address=http://h:1 -tls-skip-verify", Ok(""));
     check("server -dev-tls -dev-tls-cert-dir=d -dev-kv-v1 -dev-no-kv", Ok(""));
     check("status -address=http://h:1 -format=json", Ok(""));
     check(

@@ -10,7 +10,7 @@ use client::{ApiRequest, Client, ClientSettings};
 use config::{Address, Bind, ListenerStanza};
 use plugin_api::Op;
 use serde_json::Value;
-use tokio::net::{TcpSocket, lookup_host};
+use tokio::{net::TcpSocket, task::spawn_blocking};
 
 use super::{Checked, Outcome, TIMEOUT, limit, system};
 
@@ -89,14 +89,15 @@ pub(super) fn repeated(listeners: &[ListenerStanza], has_cluster_port: bool) -> 
 /// Binds the first possible IP address of a host, as a listener does. The socket never listens, so
 /// it does not disturb a server that starts at the same time.
 async fn bind(address: &Address) -> io::Result<()> {
-    let host = if address.host.is_empty() { "0.0.0.0" } else { &address.host };
+    let address = address.clone();
+    let resolved = spawn_blocking(move || address.resolve()).await?;
     let open = |address: SocketAddr| {
         let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
         socket.set_reuseaddr(true)?;
         socket.bind(address)
     };
     let mut result = Err(ErrorKind::NotFound.into());
-    for candidate in lookup_host((host, address.port)).await.map_err(|_| ErrorKind::NotFound)? {
+    for candidate in resolved.map_err(|_| ErrorKind::NotFound)? {
         result = result.or_else(|_| open(candidate));
     }
     result
@@ -127,8 +128,7 @@ fn refusal(address: &Address, error: &io::Error) -> Outcome {
 /// Reports whether a Strongroom server answers at the address of a listener.
 async fn is_server(op: Op, address: &Address, stanza: &ListenerStanza) -> bool {
     let host = match address.host.as_str() {
-        "" | "0.0.0.0" => "127.0.0.1",
-        "::" => "::1",
+        "" | "0.0.0.0" | "::" => "127.0.0.1",
         host => host,
     };
     let address = Address { host: host.to_owned(), port: address.port };

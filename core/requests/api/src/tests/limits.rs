@@ -201,8 +201,8 @@ async fn unix_sockets() {
             SharedState::default(),
         )
     };
-    let text = bind(Some("nobody")).await.err().unwrap().to_string();
-    assert!(text.contains("must be numbers"), "{text}");
+    let text = bind(Some("no-such-user")).await.err().unwrap().to_string();
+    assert!(text.contains("is not in /etc/passwd"), "{text}");
     drop(bind(None).await.unwrap());
     let node = active().await.node;
     let _server = bind(None).await.unwrap().serve(node);

@@ -91,6 +91,9 @@ fn errors_name_the_invalid_file() {
     refused(required(), &["needs tls_client_ca_file"]);
     let ca = |name| config::TlsSettings { client_ca_file: Some(files.path(name)), ..required() };
     refused(ca("nosuch.pem"), &["cannot read tls_client_ca_file"]);
+    let client_certificates = config::ClientCertificates::Requested;
+    let optional = config::TlsSettings { client_certificates, ..ca("nosuch.pem") };
+    assert!(super::client_authorities(&optional).unwrap().is_none());
     refused(ca("empty.pem"), &["tls_client_ca_file", "contains no certificate"]);
     assert!(Tls::load(ca("cert.pem")).is_ok());
 }

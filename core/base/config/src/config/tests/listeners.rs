@@ -121,7 +121,6 @@ fn invalid_listener_keys_are_rejected() {
         "role = \"metrics-only\"",
         "role: must be \"default\" or \"metrics_only\", not \"metrics-only\"",
     );
-    invalid("socket_mode = \"rw\"", "socket_mode: must be like 0660, not \"rw\"");
     invalid(
         "x_forwarded_for_authorized_addrs = \"10.0.0.0/8,x\"",
         "x_forwarded_for_authorized_addrs: must be an address or a network like 10.0.0.0/8, not \"x\"",
@@ -131,8 +130,8 @@ fn invalid_listener_keys_are_rejected() {
         "c.hcl:1: listener: a listener is \"tcp\" or \"unix\", not \"udp\"",
     );
     refuses(
-        "listener \"unix\" { tls_disable = 1 }",
-        "c.hcl:1: address: a unix listener needs the path of its socket",
+        "listener \"unix\" { socket_mode = \"rw\" }",
+        "c.hcl:1: socket_mode: must be like 0660, not \"rw\"",
     );
 }
 
@@ -175,16 +174,7 @@ fn response_headers() {
     assert!(StatusPattern::Class(4).matches(404) && !StatusPattern::Class(4).matches(500));
     for (keys, want) in [
         ("\"6xx\" = {}", "6xx: must be \"default\", a class like \"4xx\" or a status like \"404\""),
-        ("\"200\" = 1", "200: must be an object of headers, not a number"),
-        (
-            "\"200\" = { \"X-Vault-A\" = \"b\" }",
-            "X-Vault-A: headers that begin with X-Vault- are the server's own",
-        ),
-        (
-            "\"200\" = { \"A\" = \"b\\n\" }",
-            "A: must not hold line breaks or other control characters",
-        ),
-        ("\"200\" = { \"A b\" = \"c\" }", "A b: is not a valid header name"),
+        ("\"200\" = { A = {} }", "A: must be a list of strings"),
     ] {
         refuses(
             &plain_listener(&format!("custom_response_headers {{ {keys} }}")),
@@ -221,6 +211,8 @@ fn proxy_protocol() {
 fn no_restriction_is_dropped_silently() {
     let error = load(&plain_listener("chroot_namespace = \"team\"")).unwrap_err();
     assert!(error.contains("chroot_namespace: this server cannot confine"), "{error}");
+    let raised = load(&tls_listener("tls_min_version = \"tls10\"")).unwrap().warnings;
+    assert!(raised[0].contains("is raised to tls12"), "{raised:?}");
     check_listener("chroot_namespace = \"root/\"", |it| it.tls.is_none(), true);
     for (keys, want) in [
         ("proxy_protocol_authorized_addrs = \"::1\"", "it needs proxy_protocol_behavior"),
@@ -229,7 +221,10 @@ fn no_restriction_is_dropped_silently() {
         ("x_forwarded_for_reject_not_present = true", "has no effect without"),
         ("x_forwarded_for_client_cert_header = \"A\"", "no certificate can log in"),
         ("tls_require_and_verify_client_cert = true", "because tls_disable is set"),
-        ("tls_min_version = \"tls10\"", "is raised to tls12"),
+        ("http_read_timeout = -1", "because it is negative"),
+        ("type = \"udp\"", "is not tcp or unix"),
+        (r#"custom_response_headers "200" { "X-Vault-A" = "b" }"#, "are the server's own"),
+        (r#"custom_response_headers "200" { "A b" = "c" }"#, "not a valid header name"),
     ] {
         let warnings = load(&plain_listener(keys)).unwrap().warnings;
         assert!(matches!(warnings.as_slice(), [one] if one.contains(want)), "{warnings:?}");

@@ -6,12 +6,13 @@
 use std::{
     collections::HashMap,
     io::{self, BufRead, BufReader, Read, Write},
-    net::{TcpListener, TcpStream, ToSocketAddrs},
+    net::{TcpListener, TcpStream},
     sync::{Arc, mpsc},
     thread,
     time::Duration,
 };
 
+use config::Address;
 use terminal::failure::{Failure, Outcome};
 use url::form_urlencoded;
 
@@ -43,8 +44,8 @@ impl Listener {
             ))
         };
         let mut port: u16 = port.parse().map_err(|why| failed(&why))?;
-        let addresses = (host.trim_matches(['[', ']']), port).to_socket_addrs();
-        let mut addresses: Vec<_> = addresses.map_err(|why| failed(&why))?.collect();
+        let address = Address { host: host.trim_matches(['[', ']']).to_owned(), port };
+        let mut addresses = address.resolve().map_err(|why| failed(&why))?;
         addresses.sort();
         addresses.dedup();
         let (mut sockets, is_chosen) = (Vec::new(), port != 0);
