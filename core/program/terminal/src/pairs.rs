@@ -11,15 +11,28 @@ use std::{
 
 use serde_json::{Map, Value};
 
-use crate::failure::{Failure, Outcome};
+use crate::{
+    failure::{Failure, Outcome},
+    out,
+};
 
 /// Maximum number of bytes that are read from a file or from standard input.
 const INPUT_BYTES_MAX: u64 = 32 << 20;
 
 /// Parses `key=value` arguments into request data. A key that is given twice gets a list of its
-/// values.
+/// values. Warns of a password that ends with a line break, because nobody can type it.
 pub fn parse(words: &[String]) -> Outcome<Map<String, Value>> {
-    parse_with(words, read_value)
+    let data = parse_with(words, read_value)?;
+    for (key, value) in &data {
+        let is_password = ["password", "bindpass"].iter().any(|name| key.ends_with(*name));
+        if is_password && value.as_str().is_some_and(|text| text.ends_with('\n')) {
+            out::warning(&format!(
+                "WARNING! The value of {key:?} ends with a line break, which becomes a part of the \
+                 password. To omit it, write the value with printf instead of echo."
+            ));
+        }
+    }
+    Ok(data)
 }
 
 /// Parses arguments like [`parse`], and gets the text of each value from `read`.

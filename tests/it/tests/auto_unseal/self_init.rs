@@ -369,7 +369,7 @@ async fn recovery_keys_must_reach_somebody() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_single_line_with_a_line_break_gives_a_warning() {
-    let setup = Setup::new().await;
+    let mut setup = Setup::new().await;
     for (content, warns) in [("a\n", true), ("a", false), ("a\nb\n", false)] {
         setup.set_gate(content);
         let stanzas = STANZAS.replace("\"int\"", "\"string\"");
@@ -377,6 +377,11 @@ async fn a_single_line_with_a_line_break_gives_a_warning() {
         server.logged(DONE).await;
         assert_eq!(server.log().contains("ends with a line break"), warns, "{content:?}");
     }
+    setup.set_gate("7");
+    setup.kms.variables.push(("ECHOED", format!("{PASSWORD}\n")));
+    let server =
+        setup.launch_at(free_address(), FILE, &STANZAS.replace("ADMIN_PASSWORD", "ECHOED"));
+    server.logged("the variable ECHOED ends with a line break").await;
 }
 
 /// Kills each new server a little later than the one before, until a kill comes too late.

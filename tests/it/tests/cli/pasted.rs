@@ -91,3 +91,16 @@ async fn documents_are_decoded_and_values_are_not() {
         ok("policy read p", &["path \"a\" { policy = \"read\" }\n"]),
     ]);
 }
+
+#[tokio::test]
+async fn a_password_with_a_line_break_gives_a_warning() {
+    let (server, _client) = TestServer::dev().await;
+    let terminal = Terminal::new(&server.url(), "root");
+    for (key, value, warns) in
+        [("password", "a\n", true), ("password", "a", false), ("pem", "a\n", false)]
+    {
+        let output = terminal.run(&format!("write cubbyhole/a {key}=-"), value);
+        let has_warning = String::from_utf8_lossy(&output.stderr).contains("line break");
+        assert!(output.status.success() && has_warning == warns, "{}", describe(&output));
+    }
+}

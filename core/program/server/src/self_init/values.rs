@@ -118,10 +118,8 @@ impl Values {
                 }
                 Expression::Source(source, kind) => {
                     let value = self.read(source).await?;
-                    if let (ValueSource::File(path), EvalType::Text | EvalType::Any) =
-                        (source, kind)
-                    {
-                        warn_of_line_break(path, value.as_str().unwrap_or_default());
+                    if matches!(kind, EvalType::Text | EvalType::Any) {
+                        warn_of_line_break(source, value.as_str().unwrap_or_default());
                     }
                     self.redaction.add(&value);
                     convert(&value, *kind)
@@ -170,12 +168,17 @@ fn member<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
 
 /// Warns of a single line with a line break, as `echo` writes it. Nobody can type such a password.
 /// Files with several lines, such as policies and certificates, normally end with a line break.
-fn warn_of_line_break(path: &Path, text: &str) {
+fn warn_of_line_break(source: &ValueSource, text: &str) {
+    let name = match source {
+        ValueSource::File(path) => path.display().to_string(),
+        // Kubernetes fills variables from Secrets, which often come from files.
+        ValueSource::Variable { name, .. } => format!("the variable {name}"),
+        ValueSource::Earlier { .. } => return,
+    };
     if text.ends_with('\n') && text.trim_end().lines().count() == 1 {
         tracing::warn!(
-            "{} ends with a line break, which becomes a part of the value; if it is a password, log \
-             in with password=@FILE and change it",
-            path.display()
+            "{name} ends with a line break, which becomes a part of the value; if it is a password, \
+             log in with password=@FILE and change it"
         );
     }
 }
