@@ -12,8 +12,9 @@ mod seals;
 
 use client::{Client, InitResult, Reply};
 use serde_json::Value;
+use testkit::postgresql;
 
-use crate::support::{TestServer, create_token, mount_kv};
+use crate::support::{TestServer, create_token, free_address, mount_kv};
 
 /// Enters unseal keys. The last one must unseal the server.
 async fn unseal(server: &TestServer, keys: &[String]) {
@@ -43,4 +44,19 @@ async fn data(client: &Client, path: &str) -> Value {
 /// Reads an API path and returns the status.
 async fn status(client: &Client, path: &str) -> u16 {
     client.send(&client::ApiRequest::get(path)).await.unwrap().status.as_u16()
+}
+
+#[tokio::test]
+async fn an_empty_postgresql_stanza_uses_the_variables_of_libpq() {
+    let database = postgresql::Server::start().unwrap();
+    let variables = vec![
+        ("PGHOST", "127.0.0.1".to_owned()),
+        ("PGPORT", database.address().replace("127.0.0.1:", "")),
+        ("PGUSER", postgresql::USER.to_owned()),
+        ("PGPASSWORD", postgresql::PASSWORD.to_owned()),
+    ];
+    let server =
+        TestServer::launch_at(free_address(), "storage \"postgresql\" {}\n", "", variables);
+    server.ready().await;
+    assert!(database.sql("SELECT 1 FROM openbao_kv_store").is_ok(), "{}", server.log());
 }
