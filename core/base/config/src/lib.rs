@@ -27,6 +27,7 @@ mod log;
 mod log_file;
 mod migration;
 mod permissions;
+mod placeholder;
 mod plugin;
 mod program;
 mod raft;

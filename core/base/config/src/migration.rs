@@ -79,7 +79,8 @@ fn storage(
         section.entry(of_node);
     }
     raft::read(&mut section, env, &mut Vec::new())?;
-    let written = Stanza::rest_of(&section)?;
+    let mut written = Stanza::rest_of(&section)?;
+    crate::placeholder::fill(env, &mut written, &mut Vec::new());
     // A variable only fills a gap. Otherwise it could make both stanzas name the same storage.
     let mut stanza = written.clone();
     env.apply(env::STORAGES, &mut stanza);

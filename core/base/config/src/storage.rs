@@ -3,6 +3,7 @@
 use crate::{
     env::{self, Environment},
     error::{Error, Location, Result},
+    placeholder,
     raft::{self, RaftJoin},
     section::Section,
     stanza::Stanza,
@@ -58,9 +59,12 @@ pub(crate) fn read(
         storages.cluster_addr = section.located("cluster_addr")?.or(storages.cluster_addr);
         storages.disable_clustering =
             section.flag("disable_clustering")?.or(storages.disable_clustering);
-        env.apply(env::STORAGES, storages.ha_storage.insert(Stanza::rest_of(section)?));
+        storages.ha_storage = Some(Stanza::rest_of(section)?);
     }
-    env.apply(env::STORAGES, &mut storages.storage);
+    for stanza in storages.ha_storage.iter_mut().chain([&mut storages.storage]) {
+        env.apply(env::STORAGES, stanza);
+        placeholder::fill(env, stanza, warnings);
+    }
     Ok(storages)
 }
 

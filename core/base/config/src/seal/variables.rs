@@ -6,7 +6,7 @@
 
 use self::Rule::{Fallback, Override, ProviderReads, Replace};
 use super::SealStanza;
-use crate::{env::Environment, stanza::Stanza};
+use crate::{env::Environment, placeholder, stanza::Stanza};
 
 #[cfg(test)]
 mod tests;
@@ -93,6 +93,7 @@ const TRANSIT: &[Row] = &[
 
 const GOOGLE: &[Row] = &[
     ("credentials", &["GOOGLE_CREDENTIALS"], Override),
+    ("credentials", &["GOOGLE_APPLICATION_CREDENTIALS"], ProviderReads),
     ("project", &["GOOGLE_PROJECT"], Override),
     ("region", &["GOOGLE_REGION"], Override),
     ("key_ring", &["GCPCKMS_WRAPPER_KEY_RING", "_GCPCKMS_SEAL_KEY_RING"], Override),
@@ -160,6 +161,7 @@ pub(super) fn apply(env: Environment<'_>, seals: &mut [SealStanza], warnings: &m
         if seal.ignores_variables {
             continue;
         }
+        placeholder::fill(env, &mut seal.stanza, warnings);
         for (setting, variable) in apply_to(env, seal, is_preferred, warnings) {
             if !KEY_SETTINGS.contains(&setting) {
                 continue;
@@ -199,7 +201,8 @@ fn apply_to(
                 (Override | Replace, Some(_)) => is_preferred,
                 (Override, None) => true,
                 (Fallback, None) => !has_alternative(stanza, setting),
-                (Fallback | ProviderReads, Some(_)) | (Replace | ProviderReads, None) => false,
+                (ProviderReads, None) => completes_access_key(stanza, setting),
+                (Fallback | ProviderReads, Some(_)) | (Replace, None) => false,
             };
             if written.is_some_and(|written| differ(written, &variable, &value)) {
                 let outcome = match applies {
@@ -225,6 +228,13 @@ fn apply_to(
 fn has_alternative(stanza: &Stanza, setting: &str) -> bool {
     let mut group = ALTERNATIVES.into_iter().filter(|group| group.contains(&setting)).flatten();
     group.any(|key| stanza.settings.get(*key).is_some_and(|value| !value.is_empty()))
+}
+
+/// Reports whether a missing setting is one half of an access key whose other half is in the stanza.
+fn completes_access_key(stanza: &Stanza, setting: &str) -> bool {
+    let halves = ["access_key", "secret_key"];
+    halves.contains(&setting)
+        && halves.iter().any(|key| stanza.settings.get(*key).is_some_and(|it| !it.is_empty()))
 }
 
 /// Returns the key under which a stanza contains a setting: its name, or an alias.

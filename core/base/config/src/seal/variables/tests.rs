@@ -67,6 +67,7 @@ fn all_types_of_seals_have_variables_with_a_suffix() {
         ("azurekeyvault", "AZURE_CLIENT_CERTIFICATE_PATH", "cert_path"),
         ("transit", "VAULT_TOKEN", "token"),
         ("gcpckms", "VAULT_GCPCKMS_SEAL_CRYPTO_KEY", "crypto_key"),
+        ("gcpckms", "GOOGLE_APPLICATION_CREDENTIALS", "credentials"),
         ("pkcs11", "VAULT_HSM_PIN", "pin"),
     ] {
         let text = format!("seal \"{label}\" {{}} seal \"{label}\" {{ name = \"b\" }}");
@@ -129,4 +130,11 @@ fn a_stanza_can_refuse_variables() {
     let text = r#"seal "awskms" { kms_key_id = "k" disallow_env_vars = true }"#;
     let variables = ["VAULT_AWSKMS_SEAL_KEY_ID=v", "AWS_KMS_ENDPOINT_awskms=e"];
     assert!(check(text, &variables, &["kms_key_id=k"]).is_empty());
+}
+
+#[test]
+fn a_variable_completes_an_access_key() {
+    let variables = ["AWS_ACCESS_KEY_ID=i", "AWS_SECRET_ACCESS_KEY=s"];
+    check(r#"seal "awskms" { access_key = "own" }"#, &variables, &["access_key=own secret_key=s"]);
+    check(r#"seal "awskms" { secret_key = "own" }"#, &variables, &["access_key=i secret_key=own"]);
 }
