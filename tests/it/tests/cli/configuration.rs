@@ -69,6 +69,7 @@ fn a_dev_server_listens_at_its_address_with_each_folder() {
         ("local.json", "", "3600"),
         ("storage.json", storage, "3600"),
         ("same-port.json", &listener("DEV"), "3600"),
+        ("busy-port.json", &listener("DEV"), "3600"),
         ("other-port.json", &listener(&free_address()), "3600"),
     ] {
         let address = free_address();
@@ -80,7 +81,10 @@ fn a_dev_server_listens_at_its_address_with_each_folder() {
         let mut command = Command::new(binary());
         command.env_clear().env("HOME", terminal.home.path()).current_dir(terminal.home.path());
         command.args(["server", "-config=config", "-dev-root-token-id=", "-log-level=error"]);
-        command.arg(format!("-dev-listen-address={address}")).arg("-dev").stdout(Stdio::piped());
+        let other = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let busy = other.local_addr().unwrap().to_string();
+        let flag = if file == "busy-port.json" { &busy } else { &address };
+        command.arg(format!("-dev-listen-address={flag}")).arg("-dev").stdout(Stdio::piped());
         let mut server = KillOnDrop(command.spawn().unwrap());
         let mut printed = BufReader::new(server.0.stdout.take().unwrap()).lines();
         assert!(printed.any(|line| line.unwrap().starts_with("Root Token: ")), "{file}");

@@ -219,6 +219,8 @@ async fn a_restore_warns_of_replaced_recovery_keys() {
     root.write("sys/rotate", &json!({})).await.unwrap();
     let (is_done, text) = restore(&server, token, "", "").await;
     assert!(is_done && !text.contains("keys have changed"), "{text}");
+    let (is_done, text) = restore(&server, token, "-force", "").await;
+    assert!(is_done && text.contains("acts as the original"), "{text}");
 
     let split = json!({"secret_shares": 1, "secret_threshold": 1});
     let started = root.send(&ApiRequest::post("sys/rotate/recovery/init", split)).await.unwrap();
@@ -288,7 +290,7 @@ async fn a_recovered_root_credential_revokes_older_leases_and_is_no_loss() {
     let query = format!("SELECT count(*) FROM pg_roles WHERE rolname = '{user}'");
     run(&server, token, &["save"], &file);
     notice(&root, "team/db/rotate-root/a", json!({})).await;
-    let (_, text) = restore(&server, token, "-non-interactive", "").await;
+    let (_, text) = restore(&server, token, "-force", "").await;
     fs::copy(saved_before(&text).unwrap(), &file).unwrap();
     assert_eq!(database.sql(&query).unwrap(), "1");
 

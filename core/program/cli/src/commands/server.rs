@@ -3,7 +3,8 @@
 mod cluster;
 
 use std::{
-    io::{IsTerminal, stderr},
+    io::{ErrorKind, IsTerminal, stderr},
+    net::TcpListener,
     path::{Path, PathBuf},
 };
 
@@ -217,8 +218,11 @@ fn options(args: &Args) -> Outcome<ServerOptions> {
     let mut config: Vec<PathBuf> =
         args.flags.list("config").into_iter().map(PathBuf::from).collect();
     let mut dev = DEV_FLAGS.iter().any(|flag| args.flags.is(flag)).then(|| dev_options(args));
-    if let Some(dev) = dev.as_mut().filter(|dev| !is_complete(&config, dev)) {
-        dev.config = std::mem::take(&mut config);
+    if let Some(dev) = &mut dev {
+        match own_address(&config, dev) {
+            Some(address) => dev.listen_address = address,
+            None => dev.config = std::mem::take(&mut config),
+        }
     }
     let has_variable =
         client::settings::variable("CONFIG_PATH").is_some_and(|path| !path.is_empty());
@@ -272,14 +276,29 @@ pub(super) fn log_flags(args: &Args) -> Outcome<ServerOptions> {
     })
 }
 
-/// Reports whether configuration files have a storage, and a listener on the port of the development
-/// server. They then replace the generated configuration, whose listener could not open this port.
-fn is_complete(paths: &[PathBuf], dev: &DevOptions) -> bool {
-    let port = dev.listen_address.rsplit(':').next().and_then(|port| port.parse().ok());
-    let has_port = |bind: &Bind| matches!(bind, Bind::Tcp(address) if Some(address.port) == port);
+/// Returns the address of a development server whose files replace the generated configuration. They
+/// do so if they have a storage and a listener, and the generated listener could not open its port.
+fn own_address(paths: &[PathBuf], dev: &DevOptions) -> Option<String> {
     let env = |name: &str| std::env::var(name).ok();
-    Config::load_with(paths, &env, address_template::expand)
-        .is_ok_and(|loaded| loaded.config.listeners.iter().any(|it| has_port(&it.bind)))
+    let config = Config::load_with(paths, &env, address_template::expand).ok()?.config;
+    let mut addresses = config
+        .listeners
+        .iter()
+        .filter_map(|it| if let Bind::Tcp(address) = &it.bind { Some(address) } else { None });
+    let wanted = dev.listen_address.as_str();
+    let port = wanted.rsplit(':').next().and_then(|port| port.parse::<u16>().ok());
+    if addresses.clone().any(|it| Some(it.port) == port) {
+        return Some(wanted.to_owned());
+    }
+    // These flags need the generated configuration.
+    let own = addresses.next().filter(|_| dev.tls == DevTls::Off && dev.plugin_dir.is_none())?;
+    if !TcpListener::bind(wanted).is_err_and(|error| error.kind() == ErrorKind::AddrInUse) {
+        return None;
+    }
+    out::warning(&format!(
+        "WARNING! Another process uses {wanted}, so the server has only the listeners of -config."
+    ));
+    Some(own.to_string())
 }
 
 /// Parses the value of a `server` flag. The configuration loader, not this function, reads the

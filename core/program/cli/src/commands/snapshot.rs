@@ -81,13 +81,14 @@ const RESTORE: Command = Command {
         Flag::new(
             &["force"],
             FlagType::Bool,
-            "Accept a snapshot of another cluster. All servers then need the keys of that cluster.",
+            "Ask no questions, and accept a snapshot of another cluster. All servers then need the \
+             keys of that cluster.",
         ),
         Flag::new(
             &["test-copy"],
             FlagType::Bool,
             "With -force: the restored cluster changes no other systems, and keeps its links closed. \
-         Without this flag, the command asks in a terminal.",
+         Without this flag, it acts as the original.",
         ),
     ]],
     globals: Globals::Format,
@@ -147,10 +148,12 @@ fn restore(args: &Args) -> Outcome {
             ));
         }
         (false, _) => "snapshot",
-        (true, given) => match given.map_or_else(|| ask_for_test_copy(args), Ok)? {
-            true => "snapshot-copy",
-            false => "snapshot-force",
-        },
+        (true, Some(true)) => "snapshot-copy",
+        (true, Some(false)) => "snapshot-force",
+        (true, None) => {
+            suggest_test_copy(args);
+            "snapshot-force"
+        }
     };
     let request = ApiRequest::new(Method::POST, format!("sys/storage/raft/{endpoint}"));
     let context = "Error installing the snapshot";
@@ -159,7 +162,7 @@ fn restore(args: &Args) -> Outcome {
         let _progress = Progress::reading("Restoring the snapshot", &file);
         session.transfer(context, request, Transfer::Upload(&file))
     };
-    let mut result = match prompt::can_confirm(args) {
+    let mut result = match prompt::can_confirm(args) && !args.flags.is("force") {
         true => send(&request.clone().query("reject_losses", "true")),
         false => send(&request),
     };
@@ -178,26 +181,16 @@ fn restore(args: &Args) -> Outcome {
     Ok(())
 }
 
-/// Asks whether the restore is a test. Without a terminal, it is none.
-fn ask_for_test_copy(args: &Args) -> Outcome<bool> {
+/// Warns that the restored cluster changes other systems.
+fn suggest_test_copy(args: &Args) {
     if args.flags.is("output-curl-string") || args.flags.is("output-policy") {
-        return Ok(false);
+        return;
     }
     out::warning(
         "WARNING! Unless it is a test copy, the restored cluster acts as the original: it drops the\n\
          database users of expired leases, rotates passwords, and deletes old automatic snapshots.\n\
          Choose with -test-copy or -test-copy=false.",
     );
-    if !prompt::can_confirm(args) {
-        return Ok(false);
-    }
-    out::note("Is this a test copy? Type \"yes\" or \"no\":");
-    let mut answer = String::new();
-    match io::stdin().read_line(&mut answer).map(|_| answer.trim().to_lowercase()).as_deref() {
-        Ok("yes" | "y") => Ok(true),
-        Ok("no" | "n") => Ok(false),
-        _ => Err(Failure::local("The answer must be yes or no. Nothing was changed.")),
-    }
 }
 
 fn inspect(args: &Args) -> Outcome {
