@@ -12,9 +12,15 @@ use sdk::{
     Context, Flag, JsonSchema, Reply, Routes,
     openapi::{Document, Placement},
 };
-use serde::Deserialize;
-use serde_json::{Value, json};
-use tokio::time::{Instant, timeout_at};
+use serde::{Deserialize, Serialize};
+use serde_json::{
+    Value, json,
+    value::{RawValue, to_raw_value},
+};
+use tokio::{
+    sync::Mutex,
+    time::{Instant, timeout_at},
+};
 
 use crate::{
     Services,
@@ -24,14 +30,48 @@ use crate::{
 
 /// Maximum number of mounts in one document.
 const MOUNTS_MAX: usize = 1000;
-/// Maximum number of operations in one document. Each needs several KiB of memory.
-const OPERATIONS_MAX: usize = 10_000;
+/// Maximum size of the paths in one document, as JSON text.
+const PATHS_BYTES_MAX: usize = 64 << 20;
+/// Number of operations above which a document is large.
+const LARGE_OPERATIONS: usize = 10_000;
+const REMEDY: &str = "set generic_mount_paths, or use a token that has access to fewer mounts";
 /// Maximum time to wait for the documents of all external plugins.
 const PLUGINS_TIME_MAX: Duration = Duration::from_secs(10);
 /// Maximum size of the documents of all external plugins.
 const PLUGINS_BYTES_MAX: usize = 16 << 20;
 /// Maximum size of the parameter `context`, which every operation repeats.
 const CONTEXT_BYTES_MAX: usize = 64;
+
+/// Lets the server build only one large document at a time, which limits the memory.
+static LARGE_TURN: Mutex<()> = Mutex::const_new(());
+
+/// A document whose paths are JSON text, which needs far less memory than parsed values.
+#[derive(Default, Serialize)]
+struct Encoded {
+    /// The members other than `paths`.
+    #[serde(flatten)]
+    rest: Value,
+    paths: BTreeMap<String, Box<RawValue>>,
+    #[serde(skip)]
+    bytes: usize,
+}
+
+impl Encoded {
+    /// Adds the paths that the document does not have yet.
+    fn add<T: Serialize>(&mut self, paths: impl IntoIterator<Item = (String, T)>) -> Result<()> {
+        for (path, item) in paths {
+            let item = to_raw_value(&item).map_err(Error::internal)?;
+            self.bytes += path.len() + item.get().len();
+            if self.bytes > PATHS_BYTES_MAX {
+                return Err(Error::invalid(format!(
+                    "the document would have more than {PATHS_BYTES_MAX} bytes; {REMEDY}"
+                )));
+            }
+            self.paths.entry(path).or_insert(item);
+        }
+        Ok(())
+    }
+}
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -72,33 +112,35 @@ async fn document(sys: &Services, cx: Context<'_>, options: Options) -> Result<R
             true
         }
     });
-    if mounts.len() > MOUNTS_MAX || operations > OPERATIONS_MAX {
+    if mounts.len() > MOUNTS_MAX {
         return Err(Error::invalid(format!(
-            "the document would describe more than {MOUNTS_MAX} mounts or {OPERATIONS_MAX} \
-             operations; set generic_mount_paths, or use a token that has access to fewer mounts"
+            "the document would describe more than {MOUNTS_MAX} mounts; {REMEDY}"
         )));
     }
-    let mut document = Document::default();
+    let turn = if operations > LARGE_OPERATIONS { Some(LARGE_TURN.lock().await) } else { None };
+    let (mut document, mut all) = (Document::default(), Encoded::default());
     for mount in &mounts {
         if let Some(description) = types.get(&type_name(mount)) {
             add(&mut document, mount, description, &options);
+            all.add(document.take_paths())?;
+        }
+        // A small document does not yield, so that many of them cannot fill the memory.
+        if turn.is_some() {
+            budget::spend(budget::LARGE).await;
         }
     }
-    let raw = match mounts.iter().any(|mount| mount.record.is_external) {
-        true => raw(&with_plugins(&document, &mounts, &options).await?)?,
-        false => raw(&document)?,
-    };
+    all.rest = serde_json::to_value(document).map_err(Error::internal)?;
+    if let Some(members) = all.rest.as_object_mut() {
+        members.remove("paths");
+    }
+    add_plugins(&mut all, &mounts, &options).await?;
+    let raw = raw(&all)?;
     Ok(Reply::none().edit(|response| response.raw = Some(raw)))
 }
 
-/// Returns a document with the paths and schemas that external plugins describe themselves. A plugin
+/// Adds the paths and schemas that external plugins describe themselves. A plugin
 /// that does not answer in time is left out.
-async fn with_plugins(
-    document: &Document,
-    mounts: &[Arc<Mount>],
-    options: &Options,
-) -> Result<Value> {
-    let mut all = serde_json::to_value(document).map_err(Error::internal)?;
+async fn add_plugins(all: &mut Encoded, mounts: &[Arc<Mount>], options: &Options) -> Result<()> {
     let deadline = Instant::now() + PLUGINS_TIME_MAX;
     let mut bytes = 0;
     for mount in mounts {
@@ -122,10 +164,10 @@ async fn with_plugins(
             }
             (format!("/{prefix}{}", path.trim_start_matches('/')), item)
         });
-        add_missing(all.pointer_mut("/paths"), paths);
-        add_missing(all.pointer_mut("/components/schemas"), members(schemas));
+        all.add(paths)?;
+        add_missing(all.rest.pointer_mut("/components/schemas"), members(schemas));
     }
-    Ok(all)
+    Ok(())
 }
 
 fn members(object: Option<&Value>) -> impl Iterator<Item = (String, Value)> {
@@ -164,4 +206,17 @@ fn add(document: &mut Document, mount: &Mount, backend: &BackendDescription, opt
         context: &options.context,
     };
     backend.endpoints.iter().for_each(|endpoint| document.add(&place, endpoint));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Encoded, PATHS_BYTES_MAX};
+
+    #[test]
+    fn the_size_of_the_paths_has_a_limit() {
+        let mut all = Encoded { bytes: PATHS_BYTES_MAX - 10, ..Encoded::default() };
+        all.add([("/a".to_owned(), "item")]).unwrap();
+        let error = all.add([("/b".to_owned(), "item")]).unwrap_err();
+        assert!(error.public.contains("generic_mount_paths"), "{error}");
+    }
 }

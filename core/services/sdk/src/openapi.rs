@@ -57,6 +57,11 @@ impl Default for Document {
 }
 
 impl Document {
+    /// Removes and returns the paths. The schemas stay, and later operations still get unique IDs.
+    pub fn take_paths(&mut self) -> BTreeMap<String, Data> {
+        std::mem::take(&mut self.paths)
+    }
+
     /// Adds the operations of an endpoint. If the document has an operation already, the first one
     /// stays, as the first matching pattern handles a request.
     pub fn add(&mut self, place: &Placement<'_>, endpoint: &EndpointDescription) {
