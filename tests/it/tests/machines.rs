@@ -76,6 +76,14 @@ impl Mount {
         assert!(answer.0 < 300, "{path}: {answer:?}");
     }
 
+    /// Sends a write that must get status 204, and returns its warnings.
+    async fn notice(&self, path: &str, body: Value) -> String {
+        let request = ApiRequest::post(format!("auth/{}/{path}", self.kind), body);
+        let reply = self.root.send(&request).await.unwrap();
+        assert_eq!(reply.status, 204, "{reply:?}");
+        reply.notice().unwrap_or_default().to_owned()
+    }
+
     /// Returns the data at a path of the auth method, or null.
     async fn read(&self, path: &str) -> Value {
         let request = ApiRequest::get(format!("auth/{}/{path}", self.kind));

@@ -280,8 +280,6 @@ async fn a_path_in_a_body_passes_the_checks_of_a_url() {
     for (line, body) in [
         ("POST sys/kv/copy", json!({"source": "secret/a", "destination": "secret/b\u{202e}"})),
         ("POST sys/remount", json!({"from": "secret", "to": "b\u{200b}"})),
-        ("POST sys/quotas/rate-limit/q", json!({"rate": 1, "path": "secret/data//a"})),
-        ("POST sys/policies/explain", json!({"path": "secret/../sys/seal"})),
     ] {
         let reply = world.send("root", line, body).await;
         assert!(reply.status == 400 && reply.text.contains("must not contain"), "{reply:?}");

@@ -88,7 +88,9 @@ pub(crate) async fn read(_: &Azure, cx: Context<'_>, _: Nothing) -> Result<Reply
 }
 
 pub(crate) async fn write(_: &Azure, cx: Context<'_>, changes: Changes<Config>) -> Result<Reply> {
-    let mut reply = sdk::refuse_automation(&cx.request.data)?;
+    let unsupported = ["identity_token_audience", "rotation_period", "rotation_schedule"];
+    sdk::refuse_parameters(&cx.request.data, &unsupported)?;
+    let mut reply = sdk::ignore_automation(&cx.request.data);
     let config = changes.apply(CONFIG.get(cx.view).await?.as_ref())?;
     config.check_delays()?;
     // This checks the settings, and asks no other system.

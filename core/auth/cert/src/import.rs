@@ -1,23 +1,16 @@
 //! What an import writes in addition to the endpoints.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use sdk::{Backend, Data, Error, Result, View};
+use sdk::{Data, Error, Result, View};
 
 use crate::{
-    CertMethod,
     crls::NAME_BYTES_MAX,
     login::Session,
     responders::check_url,
     revoked::{Prepared, Serial, Source},
 };
-
-/// Returns a backend that also stores roles which admit nobody, such as those with an expired
-/// certificate. They must not stop an import.
-pub fn open() -> Arc<dyn Backend> {
-    sdk::backend(CertMethod { is_import: true, ..CertMethod::default() })
-}
 
 /// The place from which a revocation list was downloaded.
 pub struct Download {

@@ -23,8 +23,6 @@ pub fn open() -> Arc<dyn Backend> {
 
 #[derive(Default)]
 struct CertMethod {
-    /// Whether an import writes the roles, and not a client.
-    is_import: bool,
     refusals: refusals::RefusalLog,
     responders: responders::Responders,
 }

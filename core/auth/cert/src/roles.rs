@@ -139,7 +139,7 @@ fn index(
         .try_for_each(|key| view.put(&format!("{INDEX}{key}/{name}"), Bytes::from_static(b"{}")))
 }
 
-pub(crate) async fn write(method: &CertMethod, cx: Context<'_>, input: Write) -> Result<Reply> {
+pub(crate) async fn write(_: &CertMethod, cx: Context<'_>, input: Write) -> Result<Reply> {
     let name = input.name.key()?;
     let before = ROLES.get_parsed::<TrustedRole>(cx.view, &name).await?;
     let lease = input.lease.filter(|_| !input.changes.has("token_ttl"));
@@ -156,14 +156,13 @@ pub(crate) async fn write(method: &CertMethod, cx: Context<'_>, input: Write) ->
         old.update(&role.token, &sdk::Data::from_iter([("ttl".to_owned(), lease.0.into())]));
     }
     let trusted = TrustedRole::try_from(Stored { role, old })?;
-    // A role with an expired certificate can still be changed, because its tokens may be renewed.
     let role = &trusted.stored.role;
-    let is_new = before.as_ref().is_none_or(|it| it.stored.role.certificate != role.certificate);
-    let warnings = trusted.check_usable(is_new && !method.is_import, cx.now)?;
+    trusted.check_single_client()?;
     let keys_before = before.map(|it| it.lookup_keys()).unwrap_or_default();
     index(cx.view, &name, &keys_before, &trusted.lookup_keys())?;
     ROLES.put(cx.view, &name, &trusted.stored)?;
-    let reply = warnings.into_iter().fold(Reply::none(), Reply::with_warning);
+    let warnings = trusted.warnings(cx.now);
+    let reply = warnings.iter().fold(Reply::none(), |reply, text| reply.with_notice(text));
     let unused = if role.ocsp.ocsp_enabled { &[] } else { OCSP_FIELDS };
     Ok(reply.ignoring(&cx.request.data, unused, "ocsp_enabled is false"))
 }

@@ -75,20 +75,19 @@ impl TryFrom<Stored> for TrustedRole {
 }
 
 impl TrustedRole {
-    /// Returns a warning for each trusted certificate that admits nobody. Fails if the certificates
-    /// are new, and no client could ever log in.
-    pub(crate) fn check_usable(&self, is_new: bool, now: Timestamp) -> Result<Vec<String>> {
-        self.check_single_client()?;
+    /// Returns a warning for each trusted certificate that admits nobody.
+    pub(crate) fn warnings(&self, now: Timestamp) -> Vec<String> {
         let obstacles = self.anchors.iter().filter_map(|it| self.obstacle(it, now));
         let mut warnings: Vec<_> = obstacles.collect();
-        if is_new && warnings.len() == self.anchors.len() {
-            let why = warnings.pop().unwrap_or_default();
-            return Err(Error::invalid(format!("no client could log in with this role: {why}")));
+        if warnings.len() == self.anchors.len()
+            && let Some(first) = warnings.first_mut()
+        {
+            first.insert_str(0, "no client can log in with this role: ");
         }
         // The holder of such a certificate can still log in.
         let limited = self.authorities().filter(|it| !it.may_sign_certificates());
         warnings.extend(limited.map(|it| Cause::NoCertSign.of(it).to_string()));
-        Ok(warnings)
+        warnings
     }
 
     /// Returns the reason why a trusted certificate admits nobody, now or later.
@@ -113,7 +112,7 @@ impl TrustedRole {
     }
 
     /// Checks a role that trusts the certificate of one client.
-    fn check_single_client(&self) -> Result<()> {
+    pub(crate) fn check_single_client(&self) -> Result<()> {
         let Some(certificate) = self.others.first() else { return Ok(()) };
         if !certificate.allows(Purpose::Client) {
             // Vault's text.

@@ -1,22 +1,26 @@
 //! Label selectors of Kubernetes, which choose namespaces.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fmt};
 
 use sdk::{Error, Result};
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer, de};
 
 /// Maximum length of a selector, in bytes.
 const SELECTOR_BYTES_MAX: usize = 8 << 10;
-/// Maximum number of YAML aliases, which multiply the size of a selector.
-const ALIASES_MAX: usize = 16;
+/// Maximum size of the labels, and of the expressions, after YAML aliases are replaced.
+const EXPANDED_BYTES_MAX: usize = 2 << 20;
+const TOO_LARGE: &str = "its YAML aliases expand to more than 2 MiB; use fewer aliases";
 
 /// A label selector. An unknown field is an error, because it would drop a condition.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
 pub(crate) struct Selector {
     match_labels: Option<BTreeMap<String, String>>,
-    match_expressions: Option<Vec<Expression>>,
+    match_expressions: Option<Expressions>,
 }
+
+/// A list that is measured while it is parsed, because nested aliases can expand to gigabytes.
+struct Expressions(Vec<Expression>);
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -45,14 +49,13 @@ impl Selector {
         if text.len() > SELECTOR_BYTES_MAX {
             return Err(invalid(&format!("the limit is {SELECTOR_BYTES_MAX} bytes")));
         }
-        // Each alias begins with a star, and needs an anchor. No label has these characters.
-        if text.contains('&') && text.matches('*').count() > ALIASES_MAX {
-            return Err(invalid(&format!("use at most {ALIASES_MAX} YAML aliases (*)")));
-        }
         let text = text.trim_start_matches('\u{feff}');
         let parsed: Result<Self, _> =
             serde_json::from_str(text).or_else(|_| serde_norway::from_str(text));
         let selector = parsed.map_err(|error| invalid(&outbound::excerpt(&error.to_string())))?;
+        if size(selector.labels().flat_map(<[&String; 2]>::from)) > EXPANDED_BYTES_MAX {
+            return Err(invalid(TOO_LARGE));
+        }
         if selector.labels().next().is_none() && selector.expressions().next().is_none() {
             return Err(invalid("it needs matchLabels or matchExpressions"));
         }
@@ -84,6 +87,37 @@ impl Selector {
     }
 
     fn expressions(&self) -> impl Iterator<Item = &Expression> {
-        self.match_expressions.iter().flatten()
+        self.match_expressions.iter().flat_map(|it| &it.0)
     }
+}
+
+impl<'de> Deserialize<'de> for Expressions {
+    fn deserialize<D: Deserializer<'de>>(list: D) -> Result<Self, D::Error> {
+        list.deserialize_seq(Self(Vec::new()))
+    }
+}
+
+impl<'de> de::Visitor<'de> for Expressions {
+    type Value = Self;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("a sequence")
+    }
+
+    fn visit_seq<A: de::SeqAccess<'de>>(mut self, mut items: A) -> Result<Self, A::Error> {
+        let mut bytes = 0;
+        while let Some(item) = items.next_element::<Expression>()? {
+            bytes += size(item.values.iter().chain([&item.key]));
+            if bytes > EXPANDED_BYTES_MAX {
+                return Err(de::Error::custom(TOO_LARGE));
+            }
+            self.0.push(item);
+        }
+        Ok(self)
+    }
+}
+
+/// Returns the memory that strings need, in bytes.
+fn size<'a>(texts: impl Iterator<Item = &'a String>) -> usize {
+    texts.map(|text| size_of::<String>() + text.len()).sum()
 }

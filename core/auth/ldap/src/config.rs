@@ -223,7 +223,6 @@ pub(crate) async fn write(
     cx: Context<'_>,
     changes: Changes<Config>,
 ) -> Result<Reply> {
-    let mut reply = sdk::refuse_automation(&cx.request.data)?;
     let before = CONFIG.get(cx.view).await?;
     let changes = changes.ignoring_empty(&["tls_min_version", "tls_max_version"]);
     let mut config = changes.apply(before.as_ref())?;
@@ -231,7 +230,7 @@ pub(crate) async fn write(
     config.check_lengths()?;
     config.token.validate()?;
     let directory = Directory::try_from(config)?;
-    directory.check()?;
+    let mut reply = directory.warn(sdk::ignore_automation(&cx.request.data));
     let config = &directory.config;
     let before = before.as_ref().unwrap_or(config);
     if before.binddn != config.binddn || before.bindpass != config.bindpass {
@@ -240,11 +239,11 @@ pub(crate) async fn write(
         && rotation::next_password(cx.view).await?.is_some()
     {
         // A server may already have that password, so only the operator can give it up.
-        reply = reply.with_warning(
+        reply = reply.with_notice(
             "password_policy does not apply to the unfinished rotation; if the directory refuses \
              its password, end it with a change of binddn or bindpass, and rotate again",
         );
     }
     CONFIG.put(cx.view, config)?;
-    Ok(directory.warnings().fold(reply, Reply::with_warning))
+    Ok(reply)
 }

@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use jiff::Timestamp;
 use ldap3::{Scope, dn_escape, ldap_escape};
-use sdk::{Error, Result, Sensitive};
+use sdk::{Error, Reply, Result, Sensitive};
 
 use crate::{
     account,
@@ -32,7 +32,6 @@ pub(crate) struct Directory {
     pub(crate) group_filter: Template,
     user_filter: Template,
     servers: Vec<Server>,
-    rotation_servers: Vec<Server>,
     /// Attributes that can have the name with which a user logs in.
     name_attributes: Vec<String>,
 }
@@ -88,17 +87,13 @@ impl TryFrom<Config> for Directory {
             name_attributes.extend(["userprincipalname", "samaccountname"].map(str::to_owned));
         }
         name_attributes.push(config.userattr.clone());
-        let rotation_servers = match config.rotation_url.as_str() {
-            "" => Vec::new(),
-            urls => servers(&config, "rotation_url", urls)?,
-        };
         let servers = servers(&config, "url", &config.url)?;
-        Ok(Self { config, group_filter, user_filter, servers, rotation_servers, name_attributes })
+        Ok(Self { config, group_filter, user_filter, servers, name_attributes })
     }
 }
 
 impl Directory {
-    /// Refuses a new configuration with a value that makes each login fail.
+    /// Fails if the configuration has a value that makes each login fail.
     pub(crate) fn check(&self) -> Result<()> {
         if self.servers.iter().all(|it| matches!(it.encryption, Encryption::Obsolete)) {
             return Err(Error::invalid(
@@ -111,19 +106,26 @@ impl Directory {
         self.filter("name").map(drop)
     }
 
-    /// Returns the problems of a new configuration that a later write can complete.
-    pub(crate) fn warnings(&self) -> impl Iterator<Item = &'static str> {
+    /// Adds the problems of a new configuration to the reply to its write.
+    pub(crate) fn warn(&self, mut reply: Reply) -> Reply {
         let (config, compared) = (&self.config, self.user_filter.name_attributes(""));
         let has_only_principals = !config.upndomain.is_empty()
             && self.searches_first()
             && !config.enable_samaccountname_login;
-        let warnings = [
-            (
-                !self.user_filter.uses("UserAttr") && !compared.contains(&config.userattr),
-                // Vault's text.
+        if !self.user_filter.uses("UserAttr") && !compared.contains(&config.userattr) {
+            // Vault has this text, and also sends it in a body.
+            reply = reply.with_warning(
                 "userfilter configured does not consider userattr and may result in colliding \
                  entity aliases on logins",
-            ),
+            );
+        }
+        if let Err(error) = self.check() {
+            reply = reply.with_notice(&format!("logins will fail: {}", error.public));
+        }
+        if let Err(error) = self.rotation_servers() {
+            reply = reply.with_notice(&format!("rotate-root will fail: {}", error.public));
+        }
+        let warnings = [
             (!self.can_find_users(), NO_USERS),
             (
                 has_only_principals && compared == ["samaccountname"],
@@ -135,7 +137,8 @@ impl Directory {
                 "deny_null_bind has no effect; an empty password always fails",
             ),
         ];
-        warnings.into_iter().filter_map(|(applies, text)| applies.then_some(text))
+        let found = warnings.into_iter().filter_map(|(applies, text)| applies.then_some(text));
+        found.fold(reply, Reply::with_notice)
     }
 
     pub(crate) fn can_find_users(&self) -> bool {
@@ -171,9 +174,17 @@ impl Directory {
         Ok(format!("(|{})", filters.into_iter().map(alternative).collect::<Result<String>>()?))
     }
 
+    /// Returns the servers in `rotation_url`. An error in this field does not affect logins.
+    pub(crate) fn rotation_servers(&self) -> Result<Vec<Server>> {
+        match self.config.rotation_url.as_str() {
+            "" => Ok(Vec::new()),
+            urls => servers(&self.config, "rotation_url", urls),
+        }
+    }
+
     /// Connects to a server that takes the new password of `binddn`.
     pub(crate) async fn connect_for_rotation(&self) -> Result<Connection> {
-        match self.rotation_servers.as_slice() {
+        match self.rotation_servers()?.as_slice() {
             [] => self.connect().await,
             servers => Connection::open(servers, &self.config).await,
         }

@@ -7,11 +7,19 @@ use jiff::Timestamp;
 use sdk::{Data, Lockout, PolicyNames, Result, View};
 
 use crate::{
+    config::CONFIG,
+    directory::Directory,
     known::{KNOWN, Known},
     login::{Imported, Session},
     mappings::{GROUPS, Group, USERS, User, check_length},
     names,
 };
+
+/// Returns the reason why each login fails with the stored configuration, if there is one.
+pub async fn obstacle(view: &dyn View) -> Result<Option<String>> {
+    let directory = Directory::try_from(CONFIG.get(view).await?.unwrap_or_default())?;
+    Ok(directory.check().err().map(|error| error.public.to_string()))
+}
 
 /// Stores the policies of a group.
 pub fn group(view: &dyn View, name: &str, policies: PolicyNames) -> Result<()> {

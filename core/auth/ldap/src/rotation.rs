@@ -43,6 +43,7 @@ pub(crate) async fn start(_: &LdapMethod, cx: Context<'_>, _: Nothing) -> Result
         let text = "a rotation needs the entry of the account; set binddn to its DN, not its name";
         return Err(Error::invalid(text));
     }
+    Directory::try_from(config.clone())?.rotation_servers()?;
     if NEXT.get(cx.view).await?.is_none() {
         NEXT.put(cx.view, &generate(cx.view, &config.password_policy).await?)?;
     }

@@ -35,7 +35,7 @@ pub(crate) enum Encryption {
         /// Whether the connection begins without TLS, and asks for it with StartTLS.
         needs_start: bool,
     },
-    /// `tls_max_version` is older than TLS 1.2. Earlier releases have stored such configurations.
+    /// `tls_max_version` is older than TLS 1.2. Each connection fails.
     Obsolete,
 }
 

@@ -60,7 +60,8 @@ impl Template {
         filter::standard(&self.fill(values)?).ok_or_else(|| {
             Error::invalid(format!(
                 "invalid {}: it has a syntax error; write one filter such as (&(a=b)(!(c=d))), \
-                 with \\28, \\29 and \\5c for parentheses and backslashes in values",
+                 with \\28, \\29 and \\5c for parentheses and backslashes in values, and without \
+                 \"_\" in attribute names",
                 self.field
             ))
         })

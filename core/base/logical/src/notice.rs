@@ -12,7 +12,7 @@ const HEADER_BYTES_MAX: usize = 1500;
 
 impl Response {
     /// Adds a warning to the body, or to [`WARNING_HEADER`] if the response has no body. `text`
-    /// consists of whole sentences. It must contain no secret, because proxies may log headers.
+    /// must contain no secret, because proxies may log headers.
     pub fn add_notice(&mut self, text: &str) {
         if !self.is_empty() {
             self.warnings.push(text.to_owned());
@@ -20,7 +20,7 @@ impl Response {
         }
         let value = self.headers.entry(WARNING_HEADER.to_owned()).or_default();
         if !value.is_empty() {
-            value.push(' ');
+            value.push_str(if value.ends_with('.') { " " } else { ". " });
         }
         for c in text.chars().take(HEADER_BYTES_MAX + 1) {
             // A header can contain only printable ASCII.

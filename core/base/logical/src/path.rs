@@ -16,6 +16,12 @@ pub fn is_relative(path: &str) -> bool {
     path.split_terminator('/').any(|segment| matches!(segment, "" | "." | ".."))
 }
 
+/// Returns a warning if no URL can have this path.
+pub fn warning(path: &str) -> Option<String> {
+    let error = check("a path", path).err()?;
+    Some(format!("This path matches no request, because {}.", error.public))
+}
+
 /// Fails unless the path in the parameter `field` could also be the path of a URL.
 pub fn check(field: &str, path: &str) -> Result<()> {
     if is_relative(path) || path.contains(is_unprintable) {

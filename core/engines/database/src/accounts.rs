@@ -65,6 +65,7 @@ impl Account {
         let url = trim(&connection.details.connection_url);
         let address = connection.address().or_else(|_| Address::of_postgresql(url));
         let address = address.or_else(|_| Address::of_mysql(url)).ok()?;
+        address.check_size(&connection.details).ok()?;
         Some(Self { user: address.user(&connection.details), hosts: address.hosts })
     }
 

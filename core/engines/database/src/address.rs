@@ -15,8 +15,8 @@ use crate::connection::{Details, given};
 const USERNAME: &str = "{{username}}";
 const PASSWORD: &str = "{{password}}";
 pub(crate) const HOSTS_MAX: usize = 16;
-/// Maximum number of repetitions of a placeholder in one part, which limits the filled text.
-const PLACEHOLDERS_MAX: usize = 8;
+/// Maximum size of the values that replace the placeholders.
+const INSERTED_BYTES_MAX: usize = 256 << 10;
 /// Default time for the login at one host.
 const CONNECT_TIME: Duration = Duration::from_secs(20);
 /// Default time for the login at one of several hosts.
@@ -98,6 +98,20 @@ impl Address {
         let (mut address, form) = (Self::default(), "{{username}}:{{password}}@tcp(HOST:3306)/");
         address.read_source_name(text).ok_or_else(|| malformed(form))?;
         address.checked(form)
+    }
+
+    /// Fails if the placeholders expand beyond the limit.
+    pub(crate) fn check_size(&self, details: &Details) -> Result<()> {
+        let names = self.user.matches(USERNAME).chain(self.database.matches(USERNAME)).count();
+        let bytes = names * given(&details.username).unwrap_or_default().len()
+            + self.password.matches(PASSWORD).count() * details.password.expose().len();
+        if bytes > INSERTED_BYTES_MAX {
+            return Err(Error::invalid(format!(
+                "the placeholders of connection_url insert more than {INSERTED_BYTES_MAX} bytes; \
+                 use fewer placeholders"
+            )));
+        }
+        Ok(())
     }
 
     /// Returns the name for the login.
@@ -246,11 +260,7 @@ impl Address {
     fn checked(self, form: &str) -> Result<Self> {
         // Anywhere else, the database could repeat the password in an error.
         let is_misplaced = |text: &String| text.contains(PASSWORD);
-        let is_repetitive = |text: &String| {
-            [USERNAME, PASSWORD].iter().any(|it| text.matches(it).count() > PLACEHOLDERS_MAX)
-        };
         if self.hosts.len() > HOSTS_MAX
-            || [&self.user, &*self.password, &self.database].into_iter().any(is_repetitive)
             || self.hosts.iter().any(|host| is_misplaced(&host.name))
             || self.parameters.values().chain([&self.user, &self.database]).any(is_misplaced)
         {

@@ -234,6 +234,7 @@ impl Connection {
             return Ok(());
         }
         let address = self.address()?;
+        address.check_size(details)?;
         if address.user(details).is_empty() {
             return Err(Error::invalid("the connection has no user; set username"));
         }

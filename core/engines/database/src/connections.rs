@@ -153,8 +153,7 @@ async fn write(engine: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result
         connection.set_parameters(parameters)?;
     }
     CONNECTIONS.put(cx.view, &input.name, &connection)?;
-    let warnings = warnings::of_connection(&connection)?;
-    let reply = warnings.into_iter().fold(Reply::none(), Reply::with_warning);
+    let reply = warnings::of_connection(&connection)?;
     Ok(if connection.is_external() { reply.using_all_parameters() } else { reply })
 }
 

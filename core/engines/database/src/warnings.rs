@@ -1,6 +1,6 @@
 //! Warnings about the settings of a connection that are accepted, but lack their usual effect.
 
-use sdk::Result;
+use sdk::{Reply, Result};
 
 use crate::{
     address::Host,
@@ -10,10 +10,13 @@ use crate::{
     postgresql,
 };
 
-/// Returns the warnings for the write of a valid connection.
-pub(crate) fn of_connection(connection: &Connection) -> Result<Vec<String>> {
+const OWN_PASSWORD: &str = "Password found in connection_url. Write {{password}} there and set the \
+    parameter password, so that rotate-root can change it.";
+
+/// Returns the reply to the write of a valid connection, with its warnings.
+pub(crate) fn of_connection(connection: &Connection) -> Result<Reply> {
     if connection.is_external() {
-        return Ok(Vec::new());
+        return Ok(Reply::none());
     }
     let (address, details) = (connection.address()?, &connection.details);
     let is_mysql = connection.plugin()? != Plugin::Postgresql;
@@ -22,11 +25,6 @@ pub(crate) fn of_connection(connection: &Connection) -> Result<Vec<String>> {
     let sessions = usize::try_from(details.max_open_connections.unwrap_or(0)).unwrap_or(usize::MAX);
     let too_many = format!("max_open_connections is limited to {SESSIONS_MAX}.");
     let cases = [
-        (
-            address.has_own_password(),
-            "Password found in connection_url. Write {{password}} there and set the parameter \
-             password, so that rotate-root can change it.",
-        ),
         (
             given(&details.username).is_some_and(|name| address.has_other_user(name)),
             "username has no effect, because connection_url names another user.",
@@ -58,7 +56,9 @@ pub(crate) fn of_connection(connection: &Connection) -> Result<Vec<String>> {
     let tuning: &[&str] =
         if is_mysql { &mysql::WITHOUT_EFFECT } else { &postgresql::WITHOUT_EFFECT };
     let ignored = tuning.iter().filter(|name| address.parameters.contains_key(**name));
-    Ok(found
-        .chain(ignored.map(|name| format!("{name} in connection_url has no effect.")))
-        .collect())
+    let all = found.chain(ignored.map(|name| format!("{name} in connection_url has no effect.")));
+    // Vault also sends this warning in a body.
+    let reply =
+        if address.has_own_password() { Reply::warning(OWN_PASSWORD) } else { Reply::none() };
+    Ok(all.fold(reply, |reply, text| reply.with_notice(&text)))
 }

@@ -156,7 +156,6 @@ impl Target {
                 format!("path must have 1 to {PATH_BYTES_MAX} bytes, such as secret/data/app");
             return Err(Error::invalid(text));
         }
-        logical::path::check("path", path)?;
         let (_, mounts, rest) = crate::namespaces::resolve(sys, cx.view, path).await?;
         let prefix = path.strip_suffix(rest).unwrap_or_default().to_owned();
         Ok(Self { prefix, path: rest.to_owned(), mounts })
@@ -191,6 +190,7 @@ async fn explain(sys: &Services, cx: Context<'_>, input: Input) -> Result<Reply<
     let (reason, message) = reason(&explanation, &probe, &acl, &subject);
     let is_readable = |name: &str| subject.is_local && permissions.may_read(&policy_path(name));
     let mut hints = hints::for_path(&permissions, &target, &probe);
+    hints.extend(logical::path::warning(&target.path));
     if explanation.refusal.is_some() {
         let stray = hints::stray_rules(&permissions, &target, &probe, &acl, cx.now);
         hints.extend(stray.into_iter().filter(|(name, _)| is_readable(name)).map(|(_, hint)| hint));

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use logical::{FieldType, duration};
-use mount::{EnableRequest, IssuedTokens, LockoutChanges, MountClass, MountConfig, TuneRequest};
+use mount::{
+    EnableRequest, IssuedTokens, LockoutChanges, Mount, MountClass, MountConfig, TuneRequest,
+};
 use sdk::{Data, DurationText, Error, JsonSchema, Reply, Result};
 use serde::Deserialize;
 use serde_json::Value;
@@ -147,6 +149,21 @@ pub(crate) fn tune(input: Tune) -> Result<TuneRequest> {
     })
 }
 
+/// Treats `null` as a missing parameter for the settings that a mount cannot change.
+pub(crate) fn skip_fixed_nulls(mount: &Mount, request: &Data, changes: &mut TuneRequest) {
+    let is_system = matches!(mount.path(), "sys/" | "cubbyhole/");
+    for (name, value, is_fixed) in [
+        ("token_type", &mut changes.token_type, mount.builtin || mount.class != MountClass::Auth),
+        ("description", &mut changes.description, is_system),
+        ("listing_visibility", &mut changes.listing_visibility, is_system),
+        ("plugin_version", &mut changes.plugin_version, is_system),
+    ] {
+        if is_fixed && request.get(name).is_some_and(Value::is_null) {
+            *value = None;
+        }
+    }
+}
+
 /// Returns the reply to a request that has enabled a mount, with warnings of settings without effect.
 pub(crate) fn enable_reply(request: &Data) -> Reply {
     Reply::none()
@@ -159,8 +176,8 @@ pub(crate) fn enable_reply(request: &Data) -> Reply {
         .ignoring_members(request, "config", CONFIG)
 }
 
-/// Returns the reply to a request that has tuned a mount, with warnings of settings without effect.
-pub(crate) fn tune_reply(request: &Data) -> Reply {
+/// Adds warnings of settings without effect to the reply to a request that has tuned a mount.
+pub(crate) fn tune_reply(reply: Reply, request: &Data) -> Reply {
     const MISSING: &[&str] = &[
         "allowed_managed_keys",
         "delegated_auth_accessors",
@@ -176,7 +193,7 @@ pub(crate) fn tune_reply(request: &Data) -> Reply {
         "lockout_counter_reset_duration",
         "lockout_disable",
     ];
-    Reply::none()
+    reply
         .ignoring(request, MISSING, "the server lacks this feature")
         .ignoring(request, &["config"], "tuning takes its members as parameters")
         .ignoring_members(request, "user_lockout_config", LOCKOUT)

@@ -122,6 +122,7 @@ async fn tune(sys: &Services, cx: Context<'_>, input: Tune) -> Result<Reply> {
     let mut changes = mount_params::tune(input)?;
     let mut consequences = Vec::new();
     if let Some(mount) = sys.mounts()?.at(&path) {
+        mount_params::skip_fixed_nulls(&mount, &cx.request.data, &mut changes);
         plugin_mounts::check_tuning(sys, &cx, &mount, &mut changes).await?;
         let version = changes.options.as_ref().and_then(|options| options.get("version"));
         if version.is_some_and(|version| version == "2") {
@@ -131,7 +132,8 @@ async fn tune(sys: &Services, cx: Context<'_>, input: Tune) -> Result<Reply> {
     }
     let mut warnings = sys.mounts()?.tune(cx.view, &path, changes).await?;
     warnings.extend(consequences);
-    Ok(warnings.into_iter().fold(mount_params::tune_reply(&cx.request.data), Reply::with_warning))
+    let reply = warnings.into_iter().fold(Reply::none(), Reply::with_warning);
+    Ok(mount_params::tune_reply(reply, &cx.request.data))
 }
 
 async fn enable(sys: &Services, cx: Context<'_>, input: Enable) -> Result<Reply> {

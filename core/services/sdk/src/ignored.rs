@@ -1,4 +1,5 @@
-//! Warnings about parameters that an endpoint accepts, but that have no effect.
+//! Warnings about parameters that an endpoint accepts, but that have no effect. They keep the
+//! status of the response.
 
 use logical::Data;
 use serde_json::Value;
@@ -14,11 +15,11 @@ impl<T> Reply<T> {
 
     /// Adds a warning for each of these parameters that `given` sets. `why` follows "because".
     ///
-    /// Tools send empty values for features that they do not use, and expect status 204 for them.
+    /// Tools send empty values for features that they do not use, so these get no warning.
     pub fn ignoring(self, given: &Data, names: &[&str], why: &str) -> Self {
         let set = names.iter().filter(|name| given.get(**name).is_some_and(is_set));
         set.fold(self, |reply, name| {
-            reply.with_warning(format!("{name} has no effect, because {why}"))
+            reply.with_notice(&format!("{name} has no effect, because {why}"))
         })
     }
 
@@ -39,7 +40,7 @@ impl<T> Reply<T> {
         }
         unknown.sort_unstable();
         unknown.dedup();
-        self.with_warning(format!("these members of {name} have no effect: {}", unknown.join(", ")))
+        self.with_notice(&format!("these members of {name} have no effect: {}", unknown.join(", ")))
     }
 }
 

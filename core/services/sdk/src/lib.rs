@@ -56,7 +56,7 @@ pub use crate::{
     lease::{Leased, lease_data},
     login::{
         Accepted, AuthMethod, Lockout, LoginLimit, OldTokenParams, Subject, TokenChoice,
-        TokenParams, Verdict, refuse_automation, session_data,
+        TokenParams, Verdict, ignore_automation, refuse_automation, session_data,
     },
     omitted::{is_omitted, reset_warning},
     params::{

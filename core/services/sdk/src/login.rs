@@ -11,7 +11,7 @@ mod lockout;
 mod token_params;
 
 pub use self::{
-    automation::refuse_automation,
+    automation::{ignore_automation, refuse_automation},
     limits::LoginLimit,
     lockout::Lockout,
     token_params::{OldTokenParams, Subject, TokenChoice, TokenParams},

@@ -118,7 +118,7 @@ async fn a_promoted_secondary_rejects_rotations_while_its_primary_runs() {
 
     east.write("sys/hold/release", json!({})).await;
     let reply = east.write("db/rotate-root/a", json!({})).await;
-    assert!(reply.text.contains("the cluster west is not connected"), "{reply:?}");
+    assert!(reply.notice().unwrap().contains("the cluster west is not connected"), "{reply:?}");
     assert!(!database.accepts("admin", "first"));
 }
 

@@ -97,8 +97,7 @@ async fn by_unique_id_or_name(aws: &Aws) {
     let by_name = json!({"bound_iam_principal_arn": format!("{HOME}:user/alice"), "resolve_aws_unique_ids": false});
     mount.write("role/named", by_name).await;
     let with_path = json!({"bound_iam_principal_arn": format!("{HOME}:user/a/b"), "resolve_aws_unique_ids": false});
-    let answer = mount.try_write("role/useless", with_path).await;
-    assert!(answer.1["warnings"].to_string().contains("matches nobody"), "{answer:?}");
+    assert!(mount.notice("role/useless", with_path).await.contains("matches nobody"));
     // Without a role, the name of the user chooses it.
     let auth = aws.login("", "alice").await.auth();
     aws.login_with("alice", "alice", json!({"presigned": true})).await.auth();

@@ -254,8 +254,7 @@ async fn with_a_group_and_a_quota(azure: &Azure) {
 /// Tokens for an application of the tenant do not name their machine.
 async fn with_an_own_audience(azure: &Azure) {
     for (path, body) in [("config", json!({"resource": "api://own"})), ("role/west", json!({}))] {
-        let answer = azure.mount.try_write(path, body).await;
-        assert!(answer.1["warnings"].to_string().contains("system-assigned"), "{answer:?}");
+        assert!(azure.mount.notice(path, body).await.contains("system-assigned"), "{path}");
     }
     let login = async |role, identity, name| {
         let claims = json!({"aud": "api://own", "oid": identity});

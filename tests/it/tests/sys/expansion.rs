@@ -145,13 +145,19 @@ async fn requested_sizes(admin: &Client) {
 
 async fn yaml_aliases(admin: &Client) {
     set(admin, "sys/auth/kubernetes", json!({"type": "kubernetes"})).await;
-    let values = format!("[&v {}{}]", "x".repeat(4000), ",*v".repeat(600));
-    let first = format!("&e {{key: k, operator: In, values: {values}}}");
-    let selector = format!("matchExpressions: [{first}{}]", ",*e".repeat(600));
-    let role = json!({
-        "bound_service_account_names": "a", "bound_service_account_namespace_selector": selector,
-    });
-    refused(admin, "auth/kubernetes/role/r", role, "aliases").await;
+    let role = |count: usize| {
+        let values = format!("[&v {}{}]", "x".repeat(4000), ",*v".repeat(count));
+        let first = format!("&e {{key: k, operator: In, values: {values}}}");
+        let selector = format!("matchExpressions: [{first}{}]", ",*e".repeat(count));
+        json!({
+            "bound_service_account_names": "a",
+            "bound_service_account_namespace_selector": selector,
+        })
+    };
+    set(admin, "auth/kubernetes/role/r", role(17)).await;
+    for count in [30, 600] {
+        refused(admin, "auth/kubernetes/role/r", role(count), "aliases").await;
+    }
 }
 
 async fn holders_of_policies(admin: &Client) {
@@ -174,7 +180,8 @@ async fn description_of_mounts(admin: &Client) {
     for number in 0..100 {
         set(admin, &format!("sys/mounts/pki-{number}"), json!({"type": "pki"})).await;
     }
-    read_is_refused(admin, "sys/internal/specs/openapi", "10000 operations").await;
+    let document = get(admin, "sys/internal/specs/openapi").await;
+    assert!(document.member("paths").unwrap()["/pki-99/roles/{name}"].is_object());
     set(admin, "sys/internal/specs/openapi", json!({"generic_mount_paths": true})).await;
 }
 

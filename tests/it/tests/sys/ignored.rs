@@ -42,10 +42,35 @@ async fn parameters_without_effect_get_a_warning() {
         ("totp/keys/k", json!({"url": url, "key": "MZXW6YTB"}), "key"),
     ] {
         let reply = put(&root, path, body).await.check().unwrap();
-        let warnings = reply.member("warnings").cloned().unwrap_or_default().to_string();
+        assert!(reply.status == 204 || reply.data().is_some(), "{path}: {reply:?}");
+        let warnings = format!("{:?} {:?}", reply.member("warnings"), reply.notice());
         assert!(warnings.contains(name) && warnings.contains("no effect"), "{path}: {warnings}");
     }
     assert_eq!(get(&root, "sys/mounts/a").await.data().unwrap()["seal_wrap"], true);
+}
+
+#[tokio::test]
+async fn null_is_accepted_for_a_setting_that_cannot_change() {
+    let (_server, root) = TestServer::dev().await;
+    let members = json!({"type": "external", "member_entity_ids": null, "member_group_ids": null});
+    set(&root, "identity/group/name/a", members).await;
+    for mount in ["mounts/secret", "mounts/cubbyhole", "auth/token"] {
+        let body = json!({"token_type": null, "description": null, "listing_visibility": null});
+        assert_eq!(put(&root, &format!("sys/{mount}/tune"), body).await.status, 204, "{mount}");
+    }
+}
+
+#[tokio::test]
+async fn a_path_that_matches_no_request_gets_a_warning() {
+    let (_server, root) = TestServer::dev().await;
+    for path in ["secret//a", "secret/../sys/seal", "secret/a\u{200b}"] {
+        let reply = put(&root, "sys/quotas/rate-limit/q", json!({"rate": 1, "path": path})).await;
+        assert!(reply.status == 204 && reply.notice().unwrap().contains("matches no request"));
+        for tool in ["sys/policies/explain", "sys/policies/who-can"] {
+            let reply = put(&root, tool, json!({ "path": path })).await;
+            assert!(reply.data().unwrap()["hints"].to_string().contains("matches no request"));
+        }
+    }
 }
 
 #[tokio::test]

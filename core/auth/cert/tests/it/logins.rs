@@ -251,23 +251,29 @@ async fn the_limits_of_authorities_hold_and_the_log_names_the_cause() {
 }
 
 #[tokio::test]
-async fn a_role_that_admits_nobody_is_refused_unless_it_exists_or_is_imported() {
+async fn a_role_that_admits_nobody_is_stored_with_a_warning() {
     let mut mount = Mount::new();
     mount.ca.issue("brief", "root", "/CN=brief", &[AUTHORITY, "-days 1"]);
     mount.ca.issue("web", "root", "/CN=web", &[AUTHORITY, "extendedKeyUsage=serverAuth"]);
+    mount.ca.issue("gone", "root", "/CN=gone", &[CLIENT, "-days 1"]);
+    mount.ca.issue("of-brief", "brief", "/CN=a", &[CLIENT]);
+    mount.ca.issue("of-web", "web", "/CN=b", &[CLIENT]);
     mount.role("old", &["brief"], json!({})).await;
     mount.kit.now += DAY * 2;
-    let mut import = sdk::testing::Kit::new(auth_cert::import::open());
-    import.now = mount.kit.now;
-    for (trusted, mut fields, cause) in [
-        (&["brief"][..], json!({}), "expired at"),
-        (&["web"], json!({}), "wrong extended key usage"),
-        (&["ada"], json!({"allowed_names": "bob"}), "does not match allowed_names"),
-        (&["ada", "root"], json!({"ocsp_enabled": true}), "names no OCSP server"),
+    for (trusted, client, mut fields, cause) in [
+        (&["brief"][..], "of-brief", json!({}), "expired at"),
+        (&["gone"], "gone", json!({}), "expired at"),
+        (&["web"], "of-web", json!({}), "wrong extended key usage"),
+        (&["ada"], "ada", json!({"allowed_names": "bob"}), "does not match allowed_names"),
+        (&["ada", "root"], "ada", json!({"ocsp_enabled": true}), "names no OCSP server"),
     ] {
         fields["certificate"] = mount.ca.pem(trusted).into();
-        assert_fails(mount.kit.write("certs/r", fields.clone()).await, cause);
-        import.write("certs/r", fields).await.unwrap();
+        let response = mount.kit.send(Operation::Update, "certs/r", fields).await.unwrap();
+        let notice = response.notice().unwrap();
+        assert!(response.is_empty() && notice.starts_with("no client can"), "{response:?}");
+        assert!(notice.contains(cause), "{notice}");
+        assert_fails(mount.login(&[client]).await, NO_ROLE);
+        mount.kit.send(Operation::Delete, "certs/r", json!({})).await.unwrap();
     }
     for (path, fields, warning) in [
         ("certs/old", json!({"token_ttl": 60}), "expired at"),
@@ -276,6 +282,6 @@ async fn a_role_that_admits_nobody_is_refused_unless_it_exists_or_is_imported() 
         ("config", json!({"role_cache_size": 9}), "role_cache_size has no effect"),
     ] {
         let response = mount.kit.send(Operation::Update, path, fields).await.unwrap();
-        assert!(response.warnings.concat().contains(warning), "{warning}");
+        assert!(response.notice().unwrap().contains(warning), "{warning}");
     }
 }

@@ -202,8 +202,8 @@ async fn a_setting_without_effect_gets_a_warning() {
         (json!({"oidc_discovery_ca_pem": "a"}), "oidc_discovery_ca_pem"),
     ] {
         let config = with(it.config.clone(), changes);
-        let warnings = it.kit.send(Operation::Update, "config", config).await.unwrap().warnings;
-        assert!(warnings.concat().contains(name), "{name}: {warnings:?}");
+        let response = it.kit.send(Operation::Update, "config", config).await.unwrap();
+        assert!(response.notice().unwrap().contains(name), "{name}: {response:?}");
     }
 }
 

@@ -18,20 +18,6 @@ async fn wrong_configurations_are_not_stored() {
         (json!({"userfilter": "(a={{.UserDN}})"}), "use only {{.UserAttr}} and {{.Username}}"),
         (json!({"groupfilter": "(a=b))"}), "invalid groupfilter: its parentheses"),
         (json!({"groupfilter": "(&".repeat(99)}), "nest at most"),
-        (json!({"userfilter": "(a=b)(c={{.Username}})"}), "invalid userfilter: it has a syntax"),
-        (json!({"userfilter": "!".repeat(9999)}), "syntax error"),
-        (json!({"groupdn": "o=a", "groupfilter": "(member)"}), "invalid groupfilter: it has a"),
-        (
-            json!({"userattr": "a".repeat(999), "userfilter": "{{.UserAttr}}".repeat(999)}),
-            "userfilter has over 262144 bytes",
-        ),
-        (
-            json!({"starttls": true, "tls_min_version": "tls10", "tls_max_version": "tls11"}),
-            "set tls_max_version",
-        ),
-        (json!({"rotation_period": 60}), "rotation_period is not supported"),
-        (json!({"rotation_schedule": "0 0 * * *"}), "rotation_schedule is not supported"),
-        (json!({"rotation_url": "host"}), "rotation_url must have"),
         (json!({"userattr": "a)(b"}), "userattr must name"),
         (json!({"certificate": "x"}), "failed to parse server tls cert"),
         (json!({"client_tls_cert": "x"}), "both client_tls_cert and client_tls_key"),
@@ -70,11 +56,29 @@ async fn incomplete_and_ineffective_settings_get_a_warning() {
         (json!({"rotation_period": "0s", "rotation_schedule": [], "rotation_window": "0s"}), ""),
         (json!({"userdn": ""}), "cannot find users"),
         (json!({"deny_null_bind": false}), "deny_null_bind has no effect"),
+        (json!({"userfilter": "(a=b)(c={{.Username}})"}), "invalid userfilter: it has a syntax"),
+        (json!({"userfilter": "!".repeat(9999)}), "syntax error"),
+        (json!({"groupdn": "o=a", "groupfilter": "(member)"}), "invalid groupfilter: it has a"),
+        (
+            json!({"userattr": "a".repeat(999), "userfilter": "{{.UserAttr}}".repeat(999)}),
+            "userfilter has over 262144 bytes",
+        ),
+        (
+            json!({"starttls": true, "tls_min_version": "tls10", "tls_max_version": "tls11"}),
+            "set tls_max_version",
+        ),
+        (json!({"rotation_period": 60}), "rotation_period has no effect"),
+        (json!({"rotation_schedule": "0 0 * * *"}), "rotation_schedule has no effect"),
+        (json!({"rotation_url": "host"}), "rotation_url must have"),
+        (json!({"userfilter": "(a_b={{.Username}})"}), "in attribute names"),
         (json!({"rotation_window": 60}), "rotation_window has no effect"),
         (json!({"discoverdn": true, "upndomain": "a", "userfilter": by_name}), "finds nobody"),
     ] {
         let mut kit = mount(json!({"url": "ldap://127.0.0.1:1"}), json!({"userdn": "o=a"})).await;
-        let all = kit.send(Operation::Update, "config", given).await.unwrap().warnings.concat();
+        let has_own_filter = given.get("userfilter").is_some();
+        let response = kit.send(Operation::Update, "config", given).await.unwrap();
+        assert!(response.is_empty() || has_own_filter, "{response:?}");
+        let all = response.warnings.concat() + response.notice().unwrap_or_default();
         assert!(all.contains(text) && all.is_empty() == text.is_empty(), "{text}: {all}");
     }
 }

@@ -44,6 +44,28 @@ async fn users_get_the_policies_of_their_groups() {
 }
 
 #[tokio::test]
+async fn an_unusable_configuration_admits_nobody() {
+    let slapd = Slapd::start();
+    let old_tls = json!({"starttls": true, "tls_min_version": "tls11", "tls_max_version": "tls11"});
+    for (given, cause) in [
+        (json!({"userfilter": "(uid={{.Username}})(a=b)"}), "invalid userfilter"),
+        (json!({"groupfilter": "(a_b={{.UserDN}})"}), "invalid groupfilter"),
+        (old_tls, "tls_max_version"),
+    ] {
+        for mode in modes() {
+            let mut kit = mount(slapd.config(), mode).await;
+            kit.write("config", given.clone()).await.unwrap();
+            assert!(login(&mut kit, "ada").await.is_err(), "{given}");
+            let obstacle = auth_ldap::import::obstacle(&kit.storage).await.unwrap();
+            assert!(obstacle.unwrap().contains(cause), "{given}");
+        }
+    }
+    let mut kit = mount(slapd.config(), json!({"rotation_url": "host"})).await;
+    assert_fails(kit.write("config/rotate-root", Value::Null).await, "rotation_url must have");
+    login(&mut kit, "ada").await.unwrap();
+}
+
+#[tokio::test]
 async fn names_stay_text_in_every_mode() {
     let slapd = Slapd::start();
     for mode in modes() {

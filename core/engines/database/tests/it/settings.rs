@@ -81,8 +81,18 @@ async fn a_setting_without_effect_gets_a_warning() {
     ] {
         let mut mount = Mount::new();
         mount.set("config/db", base.clone()).await;
-        let warnings = mount.send(Operation::Update, path, changes).await.unwrap().warnings;
-        assert!(warnings.len() == 1 && warnings[0].starts_with(start), "{start}: {warnings:?}");
+        let response = mount.send(Operation::Update, path, changes).await.unwrap();
+        assert!(response.is_empty() && response.notice().unwrap().starts_with(start), "{start}");
+    }
+}
+
+#[tokio::test]
+async fn placeholders_are_limited_by_their_expanded_size() {
+    let mut mount = Mount::new();
+    let login = format!("{}:{}", "{{username}}".repeat(50), "{{password}}".repeat(50));
+    mount.set("config/db", unverified(MYSQL, &format!("{login}@tcp(127.0.0.1:0)/"))).await;
+    for field in ["username", "password"] {
+        mount.refuses("config/db", json!({ field: "x".repeat(8000) }), "fewer placeholders").await;
     }
 }
 
@@ -102,7 +112,6 @@ async fn wrong_connections_are_refused() {
         (json!({"connection_url": "postgres://u:1/canary@127.0.0.1:0"}), "malformed"),
         (json!({"connection_url": "password='canary"}), "malformed"),
         (url("/{{password}}"), "malformed"),
-        (url(&"/{{username}}".repeat(9)), "malformed"),
         (template(&"{{random 999}}".repeat(200)), "1 to 1024 bytes"),
         (url("?sslmode=maybe"), "sslmode must be"),
         (url("?sslmode=disable&sslrootcert=/ca"), "would ignore"),

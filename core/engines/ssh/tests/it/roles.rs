@@ -8,10 +8,10 @@ use crate::{merged, refuses, set_role, with_role};
 #[tokio::test]
 async fn a_role_for_certificates_warns_of_a_port_unless_it_is_the_default() {
     let mut kit = with_role(json!({})).await;
-    for (port, warnings) in [(22, 0), (2222, 1)] {
+    for (port, warns) in [(22, false), (2222, true)] {
         let role = json!({"key_type": "ca", "allow_user_certificates": true, "port": port});
         let response = kit.send(Operation::Update, "roles/r", role).await.unwrap();
-        assert_eq!(response.warnings.len(), warnings, "{port}");
+        assert_eq!(response.notice().is_some_and(|it| it.contains("port has no")), warns, "{port}");
     }
 }
 

@@ -58,7 +58,7 @@ pub(crate) struct Cert;
 #[async_trait(?Send)]
 impl Converter for Cert {
     fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(import::open())
+        Ok(auth_cert::open())
     }
 
     async fn convert(&self, part: &Part<'_>) -> Result {

@@ -55,7 +55,11 @@ impl Converter for Ldap {
 
     async fn convert(&self, part: &Part<'_>) -> Result {
         part.each("config", "config", "settings", async |entry, target| {
-            target.write("config", config(part, entry.record()?)?).await.map(drop)
+            target.write("config", config(part, entry.record()?)?).await?;
+            if let Some(why) = import::obstacle(target.view).await? {
+                part.note(&format!("Logins fail until you correct the configuration: {why}."));
+            }
+            Ok(())
         })
         .await?;
         part.each("group/", "groups/", "groups", group).await?;

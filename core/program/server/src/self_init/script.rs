@@ -112,7 +112,9 @@ async fn send(
         match result.map_err(|error| values.redact(&error.with_cause())).and_then(succeeded) {
             Ok(response) => {
                 check_parameters(&response)?;
-                for warning in response.warnings.iter().map(|it| values.redact(it)) {
+                let warnings =
+                    response.warnings.iter().map(String::as_str).chain(response.notice());
+                for warning in warnings.map(|it| values.redact(it)) {
                     tracing::warn!(stanza, request = name, warning, "the response has a warning");
                 }
                 serde_json::to_value(Envelope { request_id: &id, response: &response })

@@ -59,7 +59,9 @@ pub(crate) async fn warn_client(
     let Some(name) = &response.awaited_intent else { return Ok(()) };
     let key = format!("{INTENTS}{}{name}", mount.data_prefix());
     if is_shared(active, mount) && view.peek(&key).await?.is_some() {
-        response.warnings.extend(warnings(active).await?);
+        for text in warnings(active).await? {
+            response.add_notice(&text);
+        }
     }
     Ok(())
 }

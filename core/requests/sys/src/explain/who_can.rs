@@ -81,6 +81,7 @@ pub(super) async fn list(sys: &Services, cx: Context<'_>, input: Input) -> Resul
     let read = target.probe(Operation::Read);
     let hints = hints::for_path(&permissions, &target, &read);
     let mut output = Output { policies: Vec::new(), incomplete: false, hints };
+    output.hints.extend(logical::path::warning(&target.path));
     if read.endpoint.auth == PathAuth::None {
         output.hints.push("The endpoint needs no token, so everybody can reach it.".to_owned());
     }

@@ -73,7 +73,6 @@ impl Target {
         check_text("path", &self.path, PATH_BYTES_MAX)?;
         sdk::check_name("the name of a quota", &self.name)?;
         let path = self.path.trim_matches('/');
-        logical::path::check("path", path)?;
         let (namespace, mounts, rest) = namespaces::resolve(sys, cx.view, path).await?;
         let (mount, suffix) = match mounts.resolve(rest) {
             Some((mount, suffix)) => (Some(mount), suffix),
@@ -103,7 +102,8 @@ impl Target {
         let old = sys.quotas.get(limit.kind(), &self.name);
         let reset = old.and_then(|old| reset_restrictions(&old.record, &record, &cx.request.data));
         sys.quotas.put(cx.view, &self.name, &record).await?;
-        Ok(reset.map_or_else(Reply::none, |text| Reply::none().with_notice(&text)))
+        let warnings = logical::path::warning(path).into_iter().chain(reset);
+        Ok(warnings.fold(Reply::none(), |reply, text| reply.with_notice(&text)))
     }
 
     fn check_role(&self, mount: Option<&Mount>, suffix: &str) -> Result<()> {

@@ -26,9 +26,6 @@ const SKIPPED: &[(&str, &[u64], &str)] = &[
     ("wrapping", &[14, 17], "the request pipeline rejects the request before sys/ is called"),
 ];
 
-/// Recorded requests with settings that have no effect. They get warnings instead of status 204.
-const WARNED: &[(&str, u64)] = &[("mounts", 11), ("mounts", 89), ("auth-mounts", 9)];
-
 /// API paths in the recorded requests that this replay leaves to other tests.
 const IMPLEMENTED_ELSEWHERE: &[&str] =
     &["sys/remount", "sys/locked-users", "sys/policies/password", "sys/seal-status", "sys/init"];
@@ -157,11 +154,7 @@ async fn replay(server: &mut Server, topic: &str) -> usize {
         let Ok(request) = request(server, topic, &row) else { continue };
         sent += 1;
         let got = server.send(request).await;
-        if WARNED.contains(&(topic, row["n"].as_u64().unwrap())) {
-            assert!(got.1["warnings"].to_string().contains("no effect"), "{got:?}");
-        } else {
-            mismatches.extend(mismatch(&row, &got));
-        }
+        mismatches.extend(mismatch(&row, &got));
     }
     assert!(mismatches.is_empty(), "{} of {sent}:\n{}", mismatches.len(), mismatches.join("\n"));
     sent

@@ -138,8 +138,15 @@ async fn write(
         }
         group.name = input.name;
     }
-    if input.member_entity_ids.is_some() || input.member_group_ids.is_some() {
-        set_members(cx.view, &group, input.member_entity_ids, input.member_group_ids).await?;
+    // `null` empties the members of an internal group. Logins set those of an external group.
+    let counts = |name: &str| {
+        group.kind != GroupType::External
+            || cx.request.data.get(name).is_some_and(|it| !it.is_null())
+    };
+    let entities = input.member_entity_ids.filter(|_| counts("member_entity_ids"));
+    let groups = input.member_group_ids.filter(|_| counts("member_group_ids"));
+    if entities.is_some() || groups.is_some() {
+        set_members(cx.view, &group, entities, groups).await?;
     }
     backend.identities.put_group(cx.view, &mut group, cx.now).await?;
     if is_new {

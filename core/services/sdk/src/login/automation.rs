@@ -15,5 +15,11 @@ const DETAILS: [&str; 4] =
 /// returns the reply to the write, with a warning for each setting of these features.
 pub fn refuse_automation(given: &Data) -> Result<Reply> {
     refuse_parameters(given, &SWITCHES)?;
-    Ok(Reply::none().ignoring(given, &DETAILS, "its feature is not supported"))
+    Ok(ignore_automation(given))
+}
+
+/// Returns the reply to the write of a configuration, with a warning for each setting of automatic
+/// rotation or workload identity federation.
+pub fn ignore_automation(given: &Data) -> Reply {
+    Reply::none().ignoring(given, &[SWITCHES, DETAILS].concat(), "its feature is not supported")
 }
