@@ -1,6 +1,7 @@
 //! The `storage` and `ha_storage` stanzas.
 
 use crate::{
+    address,
     env::{self, Environment},
     error::{Error, Location, Result},
     placeholder,
@@ -44,7 +45,8 @@ pub(crate) fn read(
         if env.is_clustered(&label) {
             let problem = format!(
                 "{label:?} has a lock only for its own data: use storage {label:?} without \
-                 ha_storage, or another ha_storage"
+                 ha_storage, or another ha_storage. \"strongroom operator import\" moves the data \
+                 of Vault or OpenBao to the new storage"
             );
             return Err(section.error("ha_storage", problem));
         }
@@ -65,7 +67,18 @@ pub(crate) fn read(
         env.apply(env::STORAGES, stanza);
         placeholder::fill(env, stanza, warnings);
     }
+    if storages.api_addr.is_none() && storages.raft.is_none() {
+        storages.api_addr =
+            storages.ha_storage.iter().chain([&storages.storage]).find_map(advertised);
+    }
     Ok(storages)
+}
+
+/// Returns `advertise_addr`, Vault's first name of `redirect_addr`, if it is a URL. The key stays in
+/// the stanza, because a plugin may have a setting with this name.
+fn advertised(stanza: &Stanza) -> Option<(String, Location)> {
+    let url = address::api_addr(stanza.settings.get("advertise_addr")?).ok()?;
+    Some((url, stanza.location.clone()))
 }
 
 /// Returns the stanza with this name or with its old name. A later file replaces the stanza of an
