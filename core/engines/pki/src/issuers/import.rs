@@ -134,10 +134,10 @@ async fn import(
         reply =
             reply.with_warning(format!("the issuer {id} is revoked, and issues no certificates"));
     }
-    let mut schemes =
-        bundle.certificates.iter().map(|it| Scheme::default().for_issuer(&it.public_key));
-    if let Some(error) = schemes.find_map(Result::err) {
-        reply = reply.with_warning(error.public);
+    for Certificate { serial, public_key, .. } in &bundle.certificates {
+        if let Err(error) = Scheme::default().for_issuer(public_key) {
+            reply = reply.with_warning(format!("certificate {serial}: {}", error.public));
+        }
     }
     let new = records.issuers.iter().skip(first_new);
     let signing = new.filter(|it| !it.key_id.is_empty() && it.revocation_time.is_none());

@@ -143,7 +143,7 @@ impl Scheme {
             Some((Digest::Sha512, Padding::Pss(Salt::Bytes(..=64)))) => 512,
             _ => {
                 return Err(Error::invalid(
-                    "a CA cannot sign, because its RSA-PSS key has unsupported parameters; use \
+                    "the CA cannot sign, because its RSA-PSS key has unsupported parameters; use \
                      SHA-256, SHA-384 or SHA-512 for both the message and the mask, and a salt no \
                      longer than the hash",
                 ));
