@@ -59,7 +59,7 @@ pub async fn hash<E>(_: &E, _: Context<'_>, input: HashInput) -> Result<Reply<Ha
     budget::spend(budget::of_bytes(input.input.len())).await;
     let data = crypto::base64::decode(&input.input);
     let data = data.map_err(|_| Error::invalid("unable to decode input as base64"))?;
-    let algorithm = input.urlalgorithm.or(input.algorithm);
+    let algorithm = input.urlalgorithm.filter(|name| !name.is_empty()).or(input.algorithm);
     let algorithm = algorithm.as_deref().unwrap_or("sha2-256");
     let sum = crypto::hash::by_name(algorithm, &data);
     let sum = sum.ok_or_else(|| Error::invalid(format!("unsupported algorithm {algorithm}")))?;

@@ -137,6 +137,8 @@ async fn hashes_and_random_bytes_need_no_key() {
     let mut kit = kit();
     let hash = kit.write("hash/sha2-224", json!({ "input": b64("abc") })).await.unwrap();
     assert_eq!(hash["sum"], "23097d223405d8228642a477bda255b32aadbce4bda0b3f7e36c9da7");
+    let body = json!({ "input": b64("abc"), "algorithm": "sha2-224", "urlalgorithm": "" });
+    assert_eq!(kit.write("hash", body).await.unwrap(), hash);
     let first = kit.write("random/all/16", json!({ "format": "hex" })).await.unwrap();
     assert_eq!(first["random_bytes"].as_str().unwrap().len(), 32);
     for path in ["random", "random/platform", "random/all"] {
