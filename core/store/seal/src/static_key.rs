@@ -179,7 +179,9 @@ fn decode(text: &[u8]) -> Option<Secret<Vec<u8>>> {
         }
     }
     let key = hex::decode(trimmed).ok().or_else(|| crypto::base64::decode(trimmed).ok());
-    let key = key.or_else(|| URL_SAFE_NO_PAD.decode(trimmed).ok()).map(Secret::new);
+    let key = key
+        .or_else(|| crypto::base64::decode_with(trimmed, |it| URL_SAFE_NO_PAD.decode(it).ok()))
+        .map(Secret::new);
     key.filter(|key| key.expose().len() == KEY_BYTES)
 }
 
