@@ -3,11 +3,7 @@
 //! If writes are lost, the node starts only if the other voters can send them again, or if an
 //! operator has accepted the loss with `peers.json`. The damaged files stay, under another name.
 
-use std::{
-    fs::{self, File},
-    io,
-    path::Path,
-};
+use std::{fs, io, path::Path};
 
 use plugin_api::{Error, Result};
 
@@ -87,8 +83,7 @@ fn replace(path: &Path, salvaged: Salvaged) -> io::Result<()> {
 pub(crate) fn finish_replacement(path: &Path) -> io::Result<()> {
     let exists = |name| path.join(name).exists();
     if !exists(LOG) && exists(NEW_LOG) && exists(DAMAGED_LOG) {
-        fs::rename(path.join(NEW_LOG), path.join(LOG))?;
-        File::open(path)?.sync_all()?;
+        atomic_file::rename(&path.join(NEW_LOG), &path.join(LOG))?;
     }
     Ok(())
 }

@@ -14,7 +14,7 @@
 //! the changes of running checkpoints. It is not compacted, because this would delay the start.
 
 use std::{
-    fs::{self, File},
+    fs::File,
     path::{Path, PathBuf},
     sync::{
         Arc, OnceLock,
@@ -121,8 +121,7 @@ impl State {
             let new = folder.join("state.redb.new");
             let file = options.clone().create(true).truncate(true).open(&new)?;
             drop(Self::with_backend(FileBackend::new(file), CACHE_BYTES)?);
-            fs::rename(&new, &path)?;
-            File::open(folder)?.sync_all()?;
+            atomic_file::rename(&new, &path)?;
         }
         let file = options.open(&path)?;
         // redb would create a new database in the file.

@@ -15,13 +15,42 @@ use std::{
 
 use tempfile::{NamedTempFile, TempPath};
 
+/// Decides whether a commit fails if it cannot sync the directory, which makes the new name durable.
+#[derive(Clone, Copy)]
+pub enum DirectorySync {
+    /// Reports every error. This is the default.
+    Required,
+    /// Skips a directory that cannot be opened, such as a write-only directory for backups.
+    IfReadable,
+    /// Ignores every error, because some file systems cannot sync a directory. Use this only for
+    /// files that the user can create again.
+    BestEffort,
+}
+
+impl DirectorySync {
+    /// Syncs the directory that contains `path`.
+    fn run(self, path: &Path) -> io::Result<()> {
+        match (self, File::open(directory(path)).map(|opened| opened.sync_all())) {
+            (Self::BestEffort, _) | (Self::IfReadable, Err(_)) => Ok(()),
+            (_, synced) => synced?,
+        }
+    }
+}
+
 /// A temporary file that gets its final name when it is complete. Dropping a draft deletes the file.
-pub struct Draft(NamedTempFile);
+pub struct Draft {
+    file: NamedTempFile,
+    sync: DirectorySync,
+}
 
 impl Draft {
+    fn new(file: NamedTempFile) -> Self {
+        Self { file, sync: DirectorySync::Required }
+    }
+
     /// Creates a draft with a random name and the mode 0600 in the directory of `path`.
     pub fn beside(path: &Path) -> io::Result<Self> {
-        NamedTempFile::new_in(directory(path)).map(Self)
+        NamedTempFile::new_in(directory(path)).map(Self::new)
     }
 
     /// Creates a draft with a fixed name, and deletes the draft that a crash has left there.
@@ -33,12 +62,17 @@ impl Draft {
             _ => {}
         }
         let file = File::options().write(true).create_new(true).mode(mode).open(temporary)?;
-        Ok(Self(NamedTempFile::from_parts(file, TempPath::try_from_path(temporary)?)))
+        Ok(Self::new(NamedTempFile::from_parts(file, TempPath::try_from_path(temporary)?)))
     }
 
     /// Returns the open file.
     pub fn file(&self) -> &File {
-        self.0.as_file()
+        self.file.as_file()
+    }
+
+    /// Sets which errors of the directory sync a commit ignores.
+    pub fn with_sync(self, sync: DirectorySync) -> Self {
+        Self { sync, ..self }
     }
 
     /// Appends bytes to the draft.
@@ -50,26 +84,28 @@ impl Draft {
     /// Renames the draft to `path` durably. Replaces a symbolic link, and not its target.
     pub fn commit(self, path: &Path) -> io::Result<()> {
         self.file().sync_all()?;
-        self.0.persist(path)?;
-        sync_directory(path)
+        self.file.persist(path)?;
+        self.sync.run(path)
     }
 
     /// Renames the draft to `path` durably. Fails with [`ErrorKind::AlreadyExists`] if `path` exists.
     pub fn commit_new(self, path: &Path) -> io::Result<()> {
         self.file().sync_all()?;
-        self.0.persist_noclobber(path)?;
-        sync_directory(path)
+        self.file.persist_noclobber(path)?;
+        self.sync.run(path)
     }
 }
 
-/// Creates or replaces a file that only the current user may read.
-pub fn write_private(path: &Path, content: &[u8]) -> io::Result<()> {
-    Draft::beside(path)?.with_content(content)?.commit(path)
+/// Renames a file or directory durably within its directory. The caller must have synced its content.
+pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    fs::rename(from, to)?;
+    DirectorySync::Required.run(to)
 }
 
 /// Replaces the content of an existing file. Follows symbolic links, and keeps the mode.
 ///
 /// Reports whether the owner and the group are kept too. Only root may give a file to another user.
+/// The directory sync is [`DirectorySync::BestEffort`].
 pub fn edit(path: &Path, content: &[u8]) -> io::Result<bool> {
     let old = fs::metadata(path)?;
     if !old.is_file() {
@@ -87,20 +123,10 @@ pub fn edit(path: &Path, content: &[u8]) -> io::Result<bool> {
     }
     file.set_permissions(Permissions::from_mode(mode))?;
     let keeps_owner = new.uid() == old.uid() || fchown(file, Some(old.uid()), None).is_ok();
-    draft.commit(&path)?;
+    draft.with_sync(DirectorySync::BestEffort).commit(&path)?;
     Ok(keeps_owner && keeps_group)
 }
 
 fn directory(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
-}
-
-/// Makes the name of a file durable.
-fn sync_directory(path: &Path) -> io::Result<()> {
-    let synced = File::open(directory(path)).and_then(|directory| directory.sync_all());
-    synced.or_else(|error| match error.kind() {
-        // A write-only directory cannot be opened, and some file systems cannot sync a directory.
-        ErrorKind::PermissionDenied | ErrorKind::InvalidInput | ErrorKind::Unsupported => Ok(()),
-        _ => Err(error),
-    })
 }

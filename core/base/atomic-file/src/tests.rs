@@ -9,7 +9,7 @@ use std::{
 
 use tempfile::TempDir;
 
-use crate::{Draft, edit, write_private};
+use crate::{DirectorySync, Draft, edit};
 
 /// Returns a directory with a file and a link to the file. Under root, another user owns the file.
 fn linked_file() -> (TempDir, PathBuf, PathBuf) {
@@ -43,7 +43,7 @@ fn a_secret_inherits_nothing() {
     let (user, group, _) = access(directory.path());
     for path in [&link, &file] {
         assert_eq!(fs::read(&file).unwrap(), b"old");
-        write_private(path, b"secret").unwrap();
+        Draft::beside(path).unwrap().with_content(b"secret").unwrap().commit(path).unwrap();
         assert_eq!(fs::read(path).unwrap(), b"secret");
         assert_eq!(access(path), (user, group, 0o600));
     }
@@ -57,6 +57,22 @@ fn a_stale_draft_is_deleted_and_not_followed() {
     assert_eq!(fs::read(path).unwrap(), b"secret");
     assert_eq!(fs::read(file).unwrap(), b"old");
     assert!(!link.exists());
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_failed_directory_sync_is_an_error_by_default() {
+    let (directory, file, link) = linked_file();
+    // The first directory cannot be opened, and procfs does not support a sync.
+    let paths = [directory.path().join("missing/file"), PathBuf::from("/proc/file")];
+    for (sync, expected) in [
+        (Draft::at(&link, 0o600).unwrap().sync, [false, false]),
+        (Draft::beside(&file).unwrap().sync, [false, false]),
+        (DirectorySync::IfReadable, [true, false]),
+        (DirectorySync::BestEffort, [true, true]),
+    ] {
+        assert_eq!(paths.each_ref().map(|path| sync.run(path).is_ok()), expected);
+    }
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use atomic_file::Draft;
+use atomic_file::{DirectorySync, Draft};
 
 /// The destination of binary output. It changes only when the output is complete.
 pub(crate) enum OutputFile {
@@ -54,7 +54,9 @@ impl OutputFile {
     /// Moves the output to its destination, and makes it durable if that is a file.
     pub(crate) fn finish(self) -> io::Result<()> {
         match self {
-            Self::Replaced { draft, path } => draft.commit(&path),
+            Self::Replaced { draft, path } => {
+                draft.with_sync(DirectorySync::IfReadable).commit(&path)
+            }
             Self::Stream { mut draft, mut target } => {
                 draft.rewind()?;
                 io::copy(&mut draft, &mut target)?;

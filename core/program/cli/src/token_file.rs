@@ -6,6 +6,7 @@
 
 use std::{env, fs, io, path::PathBuf};
 
+use atomic_file::{DirectorySync, Draft};
 use client::{ClientSettings, Token};
 use terminal::{
     failure::{Failure, Outcome},
@@ -41,7 +42,9 @@ pub(crate) fn may_exist() -> bool {
 pub(crate) fn store(server: &ClientSettings, token: &Token) -> Outcome {
     let stored = TokenHelper::configured().and_then(|helper| match (helper, path()) {
         (Some(helper), _) => helper.store(server, token),
-        (None, Some(path)) => atomic_file::write_private(&path, token.expose().as_bytes())
+        (None, Some(path)) => Draft::beside(&path)
+            .and_then(|draft| draft.with_content(token.expose().as_bytes()))
+            .and_then(|draft| draft.with_sync(DirectorySync::BestEffort).commit(&path))
             .map_err(|error| format!("write {}: {}", path.display(), pairs::cause(&error))),
         (None, None) => Err("there is no home directory; set STRONGROOM_TOKEN_PATH".to_owned()),
     });

@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use atomic_file::Draft;
+use atomic_file::{DirectorySync, Draft};
 use futures_util::{FutureExt as _, TryStreamExt as _};
 use oci_client::{
     Reference,
@@ -139,7 +139,7 @@ pub fn install(
             path.display()
         )));
     }
-    draft.commit(&path).map_err(failed)?;
+    draft.with_sync(DirectorySync::BestEffort).commit(&path).map_err(failed)?;
     let file = PluginFile::read(&path.display().to_string())?;
     let (name, sha256, stanza) = (file.manifest()?.name.clone(), file.sha256(), file.stanza()?);
     Ok(InstalledPlugin { name, path: file.path, sha256, stanza })

@@ -129,7 +129,7 @@ fn write(path: &Path, content: &[u8]) -> io::Result<()> {
     let path = std::path::absolute(path)?;
     let folder = path.parent().unwrap_or(&path);
     DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-    atomic_file::write_private(&path, content)
+    atomic_file::Draft::beside(&path)?.with_content(content)?.commit(&path)
 }
 
 /// Returns the certificate of an earlier download, if its file is intact.

@@ -12,7 +12,10 @@ use std::{
 use jiff::{SignedDuration, Timestamp};
 use logical::{Code, Error, Result, is_ahead};
 use sys::{SavedSnapshot, SnapshotSchedule};
-use tokio::fs::{self, File, OpenOptions};
+use tokio::{
+    fs::{self, File, OpenOptions},
+    task::spawn_blocking,
+};
 
 use super::Archives;
 use crate::active::Active;
@@ -110,6 +113,7 @@ impl Archives {
     ) -> Result<SavedSnapshot> {
         refuse_temporary(schedule).await?;
         let folder = Path::new(&schedule.path_prefix);
+        // A `Draft` would block the async runtime while it deletes a large file from a slow disk.
         let unfinished = folder.join(format!("{}.part", schedule.file_prefix));
         let failed = |error: io::Error| failure(schedule, &error);
         // A crash may have left this file.
@@ -130,9 +134,10 @@ impl Archives {
                 return Err(Error::invalid(text));
             }
             let path = folder.join(schedule.file_name(time));
-            fs::rename(&unfinished, &path).await.map_err(failed)?;
+            let (from, to) = (unfinished.clone(), path.clone());
             // The old files must not disappear before the new one is durable.
-            File::open(folder).await.map_err(failed)?.sync_all().await.map_err(failed)?;
+            let renamed = spawn_blocking(move || atomic_file::rename(&from, &to)).await;
+            renamed.map_err(Error::internal)?.map_err(failed)?;
             for file in old {
                 fs::remove_file(file.path).await.map_err(failed)?;
             }

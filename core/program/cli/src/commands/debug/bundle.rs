@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use atomic_file::Draft;
+use atomic_file::{DirectorySync, Draft};
 use flate2::{Compression, write::GzEncoder};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -75,7 +75,7 @@ impl Bundle {
         archive
             .append_dir_all(stem.filter(|it| !it.is_empty()).unwrap_or("debug"), &self.folder)?;
         archive.into_inner()?.finish()?;
-        draft.commit_new(&self.output)
+        draft.with_sync(DirectorySync::BestEffort).commit_new(&self.output)
     }
 }
 

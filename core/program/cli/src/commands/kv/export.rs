@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use atomic_file::Draft;
+use atomic_file::{DirectorySync, Draft};
 use client::{ApiRequest, Reply};
 use serde_json::Value;
 use terminal::{
@@ -165,6 +165,7 @@ fn save(path: &Path, text: &str, overwrite: bool) -> io::Result<()> {
     if fs::symlink_metadata(path).is_ok_and(|found| !found.is_file()) {
         return Err(io::Error::other("it is not a regular file; give the path of a file, or -"));
     }
-    let draft = Draft::beside(path)?.with_content(text.as_bytes())?;
+    let draft =
+        Draft::beside(path)?.with_sync(DirectorySync::BestEffort).with_content(text.as_bytes())?;
     if overwrite { draft.commit(path) } else { draft.commit_new(path) }
 }
