@@ -5,7 +5,7 @@
 use std::path::PathBuf;
 
 use http::HeaderValue;
-use plugin_api::{Result, Settings, settings::invalid, units};
+use plugin_api::{Result, Settings, settings::invalid};
 use reqwest::Url;
 
 use crate::{
@@ -58,16 +58,13 @@ impl Config {
         };
         let namespace = take_path(&mut settings, "namespace")?;
         let prefix = settings.take("key_id_prefix").unwrap_or_else(|| DEFAULT_PREFIX.to_owned());
-        // Vault reads an empty value as false.
-        let flag = |text: &str| if text.is_empty() { Some(false) } else { units::boolean(text) };
-        let disable_renewal = settings.take_parsed("disable_renewal", "true or false", flag)?;
         let config = Self {
             transport: Transport::take(&mut settings, &address, environment)?,
             token: token::take(&mut settings, environment)?,
             // The path has no control characters, so it is a valid header.
             namespace: namespace.and_then(|path| HeaderValue::try_from(path).ok()),
             key_id_prefix: if prefix.ends_with('/') { prefix } else { format!("{prefix}/") },
-            disable_renewal: disable_renewal.unwrap_or(false),
+            disable_renewal: settings.take_bool("disable_renewal")?.unwrap_or(false),
             address,
             mount_path,
             key_name,

@@ -29,8 +29,7 @@ async fn logged(texts: &[&str]) {
 async fn an_idle_seal_keeps_its_token_valid_until_it_is_dropped() {
     let vault = Vault::with_transit("");
     let [renewed, disabled, dropped] = [(); 3].map(|()| vault.token(json!({ "period": "8s" })));
-    let seal =
-        open(vault.address(), &[("token", &renewed), ("disable_renewal", "")]).await.unwrap();
+    let seal = open(vault.address(), &[("token", &renewed)]).await.unwrap();
     let settings = [("token", disabled.as_str()), ("disable_renewal", "true")];
     let without_renewal = open(vault.address(), &settings).await.unwrap();
     let short_lived = open(vault.address(), &[("token", &dropped)]).await.unwrap();
