@@ -219,14 +219,12 @@ async fn a_restore_warns_of_replaced_recovery_keys() {
     root.write("sys/rotate", &json!({})).await.unwrap();
     let (is_done, text) = restore(&server, token, "", "").await;
     assert!(is_done && !text.contains("keys have changed"), "{text}");
-    let (is_done, text) = restore(&server, token, "-force", "").await;
-    assert!(is_done && text.contains("acts as the original"), "{text}");
 
     let split = json!({"secret_shares": 1, "secret_threshold": 1});
     let started = root.send(&ApiRequest::post("sys/rotate/recovery/init", split)).await.unwrap();
     let share = json!({"key": keys.recovery_keys[0], "nonce": started.data().unwrap()["nonce"]});
     root.write("sys/rotate/recovery/update", &share).await.unwrap();
-    for (flags, proceeds) in [("", false), ("-non-interactive", true)] {
+    for (flags, proceeds) in [("", false), ("-force", false), ("-non-interactive", true)] {
         let (is_done, text) = restore(&server, token, flags, "").await;
         assert!(is_done == proceeds && text.contains("recovery keys have changed"), "{text}");
         assert_eq!(saved_before(&text).is_some_and(|it| fs::remove_file(it).is_ok()), proceeds);
@@ -254,6 +252,9 @@ async fn a_restore_asks_before_it_discards_credentials_and_leases() {
     run(&server, &keys.root_token, &["save"], &server.folder().join("a.snap"));
     let (is_done, text) = restore(&server, &keys.root_token, "", "").await;
     assert!(is_done && !text.contains("lacks") && saved_before(&text).is_none(), "{text}");
+    root.read("team/db/creds/new").await.unwrap().unwrap();
+    let (is_done, text) = restore(&server, &keys.root_token, "-force", "").await;
+    assert!(is_done && text.contains("lacks leases") && text.contains("-test-copy"), "{text}");
 
     change().await;
     let daily = json!({"interval": "24h", "path_prefix": server.folder()});
@@ -290,7 +291,9 @@ async fn a_recovered_root_credential_revokes_older_leases_and_is_no_loss() {
     let query = format!("SELECT count(*) FROM pg_roles WHERE rolname = '{user}'");
     run(&server, token, &["save"], &file);
     notice(&root, "team/db/rotate-root/a", json!({})).await;
-    let (_, text) = restore(&server, token, "-force", "").await;
+    let (is_done, text) = restore(&server, token, "-force", "no\n").await;
+    assert!(!is_done && text.contains("Nothing was changed"), "{text}");
+    let (_, text) = restore(&server, token, "-force -non-interactive", "").await;
     fs::copy(saved_before(&text).unwrap(), &file).unwrap();
     assert_eq!(database.sql(&query).unwrap(), "1");
 

@@ -20,6 +20,10 @@ use crate::{output_file::OutputFile, progress::Progress, prompt, session::Sessio
 
 mod recover;
 
+/// Parts of the server's warnings that need a confirmation even with `-force`. The server tries to
+/// save these keys and credentials first, but it also restores if that fails.
+const FINAL_LOSSES: [&str; 2] = ["keys have changed", "lacks current root credentials"];
+
 pub(super) const COMMANDS: &[Command] = &[
     SAVE,
     RESTORE,
@@ -81,8 +85,7 @@ const RESTORE: Command = Command {
         Flag::new(
             &["force"],
             FlagType::Bool,
-            "Ask no questions, and accept a snapshot of another cluster. All servers then need the \
-             keys of that cluster.",
+            "Accept a snapshot of another cluster. All servers then need the keys of that cluster.",
         ),
         Flag::new(
             &["test-copy"],
@@ -162,16 +165,20 @@ fn restore(args: &Args) -> Outcome {
         let _progress = Progress::reading("Restoring the snapshot", &file);
         session.transfer(context, request, Transfer::Upload(&file))
     };
-    let mut result = match prompt::can_confirm(args) && !args.flags.is("force") {
+    let mut result = match prompt::can_confirm(args) {
         true => send(&request.clone().query("reject_losses", "true")),
         false => send(&request),
     };
     if let Err(Failure::Remote(text)) = &result
         && let Some((_, losses)) = text.split_once("reject_losses is set: ")
     {
-        out::warning(&format!("WARNING! {}", losses.trim()));
-        out::note("To keep the present state, first run \"strongroom operator snapshot save\".");
-        prompt::confirm()?;
+        if !args.flags.is("force") || FINAL_LOSSES.iter().any(|it| losses.contains(*it)) {
+            out::warning(&format!("WARNING! {}", losses.trim()));
+            out::note(
+                "To keep the present state, first run \"strongroom operator snapshot save\".",
+            );
+            prompt::confirm()?;
+        }
         result = send(&request);
     }
     let reply = result?;

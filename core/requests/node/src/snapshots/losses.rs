@@ -227,6 +227,7 @@ fn subtract(
     Ok((record, entries))
 }
 
+/// Returns the warning about a loss. The CLI recognizes the texts about keys and root credentials.
 fn describe(loss: Loss, paths: &[String]) -> String {
     let distinct: BTreeSet<&str> = paths.iter().map(String::as_str).collect();
     let more = (distinct.len() > NAMES_MAX).then_some("...");
