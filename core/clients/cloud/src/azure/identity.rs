@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 use plugin_api::{Result, Settings, settings::invalid};
 use watched::Credential;
 
+use super::metadata::MetadataCredential;
 use crate::Variables;
 
 /// Folder in which the agent of Azure Arc writes its challenges.
@@ -207,6 +208,7 @@ impl Source<'_> {
         let is_arc =
             self.variable("IMDS_ENDPOINT").is_some() && self.variable("IDENTITY_HEADER").is_none();
         let Some(endpoint) = self.variable("IDENTITY_ENDPOINT").filter(|_| is_arc) else {
+            MetadataCredential::warn_if_needed();
             return Ok(Identity::Managed(identity));
         };
         // The agent would ignore the ID, and the server would use another identity than configured.

@@ -31,14 +31,21 @@ impl MetadataCredential {
         env::var("MSI_ENDPOINT").is_ok() && env::var("IDENTITY_ENDPOINT").is_err()
     }
 
-    pub(super) fn new(identity: ManagedIdentity, client: Arc<dyn HttpClient>) -> Self {
+    /// Logs one warning if the variable is ignored. `new` cannot, because logging is off during a login.
+    pub(super) fn warn_if_needed() {
         static WARNING: Once = Once::new();
+        if !Self::is_needed() {
+            return;
+        }
         WARNING.call_once(|| {
             tracing::warn!(
                 "the variable MSI_ENDPOINT has no effect, so the login to Azure uses the managed \
                  identity of the virtual machine; remove the variable, or set IDENTITY_ENDPOINT"
             );
         });
+    }
+
+    pub(super) fn new(identity: ManagedIdentity, client: Arc<dyn HttpClient>) -> Self {
         Self { identity, client }
     }
 }

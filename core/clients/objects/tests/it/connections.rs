@@ -215,6 +215,7 @@ async fn gcs_takes_the_key_of_an_emulator() {
 
 #[tokio::test]
 async fn azure_ignores_leftover_variables() {
+    testkit::log::record(tracing::level_filters::LevelFilter::WARN);
     let stub = Stub::start(None).await;
     let origin = format!("http://{}", stub.address);
     let variables = [
@@ -229,6 +230,8 @@ async fn azure_ignores_leftover_variables() {
         child.arg("azure_ignores_leftover_variables").env("MSI_ENDPOINT", &origin);
         let output = child.output().unwrap();
         assert!(String::from_utf8_lossy(&output.stdout).contains(" 1 passed"), "{output:?}");
+    } else {
+        assert!(testkit::log::recorded().contains("MSI_ENDPOINT has no effect"));
     }
 }
 
