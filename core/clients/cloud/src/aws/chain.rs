@@ -149,10 +149,7 @@ pub fn access_key_id(
 /// so that the SDK tries no later source. It would take the role of the machine after a mistake in the
 /// profile. For the same reason, an unreadable file is an error if it may hide the only source.
 pub(super) fn keep_to_profile(variables: &mut Variables) -> Result<bool> {
-    let profiles = profiles(variables, &mut Files::default()).ok_or_else(|| {
-        invalid("a file with the profiles of AWS, such as ~/.aws/config, is malformed; correct it")
-    })?;
-    let has_source = SOURCE_KEYS.iter().any(|key| profiles.get(key).is_some());
+    let mut unreadable = None;
     for file @ (variable, _) in [CONFIG_FILE, CREDENTIALS_FILE] {
         let named = variables.contains_key(variable);
         if let Some(path) = path(variables, file).filter(|path| named || path.exists())
@@ -160,16 +157,19 @@ pub(super) fn keep_to_profile(variables: &mut Variables) -> Result<bool> {
         {
             let problem =
                 format!("the variable {variable} or HOME names {}: {error}", path.display());
-            let is_harmless =
-                file == CONFIG_FILE && (has_source || error.kind() == ErrorKind::NotFound);
-            if !is_harmless {
+            // The SDK would read a larger file without a limit.
+            if file == CREDENTIALS_FILE || error.kind() == ErrorKind::FileTooLarge {
                 return Err(invalid(problem));
             }
             warn_once(&path, &format!("{problem}; correct the file or the variable"));
+            unreadable = (error.kind() != ErrorKind::NotFound).then_some(problem);
         }
     }
-    if !has_source {
-        return Ok(false);
+    let profiles = profiles(variables, &mut Files::default()).ok_or_else(|| {
+        invalid("a file with the profiles of AWS, such as ~/.aws/config, is malformed; correct it")
+    })?;
+    if !SOURCE_KEYS.iter().any(|key| profiles.get(key).is_some()) {
+        return unreadable.map_or(Ok(false), |problem| Err(invalid(problem)));
     }
     if !selected_chain(&profiles).any(|profile| profile.get("credential_source").is_some()) {
         variables
