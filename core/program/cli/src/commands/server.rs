@@ -10,7 +10,7 @@ use std::{
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use client::ClientSettings;
-use config::{Bind, Config, LogFileSettings, LogFormat, LogLevel};
+use config::{Address, Bind, Config, LogFileSettings, LogFormat, LogLevel};
 use server::{DevKv, DevNode, DevOptions, DevServer, DevTls, ServerOptions};
 use terminal::{
     args::Args,
@@ -292,7 +292,8 @@ fn own_address(paths: &[PathBuf], dev: &DevOptions) -> Option<String> {
     }
     // These flags need the generated configuration.
     let own = addresses.next().filter(|_| dev.tls == DevTls::Off && dev.plugin_dir.is_none())?;
-    if !TcpListener::bind(wanted).is_err_and(|error| error.kind() == ErrorKind::AddrInUse) {
+    let socket = *Address::parse(wanted).ok()?.resolve().ok()?.first()?;
+    if !TcpListener::bind(socket).is_err_and(|error| error.kind() == ErrorKind::AddrInUse) {
         return None;
     }
     out::warning(&format!(
