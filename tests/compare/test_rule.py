@@ -190,6 +190,11 @@ class RuleTest(unittest.TestCase):
         self.assertFalse(is_covered(ROLE, 5, "0 → 5"))
         self.assertFalse(is_covered(ROLE, None, "5 → 0"))
 
+    def test_no_line_excuses_a_missing_zero_value(self) -> None:
+        for line in Allowed(PAGE.read_text()).lines:
+            for difference in line.differences:
+                self.assertNotRegex(difference, r'^missing .*: (false|0|""|null|\[\]|\{\})$', "send the field")
+
     def test_a_line_needs_a_reason_and_a_kind(self) -> None:
         for row in ("| `*` | | `value ttl` | |", "| `*` | | `*` | A reason. |"):
             self.assertRaises(SetupError, Allowed, f"{HEADING}\n{row}")

@@ -13,6 +13,7 @@ mod quotas;
 mod remount;
 mod ui_headers;
 mod web_ui;
+mod zero_values;
 
 async fn put(client: &Client, path: &str, body: Value) -> Reply {
     client.send(&ApiRequest::put(path, body)).await.unwrap()

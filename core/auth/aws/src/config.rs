@@ -3,8 +3,8 @@
 use cloud::Retries;
 use http::HeaderName;
 use sdk::{
-    Changes, Context, Error, Item, JsonSchema, MountInfo, Nothing, Reply, Result, Sensitive, View,
-    WriteTarget,
+    Changes, Context, Error, Item, JsonSchema, MountInfo, NoAwsAutomation, Nothing, Reply, Result,
+    Sensitive, View, WithUnset, WriteTarget,
 };
 use serde::{Deserialize, Serialize};
 
@@ -124,8 +124,12 @@ pub(crate) async fn exists(_: &Aws, target: WriteTarget<'_>, _: Nothing) -> Resu
     Ok(CONFIG.get(target.view).await?.is_some())
 }
 
-pub(crate) async fn read(_: &Aws, cx: Context<'_>, _: Nothing) -> Result<Reply<Config>> {
-    Reply::found(CONFIG.get(cx.view).await?)
+pub(crate) async fn read(
+    _: &Aws,
+    cx: Context<'_>,
+    _: Nothing,
+) -> Result<Reply<WithUnset<Config, NoAwsAutomation>>> {
+    Reply::found(CONFIG.get(cx.view).await?.map(WithUnset::new))
 }
 
 pub(crate) async fn write(_: &Aws, cx: Context<'_>, changes: Changes<Config>) -> Result<Reply> {

@@ -2,8 +2,8 @@
 
 use cloud::Retries;
 use sdk::{
-    Changes, Context, Error, Item, JsonSchema, Nothing, Reply, Result, Seconds, Sensitive, View,
-    WriteTarget,
+    Changes, Context, Error, Item, JsonSchema, NoAutomation, Nothing, Reply, Result, Seconds,
+    Sensitive, View, WithUnset, WriteTarget,
 };
 use serde::{Deserialize, Serialize};
 
@@ -78,13 +78,18 @@ pub(crate) async fn exists(_: &Azure, target: WriteTarget<'_>, _: Nothing) -> Re
     Ok(CONFIG.get(target.view).await?.is_some())
 }
 
-pub(crate) async fn read(_: &Azure, cx: Context<'_>, _: Nothing) -> Result<Reply<Config>> {
+pub(crate) async fn read(
+    _: &Azure,
+    cx: Context<'_>,
+    _: Nothing,
+) -> Result<Reply<WithUnset<Config, NoAutomation>>> {
     let nanoseconds = |delay: Seconds| Seconds(delay.0.saturating_mul(1_000_000_000));
-    Reply::found(CONFIG.get(cx.view).await?.map(|config| Config {
+    let shown = CONFIG.get(cx.view).await?.map(|config| Config {
         retry_delay: nanoseconds(config.retry_delay),
         max_retry_delay: nanoseconds(config.max_retry_delay),
         ..config
-    }))
+    });
+    Reply::found(shown.map(WithUnset::new))
 }
 
 pub(crate) async fn write(_: &Azure, cx: Context<'_>, changes: Changes<Config>) -> Result<Reply> {

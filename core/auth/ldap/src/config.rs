@@ -1,8 +1,8 @@
 //! The configuration of a mount, and its endpoints.
 
 use sdk::{
-    Changes, Context, Error, Item, JsonSchema, Nothing, Reply, Result, Seconds, Sensitive,
-    TokenParams,
+    Changes, Context, Error, Item, JsonSchema, NoRotation, Nothing, Reply, Result, Seconds,
+    Sensitive, TokenParams, WithUnset,
 };
 use serde::{Deserialize, Serialize};
 
@@ -214,8 +214,12 @@ impl Config {
     }
 }
 
-pub(crate) async fn read(_: &LdapMethod, cx: Context<'_>, _: Nothing) -> Result<Reply<Config>> {
-    Reply::new(&CONFIG.get(cx.view).await?.unwrap_or_default())
+pub(crate) async fn read(
+    _: &LdapMethod,
+    cx: Context<'_>,
+    _: Nothing,
+) -> Result<Reply<WithUnset<Config, NoRotation>>> {
+    Reply::new(&WithUnset::new(CONFIG.get(cx.view).await?.unwrap_or_default()))
 }
 
 pub(crate) async fn write(

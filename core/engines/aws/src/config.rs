@@ -5,8 +5,8 @@ use std::time::Duration;
 use jiff::Timestamp;
 use logical::duration;
 use sdk::{
-    Changes, Context, DurationText, Error, Item, JsonSchema, LeaseTerms, Nothing, Reply, Result,
-    Routes, Seconds, Sensitive, View, WriteTarget,
+    Changes, Context, DurationText, Error, Item, JsonSchema, LeaseTerms, NoAwsAutomation, Nothing,
+    Reply, Result, Routes, Seconds, Sensitive, View, WithUnset, WriteTarget,
 };
 use serde::{Deserialize, Serialize};
 
@@ -199,8 +199,12 @@ async fn exists(_: &AwsEngine, target: WriteTarget<'_>, _: Nothing) -> Result<bo
     Ok(Error::unless_damaged(CONFIG.get(target.view).await)?.is_none_or(|it| it.is_some()))
 }
 
-async fn read(_: &AwsEngine, cx: Context<'_>, _: Nothing) -> Result<Reply<Config>> {
-    Reply::found(CONFIG.get(cx.view).await?)
+async fn read(
+    _: &AwsEngine,
+    cx: Context<'_>,
+    _: Nothing,
+) -> Result<Reply<WithUnset<Config, NoAwsAutomation>>> {
+    Reply::found(CONFIG.get(cx.view).await?.map(WithUnset::new))
 }
 
 async fn write(_: &AwsEngine, cx: Context<'_>, changes: Changes<Config>) -> Result<Reply> {

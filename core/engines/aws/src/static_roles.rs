@@ -76,6 +76,12 @@ struct Shown {
     username: String,
     /// Time between two rotations.
     rotation_period: Seconds,
+    /// Always empty, because users in other accounts are not supported.
+    assume_role_arn: &'static str,
+    /// Always empty.
+    assume_role_session_name: &'static str,
+    /// Always empty.
+    external_id: &'static str,
 }
 
 #[derive(JsonSchema, Serialize)]
@@ -139,7 +145,15 @@ impl StaticRole {
 
     fn shown(self, name: String) -> Shown {
         let Self { username, user_id, rotation_period, .. } = self;
-        Shown { name, id: user_id, username, rotation_period }
+        Shown {
+            name,
+            id: user_id,
+            username,
+            rotation_period,
+            assume_role_arn: "",
+            assume_role_session_name: "",
+            external_id: "",
+        }
     }
 }
 

@@ -1,8 +1,8 @@
 //! The endpoints `config`, `reset` and `reload`, which manage connections.
 
 use sdk::{
-    Changes, Context, Data, Error, JsonSchema, Reply, Resource, Result, Routes, WriteTarget,
-    Writes, check_name, refuse_parameters,
+    Changes, Context, Data, Error, JsonSchema, NoRotation, Reply, Resource, Result, Routes,
+    WriteTarget, Writes, check_name, refuse_parameters,
 };
 use serde::{Deserialize, Serialize};
 
@@ -53,6 +53,10 @@ struct Shown {
     password_policy: String,
     /// The other parameters, without passwords and keys.
     connection_details: ShownDetails,
+    /// Always false, because the setting is not supported.
+    skip_static_role_import_rotation: bool,
+    #[serde(flatten)]
+    rotation: NoRotation,
 }
 
 #[derive(JsonSchema, Serialize)]
@@ -120,6 +124,8 @@ async fn read(_: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply
             known: Details { connection_url, ..details },
             of_plugin,
         },
+        skip_static_role_import_rotation: false,
+        rotation: NoRotation::default(),
     })
 }
 

@@ -134,6 +134,7 @@ enum VersionInfo {
     Pair {
         name: &'static str,
         public_key: String,
+        hybrid_public_key: &'static str,
         certificate_chain: String,
         creation_time: String,
     },
@@ -194,6 +195,7 @@ fn describe_version(
     Ok(VersionInfo::Pair {
         name: if let KeyKind::Ecdsa(curve) = pair { curve.name() } else { key.kind.name() },
         public_key,
+        hybrid_public_key: "",
         certificate_chain: export::certificate_chain(version),
         creation_time: version.created.to_string(),
     })

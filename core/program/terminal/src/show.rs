@@ -140,7 +140,8 @@ pub fn listing(args: &Args, path: &str, found: Option<&Secret>) -> Outcome {
             out::line(&key_table(keys, details));
             warnings(secret);
         }
-        (form, true) => document(form, &Document::Leaf(secret.data().clone())),
+        // Scripts for Vault read `data`, and those for earlier releases read the top level.
+        (form, true) => document(form, &secret.document().with_defaults(secret.data())),
         (form, false) => document(form, &Document::Leaf(Value::Array(keys.clone()))),
     }
     Ok(())

@@ -91,6 +91,11 @@ impl Forwarder {
         Instant::now() + self.takeover_max
     }
 
+    /// Reports whether this standby has a link to the active node, or needs none.
+    pub(crate) fn is_connected(&self) -> bool {
+        matches!(*self.target.borrow(), Target::Node(_) | Target::ForwardingDisabled(_))
+    }
+
     /// Reports whether this standby cannot forward requests, so that load balancers should use
     /// other nodes.
     pub(crate) fn is_unreachable(&self) -> bool {

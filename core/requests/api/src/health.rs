@@ -14,6 +14,10 @@ pub(crate) struct NodeHealth<'a> {
     pub(crate) node: &'a Health,
     /// The node is a standby and cannot connect to the active node.
     pub(crate) is_disconnected: bool,
+    /// Whether the node has a connection to the active node.
+    pub(crate) is_connected: bool,
+    /// Whether the storage backend has members, which can be removed.
+    pub(crate) is_clustered: bool,
     /// Whether the node is a standby that answers reads.
     pub(crate) answers_reads: bool,
     /// Why the node is a standby that forwards all reads.
@@ -84,6 +88,10 @@ impl NodeHealth<'_> {
         let sealed = !matches!(state, HealthState::Standby | HealthState::Active);
         let roles = self.node.roles.filter(|_| !sealed);
         let performance = roles.map(|it| it.of(ReplicationKind::Performance));
+        let (is_standby, is_removed) =
+            (*state == HealthState::Standby, *state == HealthState::Removed);
+        let modes = [performance, roles.map(|it| it.dr)];
+        let is_secondary = modes.contains(&Some(ReplicationMode::Secondary));
         HealthBody {
             initialized: *state != HealthState::Uninitialized,
             sealed,
@@ -93,13 +101,17 @@ impl NodeHealth<'_> {
             replication_dr_mode: roles.map_or("unknown", |roles| roles.dr.as_str()),
             server_time_utc: now.as_second(),
             version: &self.build.version,
+            enterprise: false,
+            echo_duration_ms: (!is_standby).then_some(0),
+            clock_skew_ms: (!is_standby).then_some(0),
+            replication_primary_canary_age_ms: (!is_secondary).then_some(0),
             cluster_name: cluster.as_ref().map(|cluster| cluster.name.as_str()),
             cluster_id: cluster.as_ref().map(|cluster| cluster.id.as_str()),
-            ha_connection_healthy: self.is_disconnected.then_some(false),
+            ha_connection_healthy: is_standby.then_some(self.is_connected),
             standby_read_problem: self.read_problem,
             split_brain: has_split_brain.then_some(true),
             seal_healthy: (!has_healthy_seals).then_some(false),
-            removed_from_cluster: (*state == HealthState::Removed).then_some(true),
+            removed_from_cluster: (self.is_clustered || is_removed).then_some(is_removed),
             witness: witness.is_some(),
             voter: self.is_voter,
             problems: self.node.faults.iter().map(|fault| fault.code).collect(),
@@ -130,12 +142,18 @@ struct HealthBody<'a> {
     replication_dr_mode: &'static str,
     server_time_utc: i64,
     version: &'a str,
+    enterprise: bool,
+    /// Null on a standby, which does not measure its heartbeats.
+    echo_duration_ms: Option<u64>,
+    /// Null on a standby, because only the active node compares the clocks.
+    clock_skew_ms: Option<i64>,
+    /// Null on a secondary, whose lag is in `sys/replication/status`.
+    replication_primary_canary_age_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     cluster_name: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     cluster_id: Option<&'a str>,
-    /// `false` if this standby cannot connect to the active node. Otherwise the health response
-    /// omits the field.
+    /// Whether this standby is connected to the active node. Other nodes omit the field.
     #[serde(skip_serializing_if = "Option::is_none")]
     ha_connection_healthy: Option<bool>,
     /// Why this standby forwards all reads, if an operator can change that.
@@ -147,8 +165,7 @@ struct HealthBody<'a> {
     /// Health of the seals; present only if a seal does not work.
     #[serde(skip_serializing_if = "Option::is_none")]
     seal_healthy: Option<bool>,
-    /// `true` if this node was removed from its cluster. Otherwise the health response omits the
-    /// field.
+    /// Whether this node was removed from its cluster. Only a clustered storage has the field.
     #[serde(skip_serializing_if = "Option::is_none")]
     removed_from_cluster: Option<bool>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]

@@ -32,6 +32,8 @@ pub(crate) struct PublicCall<'a> {
     pub(crate) build: &'a BuildInfo,
     /// This node is a standby and cannot connect to the active node.
     pub(crate) is_disconnected: bool,
+    /// Whether the node has a connection to the active node.
+    pub(crate) is_connected: bool,
     pub(crate) head: &'a RequestHead<'a>,
     pub(crate) body: &'a [u8],
 }
@@ -118,10 +120,13 @@ async fn unseal(call: PublicCall<'_>) -> HandlerResult {
 fn health(call: &PublicCall<'_>) -> HandlerResult {
     let query = call.head.query()?;
     let asks_for_vote = query.flag("voter")?.unwrap_or(false);
+    let is_voter = call.node.is_voter();
     let health = NodeHealth {
-        is_voter: call.node.is_voter().filter(|_| asks_for_vote),
+        is_clustered: is_voter.is_some(),
+        is_voter: is_voter.filter(|_| asks_for_vote),
         node: &call.node.health(),
         is_disconnected: call.is_disconnected,
+        is_connected: call.is_connected,
         answers_reads: call.node.reads_on_standby(),
         read_problem: call.node.standby_read_problem(),
         build: call.build,

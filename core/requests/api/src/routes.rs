@@ -147,6 +147,7 @@ impl Router {
             limits: &self.settings.limits,
             build: &self.shared.build,
             is_disconnected: self.must_forward() && self.shared.forwarder.is_unreachable(),
+            is_connected: self.shared.forwarder.is_connected(),
             head,
             body,
         }

@@ -14,6 +14,9 @@ const SPLIT_BRAIN: &str = "Split brain: a former member runs a second cluster, a
     accept writes. Choose one, repeat the writes of the other there, then stop the other and delete \
     its data. The log names the former member.";
 
+/// Go's zero time, which Vault sends for a missing time.
+const NO_TIME: &str = "0001-01-01T00:00:00Z";
+
 pub(crate) fn init(keys: &InitResult) -> Bytes {
     #[derive(Serialize)]
     struct Body<'a> {
@@ -70,8 +73,8 @@ struct SealStatusBody<'a> {
     warnings: Vec<&'a str>,
     storage_type: &'a str,
     storage_placement: &'a str,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    removed_from_cluster: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    removed_from_cluster: Option<bool>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     witness: bool,
 }
@@ -81,6 +84,7 @@ pub(crate) fn seal_status(status: &NodeSealStatus, build: &BuildInfo) -> Bytes {
     let mut warnings: Vec<&str> =
         status.has_split_brain.then_some(SPLIT_BRAIN).into_iter().chain(faults).collect();
     warnings.extend(status.self_init_status.as_deref());
+    let is_clustered = status.storage_placement == plugin_api::Placement::Clustered.name();
     line(&SealStatusBody {
         r#type: &status.kind,
         initialized: status.initialized,
@@ -101,7 +105,7 @@ pub(crate) fn seal_status(status: &NodeSealStatus, build: &BuildInfo) -> Bytes {
         warnings,
         storage_type: &status.storage_kind,
         storage_placement: status.storage_placement,
-        removed_from_cluster: status.is_removed,
+        removed_from_cluster: (is_clustered || status.is_removed).then_some(status.is_removed),
         witness: status.is_witness,
     })
 }
@@ -123,6 +127,8 @@ pub(crate) fn seal_backend_status(seals: &[SealBackend]) -> Bytes {
         name: &'a str,
         healthy: bool,
         configured: bool,
+        /// Always false, because disabled seals are not listed.
+        disabled: bool,
         #[serde(skip_serializing_if = "Option::is_none")]
         unhealthy_since: Option<Timestamp>,
     }
@@ -131,6 +137,7 @@ pub(crate) fn seal_backend_status(seals: &[SealBackend]) -> Bytes {
         name: &seal.name,
         healthy: seal.unhealthy_since.is_none(),
         configured: seal.is_stored,
+        disabled: false,
         unhealthy_since: seal.unhealthy_since,
     });
     line(&Body {
@@ -146,27 +153,25 @@ pub(crate) fn leader(leader: &Leader, progress: Option<Progress>, answers_reads:
     #[derive(Default, Serialize)]
     struct Body<'a> {
         ha_enabled: bool,
-        #[serde(skip_serializing_if = "std::ops::Not::not")]
         is_self: bool,
-        #[serde(skip_serializing_if = "Option::is_none")]
-        active_time: Option<Timestamp>,
-        #[serde(skip_serializing_if = "str::is_empty")]
+        active_time: String,
         leader_address: &'a str,
-        #[serde(skip_serializing_if = "str::is_empty")]
         leader_cluster_address: &'a str,
-        #[serde(skip_serializing_if = "std::ops::Not::not")]
         performance_standby: bool,
+        /// Always 0, because standbys receive no write-ahead log of Vault Enterprise.
+        performance_standby_last_remote_wal: u64,
         #[serde(skip_serializing_if = "Option::is_none")]
         raft_committed_index: Option<u64>,
         #[serde(skip_serializing_if = "Option::is_none")]
         raft_applied_index: Option<u64>,
     }
+    let inactive = Body { active_time: NO_TIME.to_owned(), ..Body::default() };
     let body = match leader {
-        Leader::NoHa => Body::default(),
+        Leader::NoHa => inactive,
         Leader::ThisNode { since, api_addr, cluster_addr } => Body {
             ha_enabled: true,
             is_self: true,
-            active_time: Some(*since),
+            active_time: since.to_string(),
             leader_address: api_addr,
             leader_cluster_address: cluster_addr,
             ..Body::default()
@@ -175,7 +180,7 @@ pub(crate) fn leader(leader: &Leader, progress: Option<Progress>, answers_reads:
             ha_enabled: true,
             leader_address: api_addr,
             leader_cluster_address: cluster_addr,
-            ..Body::default()
+            ..inactive
         },
     };
     line(&Body {

@@ -58,6 +58,14 @@ struct ConfigText {
     server_stabilization_time: String,
 }
 
+#[derive(JsonSchema, Serialize)]
+struct ShownConfig {
+    #[serde(flatten)]
+    config: ConfigText,
+    /// Always false, because the setting has no effect.
+    disable_upgrade_migration: bool,
+}
+
 #[derive(Deserialize, Serialize)]
 struct StoredConfig {
     #[serde(flatten)]
@@ -206,9 +214,10 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .read(state::read);
 }
 
-async fn configuration(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<ConfigText>> {
+async fn configuration(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<ShownConfig>> {
     sys.control.storage_cluster()?;
-    Reply::new(&AutopilotConfig::read(cx.view).await?.text())
+    let config = AutopilotConfig::read(cx.view).await?.text();
+    Reply::new(&ShownConfig { config, disable_upgrade_migration: false })
 }
 
 async fn configure(sys: &Services, cx: Context<'_>, input: ConfigChanges) -> Result<Reply> {

@@ -49,6 +49,8 @@ struct FoundMount {
 
 #[derive(JsonSchema, Serialize)]
 struct ResultantAcl {
+    /// Always empty, because no listener is confined to a namespace.
+    chroot_namespace: &'static str,
     /// Permissions of the rules for single paths, by path.
     #[serde(skip_serializing_if = "Option::is_none")]
     exact_paths: Option<Data>,
@@ -173,6 +175,7 @@ async fn resultant(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<
     let mut rules =
         |name: &str| all.get_mut(name).and_then(Value::as_object_mut).map(std::mem::take);
     Reply::new(&ResultantAcl {
+        chroot_namespace: "",
         exact_paths: rules("exact_paths"),
         glob_paths: rules("glob_paths"),
         root,

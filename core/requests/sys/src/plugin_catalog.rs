@@ -65,6 +65,9 @@ struct Entry {
     version: String,
     /// Whether the type is a part of the server.
     builtin: bool,
+    /// "supported" for a built-in type, and otherwise missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    deprecation_status: Option<&'static str>,
     /// Whether the configuration declares the plugin.
     declarative: bool,
     /// File of the program.
@@ -112,6 +115,7 @@ impl From<&Program> for Entry {
             name: program.name.clone(),
             version: program.version.clone(),
             builtin: false,
+            deprecation_status: None,
             declarative: program.is_declared,
             command: program.command.clone(),
             sha256: program.sha256.clone(),
@@ -139,6 +143,7 @@ async fn entries(sys: &Services, cx: &Context<'_>) -> Result<Vec<Details>> {
             name: name.to_owned(),
             version: BUILTIN_VERSION.to_owned(),
             builtin: true,
+            deprecation_status: Some("supported"),
             declarative: false,
             command: String::new(),
             sha256: String::new(),

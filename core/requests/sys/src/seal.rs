@@ -30,6 +30,18 @@ pub struct NodeStatus {
     pub version: String,
 }
 
+#[derive(JsonSchema, Serialize)]
+struct ListedNode {
+    #[serde(flatten)]
+    status: NodeStatus,
+    /// Milliseconds by which the node's clock is behind that of the active node, or null if unknown.
+    clock_skew_ms: Option<i64>,
+    /// 0 for the active node, and otherwise null. "ha-status/connectivity" measures round trips.
+    echo_duration_ms: Option<u64>,
+    /// Always null. "replication/status" has the lag of a secondary.
+    replication_primary_canary_age_ms: Option<u64>,
+}
+
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("seal", "Seals this node.")
@@ -70,9 +82,22 @@ fn request(action: NodeAction) -> Reply {
     Reply::none().edit(|response| response.then = Some(action))
 }
 
-async fn nodes(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Nodes<NodeStatus>>> {
-    let nodes = sys.control.nodes().into_iter().map(NodeStatus::from).collect();
+async fn nodes(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Nodes<ListedNode>>> {
+    let nodes = sys.control.nodes().into_iter().map(ListedNode::from).collect();
     Ok(Reply::new(&Nodes { nodes })?.with_top_level_data().audited(&["last_echo"], &[]))
+}
+
+impl From<HaNode> for ListedNode {
+    fn from(node: HaNode) -> Self {
+        let times = node.last_echo.zip(node.sent_at);
+        let skew = times.map(|(received, sent)| received.as_millisecond() - sent.as_millisecond());
+        Self {
+            clock_skew_ms: node.active.then_some(0).or(skew),
+            echo_duration_ms: node.active.then_some(0),
+            replication_primary_canary_age_ms: None,
+            status: node.into(),
+        }
+    }
 }
 
 impl From<HaNode> for NodeStatus {

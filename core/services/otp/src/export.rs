@@ -30,4 +30,10 @@ impl Exported {
         }
         Ok(exported)
     }
+
+    /// Replaces a missing QR code by an empty text, as Vault does for MFA.
+    #[must_use]
+    pub fn with_barcode_field(self) -> Self {
+        Self { barcode: Some(self.barcode.unwrap_or_default()), ..self }
+    }
 }

@@ -55,8 +55,9 @@ pub use crate::{
     help::Help,
     lease::{Leased, lease_data},
     login::{
-        Accepted, AuthMethod, Lockout, LoginLimit, OldTokenParams, Subject, TokenChoice,
-        TokenParams, Verdict, ignore_automation, refuse_automation, session_data,
+        Accepted, AuthMethod, Lockout, LoginLimit, NoAutomation, NoAwsAutomation, NoRotation,
+        OldTokenParams, Subject, TokenChoice, TokenParams, Verdict, WithUnset, ignore_automation,
+        refuse_automation, session_data,
     },
     omitted::{is_omitted, reset_warning},
     params::{

@@ -11,7 +11,9 @@ mod lockout;
 mod token_params;
 
 pub use self::{
-    automation::{ignore_automation, refuse_automation},
+    automation::{
+        NoAutomation, NoAwsAutomation, NoRotation, WithUnset, ignore_automation, refuse_automation,
+    },
     limits::LoginLimit,
     lockout::Lockout,
     token_params::{OldTokenParams, Subject, TokenChoice, TokenParams},

@@ -5,7 +5,7 @@ import { type ExactNumber, toNumber } from "../lib/json";
 /** A measured number. The server writes 43 as `43.0`, which the JSON parser keeps as digits. */
 export type Figure = number | ExactNumber;
 
-/** `sys/leader`. The addresses are missing while no node is active. */
+/** `sys/leader`. The addresses are empty while no node is active. */
 export interface Leader {
   ha_enabled: boolean;
   is_self?: boolean;

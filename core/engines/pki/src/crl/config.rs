@@ -138,7 +138,7 @@ async fn read(_: &Pki, cx: Context<'_>, _: Nothing) -> Result<Reply<Config>> {
 
 async fn write(_: &Pki, cx: Context<'_>, changes: Changes<Config>) -> Result<Reply<Config>> {
     let before = Config::load(cx.view).await?;
-    let mut config = changes.apply(Some(&before))?;
+    let mut config = changes.ignoring_empty(&["expiry"]).apply(Some(&before))?;
     // Vault ignores these values, and Terraform sends 0 for an unset field.
     if config.max_crl_entries == 0 || config.max_crl_entries < -1 {
         config.max_crl_entries = before.max_crl_entries;

@@ -65,6 +65,14 @@ struct Status {
     acme_account_deleted_count: Option<u64>,
     /// Number of deleted ACME orders.
     acme_orders_deleted_count: Option<u64>,
+    /// 0, because a mount has no such data.
+    cert_metadata_deleted_count: Option<u64>,
+    /// 0, because a mount has no such data.
+    cmpv2_nonce_deleted_count: Option<u64>,
+    /// 0, because a mount has no such data.
+    cross_revoked_cert_deleted_count: Option<u64>,
+    /// 0, because a mount has no such data.
+    revocation_queue_deleted_count: Option<u64>,
     /// Number of stored certificates, with maintain_stored_certificate_counts.
     current_cert_store_count: Option<u32>,
     /// Number of revoked certificates, with maintain_stored_certificate_counts.
@@ -168,6 +176,10 @@ fn report(cx: &Context<'_>, run: Option<Run>) -> Result<Report> {
         acme_account_revoked_count: Some(run.acme.accounts_revoked),
         acme_account_deleted_count: Some(run.acme.accounts_deleted),
         acme_orders_deleted_count: Some(run.acme.orders_deleted),
+        cert_metadata_deleted_count: Some(0),
+        cmpv2_nonce_deleted_count: Some(0),
+        cross_revoked_cert_deleted_count: Some(0),
+        revocation_queue_deleted_count: Some(0),
         ..inactive
     };
     Ok(Report { status, settings })

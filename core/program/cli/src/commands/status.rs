@@ -91,10 +91,12 @@ pub(super) fn print(args: &Args, session: &Session, state: &Reply) -> Outcome {
     for name in ["commit_date", "build_date"] {
         all.entry(name).or_insert_with(|| Value::String(String::new()));
     }
-    // A sealed node does not know the active node, and responds with an error.
-    let leader = session.send_once(&ApiRequest::get("sys/leader")).and_then(Reply::check);
-    let leader = leader.ok().and_then(|reply| reply.json);
-    all.insert("ha_enabled".to_owned(), Value::Bool(false));
+    let leader = session.send_once(&ApiRequest::get("sys/leader"));
+    // Only a node with high availability responds with 503 while it is sealed.
+    let has_ha = leader.as_ref().is_ok_and(|reply| reply.status == 503);
+    let leader = leader.and_then(Reply::check).ok().and_then(|reply| reply.json);
+    all.insert("ha_enabled".to_owned(), Value::Bool(has_ha));
+    all.insert("active_time".to_owned(), NO_TIME.into());
     all.extend(leader.as_ref().and_then(Value::as_object).cloned().unwrap_or_default());
     let is_removed = all.get("removed_from_cluster") == Some(&Value::Bool(true));
     if is_removed || all.get("witness") == Some(&Value::Bool(true)) {

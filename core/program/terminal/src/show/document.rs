@@ -29,6 +29,19 @@ impl Document {
         Self::Members(members)
     }
 
+    /// Appends the members of `defaults` that an object with ordered members lacks.
+    #[must_use]
+    pub fn with_defaults(mut self, defaults: &Value) -> Self {
+        if let Self::Members(members) = &mut self {
+            for (name, value) in defaults.as_object().into_iter().flatten() {
+                if members.iter().all(|(member, _)| member != name) {
+                    members.push((name.clone(), Self::Leaf(value.clone())));
+                }
+            }
+        }
+        self
+    }
+
     /// Replaces the value of a JSON object's member, if the member exists.
     pub fn replace(&mut self, name: &str, document: Self) {
         let Self::Members(members) = self else { return };

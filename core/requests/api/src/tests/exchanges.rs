@@ -116,7 +116,8 @@ async fn uninitialized_node() {
     fixture.check("GET /v1/sys/init", 200, "{\"initialized\":false}\n").await;
     let health = "{\"initialized\":false,\"sealed\":true,\"standby\":true,\
                   \"performance_standby\":false,\"replication_performance_mode\":\"unknown\",\"replication_dr_mode\":\"unknown\",\
-                  \"server_time_utc\":1767323045,\"version\":\"1.2.3\"}\n";
+                  \"server_time_utc\":1767323045,\"version\":\"1.2.3\",\"enterprise\":false,\
+                  \"echo_duration_ms\":0,\"clock_skew_ms\":0,\"replication_primary_canary_age_ms\":0}\n";
     fixture.check("GET /v1/sys/health", 501, health).await;
     fixture.check("GET /v1/sys/health?sealedcode=298&uninitcode=297", 297, health).await;
     fixture.check("GET /v1/kv/a", 503, SEALED).await;
@@ -229,8 +230,16 @@ fn node_in(state: HealthState) -> Health {
 }
 
 fn health_of<'a>(node: &'a Health, build: &'a BuildInfo) -> NodeHealth<'a> {
-    let (is_disconnected, answers_reads) = (false, false);
-    NodeHealth { node, is_disconnected, answers_reads, read_problem: None, is_voter: None, build }
+    NodeHealth {
+        node,
+        is_disconnected: false,
+        is_connected: true,
+        is_clustered: true,
+        answers_reads: false,
+        read_problem: None,
+        is_voter: None,
+        build,
+    }
 }
 
 #[test]
@@ -284,11 +293,14 @@ fn no_usual_parameter_gives_200_to_a_node_that_cannot_serve() {
 #[test]
 fn standby_node() {
     let (api_addr, cluster_addr) = ("https://b:8200".to_owned(), "https://b:8201".to_owned());
-    let leader = "{\"ha_enabled\":true,\"leader_address\":\"https://b:8200\",\
-                  \"leader_cluster_address\":\"https://b:8201\"}\n";
+    let leader = "{\"ha_enabled\":true,\"is_self\":false,\"active_time\":\"0001-01-01T00:00:00Z\",\
+                  \"leader_address\":\"https://b:8200\",\
+                  \"leader_cluster_address\":\"https://b:8201\",\"performance_standby\":false,\
+                  \"performance_standby_last_remote_wal\":0}\n";
     let other = Leader::Other { api_addr, cluster_addr };
     assert_eq!(sys_json::leader(&other, None, false), leader);
-    assert!(sys_json::leader(&other, None, true).ends_with(b",\"performance_standby\":true}\n"));
+    let reading = sys_json::leader(&other, None, true);
+    assert!(String::from_utf8_lossy(&reading).contains("\"performance_standby\":true"));
     let progress = node::Progress { term: 3, committed: 31, applied: 30 };
     let progress = sys_json::leader(&other, Some(progress), false);
     assert!(progress.ends_with(b",\"raft_committed_index\":31,\"raft_applied_index\":30}\n"));
@@ -309,6 +321,8 @@ fn standby_node() {
             assert_eq!(got.status, StatusCode::from_u16(status).unwrap(), "{query}");
         }
     }
+    let got = health_of(node, &build).response(&Query::default(), Method::Get).unwrap();
+    assert!(String::from_utf8_lossy(&got.body).contains("\"removed_from_cluster\":false"));
     let node = &node_in(HealthState::Removed);
     let got = health_of(node, &build).response(&Query::default(), Method::Get).unwrap();
     assert_eq!(got.status.as_u16(), 530);

@@ -156,7 +156,7 @@ async fn a_standby_reports_its_state_and_that_of_the_cluster() {
     standby.check("HEAD /v1/sys/health?standbyok=true", 200, "").await;
     standby.check_body("GET /v1/sys/seal-status", "", 200, "\"sealed\":false").await;
     let address = |fixture: &Fixture| format!("http://{}", fixture.server.address());
-    let leader = format!("{{\"ha_enabled\":true,\"leader_address\":\"{}\"", address(&active));
+    let leader = format!("\"leader_address\":\"{}\"", address(&active));
     standby.check_body("GET /v1/sys/leader", "", 200, &leader).await;
     active.check_body("GET /v1/sys/leader", "", 200, "\"is_self\":true").await;
     let token = format!("x-vault-token: {}", initialized.root_token.expose());
@@ -200,7 +200,7 @@ async fn without_an_active_node_requests_wait_and_fail() {
     let got = standby.request("GET /v1/kv/a", &[], "").await;
     assert_eq!(got.status, 503, "{}", got.body);
     assert!(got.head.contains("retry-after: 1"), "{}", got.head);
-    standby.check("GET /v1/sys/leader", 200, "{\"ha_enabled\":true}\n").await;
+    standby.check_body("GET /v1/sys/leader", "", 200, "\"leader_address\":\"\"").await;
     repeat_until(&standby, "GET /v1/sys/health?standbyok=true", 503).await;
     standby.check_body("GET /v1/sys/seal-status", "", 200, "reaches no active node").await;
 }
@@ -209,6 +209,7 @@ async fn without_an_active_node_requests_wait_and_fail() {
 async fn a_standby_that_cannot_connect_redirects_clients() {
     let Cluster { mut active, standby, .. } = cluster(SHORT).await;
     repeat_until(&standby, "GET /v1/kv/a", 200).await;
+    standby.check_body("GET /v1/sys/health", "", 429, "\"ha_connection_healthy\":true").await;
     drop(active.cluster_port.take());
     repeat_until(&standby, "GET /v1/kv/a", 307).await;
     let healthy = "\"ha_connection_healthy\":false";

@@ -26,6 +26,9 @@ const SKIPPED: &[(&str, &[u64], &str)] = &[
     ("wrapping", &[14, 17], "the request pipeline rejects the request before sys/ is called"),
 ];
 
+/// Fields of Vault that the recorded responses of OpenBao lack.
+const ADDED: &[&str] = &["chroot_namespace", "disable_upgrade_migration"];
+
 /// API paths in the recorded requests that this replay leaves to other tests.
 const IMPLEMENTED_ELSEWHERE: &[&str] =
     &["sys/remount", "sys/locked-users", "sys/policies/password", "sys/seal-status", "sys/init"];
@@ -113,7 +116,7 @@ pub(crate) fn matches(want: &Value, got: &Value) -> bool {
             want.len() == got.len() && want.iter().zip(got).all(|(want, got)| matches(want, got))
         }
         (Value::Object(want), Value::Object(got)) => {
-            want.len() == got.len()
+            got.keys().all(|name| want.contains_key(name) || ADDED.contains(&name.as_str()))
                 && want
                     .iter()
                     .all(|(name, want)| got.get(name).is_some_and(|got| matches(want, got)))

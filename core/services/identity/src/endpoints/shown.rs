@@ -132,9 +132,19 @@ pub(super) struct ShownAlias {
     creation_time: String,
     /// Time of the last change.
     last_update_time: String,
-    /// ID of the namespace. An alias inside an entity or group lacks this field.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    namespace_id: Option<String>,
+    #[serde(flatten)]
+    origin: Option<AliasOrigin>,
+}
+
+/// The fields that an alias lacks inside an entity or group.
+#[derive(JsonSchema, Serialize)]
+struct AliasOrigin {
+    /// ID of the namespace.
+    namespace_id: String,
+    /// Always empty, because IDs of other systems are not stored.
+    external_id: &'static str,
+    /// Always empty.
+    issuer: &'static str,
 }
 
 /// Creates the reply with an entity, or "not found".
@@ -200,8 +210,9 @@ pub(super) async fn group(
 
 /// Creates the reply with an alias, or "not found".
 pub(super) fn alias(cx: Context<'_>, alias: Option<ShownAlias>) -> Result<Reply<ShownAlias>> {
-    let namespace_id = Some(cx.request.namespace.id.to_string());
-    Ok(Reply::found(alias.map(|alias| ShownAlias { namespace_id, ..alias }))?.audited(TIMES, PAIRS))
+    let namespace_id = cx.request.namespace.id.to_string();
+    let origin = Some(AliasOrigin { namespace_id, external_id: "", issuer: "" });
+    Ok(Reply::found(alias.map(|alias| ShownAlias { origin, ..alias }))?.audited(TIMES, PAIRS))
 }
 
 impl ShownAlias {
@@ -222,7 +233,7 @@ impl ShownAlias {
             merged_from_canonical_ids: list(alias.merged_from),
             creation_time: alias.created.to_string(),
             last_update_time: alias.updated.to_string(),
-            namespace_id: None,
+            origin: None,
         }
     }
 

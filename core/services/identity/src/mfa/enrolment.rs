@@ -112,5 +112,5 @@ async fn find(
 
 async fn export(cx: Context<'_>, method: &Method, key: &Key) -> Result<Reply<Exported>> {
     let size = u16::try_from(method.settings.qr_size).unwrap_or_default();
-    Reply::new(&Exported::new(cx, key, size).await?)
+    Reply::new(&Exported::new(cx, key, size).await?.with_barcode_field())
 }

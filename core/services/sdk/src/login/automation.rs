@@ -1,6 +1,8 @@
 //! Vault's parameters for the automatic rotation and the federation of a mount's own credentials.
 
 use logical::{Data, Result};
+use schemars::JsonSchema;
+use serde::Serialize;
 
 use crate::{Reply, refuse_parameters};
 
@@ -10,6 +12,59 @@ const SWITCHES: [&str; 4] =
 /// Parameters that only adjust such a feature.
 const DETAILS: [&str; 4] =
     ["identity_token_ttl", "root_password_ttl", "rotation_policy", "rotation_window"];
+
+/// A configuration as a read returns it, with the fields `U` of unsupported features.
+///
+/// Vault sends zero values for a feature that is off, and its clients expect them.
+#[derive(JsonSchema, Serialize)]
+pub struct WithUnset<T, U> {
+    #[serde(flatten)]
+    config: T,
+    #[serde(flatten)]
+    unset: U,
+}
+
+impl<T, U: Default> WithUnset<T, U> {
+    /// Adds the zero values to a configuration.
+    pub fn new(config: T) -> Self {
+        Self { config, unset: U::default() }
+    }
+}
+
+/// The settings of a mount without scheduled rotation.
+#[derive(Default, JsonSchema, Serialize)]
+pub struct NoRotation {
+    /// Always false, because scheduled rotation is not supported.
+    disable_automated_rotation: bool,
+    /// Always 0.
+    rotation_period: u64,
+    /// Always empty.
+    rotation_policy: &'static str,
+    /// Always empty.
+    rotation_schedule: &'static str,
+    /// Always 0.
+    rotation_window: u64,
+}
+
+/// The settings of a mount without scheduled rotation and workload identity federation.
+#[derive(Default, JsonSchema, Serialize)]
+pub struct NoAutomation {
+    #[serde(flatten)]
+    rotation: NoRotation,
+    /// Always empty, because workload identity federation is not supported.
+    identity_token_audience: &'static str,
+    /// Always 0.
+    identity_token_ttl: u64,
+}
+
+/// The settings of an AWS mount without scheduled rotation and workload identity federation.
+#[derive(Default, JsonSchema, Serialize)]
+pub struct NoAwsAutomation {
+    #[serde(flatten)]
+    common: NoAutomation,
+    /// Always empty, because workload identity federation is not supported.
+    role_arn: &'static str,
+}
 
 /// Fails if a configuration turns on automatic rotation or workload identity federation. Otherwise
 /// returns the reply to the write, with a warning for each setting of these features.

@@ -182,7 +182,11 @@ fn print(args: &Args, state: &Members) {
         *name == "Nonce" || !matches!(value.as_str(), "" | "0")
     });
     let table = table::plain_pairs(&rows.collect::<Vec<_>>());
-    show::output(args, &table, &Document::ordered(state, &order));
+    let defaults = json!({
+        "nonce": "", "encoded_token": "", "encoded_root_token": of("encoded_token"),
+        "pgp_fingerprint": "", "otp": "", "otp_length": 0,
+    });
+    show::output(args, &table, &Document::ordered(state, &order).with_defaults(&defaults));
 }
 
 fn decode(args: &Args, token: &str) -> Outcome {

@@ -154,16 +154,13 @@ fn table(result: &InitResult, request: &InitRequest) -> String {
 }
 
 fn document(result: &InitResult, request: &InitRequest) -> Document {
-    let none = |keys: &[String]| {
-        if keys.is_empty() { Value::Null } else { Value::from(keys.to_vec()) }
-    };
     let members = [
         ("unseal_keys_b64", json!(result.keys_base64)),
         ("unseal_keys_hex", json!(result.keys)),
         ("unseal_shares", json!(request.secret_shares.unwrap_or(0))),
         ("unseal_threshold", json!(request.secret_threshold.unwrap_or(0))),
-        ("recovery_keys_b64", none(&result.recovery_keys_base64)),
-        ("recovery_keys_hex", none(&result.recovery_keys)),
+        ("recovery_keys_b64", json!(result.recovery_keys_base64)),
+        ("recovery_keys_hex", json!(result.recovery_keys)),
         ("recovery_keys_shares", json!(request.recovery_shares.unwrap_or(0))),
         ("recovery_keys_threshold", json!(request.recovery_threshold.unwrap_or(0))),
         ("root_token", json!(result.root_token)),

@@ -9,7 +9,7 @@ use terminal::{
     flags::{Flag, FlagType},
     globals::Globals,
     out,
-    show::{self, Document, table},
+    show::{self, Document, Format, Secret, table},
 };
 
 use crate::session::Session;
@@ -130,7 +130,15 @@ pub(super) fn info(args: &Args) -> Outcome {
         request = request.query("version", version);
     }
     let context = format!("Error reading plugin {}", args.argument(1));
-    show::properties(args, &Session::open(args)?.request(&context, &request)?)
+    let reply = Session::open(args)?.request(&context, &request)?;
+    let is_document = args.field().is_none() && matches!(args.format, Format::Json | Format::Yaml);
+    let Some(secret) = Secret::of(&reply).filter(|_| is_document) else {
+        return show::properties(args, &reply);
+    };
+    // Scripts for Vault read the top level, and those for earlier releases read `data`.
+    let document = secret.document().with_defaults(secret.data());
+    show::document(args.format, &document.with_defaults(&json!({"oci_image": "", "runtime": ""})));
+    Ok(())
 }
 
 fn register(args: &Args) -> Outcome {

@@ -187,6 +187,7 @@ fn state_document(state: &Map<String, Value>) -> Document {
             ("Status", "status"),
             ("Version", "version"),
             ("UpgradeVersion", "upgrade_version"),
+            ("RedundancyZone", "redundancy_zone"),
             ("NodeType", "node_type"),
         ];
         let value = |name: &str| server.get(name).cloned().unwrap_or_else(|| json!(""));
@@ -206,6 +207,7 @@ fn state_document(state: &Map<String, Value>) -> Document {
         leaf("Leader", "leader", json!("")),
         leaf("Voters", "voters", Value::Null),
         leaf("NonVoters", "non_voters", Value::Null),
+        leaf("RedundancyZones", "redundancy_zones", Value::Null),
         leaf("Upgrade", "upgrade_info", Value::Null),
         leaf("OptimisticFailureTolerance", "optimistic_failure_tolerance", json!(0)),
     ])

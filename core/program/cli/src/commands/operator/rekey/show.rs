@@ -1,6 +1,6 @@
 //! Output of `operator rekey`.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use terminal::{
     args::Args,
     show::{Document, output, table, text},
@@ -28,7 +28,14 @@ pub(super) fn status(args: &Args, state: &Members) {
         ];
         rows.extend(details.into_iter().filter(|(_, value)| !matches!(value.as_str(), "" | "0")));
     }
-    output(args, &table::pairs(&rows), &Document::ordered(state, &ORDER));
+    let mut document = Document::ordered(state, &ORDER);
+    if state.contains_key("required") {
+        document = document.with_defaults(&json!({
+            "nonce": "", "progress": 0, "pgp_fingerprints": null, "backup": false,
+            "verification_required": false, "verification_nonce": "",
+        }));
+    }
+    output(args, &table::pairs(&rows), &document);
 }
 
 /// Prints the new keys after a rekey.
