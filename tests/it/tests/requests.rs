@@ -9,6 +9,7 @@ use crate::{
 };
 
 mod equivalents;
+mod nulls;
 
 struct World {
     server: TestServer,

@@ -73,11 +73,15 @@ impl Settings {
         self.secret_id_bound_cidrs.as_deref().unwrap_or_default()
     }
 
+    /// Reports whether networks restrict the logins or their tokens.
+    pub(crate) fn has_networks(&self) -> bool {
+        !self.networks().is_empty() || !self.token.token_bound_cidrs.is_empty()
+    }
+
     fn validate(&self) -> Result<()> {
         self.token.validate()?;
         network::check_length("secret_id_bound_cidrs", self.networks())?;
-        let has_networks = !self.networks().is_empty() || !self.token.token_bound_cidrs.is_empty();
-        if !self.bind_secret_id && !has_networks {
+        if !self.bind_secret_id && !self.has_networks() {
             return Err(Error::invalid(
                 "at least one constraint should be enabled on the role: set bind_secret_id, \
                  secret_id_bound_cidrs or token_bound_cidrs",

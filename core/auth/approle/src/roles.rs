@@ -19,6 +19,7 @@ struct Write {
     #[serde(flatten)]
     name: Named,
     /// Role ID; a random one by default.
+    #[schemars(extend("x-ignores-null" = true))]
     role_id: Option<String>,
     #[serde(flatten)]
     settings: Changes<Settings>,
@@ -73,7 +74,10 @@ async fn write(_: &AppRole, cx: Context<'_>, mut input: Write) -> Result<Reply> 
     let is_new = before.is_none();
     let mut role = before.unwrap_or_else(|| Role::new(name));
     let mut warnings = Vec::from_iter(adjust_token_type(&cx.request.data, &mut input.settings)?);
-    let settings = input.settings.apply(Some(&role.settings))?;
+    let mut settings = input.settings.apply(Some(&role.settings))?;
+    // `null` means `false` only if the role has another constraint.
+    let is_null = cx.request.data.get("bind_secret_id").is_some_and(|it| it.is_null());
+    settings.bind_secret_id |= is_null && !settings.has_networks();
     if !is_new && settings.local_secret_ids != role.settings.local_secret_ids {
         return Err(Error::invalid("local_secret_ids can only be modified during role creation"));
     }

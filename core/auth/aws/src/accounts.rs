@@ -12,6 +12,7 @@ const TEXT_BYTES_MAX: usize = 2048;
 #[serde(default)]
 pub(crate) struct AccountRole {
     /// ARN of the role that the server assumes in the account.
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) sts_role: String,
     /// External ID that the trust policy of the role demands.
     #[serde(skip_serializing_if = "String::is_empty")]

@@ -43,6 +43,7 @@ const OCSP_FIELDS: &[&str] = &[
 #[serde(default)]
 pub(crate) struct Role {
     /// Trusted authorities in PEM. If the first certificate is no authority, only it is trusted.
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) certificate: String,
     /// Display name of the tokens. The default is the name of the role.
     pub(crate) display_name: String,

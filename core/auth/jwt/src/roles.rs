@@ -62,8 +62,10 @@ pub(crate) struct Rules {
     /// Scopes that a browser login requests in addition to `openid`.
     pub(crate) oidc_scopes: Option<Vec<String>>,
     /// `oidc` (the default) for browser logins, or `jwt`.
+    #[schemars(extend("x-ignores-null" = true))]
     role_type: String,
     /// Claim that identifies the user, and becomes the name of the alias.
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) user_claim: String,
     /// Reads `user_claim` as a JSON pointer.
     pub(crate) user_claim_json_pointer: bool,

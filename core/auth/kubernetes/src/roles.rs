@@ -28,6 +28,7 @@ pub(crate) struct Role {
 #[serde(default)]
 pub(crate) struct Settings {
     /// Names of the service accounts that may log in. `*` stands for any text.
+    #[schemars(extend("x-ignores-null" = true))]
     bound_service_account_names: Vec<String>,
     /// Namespaces of the service accounts that may log in. `*` stands for any text.
     bound_service_account_namespaces: Vec<String>,

@@ -23,7 +23,7 @@ const PEM_BYTES_MAX: usize = 256 << 10;
 #[serde(default)]
 pub(crate) struct Config {
     /// URLs of the servers, separated by commas. They are tried in this order.
-    #[schemars(extend("format" = "comma-separated"))]
+    #[schemars(extend("format" = "comma-separated", "x-ignores-null" = true))]
     pub(crate) url: String,
     /// Encrypts connections to `ldap://` URLs with StartTLS.
     pub(crate) starttls: bool,

@@ -34,6 +34,7 @@ pub(crate) struct Connection {
 pub(crate) struct Settings {
     /// Type of the database: "postgresql-database-plugin", "mysql-database-plugin" or an external plugin.
     #[serde(default)]
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) plugin_name: String,
     /// Version of an external plugin.
     #[serde(default)]
@@ -58,6 +59,7 @@ pub(crate) struct Settings {
 pub(crate) struct Details {
     /// Connection string, in which {{username}} and {{password}} stand for these parameters.
     #[serde(skip_serializing_if = "String::is_empty")]
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) connection_url: String,
     /// User that manages the other users.
     #[serde(skip_serializing_if = "Option::is_none")]

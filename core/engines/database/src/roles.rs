@@ -26,6 +26,7 @@ pub(crate) const NAME_IN_USE: &str = "Role and Static Role names must be unique"
 #[serde(default)]
 pub(crate) struct Role {
     /// Name of the connection.
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) db_name: String,
     /// SQL statements that create a user, with {{name}}, {{password}} and {{expiration}}.
     pub(crate) creation_statements: Statements,

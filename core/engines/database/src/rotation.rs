@@ -52,8 +52,10 @@ pub(crate) struct StaticRole {
 #[serde(default)]
 pub(crate) struct Settings {
     /// Name of the connection.
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) db_name: String,
     /// Name of the existing user. It cannot be changed.
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) username: String,
     /// SQL statements that set the password, instead of the default one.
     pub(crate) rotation_statements: Statements,

@@ -23,6 +23,7 @@ struct NewKey {
     /// Public half of private_key.
     public_key: String,
     /// Whether the server generates the key. The default is true unless a key is given.
+    #[schemars(extend("x-ignores-null" = true))]
     generate_signing_key: Option<bool>,
     /// Type of a generated key: rsa (the default), ec, ed25519, or a name such as ssh-ed25519.
     key_type: String,

@@ -30,6 +30,7 @@ struct Wanted {
     #[schemars(extend("format" = "comma-separated"))]
     valid_principals: String,
     /// Type of the certificate: "user" (the default) or "host".
+    #[schemars(extend("x-ignores-null" = true))]
     cert_type: Option<String>,
     /// Key ID, which hosts write to their logs. The role must have allow_user_key_ids.
     key_id: String,
@@ -54,6 +55,7 @@ struct Issue {
     /// Name of the role.
     role: String,
     /// Type of the new key: rsa (the default), ec or ed25519.
+    #[schemars(extend("x-ignores-null" = true))]
     key_type: Option<String>,
     /// Size of the new key. The default is 4096 for rsa, and 256 for ec.
     #[serde(default)]

@@ -24,6 +24,7 @@ struct Write {
     /// Whether the response contains a generated key, as a URL and a QR code. The default is true.
     exported: Option<bool>,
     /// Length of a generated key in bytes. The default is 20.
+    #[schemars(extend("x-ignores-null" = true))]
     key_size: Option<usize>,
     /// Width of the QR code in pixels, or 0 for no QR code. The default is 200.
     qr_size: Option<u64>,

@@ -116,6 +116,7 @@ struct DataKey {
     /// "plaintext" also returns the data key itself, "wrapped" only its ciphertext.
     plaintext: String,
     /// Size of the data key: 128, 256 (default) or 512.
+    #[schemars(extend("x-ignores-null" = true))]
     bits: Option<i64>,
     /// Context from which a derived key is computed, in base64.
     context: Option<String>,

@@ -18,6 +18,7 @@ struct ConfigChanges {
     /// Whether the server rotates the key automatically.
     enabled: Option<bool>,
     /// Maximum number of encryptions with one key.
+    #[schemars(extend("x-ignores-null" = true))]
     max_operations: Option<i64>,
     /// Maximum age of a key. 0 means no maximum.
     interval: Option<SignedSeconds>,

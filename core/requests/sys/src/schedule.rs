@@ -48,12 +48,14 @@ pub(crate) struct ScheduleChanges {
     /// Time between two snapshots, at least 1m.
     interval: Option<SignedSeconds>,
     /// Number of snapshots to keep. The default is 1.
+    #[schemars(extend("x-ignores-null" = true))]
     retain: Option<i64>,
     /// Kind of the destination: "local", "aws-s3", "azure-blob" or "google-gcs".
     storage_type: Option<String>,
     /// Absolute path of an existing folder, or the folder in the bucket.
     path_prefix: Option<String>,
     /// Beginning of the file names. Schedules with the same folder need different ones.
+    #[schemars(extend("x-ignores-null" = true))]
     file_prefix: Option<String>,
     /// Maximum size of all snapshots of the schedule, in bytes. 0 means no maximum.
     local_max_space: Option<i64>,

@@ -35,8 +35,10 @@ pub struct Settings {
     /// Time after which the code changes.
     pub period: Seconds,
     /// Hash algorithm: SHA1, SHA256 or SHA512.
+    #[schemars(extend("x-ignores-null" = true))]
     pub algorithm: String,
     /// Length of a code: 6 or 8.
+    #[schemars(extend("x-ignores-null" = true))]
     pub digits: u32,
 }
 

@@ -16,11 +16,13 @@ pub struct HashInput {
     #[serde(default)]
     input: String,
     /// "sha2-" or "sha3-", followed by 224, 256, 384 or 512. The default is "sha2-256".
+    #[schemars(extend("x-ignores-null" = true))]
     algorithm: Option<String>,
     /// The algorithm, as part of the path. It overrides "algorithm".
     #[schemars(extend("x-stands-for" = "algorithm"))]
     urlalgorithm: Option<String>,
     /// Encoding of the hash: "hex" (the default) or "base64".
+    #[schemars(extend("x-ignores-null" = true))]
     format: Option<String>,
 }
 
@@ -35,6 +37,7 @@ pub struct Hash {
 #[derive(Deserialize, JsonSchema)]
 pub struct RandomInput {
     /// Number of bytes. The default is 32.
+    #[schemars(extend("x-ignores-null" = true))]
     bytes: Option<i64>,
     /// The number of bytes, as part of the path. It overrides "bytes".
     #[schemars(extend("x-stands-for" = "bytes"))]
@@ -44,6 +47,7 @@ pub struct RandomInput {
     /// "auto" or "hmacdrbg". Accepted, but has no effect.
     drbg: Option<String>,
     /// Encoding of the bytes: "base64" (the default) or "hex".
+    #[schemars(extend("x-ignores-null" = true))]
     format: Option<String>,
 }
 

@@ -33,12 +33,15 @@ pub(super) struct Config {
     /// Whether the mount serves ACME.
     enabled: bool,
     /// Names or IDs of the issuers that ACME may use, or `*` for all.
+    #[schemars(extend("x-ignores-null" = true))]
     allowed_issuers: Vec<String>,
     /// Roles that ACME may use, or `*` for all.
+    #[schemars(extend("x-ignores-null" = true))]
     allowed_roles: Vec<String>,
     /// Whether certificates get the extended key usages of their role, instead of only `ServerAuth`.
     pub(super) allow_role_ext_key_usage: bool,
     /// Rule for directories without a role in their path: `sign-verbatim`, `forbid` or `role:NAME`.
+    #[schemars(extend("x-ignores-null" = true))]
     default_directory_policy: String,
     /// IP address and port of the DNS server for challenges. By default, the system's are used.
     dns_resolver: String,

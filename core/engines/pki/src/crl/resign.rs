@@ -42,6 +42,7 @@ struct Common {
     /// Time for which the new CRL is valid. The default is 72 hours.
     next_update: Option<DurationText>,
     /// "pem", which is the default, or "der" for DER in base64.
+    #[schemars(extend("x-ignores-null" = true))]
     format: Option<String>,
 }
 

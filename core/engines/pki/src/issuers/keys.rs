@@ -22,9 +22,11 @@ pub(super) struct NewKey {
     /// Name of the new key.
     pub(super) key_name: String,
     /// Type of the new key: `rsa` (the default), `ec` or `ed25519`.
+    #[schemars(extend("x-ignores-null" = true))]
     pub(super) key_type: Option<String>,
     /// Size of the new key: 2048 (the default), 3072, 4096 or 8192 for `rsa`, and 256 (the default),
     /// 384 or 521 for `ec`.
+    #[schemars(extend("x-ignores-null" = true))]
     pub(super) key_bits: Option<i64>,
     /// Not supported.
     managed_key_name: String,

@@ -285,6 +285,7 @@ pub(super) struct KeySource {
     /// takes `key_ref`.
     pub(super) exported: String,
     /// ID or name of an existing key. The default is the default key.
+    #[schemars(extend("x-ignores-null" = true))]
     key_ref: Option<String>,
     #[serde(flatten)]
     new: NewKey,

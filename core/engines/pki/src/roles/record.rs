@@ -23,6 +23,7 @@ pub(crate) struct Role {
     /// Fixed start of the validity, in the format of RFC 3339.
     pub(crate) not_before: String,
     /// `permit`, `duration` or `forbid`. With each of them, a request cannot choose the start.
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) not_before_bound: String,
     /// Fixed end of the validity, in the format of RFC 3339.
     pub(crate) not_after: String,
@@ -77,6 +78,7 @@ pub(crate) struct Role {
     pub(crate) use_csr_sans: bool,
 
     /// Type of the keys: `rsa`, `ec`, `ed25519`, or `any` for a role that only signs CSRs.
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) key_type: String,
     /// Size of generated keys, and minimum size of the key of a CSR. 0 means 2048 or 256.
     pub(crate) key_bits: i64,

@@ -29,6 +29,7 @@ pub(super) struct Target {
     #[serde(default)]
     role: String,
     /// Whether the quota of a namespace also applies to the namespaces below it.
+    #[schemars(extend("x-ignores-null" = true))]
     inheritable: Option<bool>,
 }
 

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use super::shown::{self, ShownEntity, ShownGroup};
 use crate::{Entity, Group, IdentityBackend, store};
 
-#[derive(Deserialize, JsonSchema)]
+#[derive(Clone, Deserialize, JsonSchema)]
 struct Query {
     /// ID.
     id: Option<String>,
@@ -42,7 +42,18 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
 }
 
 impl Query {
-    fn criterion(self) -> Result<Criterion> {
+    /// Returns the criterion. Empty ones beside it do not count, because clients send unused fields.
+    fn criterion(mut self) -> Result<Criterion> {
+        self.clone().only_criterion().or_else(|error| {
+            let Self { id, name, alias_id, alias_name, alias_mount_accessor } = &mut self;
+            for field in [id, name, alias_id, alias_name, alias_mount_accessor] {
+                field.take_if(|text| text.is_empty());
+            }
+            self.only_criterion().or(Err(error))
+        })
+    }
+
+    fn only_criterion(self) -> Result<Criterion> {
         let refuse = |text| Err(Error::invalid(text));
         match (self.id, self.name, self.alias_id, self.alias_mount_accessor, self.alias_name) {
             (Some(id), None, None, None, None) => Ok(Criterion::Id(id)),

@@ -35,6 +35,7 @@ const RETIRED_MAX: usize = 100;
 #[serde(default)]
 pub(super) struct Settings {
     /// RS256 (the default), RS384, RS512, ES256, ES384, ES512 or EdDSA.
+    #[schemars(extend("x-ignores-null" = true))]
     pub(super) algorithm: String,
     /// Client IDs of the roles and clients that may use the key; `*` for all.
     pub(super) allowed_client_ids: Vec<String>,

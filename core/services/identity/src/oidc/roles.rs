@@ -29,6 +29,7 @@ pub(super) struct Role {
     /// The claim `aud` of the tokens. The default is a random text.
     pub(super) client_id: String,
     /// Name of the key that signs the tokens.
+    #[schemars(extend("x-ignores-null" = true))]
     pub(super) key: String,
     /// JSON object with further claims and placeholders, as text or in base64.
     pub(super) template: String,

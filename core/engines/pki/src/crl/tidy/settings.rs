@@ -56,6 +56,7 @@ pub(super) struct Settings {
     /// Time to wait for each certificate, to lower the load. More than 30 seconds count as 30.
     pause_duration: DurationText,
     /// Maximum number of certificates that one step examines.
+    #[schemars(extend("x-ignores-null" = true))]
     pub(super) page_size: usize,
 }
 
