@@ -126,6 +126,37 @@ impl Configuration {
         })
     }
 
+    /// Returns the enabled seal without a record that may have wrapped the main record. One of the
+    /// two has the default name, and the other has a temporary name.
+    pub(crate) fn possible_main(&self, records: &Records) -> Option<&ConfiguredSeal> {
+        let (stored, kind) = (records.main.name(), records.main.config.kind.as_str());
+        let (owner, default) = (self.main(records), SealName::of_kind(kind));
+        let is_disabled = owner.is_some_and(|it| it.is_disabled && it.name == default);
+        let is_unknown = owner.is_none() && !self.knows(&records.main);
+        self.enabled().find(|seal| {
+            let has_other_name = match stored == default {
+                true => is_disabled && seal.name.is_temporary(kind),
+                false => is_unknown && stored.is_temporary(kind) && seal.name == default,
+            };
+            has_other_name && seal.kind() == kind && self.record(records, seal).is_none()
+        })
+    }
+
+    /// Returns the configuration after a migration to the seal `new`, which has wrapped `main`. This
+    /// seal gets the default name, and the disabled seal with that name is dropped.
+    pub(crate) fn after_migration(&self, new: &ConfiguredSeal, main: &Record) -> Self {
+        let default = SealName::of_kind(new.kind());
+        let (mut seals, mut known) = (self.seals.clone(), self.known.clone());
+        seals.retain(|seal| !seal.is_disabled || seal.name != default);
+        for seal in seals.iter_mut().filter(|seal| seal.name == new.name) {
+            seal.name.clone_from(&default);
+        }
+        if let Some(names) = known.get_mut() {
+            names.insert(main.name());
+        }
+        Self { seals, known, unwraps: Mutex::default() }
+    }
+
     /// Returns the provider of the main seal, even if it is disabled.
     pub(crate) fn main_provider(&self, records: &Records) -> Option<&AutoSeal> {
         self.main(records)?.provider.as_ref()

@@ -33,6 +33,14 @@ impl SealName {
         Self(kind.to_owned())
     }
 
+    /// Reports whether this is a name such as `transit-1a2b3c4d`. The configuration parser gives
+    /// it to the new seal of a migration between two unnamed seals of this type.
+    pub(crate) fn is_temporary(&self, kind: &str) -> bool {
+        self.0.rsplit_once('-').is_some_and(|(prefix, hash)| {
+            prefix == kind && hash.len() == 8 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())
+        })
+    }
+
     /// Returns the seal name as text.
     pub fn as_str(&self) -> &str {
         &self.0

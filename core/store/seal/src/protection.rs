@@ -10,7 +10,7 @@ use crypto::{RootKey, Secret};
 use parking_lot::Mutex;
 use plugin_api::{Storage, Write};
 use prost::Message;
-use tokio::sync::Notify;
+use tokio::{sync::Notify, time::timeout};
 
 use self::draft::Draft;
 pub use self::{
@@ -123,7 +123,7 @@ impl Protection {
             self.state.lock().records = None;
             return Ok(false);
         };
-        self.install(records)?;
+        self.match_and_install(records).await?;
         Ok(true)
     }
 
@@ -140,6 +140,15 @@ impl Protection {
             if loaded.others.iter().any(|record| records.find(&record.name()).is_err()) {
                 self.intact_records(&StoredKeys::read(storage).await?).await?;
             }
+        }
+        self.match_and_install(records).await
+    }
+
+    async fn match_and_install(&self, records: Records) -> Result<()> {
+        if self.configuration().possible_main(&records).is_some() {
+            // A KMS that is down must not prevent a start or a failover. `maintain` asks again.
+            let detection = Box::pin(self.detect_completed_migration(&records));
+            let _ = timeout(open::SLOW_SEAL_WAIT, detection).await;
         }
         self.install(records)
     }

@@ -261,7 +261,17 @@ impl<'t> Draft<'t> {
     /// Makes another seal the main seal, and removes the previous one. Unseal keys of a Shamir seal
     /// become recovery keys of an auto-unseal.
     pub(super) async fn promote(&mut self, index: usize, seals: &Configuration) -> Result<()> {
-        let recovery_key = self.recovery_key(seals.main_provider(&self.records)).await?;
+        let mut recovery_key = self.recovery_key(seals.main_provider(&self.records)).await?;
+        // The successor may be the main seal under another name.
+        if recovery_key.is_none()
+            && let Some(recovery) = &self.records.recovery
+            && self.is_confirmed(&recovery.config)
+            && let Some(record) = self.records.others.get(index)
+            && let Some(seal) = seals.owner(&self.records, record)
+        {
+            let key = self.recovery_key(seal.provider.as_ref()).await?;
+            recovery_key = key.filter(|key| recovery.config.verify(key) == Some(true));
+        }
         let successor = self.records.others.remove(index);
         let successor = Record { becomes_main: false, ..successor };
         let old = mem::replace(&mut self.records.main, successor);

@@ -3,12 +3,37 @@
 //! A key ID is not enough for this. Two HSMs can have different keys with the same label, and
 //! operators choose the IDs of static keys.
 
+use std::sync::Arc;
+
 use super::Protection;
 use crate::{
     BlobInfo, ConfiguredSeal, Error, Result, SealName, configured::Configuration, records::Records,
 };
 
 impl Protection {
+    /// Updates the configuration if a migration between two unnamed seals is already complete.
+    ///
+    /// Names cannot show this, because the new seal takes over the name of the old one. A node that
+    /// still has both stanzas would migrate again. Calls a KMS only if the names are ambiguous.
+    pub(super) async fn detect_completed_migration(&self, records: &Records) -> Result<()> {
+        let seals = self.configuration();
+        let Some(seal) = seals.possible_main(records) else { return Ok(()) };
+        let Some(provider) = &seal.provider else { return Ok(()) };
+        let blob = records.main.blob()?;
+        // AWS KMS decrypts with any key of the account, so the IDs must be equal, too.
+        if !can_unwrap(&seals, seal, &blob).await?
+            || provider.status().await?.key_id != blob.key_id()
+        {
+            return Ok(());
+        }
+        let mut state = self.state.lock();
+        // SIGHUP may have replaced the configuration in the meantime.
+        if Arc::ptr_eq(&state.seals, &seals) {
+            state.seals = Arc::new(seals.after_migration(seal, &records.main));
+        }
+        Ok(())
+    }
+
     /// Checks that the only seal of a new configuration could unseal the store. Fails if it has
     /// another key with the ID of the stored one, because its record would not be renewed.
     pub async fn check_key(&self, seals: &[ConfiguredSeal]) -> Result<()> {

@@ -59,9 +59,10 @@ impl Protection {
         transaction: &Transaction,
         entered: Option<&Secret<Vec<u8>>>,
     ) -> Result<MaintenanceOutcome> {
-        let seals = self.configuration();
         let root_key = transaction.root_key()?;
         let mut draft = Draft::read(storage, transaction).await?;
+        self.detect_completed_migration(&draft.records).await?;
+        let seals = self.configuration();
         draft.repair(&root_key)?;
         draft.confirm_verifier(&seals).await;
         let mut failures = Vec::new();

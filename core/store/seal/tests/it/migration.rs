@@ -4,13 +4,15 @@ use std::sync::Arc;
 
 use crypto::Secret;
 use plugin_api::Storage;
-use seal::{ConfiguredSeal, InitParams, Protection, UnsealOutcome, UnsealedKeys};
+use seal::{
+    AutoSeal, ConfiguredSeal, InitParams, Protection, UnsealOutcome, UnsealedKeys, WrapMode,
+};
 use testkit::flaky::{FlakyStorage, KINDS, Kind, Power};
 
 use crate::{
     kms::Kms,
     opened::{OpenStore, configured},
-    support::{recovery, secret},
+    support::{op, recovery, secret},
 };
 
 /// The seal that a test configures before or after a seal migration.
@@ -124,4 +126,50 @@ async fn a_migration_can_be_interrupted_at_any_write() {
         migrate(kind, &kms("kms"), &Seals::Shamir).await;
         migrate(kind, &kms("old"), &kms("new")).await;
     }
+}
+
+#[tokio::test]
+async fn nodes_with_one_or_both_unnamed_seals_migrate_only_once() {
+    let kms = Kms::new();
+    let (old, new) = (Seals::Kms("kms", Kms::new()), Seals::Kms("kms-1a2b3c4d", kms.clone()));
+    let only_old = || Protection::new(vec![old.configured()]);
+    let only_new = || Protection::new(vec![configured("kms", &kms)]);
+    let (original, made) = OpenStore::initialize(KINDS[0], only_old(), &old.params()).await;
+    let (migrated, entered) =
+        restart(&original.storage, migrating(&old, &new), &made.recovery_keys).await.unwrap();
+    assert!(migrated.protection.is_migrating());
+    migrated.settle(entered.as_ref()).await.unwrap();
+    let renamed = migrated.restart(only_new()).await.unwrap();
+    renamed.settle(None).await.unwrap();
+
+    // A node with both stanzas restarts, gets SIGHUP, or keeps running as a standby.
+    let stale = renamed.restart(migrating(&old, &new)).await.unwrap();
+    assert!(!stale.protection.is_migrating());
+    let disabled = ConfiguredSeal { is_disabled: true, ..old.configured() };
+    stale.protection.configure(vec![disabled, new.configured()]);
+    stale.settle(None).await.unwrap();
+    assert_eq!(stale.names(), ["kms"]);
+    assert!(stale.root_key() == renamed.root_key());
+    migrated.protection.reload(renamed.storage()).await.unwrap();
+    assert!(!migrated.protection.is_migrating());
+
+    // A snapshot brings the temporary name back. Only the new seal owns that record.
+    for (node, is_owner) in [(only_new(), true), (only_old(), false)] {
+        node.load(renamed.storage()).await.unwrap();
+        assert_eq!(node.load(migrated.storage()).await.is_ok(), is_owner);
+    }
+}
+
+#[tokio::test]
+async fn a_repeated_migration_keeps_the_stored_recovery_key() {
+    let kms = Kms::new();
+    let direct = Protection::auto(AutoSeal::new("kms", kms.clone(), WrapMode::Direct));
+    let (original, made) = OpenStore::initialize(KINDS[0], direct, &recovery(3, 2)).await;
+    original.settle(None).await.unwrap();
+    let both = migrating(&Seals::Kms("kms", Kms::new()), &Seals::Kms("new", kms));
+    let opened = original.restart(both).await.unwrap();
+    opened.settle(None).await.unwrap();
+    assert_eq!(opened.names(), ["new"]);
+    assert!(opened.storage().get(op(), "core/recovery-key").await.unwrap().is_some());
+    opened.verify(&made.recovery_keys[1..]).await.unwrap();
 }
