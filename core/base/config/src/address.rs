@@ -44,8 +44,7 @@ impl Address {
 
     /// Returns the socket addresses to bind. Blocks while it resolves a host name.
     ///
-    /// As in Go, IPv4 comes first, and an empty host or `::` means all interfaces, also on a kernel
-    /// without IPv6.
+    /// As in Go, an empty host or `::` means all interfaces, also on a kernel without IPv6.
     pub fn resolve(&self) -> io::Result<Vec<SocketAddr>> {
         self.resolve_with(|| {
             let error = UdpSocket::bind((Ipv6Addr::LOCALHOST, 0)).err();
@@ -58,9 +57,7 @@ impl Address {
         if host.parse::<Ipv6Addr>().is_ok_and(|ip| ip.is_unspecified()) && !has_ipv6() {
             return Ok(vec![SocketAddr::from((Ipv4Addr::UNSPECIFIED, self.port))]);
         }
-        let mut addresses: Vec<_> = (host, self.port).to_socket_addrs()?.collect();
-        addresses.sort_by_key(SocketAddr::is_ipv6);
-        Ok(addresses)
+        Ok((host, self.port).to_socket_addrs()?.collect())
     }
 
     /// Returns the address with the next port, or `None` after port 65535. Port 0 stays 0.

@@ -8,6 +8,7 @@ use crate::{
     load,
     section::{Entry, Section},
     stanza::Stanza,
+    storage::by_precedence,
 };
 
 /// The stanzas that tell where the old server stores its data. Environment variables are not
@@ -47,7 +48,7 @@ impl SourceConfig {
             lease_ttls: lease_ttls(&mut root).ok(),
         };
         for key in ["seal", "kms", "hsm"] {
-            let seals = root.sections(key, 1).unwrap_or_default();
+            let seals = root.providers(key).unwrap_or_default();
             config.seals.extend(seals.iter().map(|seal| (seal.label(0), seal.location())));
         }
         for mut listener in root.sections("listener", 1).unwrap_or_default() {
@@ -58,12 +59,8 @@ impl SourceConfig {
 }
 
 /// Returns the last storage stanza with one of these keys, because in Vault a later file wins.
-fn last(root: &mut Section<'_>, keys: [&'static str; 2]) -> Result<Option<Stanza>> {
-    let mut sections = Vec::new();
-    for key in keys {
-        sections.extend(root.sections(key, 1)?);
-    }
-    let Some(mut section) = sections.pop() else { return Ok(None) };
+fn last(root: &mut Section<'_>, [old, name]: [&'static str; 2]) -> Result<Option<Stanza>> {
+    let Some((_, mut section)) = by_precedence(root, name, old)?.pop() else { return Ok(None) };
     // These blocks say nothing about the stored data, and may be nested.
     section.entry("retry_join");
     Stanza::rest_of(&section).map(Some)
@@ -84,7 +81,7 @@ mod tests {
             max_lease_ttl = "soon"
         "#;
         std::fs::write(folder.path().join("a.hcl"), first).unwrap();
-        let second = r#"{"storage": {"consul": {"path": "team/"}}, "ha_storage": {"raft": {}}}"#;
+        let second = r#"{"backend": {"Consul": {"path": "team/"}}, "ha_storage": {"raft": {}}}"#;
         std::fs::write(folder.path().join("b.json"), second).unwrap();
         let config = SourceConfig::load(folder.path()).unwrap();
         assert_eq!(

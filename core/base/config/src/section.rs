@@ -208,7 +208,8 @@ impl<'a> Section<'a> {
     /// Reads a whole number from the configuration setting `key`.
     pub(crate) fn count(&mut self, key: &'static str) -> Result<Option<u64>> {
         self.parsed(key, |text| {
-            text.parse().map_err(|_| format!("must be a whole number, not \"{text}\""))
+            let number = hexadecimal(text).or_else(|| text.parse().ok());
+            number.ok_or_else(|| format!("must be a whole number, not \"{text}\""))
         })
     }
 
@@ -217,7 +218,9 @@ impl<'a> Section<'a> {
     pub(crate) fn limit(&mut self, key: &'static str, default: u64) -> Result<u64> {
         let limit = self.parsed(key, |text| match text.strip_prefix('-') {
             Some(digits) if digits.parse::<u64>().is_ok() => Ok(u64::MAX),
-            _ => units::size(text).map_err(|error| error.to_string()),
+            _ => hexadecimal(text)
+                .map_or_else(|| units::size(text), Ok)
+                .map_err(|error| error.to_string()),
         })?;
         Ok(limit.filter(|limit| *limit > 0).unwrap_or(default))
     }
@@ -331,6 +334,11 @@ fn keys_of_labels<'a>(stanza: &str, block: &Block<'a>) -> BTreeSet<&'a str> {
         }
     }
     keys
+}
+
+/// Parses a number such as `0x1F`.
+fn hexadecimal(text: &str) -> Option<u64> {
+    u64::from_str_radix(text.to_ascii_lowercase().strip_prefix("0x")?, 16).ok()
 }
 
 /// Parses a boolean in the notations that Go accepts.

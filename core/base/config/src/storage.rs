@@ -81,28 +81,43 @@ fn advertised(stanza: &Stanza) -> Option<(String, Location)> {
     Some((url, stanza.location.clone()))
 }
 
-/// Returns the stanza with this name or with its old name. A later file replaces the stanza of an
-/// earlier file, as in Vault.
+/// Returns the stanzas with this name or with its old name, each with its key. Vault uses the last
+/// one: a later file takes precedence, and within a file the present name does.
+pub(crate) fn by_precedence<'a>(
+    root: &mut Section<'a>,
+    name: &'static str,
+    old: &'static str,
+) -> Result<Vec<(&'static str, Section<'a>)>> {
+    let mut sections: Vec<(&'static str, Section<'a>)> = Vec::new();
+    for key in [old, name] {
+        sections.extend(root.providers(key)?.into_iter().map(|section| (key, section)));
+    }
+    sections.sort_by_cached_key(|(_, section)| {
+        let file = section.location().file;
+        root.entries().iter().position(|entry| *entry.file == file)
+    });
+    Ok(sections)
+}
+
+/// Returns the stanza that takes precedence, and adds a warning for each other one.
 fn either<'a>(
     root: &mut Section<'a>,
     name: &'static str,
     old: &'static str,
     warnings: &mut Vec<String>,
 ) -> Result<Option<Section<'a>>> {
-    let mut sections = root.providers(name)?;
-    sections.extend(root.providers(old)?);
-    sections.sort_by_cached_key(|section| {
-        let file = section.location().file;
-        root.entries().iter().position(|entry| *entry.file == file)
-    });
-    for (earlier, later) in sections.iter().zip(sections.iter().skip(1)) {
+    let mut sections = by_precedence(root, name, old)?;
+    for ((key, earlier), (later_key, later)) in sections.iter().zip(sections.iter().skip(1)) {
         let (first, location) = (earlier.location(), later.location());
-        if first.file == location.file {
+        if first.file == location.file && key == later_key {
             return Err(Error::Duplicate { location, first, stanza: name });
         }
+        let label = later.label(0);
         warnings.push(format!(
-            "{first}: {name} has no effect, because the stanza at {location} replaces it"
+            "{first}: {key} has no effect, because {later_key} {label:?} at {location} replaces \
+             it. The server does not use the data or the lock of the replaced stanza; remove the \
+             stanza that you do not need"
         ));
     }
-    Ok(sections.pop())
+    Ok(sections.pop().map(|(_, section)| section))
 }

@@ -86,9 +86,18 @@ pub(crate) async fn tcp(setting: &'static str, address: &Address) -> Result<TcpL
     let candidates = resolved.unwrap_or_else(|error| Err(error.into())).map_err(broken)?;
     let mut last =
         io::Error::new(io::ErrorKind::AddrNotAvailable, "the host name has no IP address");
+    let ipv4 = candidates.iter().copied().find(SocketAddr::is_ipv4);
     for candidate in candidates {
         match open(candidate) {
-            Ok(socket) => return Ok(socket),
+            Ok(socket) => {
+                if let Some(ipv4) = ipv4.filter(|_| candidate.is_ipv6()) {
+                    tracing::warn!(
+                        "{setting} {address} listens only on {candidate}, while Vault would \
+                         choose {ipv4}; replace the host name with the IP address that clients use"
+                    );
+                }
+                return Ok(socket);
+            }
             Err(error) => last = error,
         }
     }

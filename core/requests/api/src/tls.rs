@@ -110,17 +110,31 @@ impl Tls {
         self.settings.lock().clone()
     }
 
+    /// Loads the files for a reload. A missing CA file is an error if the listener accepts client
+    /// certificates now, because their logins would fail.
+    fn rebuild(&self, settings: &TlsSettings) -> Result<Loaded> {
+        let loaded = build(settings)?;
+        if settings.client_certificates == ClientCertificates::Requested
+            && loaded.optional_clients.is_none()
+            && self.loaded.load().optional_clients.is_some()
+        {
+            let why = "tls_client_ca_file is missing; restore the file, or remove this key";
+            return Err(Error::Tls(why.to_owned()));
+        }
+        Ok(loaded)
+    }
+
     /// Reloads the certificate files. On an error, the previous certificates stay in use.
     pub(crate) fn reload(&self) -> Result<()> {
         let settings = self.settings.lock();
-        self.install(build(&settings)?);
+        self.install(self.rebuild(&settings)?);
         Ok(())
     }
 
     /// Loads other settings and their files. On an error, the previous ones stay in use.
     pub(crate) fn replace(&self, new: &TlsSettings) -> Result<()> {
         let mut settings = self.settings.lock();
-        self.install(build(new)?);
+        self.install(self.rebuild(new)?);
         if *settings != *new {
             settings.clone_from(new);
             self.replaced.notify_one();
@@ -248,8 +262,8 @@ fn client_authorities(settings: &TlsSettings) -> Result<Option<Arc<Trust>>> {
         // Vault reads this file only if it requires client certificates.
         (ClientCertificates::Requested, Some(path)) if !path.exists() => {
             tracing::warn!(
-                "{SETTING} {} is missing, so the listener ignores client certificates; correct or \
-                 remove this key",
+                "{SETTING} {} is missing; a listener that starts without it ignores client \
+                 certificates, so correct or remove this key",
                 path.display()
             );
             return Ok(None);

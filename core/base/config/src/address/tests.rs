@@ -36,7 +36,6 @@ fn only_all_interfaces_fall_back_to_ipv4() {
         ("[::]:1", "[::]:1", "0.0.0.0:1"),
         ("[::1]:1", "[::1]:1", "[::1]:1"),
         ("[127.0.0.1]:1", "127.0.0.1:1", "127.0.0.1:1"),
-        ("localhost:1", "127.0.0.1:1", "127.0.0.1:1"),
     ] {
         let address = Address::parse(text).unwrap();
         assert_eq!(address.resolve_with(|| true).unwrap()[0].to_string(), with_ipv6);

@@ -60,9 +60,9 @@ pub(super) fn read(
 pub(super) fn networks(section: &mut Section<'_>, key: &'static str) -> Result<Vec<IpNet>> {
     let texts = section.list(key)?;
     let Some(entry) = section.entry(key) else { return Ok(Vec::new()) };
-    let parse = |text: &String| match text.trim().parse::<SocketAddr>() {
+    let parse = |text: &str| match text.trim().parse::<SocketAddr>() {
         Ok(address) => Ok(IpNet::from(address.ip())),
         Err(_) => network::parse(text).map_err(|problem| entry.error(problem)),
     };
-    texts.iter().map(parse).collect()
+    texts.iter().flat_map(|text| text.split(',')).map(parse).collect()
 }

@@ -100,7 +100,7 @@ fn files_that_cannot_be_loaded_are_named() {
         "error loading configuration from DIR/a.hcl: At 1:1: listener must be a block with 1 name(s) before its brace",
     );
     check(
-        &[("a.hcl", "storage \"inmem\" {}\nbackend \"inmem\" {}")],
+        &[("a.hcl", "storage \"inmem\" {}\nstorage \"inmem\" {}")],
         "DIR/a.hcl:2: a second storage stanza (the first is at DIR/a.hcl:1): keep one of them",
     );
     check(

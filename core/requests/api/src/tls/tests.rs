@@ -76,6 +76,20 @@ fn valid_certificates_are_loaded_and_reloaded() {
 }
 
 #[test]
+fn a_reload_keeps_a_client_ca_whose_file_is_gone() {
+    let files = Files::new();
+    let mut settings = files.settings("cert.pem", "key.pem");
+    settings.client_ca_file = Some(files.path("ca.pem"));
+    let tls = Tls::load(settings).unwrap();
+    tls.reload().unwrap();
+    files.put("ca.pem", &pair().0);
+    tls.reload().unwrap();
+    fs::remove_file(files.path("ca.pem")).unwrap();
+    assert!(tls.reload().unwrap_err().to_string().contains("tls_client_ca_file is missing"));
+    assert!(tls.config().optional_clients.is_some());
+}
+
+#[test]
 fn errors_name_the_invalid_file() {
     let files = Files::new();
     let with = |cert, key| files.settings(cert, key);

@@ -44,6 +44,23 @@ fn harmless_listener_values_are_accepted() {
 }
 
 #[test]
+fn numbers_may_be_hexadecimal_and_list_items_may_have_commas() {
+    check("cache_size = 0x1b", |it| it.cache_size, 27);
+    let keys = r#"x_forwarded_for_authorized_addrs = ["10.0.0.0/8, ::1"]
+        x_forwarded_for_hop_skips = 0XA x_forwarded_for_reject_not_present = false"#;
+    let config = load(&plain_listener(keys)).unwrap().config;
+    let rules = config.listeners[0].forwarded_for.as_ref().unwrap();
+    assert_eq!((rules.authorized.len(), rules.hop_skips), (2, 10));
+}
+
+#[test]
+fn storage_replaces_backend_in_the_same_file() {
+    let LoadedConfig { config, warnings } = load(r#"backend "file" {}"#).unwrap();
+    assert_eq!(config.storage.label, "inmem");
+    assert!(matches!(&*warnings, [one] if one.contains("backend has no effect")), "{warnings:?}");
+}
+
+#[test]
 fn node_urls_are_repaired_with_a_warning() {
     for (key, text, want) in [
         ("api_addr", "vault:8200", "https://vault:8200"),
