@@ -97,7 +97,7 @@ fn install(api: &ApiServer) {
         "extraVolumes": [{"name": "seal", "secret": {"secretName": "seal"}}],
         "extraVolumeMounts": [{"name": "seal", "mountPath": "/etc/strongroom/seal"}],
         "extraEnv": [{"name": "A", "value": "b"}],
-        "podLabels": {"team": "a"}, "podAnnotations": {"note": "b"}, "kubernetesAuth": true,
+        "podLabels": {"component": "server"}, "podAnnotations": {"note": "b"}, "kubernetesAuth": true,
     });
     let notes = helm(&["install", "-n", NAMESPACE, "test"], &values, Some(&api.kubeconfig()));
     assert!(notes.unwrap().contains("test-strongroom-0 -- strongroom operator init"));
@@ -127,6 +127,31 @@ async fn until(pods: &[Pod], what: &str, done: impl AsyncFn() -> bool) {
     testkit::poll::until_or(|| format!("the pods did not {what}\n{}", logs()), done).await;
 }
 
+/// Reports whether the active and standby Services of another chart select exactly their pods.
+/// The selectors are those that vault-helm 0.34.1 and openbao-helm 0.29.2 render for this release.
+fn services_match(api: &ApiServer, chart: &str, pods: &[Pod], active: &[String]) -> bool {
+    // Of the selected labels in the pod templates, only the name differs between the charts.
+    let set_chart = |name: &str| {
+        let patch = json!({"metadata": {"labels": {"app.kubernetes.io/name": name}}});
+        for pod in pods {
+            api.call("PATCH", &format!("/api/v1/namespaces/{NAMESPACE}/pods/{}", pod.name), &patch);
+        }
+    };
+    set_chart(chart);
+    let are_equal = [true, false].into_iter().all(|is_active| {
+        let mut selector = json!({
+            "app.kubernetes.io/name": chart,
+            "app.kubernetes.io/instance": "test",
+            "component": "server",
+        });
+        selector[format!("{chart}-active")] = json!(is_active.to_string());
+        let names = pods.iter().map(|pod| pod.name.clone());
+        names.filter(|name| active.contains(name) == is_active).eq(selected(api, &selector))
+    });
+    set_chart("strongroom");
+    are_equal
+}
+
 /// Waits until the active service selects exactly the active node, and all other pods are ready
 /// standbys. Returns the index of the active pod.
 async fn settled(api: &ApiServer, pods: &[Pod]) -> usize {
@@ -148,12 +173,7 @@ async fn settled(api: &ApiServer, pods: &[Pod]) -> usize {
                 return false;
             }
         }
-        // The active and standby Services of vault-helm 0.34.1 and openbao-helm 0.29.2 select these.
-        ["vault-active", "openbao-active"].into_iter().all(|label| {
-            let standbys = selected(api, &json!({ label: "false" }));
-            selected(api, &json!({ label: "true" })) == names
-                && pods.iter().all(|pod| standbys.contains(&pod.name) != names.contains(&pod.name))
-        })
+        ["vault", "openbao"].into_iter().all(|chart| services_match(api, chart, pods, &names))
     })
     .await;
     active.get()
