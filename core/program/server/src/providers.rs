@@ -127,7 +127,7 @@ fn seals(environment: EnvironmentLookup) -> Vec<Bundled> {
 
 /// Reports whether a cargo feature adds this provider to the server. The feature and the provider
 /// have the same name.
-fn is_optional(kind: ProviderKind, label: &str) -> bool {
+pub(crate) fn is_optional(kind: ProviderKind, label: &str) -> bool {
     OPTIONAL.contains(&(kind, label))
 }
 
@@ -181,7 +181,7 @@ fn migration_path(kind: ProviderKind, label: &str) -> &'static str {
     match (kind, label) {
         (ProviderKind::Storage, "pebbledb") => {
             ". To move the data of OpenBao, copy it to a storage \"raft\" with \"bao operator \
-             migrate\", start OpenBao there, and save a snapshot. Then run \"strongroom operator \
+             migrate\", unseal OpenBao there, and save a snapshot. Then run \"strongroom operator \
              import -from=SNAPSHOT\""
         }
         (ProviderKind::Storage, _) if is_only_in_vault => {

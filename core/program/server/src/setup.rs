@@ -27,7 +27,7 @@ use crate::{
     join, listeners,
     logging::ProcessLog,
     plugins, process,
-    providers::{open_error, provider_name},
+    providers::{is_optional, open_error, provider_name},
     seals,
     snapshot_buckets::CloudBuckets,
     telemetry::Telemetry,
@@ -146,6 +146,13 @@ async fn open_lock(
     let lock = match &config.ha_storage {
         None => own,
         Some(stanza) => {
+            // An error of the lock would hide the migration path. For example, Vault's IAM policy
+            // lacks a permission for DynamoDB. `ha_lock` has its own error for older plugins.
+            if is_optional(plugin_host::ProviderKind::Storage, &config.storage.label)
+                && let Some(problem) = storage_problem(&storage.capabilities())
+            {
+                return Err(Error::at(&config.storage.location, problem));
+            }
             let label = provider_name(&stanza.label);
             Some(open(stanza, |settings| plugins.ha_lock(label, settings)).await?)
         }

@@ -44,7 +44,7 @@ pub(super) const RAFT_REMEDY: &str = "the folder of a Raft storage cannot be imp
 
 /// Says how to import the data of PebbleDB. OpenBao is removing its storage `file`.
 const PEBBLEDB_REMEDY: &str = "the import cannot read the storage \"pebbledb\"; stop OpenBao, copy \
-     its data to a storage \"raft\" with \"bao operator migrate\", and start it there. Then run \
+     its data to a storage \"raft\" with \"bao operator migrate\", and unseal it there. Then run \
      \"bao operator raft snapshot save backup.snap\", stop it, and import with -from=backup.snap";
 
 /// A stanza `storage` or `ha_storage` in the configuration of Vault or OpenBao.
@@ -117,6 +117,7 @@ impl SourceStanza {
         let mut values = self.settings.clone();
         values.retain(|name, _| names.contains(&name.as_str()));
         values.extend(fixed.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())));
-        Settings::new(values)
+        // Empty values select the default, as they do in the server.
+        Settings::new(values).tolerating_unknown(&[], drop)
     }
 }

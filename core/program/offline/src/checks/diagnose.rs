@@ -252,7 +252,7 @@ impl Run<'_> {
 fn is_clustered(catalog: &Catalog, config: &Config) -> bool {
     let is_enabled = plugin_api::Settings::new(config.storage.flat()).take_bool("ha_enabled");
     let default = properties(catalog, &config.storage).lock_by_default;
-    let is_enabled = is_enabled.is_ok_and(|set| set.unwrap_or(default));
+    let is_enabled = is_enabled.ok().flatten().unwrap_or(default);
     config.raft.is_some() || config.ha_storage.is_some() || is_enabled
 }
 

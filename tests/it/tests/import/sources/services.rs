@@ -119,7 +119,8 @@ async fn etcd_is_read_in_pages_that_fit_into_a_response() {
 async fn consul_is_read_with_its_token() {
     let server = Consul::start_with(&json!({ "acl": consul::acl() }));
     let stanza = server.stanza().replace('}', " disable_registration = true\n}");
-    let with_token = stanza.replace('}', &format!(" token = {:?}\n}}", consul::ROOT_TOKEN));
+    let with_token =
+        stanza.replace('}', &format!(" scheme = \"\"\n token = {:?}\n}}", consul::ROOT_TOKEN));
     // The web interface of Consul creates such a key for a folder.
     server.put("vault/", "");
     let vault = check_storage(&with_token, true, 70, || server.dump()).await;
@@ -227,6 +228,8 @@ async fn s3_with_a_lock_in_dynamodb_moves_as_its_error_says() {
     vault.stop().await;
     let before = (service.names(BUCKET), dynamodb.dump());
 
+    // The access key `vault` has Vault's IAM policy, with which the lock does not open.
+    let stanzas = stanzas.replace(&lock, &dynamodb.stanza_for("vault", ""));
     let mut refused =
         TestServer::launch_at(free_address(), &stanzas, &cluster_listener(), Vec::new());
     assert!(!refused.ended().success());
