@@ -207,6 +207,15 @@ impl Settings {
     }
 }
 
+/// Inserts the host `127.0.0.1` into an address such as `:3306` or `http://:8500`, because Vault
+/// connects to the local machine then. Returns other addresses unchanged.
+pub fn with_default_host(address: &str) -> String {
+    let (scheme, rest) = address.split_at(address.find("://").map_or(0, |at| at + "://".len()));
+    let port = rest.split('/').next().and_then(|authority| authority.strip_prefix(':'));
+    let host = if port.is_some_and(|port| port.parse::<u16>().is_ok()) { "127.0.0.1" } else { "" };
+    format!("{scheme}{host}{rest}")
+}
+
 /// Fails because of a provider setting. `problem` completes "the setting NAME …".
 pub fn invalid<T>(name: &str, problem: &str) -> Result<T> {
     Err(invalid_setting(name, problem))

@@ -5,7 +5,10 @@
 use std::path::PathBuf;
 
 use http::HeaderValue;
-use plugin_api::{Result, Settings, settings::invalid};
+use plugin_api::{
+    Result, Settings,
+    settings::{invalid, with_default_host},
+};
 use reqwest::Url;
 
 use crate::{
@@ -78,7 +81,7 @@ impl Address {
     /// Reads the setting `address`. It has no default, because Vault's default is usually the
     /// sealed server itself.
     fn take(settings: &mut Settings) -> Result<Self> {
-        let text = settings.take("address").unwrap_or_default();
+        let text = with_default_host(&settings.take("address").unwrap_or_default());
         let socket = text.trim().strip_prefix("unix://").filter(|path| !path.is_empty());
         let url = Url::parse(if socket.is_some() { "http://localhost" } else { &text }).ok();
         let is_plain = |url: &Url| {

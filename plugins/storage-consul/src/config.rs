@@ -3,7 +3,11 @@
 use std::{ops::RangeInclusive, path::PathBuf};
 
 use outbound::Proxies;
-use plugin_api::{Result, Secret, Settings, key, settings::invalid, units};
+use plugin_api::{
+    Result, Secret, Settings, key,
+    settings::{invalid, with_default_host},
+    units,
+};
 use reqwest::Url;
 use watched::Credential;
 
@@ -171,9 +175,8 @@ impl Address {
         };
         // Errors name the address, so it must not contain a password.
         let is_plain = known(scheme).is_some() && !rest.contains(['@', '?', '#']);
-        // As in Go, `:8500` is a port of this machine.
-        let host = if rest.starts_with(':') { "127.0.0.1" } else { "" };
-        match Url::parse(&format!("{scheme}://{host}{}/", rest.trim_end_matches('/'))) {
+        match Url::parse(&format!("{scheme}://{}/", with_default_host(rest.trim_end_matches('/'))))
+        {
             Ok(url) if is_plain => Ok(Self { url, socket }),
             _ => invalid("address", "must be HOST:PORT, https://HOST:PORT or unix:///PATH"),
         }

@@ -2,7 +2,10 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use plugin_api::{Result, Secret, Settings, duration, settings::invalid};
+use plugin_api::{
+    Result, Secret, Settings, duration,
+    settings::{invalid, with_default_host},
+};
 
 /// Address of etcd if none is set.
 const ADDRESS: &str = "http://127.0.0.1:2379";
@@ -129,11 +132,11 @@ impl Tls {
 /// Splits a list of etcd addresses. An address without a scheme gets the given one.
 fn endpoints(address: &str, scheme: &str) -> Result<Vec<String>> {
     let mut endpoints = Vec::new();
-    for one in address.split(',').map(|one| one.trim().trim_end_matches('/')) {
+    for one in address.split(',').map(|one| with_default_host(one.trim().trim_end_matches('/'))) {
         match one.split_once("://") {
             _ if one.is_empty() => (),
             None => endpoints.push(format!("{scheme}://{one}")),
-            Some(("http" | "https", _)) => endpoints.push(one.to_owned()),
+            Some(("http" | "https", _)) => endpoints.push(one),
             Some(_) => {
                 return invalid("address", "must contain only http:// and https:// addresses");
             }

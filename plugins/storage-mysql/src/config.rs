@@ -2,7 +2,10 @@
 
 use std::{net::Ipv6Addr, path::PathBuf, time::Duration};
 
-use plugin_api::{Result, Settings, settings::invalid};
+use plugin_api::{
+    Result, Settings,
+    settings::{invalid, with_default_host},
+};
 use watched::Credential;
 
 use crate::sql::identifier;
@@ -87,9 +90,9 @@ impl Config {
 }
 
 fn take_login(settings: &mut Settings) -> Result<Login> {
-    let address = settings.take_filled("address");
+    let address = settings.take_filled("address").map(|text| with_default_host(text.trim()));
     // The error does not repeat the value, which may be a URL with a password.
-    let Some((host, port)) = parse_address(address.as_deref().unwrap_or("127.0.0.1").trim()) else {
+    let Some((host, port)) = parse_address(address.as_deref().unwrap_or("127.0.0.1")) else {
         return invalid("address", "must be HOST or HOST:PORT, such as \"db.example.com:3306\"");
     };
     let Some(username) = settings.take_filled("username") else {

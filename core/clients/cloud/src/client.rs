@@ -13,7 +13,7 @@ use std::{
 use bytes::Bytes;
 use http::{Request, Response, Uri};
 use outbound::{BoundedClient, Limits, Pause, Proxies, Retries};
-use plugin_api::{Op, Result};
+use plugin_api::{Op, Result, settings::with_default_host};
 use tls::Trust;
 
 use crate::{Variables, failed, invalid};
@@ -104,7 +104,8 @@ fn is_final_refusal(response: &Response<Bytes>) -> bool {
 
 /// Checks the URL of a service, and removes a trailing slash. `source` names its key or variable.
 pub fn endpoint(text: &str, source: &str, schemes: &[&str]) -> Result<String> {
-    let url = if text.contains("://") { text.to_owned() } else { format!("https://{text}") };
+    let text = with_default_host(text);
+    let url = if text.contains("://") { text } else { format!("https://{text}") };
     let is_valid = url.parse::<Uri>().is_ok_and(|uri| {
         uri.scheme_str().is_some_and(|scheme| schemes.contains(&scheme))
             && !url.contains(['@', '?', '#'])

@@ -12,7 +12,10 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use object_store::RetryConfig;
 use outbound::{Pause, Proxies};
-use plugin_api::{EnvironmentLookup, Error, ErrorKind, Result, Settings, settings::invalid};
+use plugin_api::{
+    EnvironmentLookup, Error, ErrorKind, Result, Settings,
+    settings::{invalid, with_default_host},
+};
 use reqwest::Url;
 use tls::Trust;
 use watched::Credential;
@@ -143,7 +146,7 @@ fn parse_endpoint(text: &str, scheme: &str) -> Result<Url> {
             // `object_store` panics if this second parser refuses a URL.
             && url.as_str().parse::<http::Uri>().is_ok()
     };
-    match Url::parse(&full).ok().filter(is_plain) {
+    match Url::parse(&with_default_host(&full)).ok().filter(is_plain) {
         Some(url) => Ok(url),
         None => invalid(
             "endpoint",

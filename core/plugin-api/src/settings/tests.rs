@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use super::{Settings, nearest};
+use super::{Settings, nearest, with_default_host};
 
 const KNOWN: [&str; 5] = ["address", "path", "etcd_api", "ha_enabled", "tls_ca_file"];
 
@@ -97,6 +97,15 @@ fn a_secret_may_begin_like_a_source() {
 #[test]
 fn debug_output_has_no_values() {
     assert_eq!(format!("{:?}", settings(&["pin"])), "{\"pin\"}");
+}
+
+#[test]
+fn only_a_port_without_a_host_gets_the_default_host() {
+    assert_eq!(with_default_host(":3306"), "127.0.0.1:3306");
+    assert_eq!(with_default_host("http://:1/a"), "http://127.0.0.1:1/a");
+    for address in ["", ":", "a:1", "::1", "[::1]:1", "http://:1@a", "unix:///a:1"] {
+        assert_eq!(with_default_host(address), address);
+    }
 }
 
 #[test]

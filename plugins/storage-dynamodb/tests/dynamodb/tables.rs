@@ -150,6 +150,8 @@ async fn bad_settings_and_missing_permissions_are_explained() {
     // The closed proxy keeps the test away from AWS if the variable is ignored.
     let variables = [("AWS_ENDPOINT_URL", url.as_str()), ("HTTPS_PROXY", "http://127.0.0.1:1")];
     open_in(&address, &[("endpoint", "")], &variables).await.unwrap();
+    let without_host = url.replace("127.0.0.1", "");
+    open(&address, &[("endpoint", without_host.as_str())]).await.unwrap();
     assert!(open(&address, &[("ha_enabled", "false")]).await.unwrap().ha_lock.is_none());
 }
 

@@ -37,6 +37,8 @@ fn addresses() {
     assert_eq!(config.endpoints, ["http://a:2379", "http://b:2379", "https://c"]);
     let config = read(&[("address", "a:2379"), ("tls_ca_file", "/ca.pem")]);
     assert_eq!(config.endpoints, ["https://a:2379"]);
+    let config = read(&[("address", ":1, https://:2")]);
+    assert_eq!(config.endpoints, ["http://127.0.0.1:1", "https://127.0.0.1:2"]);
     refused(&[("address", " ")], "\"address\" is empty");
     refused(&[("address", "unix:///socket")], "http://");
 }

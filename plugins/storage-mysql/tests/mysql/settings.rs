@@ -48,6 +48,8 @@ async fn settings_of_the_server_are_checked(flavor: Flavor) {
     for text in ["sync_binlog = 7, so", "innodb_flush_log_at_trx_commit = 2, so", "not encrypted"] {
         assert!(log.contains(text), "{text}: {log}");
     }
+    let without_host = format!(":{}", database.port);
+    database.open(&[("address", without_host.as_str())]).await.unwrap();
     check_lifetime(&database).await;
     check_read_only(&database).await;
     database.sql("SET GLOBAL max_allowed_packet = 1048576");

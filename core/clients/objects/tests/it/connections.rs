@@ -337,7 +337,8 @@ async fn a_private_authority_comes_from_the_stanza_or_the_variable() {
     let stub = Stub::start(Some(TlsAcceptor::from(Arc::new(config)))).await;
     let (own, other) =
         (write(&folder, "a", &own.cert.pem()), write(&folder, "b", &other.cert.pem()));
-    let settings = [KEY[0], KEY[1], ("endpoint", &stub.address), ("tls_ca_file", &own)];
+    let without_host = stub.address.replace("127.0.0.1", "");
+    let settings = [KEY[0], KEY[1], ("endpoint", &without_host), ("tls_ca_file", &own)];
     stub.expect(Cloud::S3, &settings, &[("AWS_CA_BUNDLE", &other)], &[]).await;
     stub.expect(Cloud::S3, &settings[..3], &[("AWS_CA_BUNDLE", &own)], &[]).await;
     let (error, _) = stub.open(Cloud::S3, &settings[..3], &[("AWS_CA_BUNDLE", &other)]).await;

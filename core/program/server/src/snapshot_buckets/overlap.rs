@@ -2,6 +2,7 @@
 
 use config::Stanza;
 use node::{SnapshotSchedule, StorageType};
+use plugin_api::settings::with_default_host;
 
 /// Domains in which a bucket's name means the same bucket at every endpoint, besides those of AWS.
 const CLOUD_DOMAINS: [&str; 2] = ["core.windows.net", "googleapis.com"];
@@ -35,7 +36,7 @@ pub(super) fn is_in_storage(schedule: &SnapshotSchedule, storage: &Stanza) -> bo
 /// Returns the host and port of an endpoint, or an empty text for the cloud's own service.
 fn service(endpoint: &str) -> String {
     let rest = endpoint.split_once("://").map_or(endpoint, |(_, rest)| rest).to_ascii_lowercase();
-    let host = rest.split('/').next().unwrap_or_default();
+    let host = with_default_host(rest.trim().split('/').next().unwrap_or_default());
     let host = host.trim_end_matches(":443").trim_end_matches(":80");
     match objects::aws_domains().chain(CLOUD_DOMAINS).any(|it| host.ends_with(&format!(".{it}"))) {
         true => String::new(),
@@ -46,6 +47,11 @@ fn service(endpoint: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::service;
+
+    #[test]
+    fn an_endpoint_without_a_host_is_local() {
+        assert_eq!(service("http://:9000"), service("localhost:9000"));
+    }
 
     #[test]
     fn each_aws_partition_is_the_default_service() {
