@@ -296,19 +296,29 @@ fn sanitized(config: &Config) -> Data {
         json!({ "type": kind, "config": { "tls_disable": listener.tls.is_none() } })
     };
     let listeners: Vec<_> = config.listeners.iter().map(describe).collect();
-    let seals: Vec<_> =
-        config.seals.iter().map(|seal| json!({ "type": seal.stanza.label })).collect();
+    let seals = config
+        .seals
+        .iter()
+        .map(|seal| json!({ "type": seal.stanza.label, "disabled": seal.disabled }));
+    let seals: Vec<_> = seals.collect();
+    let text = |path: Option<&Path>| path.map(|it| it.display().to_string()).unwrap_or_default();
     let shown = json!({
-        "api_addr": config.api_addr,
-        "cluster_addr": config.cluster_addr,
-        "cluster_name": config.cluster_name,
+        "api_addr": config.api_addr.as_deref().unwrap_or_default(),
+        "cluster_addr": config.cluster_addr.as_deref().unwrap_or_default(),
+        "cluster_name": config.cluster_name.as_deref().unwrap_or_default(),
         "default_lease_ttl": config.default_lease_ttl.as_secs(),
         "max_lease_ttl": config.max_lease_ttl.as_secs(),
         "disable_cache": config.disable_cache,
+        "disable_clustering": config.disable_clustering,
+        "disable_mlock": config.disable_mlock,
+        "disable_performance_standby": config.disable_standby_reads,
         "disable_server_identity_in_namespaces": config.disable_server_identity_in_namespaces,
         "cache_size": config.cache_size,
+        "enable_response_header_hostname": config.enable_response_header_hostname,
         "enable_ui": config.ui,
         "introspection_endpoint": config.introspection_endpoint,
+        "pid_file": text(config.pid_file.as_deref()),
+        "plugin_directory": text(config.plugin_directory.as_deref()),
         "raw_storage_endpoint": config.raw_storage_endpoint,
         "listeners": listeners,
         "seals": seals,

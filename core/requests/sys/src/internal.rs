@@ -192,7 +192,7 @@ async fn mount_types(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Repl
 }
 
 async fn namespaces(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<Keys>> {
-    let Some(acl) = acl(sys, &cx).await? else { return Ok(Reply::keys(Vec::new())) };
+    let Some(acl) = acl(sys, &cx).await? else { return Reply::new(&Keys { keys: Vec::new() }) };
     let paths = crate::namespaces::below(sys, cx.view).await?.into_keys();
-    Ok(Reply::keys(paths.filter(|path| acl.grants_below(path)).collect()))
+    Reply::new(&Keys { keys: paths.filter(|path| acl.grants_below(path)).collect() })
 }

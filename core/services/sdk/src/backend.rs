@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 
 use crate::{
     Context, Endpoint, Engine, Routes,
+    login::is_unset_automation,
     params::{VALIDATION_FAILED, Values},
     slow::Queue,
 };
@@ -169,7 +170,13 @@ impl<E: Engine> Backend for Mounted<E> {
         let mut response = (route.handle)(&self.engine, context, &values).await?;
         route.hide_sensitive(&mut response)?;
         if !endpoint.is_free_form && (call.operation.writes() || !response.is_empty()) {
-            response.report_ignored(&values.ignored(call.operation));
+            let mut ignored = values.ignored(call.operation);
+            // Clients write back the zero values that they have read.
+            ignored.retain(|name| {
+                !is_unset_automation(&call.request.data, name)
+                    || endpoint.route(Operation::Read).is_none_or(|read| !read.returns(name))
+            });
+            response.report_ignored(&ignored);
         }
         if route.revokes_nothing {
             response.add_notice(crate::survivors::NOT_REVOKED);

@@ -10,6 +10,7 @@ mod limits;
 mod lockout;
 mod token_params;
 
+pub(crate) use self::automation::is_unset_automation;
 pub use self::{
     automation::{
         NoAutomation, NoAwsAutomation, NoRotation, WithUnset, ignore_automation, refuse_automation,

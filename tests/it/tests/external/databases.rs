@@ -114,6 +114,8 @@ async fn users_follow_their_leases_and_connections_share_a_process() {
 async fn a_connection_stores_what_its_plugin_returns_and_shows_no_secret() {
     let files = Files::new();
     let (_server, root) = files.start("").await;
+    let unset = json!({"rotation_period": 0, "disable_automated_rotation": false});
+    root.write("db/config/main", &unset).await.unwrap();
     let more = json!({"port": 7, "Api_Token": "t", "auth": [{"password": "p", "a": "x://u:p@h"}], "connection_url": "x://{{username}}:p@ss@host/a"});
     let reply = put(&root, "db/config/main", more).await;
     assert_eq!((reply.status.as_u16(), reply.ignored_parameters()), (204, None));

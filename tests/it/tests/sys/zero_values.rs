@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 
-use super::{data, get, set};
+use super::{data, get, put, set};
 use crate::support::TestServer;
 
-/// Covers endpoints that `tests/compare` skips. The values are those of Vault 2.0.1.
+/// Covers endpoints that `tests/compare` skips. The fields are those of Vault 2.0.1.
 #[tokio::test]
 async fn status_endpoints_have_the_zero_values_of_vault() {
     let (_server, root) = TestServer::dev().await;
@@ -15,6 +15,9 @@ async fn status_endpoints_have_the_zero_values_of_vault() {
         ("sys/health", "/enterprise", json!(false)),
         ("sys/ha-status", "/nodes/0/clock_skew_ms", json!(0)),
         ("sys/internal/ui/resultant-acl", "/data/chroot_namespace", json!("")),
+        ("sys/internal/ui/namespaces", "/data/keys", json!([])),
+        ("sys/config/state/sanitized", "/data/pid_file", json!("")),
+        ("sys/config/state/sanitized", "/data/disable_performance_standby", json!(false)),
         ("sys/plugins/catalog/secret/kv", "/data/deprecation_status", json!("supported")),
     ] {
         let body: Value = serde_json::from_str(&get(&root, path).await.text).unwrap();
@@ -34,7 +37,10 @@ async fn unsupported_settings_are_read_and_written_as_zero_values() {
         set(&root, path, json!({"rotation_schedule": null})).await;
         let config = data(&root, path).await;
         assert_eq!(config["rotation_period"], 0, "{path}");
-        set(&root, path, config).await;
+        let reply = put(&root, path, config).await.check().unwrap();
+        assert_eq!(reply.ignored_parameters(), None, "{path}");
+        let reply = put(&root, path, json!({"disable_automated_rotation": true})).await;
+        assert_eq!(reply.ignored_parameters(), Some("disable_automated_rotation"), "{path}");
     }
 }
 

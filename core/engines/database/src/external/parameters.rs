@@ -11,14 +11,20 @@ const PARAMETERS_BYTES_MAX: usize = 128 << 10;
 const PASSWORD: &str = "{{password}}";
 
 /// The parameters of `config/<name>` that the plugin does not get, or gets from [`Details`].
-const OWN: [&str; 9] = [
+const OWN: [&str; 15] = [
     "allowed_roles",
+    "disable_automated_rotation",
     "name",
     "password",
     "password_policy",
     "plugin_name",
     "plugin_version",
     "root_rotation_statements",
+    "rotation_period",
+    "rotation_policy",
+    "rotation_schedule",
+    "rotation_window",
+    "skip_static_role_import_rotation",
     "username",
     "verify_connection",
 ];

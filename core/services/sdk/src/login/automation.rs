@@ -4,7 +4,7 @@ use logical::{Data, Result};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::{Reply, refuse_parameters};
+use crate::{Reply, ignored::is_set, refuse_parameters};
 
 /// Parameters that turn such a feature on.
 const SWITCHES: [&str; 4] =
@@ -12,6 +12,8 @@ const SWITCHES: [&str; 4] =
 /// Parameters that only adjust such a feature.
 const DETAILS: [&str; 4] =
     ["identity_token_ttl", "root_password_ttl", "rotation_policy", "rotation_window"];
+/// Flags that only switch off a part of such a feature.
+const OPT_OUTS: [&str; 2] = ["disable_automated_rotation", "skip_static_role_import_rotation"];
 
 /// A configuration as a read returns it, with the fields `U` of unsupported features.
 ///
@@ -64,6 +66,12 @@ pub struct NoAwsAutomation {
     common: NoAutomation,
     /// Always empty, because workload identity federation is not supported.
     role_arn: &'static str,
+}
+
+/// Reports whether `name` is a setting of rotation or federation that has its zero value in `given`.
+pub(crate) fn is_unset_automation(given: &Data, name: &str) -> bool {
+    (SWITCHES.contains(&name) || DETAILS.contains(&name) || OPT_OUTS.contains(&name))
+        && !given.get(name).is_some_and(is_set)
 }
 
 /// Fails if a configuration turns on automatic rotation or workload identity federation. Otherwise

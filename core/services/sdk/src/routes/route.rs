@@ -55,6 +55,13 @@ impl<E> Route<E> {
         }
     }
 
+    /// Reports whether the output declares this field. Each call generates the schema.
+    pub(crate) fn returns(&self, field: &str) -> bool {
+        self.output.is_some_and(|output| {
+            output().get("properties").is_some_and(|it| it.get(field).is_some())
+        })
+    }
+
     /// Removes the sensitive fields from the data of a response.
     pub(crate) fn hide_sensitive(&self, response: &mut Response) -> Result<()> {
         let Some(schema) = &self.sensitive else { return Ok(()) };
