@@ -13,6 +13,7 @@ pub(super) const KEYLESS_DEFAULT: &str = "the default issuer has no key, so it c
 #[serde(default)]
 pub(super) struct IssuerChoice {
     /// The default issuer. A request may give its name, and a response has its ID.
+    #[schemars(extend("x-ignores-null" = true))]
     default: Option<String>,
     /// Whether each generated root and each imported issuer with a key becomes the default.
     default_follows_latest_issuer: Option<bool>,
