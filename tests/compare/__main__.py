@@ -1,4 +1,4 @@
-"""Sends the same generated requests to Strongroom and to Vault, and fails for a difference that the manual lacks."""
+"""Sends the same requests to Strongroom and to Vault or an earlier release, and fails for unlisted differences."""
 
 import argparse
 import os
@@ -6,9 +6,10 @@ import secrets
 import shutil
 import sys
 
-from . import catalog, keys, sandbox, servers
+from . import catalog, examples, keys, releases, sandbox, servers
 from .allowed import PAGE, Allowed
 from .connection import SetupError
+from .lifecycles import LIFECYCLES
 from .pair import Pair, Side
 from .run import Run
 
@@ -26,7 +27,10 @@ def program(name: str) -> str:
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python3 -m tests.compare", description=__doc__)
     parser.add_argument("strongroom", type=program, help="the program to test")
-    parser.add_argument("--vault", type=program, default="target/tools/bin/vault", help="default: %(default)s")
+    parser.add_argument(
+        "--peer", "--vault", type=program, default="target/tools/bin/vault", help="default: %(default)s"
+    )
+    parser.add_argument("--release", metavar="COMMIT", help="the peer is this earlier release of Strongroom, not Vault")
     parser.add_argument("--requests", type=int, default=5000, help="least number of requests; default: %(default)s")
     parser.add_argument("--seed", type=int, default=secrets.randbelow(10**9), help="default: a new one")
     parser.add_argument("--cluster-share", type=float, default=0.05, help="of the requests; default: %(default)s")
@@ -43,25 +47,36 @@ def arguments() -> argparse.Namespace:
     return options
 
 
+def start_peer(options: argparse.Namespace) -> servers.Server:
+    return (servers.start_release if options.release else servers.start_vault)(options.peer)
+
+
 def main() -> int:
     options = arguments()
     sandbox.enter()
     print(f"seed {options.seed}", flush=True)
-    is_long = options.requests >= LONG_RUN_REQUESTS and options.only == "*"
+    # The hints have valid values for all operations of Vault, but not for all of our own.
+    is_long = options.requests >= LONG_RUN_REQUESTS and options.only == "*" and not options.release
     try:
-        allowed = Allowed(PAGE.read_text())
-        vault, ours = servers.start_vault(options.vault), servers.start_single(options.strongroom)
-        run = Run(catalog.load(vault, ours), options.only, allowed, shrinks=not options.no_shrink)
-        constants, started = keys.create(), [vault, ours]
+        allowed = releases.corrections(options.release) if options.release else Allowed(PAGE.read_text())
+        peer, ours = start_peer(options), servers.start_single(options.strongroom)
+        areas = catalog.load(peer, ours)
+        lifecycles = releases.lifecycles(areas) if options.release else list(LIFECYCLES)
+        run = Run(areas, options.only, allowed, not options.no_shrink, lifecycles)
+        losses: list[str] = []
+        if options.release and options.only == "*":
+            losses += releases.lost_operations(peer, ours, allowed)
+            losses += examples.rejected(options.release, peer, ours)
+        constants, started = keys.create(), [peer, ours]
         on_cluster = options.requests * options.cluster_share
-        single = Pair(Side(vault, constants), Side(ours, constants))
+        single = Pair(Side(peer, constants), Side(ours, constants))
         run.generate(single, options.seed, options.requests - on_cluster)
         if is_long:
             run.probe(single, options.seed)
         if on_cluster:
-            vault, ours = servers.start_vault(options.vault), servers.start_cluster(options.strongroom)
-            started += [vault, ours]
-            run.generate(Pair(Side(vault, constants), Side(ours, constants)), options.seed, on_cluster)
+            peer, ours = start_peer(options), servers.start_cluster(options.strongroom)
+            started += [peer, ours]
+            run.generate(Pair(Side(peer, constants), Side(ours, constants)), options.seed, on_cluster)
     except SetupError as error:
         print(servers.logs(), error, sep="\n", file=sys.stderr)
         return 2
@@ -71,7 +86,9 @@ def main() -> int:
         print(f"{endpoint} has never succeeded; give it valid values in hints.toml, or a reason under [failing]")
     for name in run.incomplete:
         print(f"{name} was never complete: a named step fails on both servers, or a listed difference ends it early")
-    return 1 if run.groups or untested or run.incomplete else 0
+    for loss in losses:
+        print(loss)
+    return 1 if run.groups or losses or untested or run.incomplete else 0
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The list of allowed differences, which is a table in the manual."""
+"""The list of allowed differences, which is a table in the manual or in `releases.md`."""
 
 import re
 from collections.abc import Sequence
@@ -38,8 +38,8 @@ def holds(condition: str, traits: list[str]) -> bool:
 
 
 class Allowed:
-    def __init__(self, page: str) -> None:
-        rows = (it for it in page.partition(HEADING)[2].splitlines() if it.startswith("| `"))
+    def __init__(self, page: str, heading: str = HEADING) -> None:
+        rows = (it for it in page.partition(heading)[2].splitlines() if it.startswith("| `"))
         self.lines = [parse(row) for row in rows]
         self.used: set[Line] = set()
         # Findings that a line without conditions has covered. Most occur in every read of an object.
@@ -77,8 +77,8 @@ def identity(finding: Finding) -> tuple[Kind, str, str, Endpoint]:
 def parse(row: str) -> Line:
     *cells, reason = row.strip().split("|")[1:-1]
     if len(cells) != 3 or not reason.strip():
-        raise SetupError(f"{PAGE.name}: this row needs four cells, of which the last is a reason: {row}")
+        raise SetupError(f"this row of the list needs four cells, of which the last is a reason: {row}")
     line = Line(*(tuple(re.findall("`([^`]+)`", cell)) for cell in cells))
     if not line.differences or any(it.split()[0] not in list(Kind) for it in line.differences):
-        raise SetupError(f"{PAGE.name}: each difference must begin with one of {', '.join(Kind)}: {row}")
+        raise SetupError(f"each difference in the list must begin with one of {', '.join(Kind)}: {row}")
     return line

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from . import hints
 from .connection import Json
-from .servers import Server
+from .servers import RELEASE, Server
 
 PARAMETER = re.compile(r":(\w+)")
 # Valid values by format or type, for fields without a hint.
@@ -98,12 +98,12 @@ def schema_samples(schema: Json) -> list[Json]:
     return choices or SAMPLES.get(schema.get("format")) or SAMPLES.get(schema.get("type"), SAMPLES["string"])
 
 
-def describe(endpoint: Endpoint, schema: Json, known_to_vault: set[str]) -> None:
+def describe(endpoint: Endpoint, schema: Json, known_to_peer: set[str]) -> None:
     """Fills in the fields that both servers have, and the weight."""
     request = str(endpoint)
     properties = schema.get("properties", {})
     if not hints.is_in("undeclared", request):
-        properties = {name: it for name, it in properties.items() if name in known_to_vault}
+        properties = {name: it for name, it in properties.items() if name in known_to_peer}
     if endpoint.has_body and hints.is_in("free_form", request):
         properties |= {kind: {"type": kind} for kind in ("string", "integer", "array", "object")}
     for name, own in sorted(properties.items()):
@@ -124,22 +124,35 @@ def describe(endpoint: Endpoint, schema: Json, known_to_vault: set[str]) -> None
     endpoint.weight = usual * math.prod(hints.entries("weights", request))
 
 
-def load(vault: Server, ours: Server) -> list[Area]:
-    """Mounts each of our types once, and returns the endpoints that Vault has, too."""
-    types = ours.require("GET", "sys/internal/ui/mount-types").data
-    mounts = {name: {"type": name} for name in types["secret"]} | hints.HINTS["mounts"]
-    mounts |= {f"auth/{name}": {"type": name} for name in types["auth"]}
-    mounts = {name: body for name, body in mounts.items() if vault.request("POST", mount_endpoint(name), body).ok}
-    for name, body in mounts.items():
-        ours.require("POST", mount_endpoint(name), body)
-    theirs, own = (server.require("GET", "sys/internal/specs/openapi").body for server in (vault, ours))
-    for name in mounts:
-        for server in (vault, ours):
-            server.require("DELETE", mount_endpoint(name))
+def mount_types(server: Server) -> dict[str, Json]:
+    """Returns a path for each type of mount, with the request that enables it."""
+    types = server.require("GET", "sys/internal/ui/mount-types").data
+    mounts: dict[str, Json] = {name: {"type": name} for name in types["secret"]} | hints.HINTS["mounts"]
+    return mounts | {f"auth/{name}": {"type": name} for name in types["auth"]}
 
+
+def openapi(server: Server, mounts: dict[str, Json]) -> Json:
+    """Returns the OpenAPI document with the mounts. Only Vault may lack a type."""
+    send = server.request if server.name == "Vault" else server.require
+    enabled = [name for name, body in mounts.items() if send("POST", mount_endpoint(name), body).ok]
+    document = server.require("GET", "sys/internal/specs/openapi").body
+    for name in enabled:
+        server.require("DELETE", mount_endpoint(name))
+    return document
+
+
+def parameters(document: Json) -> dict[str, set[str]]:
+    """Returns the names of the parameters of each operation, such as `POST pki/roles/*`."""
     known: dict[str, set[str]] = {}
-    for endpoint, schema in operations(theirs):
+    for endpoint, schema in operations(document):
         known.setdefault(PARAMETER.sub("*", str(endpoint)), set()).update(schema.get("properties", {}))
+    return known
+
+
+def load(peer: Server, ours: Server) -> list[Area]:
+    """Mounts each type once, and returns the endpoints that the peer has, too."""
+    mounts = mount_types(peer if peer.name == RELEASE else ours)
+    known, own = parameters(openapi(peer, mounts)), openapi(ours, mounts)
     areas: dict[str, Area] = {}
     for endpoint, schema in operations(own):
         request, shape = str(endpoint), PARAMETER.sub("*", str(endpoint))

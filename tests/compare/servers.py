@@ -13,6 +13,7 @@ from .sandbox import ENVIRONMENT, FOLDER
 
 ACTIVE_PORT, STANDBY_PORT, SINGLE_PORT = 8200, 8210, 8220
 VAULT_PORTS = count(8300, 10)
+RELEASE = "the release"
 
 
 @dataclass
@@ -32,6 +33,10 @@ class Server:
         if not response.ok:
             raise SetupError(f"{self.name} answers {method} {path} with {response.error}")
         return response
+
+    @property
+    def program(self) -> Path:
+        return Path(f"/proc/{self.processes[0].pid}/exe")
 
     def await_path(self, path: str) -> None:
         wait(f"{path} of {self.name}", lambda: self.request("GET", path).ok)
@@ -92,6 +97,10 @@ def initialize(name: str, program: str, port: int, storage: str) -> tuple[Server
 def start_vault(program: str) -> Server:
     """Starts one node, because a standby of Vault only forwards requests."""
     return initialize("Vault", program, next(VAULT_PORTS), 'storage "inmem" {}')[0]
+
+
+def start_release(program: str) -> Server:
+    return initialize(RELEASE, program, next(VAULT_PORTS), 'storage "inmem" {}')[0]
 
 
 def start_single(program: str) -> Server:

@@ -79,13 +79,14 @@ class Session:
 
     def can_run(self, call: Call) -> bool:
         """Reports whether the results that a call uses exist. A shrunk sequence may lack them."""
-        return all(name in self.pair.vault.values for name in PLACEHOLDER.findall(str(call)))
+        return all(name in self.pair.peer.values for name in PLACEHOLDER.findall(str(call)))
 
     def run(self, call: Call) -> list[Finding]:
-        theirs, ours = self.pair.vault.send(for_vault(call)), self.pair.ours.send(call)
+        theirs = self.pair.peer.send(call if self.pair.has_release else for_vault(call))
+        ours = self.pair.ours.send(call)
         self.calls.append(call)
         findings: list[Finding] = []
-        if ours.ok and not theirs.ok:
+        if ours.ok and not theirs.ok and not self.pair.has_release:
             theirs, findings = self.retry_simpler(for_vault(call), theirs)
         findings += self.judge(call, theirs, ours)
         if theirs.ok and ours.ok:
@@ -116,11 +117,11 @@ class Session:
         omissions = [it for size in range(len(empty)) for it in combinations(empty, size + 1)]
         # The plain spelling comes last, because it may name another object.
         for form in [call, call.plain()] if call.spelling else [call]:
-            if form is not call and (theirs := self.pair.vault.send(form)).ok:
+            if form is not call and (theirs := self.pair.peer.send(form)).ok:
                 return theirs, [Finding(kind, "like the plain spelling", "", call)]
             for omitted in omissions if theirs.status != 403 else []:
                 body = {name: it for name, it in call.body.items() if name not in omitted}
-                response = self.pair.vault.send(replace(form, body=body))
+                response = self.pair.peer.send(replace(form, body=body))
                 if response.ok:
                     return response, [Finding(Kind.ACCEPTED, "like an omitted parameter", "", call)]
         return theirs, []
@@ -148,7 +149,7 @@ class Session:
 
     def plain_status(self, call: Call, theirs: Response) -> int:
         """Returns Vault's status for the plain spelling of a call."""
-        return self.pair.vault.send(call.plain()).status if call.spelling else theirs.status
+        return self.pair.peer.send(call.plain()).status if call.spelling else theirs.status
 
     def remember(self, call: Call, theirs: Response, ours: Response) -> list[str]:
         """Makes placeholders for the texts of a response, and returns the names of the random ones."""
@@ -156,7 +157,7 @@ class Session:
         for key, value in texts(theirs.body):
             if key in own:
                 name = f"{call.number}.{key}"
-                self.pair.vault.values[name], self.pair.ours.values[name] = value, own[key]
+                self.pair.peer.values[name], self.pair.ours.values[name] = value, own[key]
                 if RANDOM.search(value):
                     self.results.append((f"{call.endpoint.path} {key.rpartition('.')[2]}", name))
                     names.append(name)

@@ -3,6 +3,8 @@
 
 NEEDS_NODE="needs Node.js 20 and npm: put them into PATH, or install micromamba (https://mamba.readthedocs.io)"
 NEEDS_PYTHON="needs Python: sudo apt-get install --no-install-recommends python3 python3-venv"
+# The releases whose requests must keep working. Each has a section in tests/compare/releases.md.
+RELEASES=(0404d27e 493be298)
 
 # Ends the run before it changes anything, with a list of all that no run can do without.
 check_machine() {
@@ -290,9 +292,7 @@ slow_programs() {
   has vault-plugin-auth-jwt || go_plugin vault-plugin-auth-jwt
   etcd_from_source
   release 7ac64174
-  # The drill needs a release that has `operator setup` and replication.
-  release 0404d27e engine-database
-  release 493be298
+  release_programs
 }
 
 # Installs Keycloak from Maven Central.
@@ -320,15 +320,22 @@ etcd_from_source() {
   go -C tests/testkit/etcd build -buildvcs=false -ldflags=-s -o "$program" "$module"
 }
 
+release_programs() {
+  local commit
+  # The feature `import` includes all secrets engines and auth methods.
+  for commit in "${RELEASES[@]}"; do release "$commit" import; done
+}
+
 # Builds the server of an earlier release, for the tests of upgrades. $2 names further features.
 release() {
   local program="$TOOLS/strongroom-$1" folder
-  [ ! -x "$program" ] || return 0
+  [[ ! -x $program || $(cat "$program.features" 2>/dev/null) != "${2:-}" ]] || return 0
   git cat-file -e "$1" 2>/dev/null || { stand_in "$program" "needs the commit $1: git fetch --unshallow" && return; }
   folder=$(mktemp -d)
   git archive "$1" | tar -x -C "$folder"
   (cd "$folder" && CARGO_TARGET_DIR=target cargo build --quiet --locked --profile trial \
     --no-default-features --features "raft,etcd,postgresql${2:+,$2}")
   cp "$folder/target/trial/strongroom" "$program"
+  echo "${2:-}" >"$program.features"
   rm -rf "$folder"
 }

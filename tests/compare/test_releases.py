@@ -1,0 +1,74 @@
+"""Tests that the comparison with an earlier release overlooks no break."""
+
+import unittest
+from dataclasses import replace
+from unittest.mock import Mock
+
+from . import examples, releases
+from .calls import Call, Policy
+from .catalog import Area
+from .connection import Json, Response, SetupError
+from .pair import Pair
+from .servers import RELEASE
+from .session import Session
+from .test_rule import rejection, request
+
+DONE = Response(204, {})
+WRITE = request("POST pki/roles/:name", key_type=None)
+
+
+def data(**fields: Json) -> Response:
+    return Response(200, {"request_id": "any", "data": fields})
+
+
+def breaks(theirs: Response, ours: Response, call: Call = WRITE, commit: str = "0404d27e") -> list[str]:
+    pair = Pair(*(Mock(send=Mock(side_effect=[it]), values={}) for it in (theirs, ours)))
+    pair.peer.server.name = RELEASE
+    allowed = releases.corrections(commit)
+    return [str(it) for it in Session(pair, Area("any", None)).run(call) if not allowed.covers(it)]
+
+
+class RequestTest(unittest.TestCase):
+    def test_a_new_rejection_is_a_break(self) -> None:
+        self.assertEqual(breaks(DONE, rejection("no type")), ["refused 400 no type"])
+
+    def test_another_status_is_a_break(self) -> None:
+        warning = Response(200, {"request_id": "any", "warnings": ["any"]})
+        self.assertEqual(breaks(DONE, warning), ["status 204 → 200 by a warning"])
+
+    def test_a_lost_or_changed_field_is_a_break(self) -> None:
+        self.assertEqual(breaks(data(ttl=0), data(lease=0)), ["missing ttl: 0"])
+        self.assertEqual(breaks(data(ttl=1), data(ttl="1")), ['value ttl: 1 → "1"'])
+        self.assertEqual(breaks(data(ou=[]), data(ou=None)), ["empty ou: [] → null"])
+
+    def test_new_fields_and_requests_are_no_break(self) -> None:
+        self.assertEqual(breaks(data(ttl=1), data(ttl=1, lease=0)), [])
+        self.assertEqual(breaks(rejection("no type"), DONE), [])
+
+    def test_a_policy_must_keep_its_meaning(self) -> None:
+        call, denial = replace(WRITE, policy=Policy(("exact",), {})), rejection("permission denied", 403)
+        self.assertEqual(breaks(denial, DONE, call), ["allowed against the policy"])
+        self.assertEqual(breaks(DONE, denial, call), ["denied by the policy"])
+
+    def test_a_correction_holds_only_for_the_releases_before_it(self) -> None:
+        case = data(ou=["dev"]), data(ou=[]), request("POST pki/roles/:name", ou=None)
+        self.assertEqual(breaks(*case, "0404d27e"), [])
+        self.assertEqual(breaks(*case, "493be298"), ['value ou: ["dev"] → []'])
+        self.assertRaises(SetupError, releases.corrections, "0404")
+
+    def test_a_lost_operation_or_parameter_is_a_break(self) -> None:
+        found = releases.undeclared({"GET a": set(), "POST a": {"old", "kept"}}, {"POST a": {"kept", "new"}})
+        allowed = releases.corrections("0404d27e")
+        self.assertEqual(
+            [str(it) for it in found if not allowed.covers(it)],
+            ["missing operation in OpenAPI", "missing parameter old in OpenAPI"],
+        )
+
+
+class ExampleTest(unittest.TestCase):
+    def test_what_the_release_loads_must_load(self) -> None:
+        self.assertEqual(examples.regression(("", set()), ("invalid", set())), "invalid")
+        self.assertEqual(examples.regression(("invalid", set()), ("invalid", set())), "")
+
+    def test_a_key_must_not_become_unknown(self) -> None:
+        self.assertEqual(examples.regression(("", {"other"}), ("", {"other", "ui"})), "ui is ignored")
