@@ -23,7 +23,7 @@ SEQUENCE_CALLS_MAX = 60
 # A write costs much more on the cluster, and each area gets at least one sequence there.
 CLUSTER_CALLS_MAX = 20
 LIFECYCLE_WEIGHT = 6
-# Releases are built without optimisation, so the password hashes of logins would take most of the time.
+# Most breaks between releases concern single parameters, and the logins of lifecycles are slow.
 RELEASE_LIFECYCLE_WEIGHT = 1
 # How much the sequences of a lifecycle deviate from its steps.
 NOISE = (0.1, 0.2, 0.4)

@@ -333,8 +333,9 @@ release() {
   git cat-file -e "$1" 2>/dev/null || { stand_in "$program" "needs the commit $1: git fetch --unshallow" && return; }
   folder=$(mktemp -d)
   git archive "$1" | tar -x -C "$folder"
+  # Each login with a password runs the crate blowfish.
   (cd "$folder" && CARGO_TARGET_DIR=target cargo build --quiet --locked --profile trial \
-    --no-default-features --features "raft,etcd,postgresql${2:+,$2}")
+    --config profile.trial.package.blowfish.opt-level=2 --no-default-features --features "raft,etcd,postgresql${2:+,$2}")
   cp "$folder/target/trial/strongroom" "$program"
   echo "${2:-}" >"$program.features"
   rm -rf "$folder"
