@@ -126,7 +126,7 @@ nextest_from_source() {
 from_crate() {
   # In the repository, cargo would use the settings of its workspace.
   (cd / && CARGO_PROFILE_DEV_DEBUG=false env -u CARGO_TARGET_DIR \
-    cargo install --quiet --locked --debug --root "$TOOLS" "$1@$2")
+    cargo install --quiet --locked --debug --config "profile.dev.package.'*'.opt-level=0" --root "$TOOLS" "$1@$2")
 }
 
 # Installs Vault. Tests use its command line as a client, and tests/bench/run compares with its server.
