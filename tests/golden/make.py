@@ -26,6 +26,8 @@ SETTINGS = f'max_lease_ttl = "{CENTURY}"\nunsafe_allow_api_audit_creation = true
 SECRETS = ["app", "team/a/deep", "_under/score", "%/x", "ünï code", "x" * 255]
 # Secondaries store this address of their primary. Their test listens on it before it starts them.
 PRIMARY = "127.83.82.1:18201"
+# The same for the open tasks of the engine `aws`.
+IAM = "127.83.82.2:18201"
 
 
 def free_port():
@@ -451,14 +453,24 @@ def programs() -> None:
     Path("out/facts.json").write_text(json.dumps(server.facts, indent=1))
 
 
+def start_double(folder: str, address: str = "") -> str:
+    """Starts the double of a service, by default on a free port. Returns its URL."""
+    command = [sys.executable, TESTS / "it/tests" / folder / "double.py", *address.split()]
+    double = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    CLEANUP.callback(double.kill)
+    port = int(double.stdout.readline())
+    return f"http://{address}" if address else f"http://127.0.0.1:{port}"
+
+
+def control(url: str, **changes: object) -> dict:
+    """Changes the double of AWS, and returns its state."""
+    return json.loads(http("POST", f"{url}/control", changes, {"Content-Type": "text/plain"})[1])
+
+
 def providers() -> None:
     """Saves a store with the engine `aws` and the auth method `github`. It needs the Python that has moto."""
-    tests, urls = TESTS / "it" / "tests", []
-    for folder in ["aws_engine", "github"]:
-        double = subprocess.Popen([sys.executable, tests / folder / "double.py"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        CLEANUP.callback(double.kill)
-        urls.append(f"http://127.0.0.1:{int(double.stdout.readline())}")
-    [(key, secret)] = json.loads(http("POST", f"{urls[0]}/control", {"remove": "billing"}, {"Content-Type": "text/plain"})[1])["users"]["server"]["keys"].items()
+    urls = [start_double("aws_engine"), start_double("github")]
+    [(key, secret)] = control(urls[0], remove="billing")["users"]["server"]["keys"].items()
     server, arn = Server('storage "file" { path = "out/data" }'), "arn:aws:iam::123456789012"
     server.write("sys/mounts/aws", {"type": "aws"})
     server.write("sys/auth/github", {"type": "github"})
@@ -518,6 +530,47 @@ def mfa() -> None:
     server.write("kv/delete/a", {"versions": [1]})
     tokens |= {"entity": entity, "method": method, "url": url, "used": used, "access_token": issued["access_token"], **client}
     server.stop()
+    Path("out/facts.json").write_text(json.dumps(server.facts, indent=1))
+
+
+def pending() -> None:
+    """Saves two logins that wait for their codes. `ada` has a key, and `bob` enrols during his login."""
+    server, totp = Server('storage "file" { path = "out/data" }'), "identity/mfa/method/totp"
+    server.write("sys/auth/staff", {"type": "userpass"})
+    for name in ["ada", "bob"]:
+        server.write(f"auth/staff/users/{name}", {"password": "secret", "token_policies": name, "token_ttl": "2h"})
+    entity = server.write("auth/staff/login/ada", {"password": "secret"})["auth"]["entity_id"]
+    method = server.write(totp, {"issuer": "Golden", "period": 600, "enable_self_enrollment": True})["data"]["method_id"]
+    server.write("identity/mfa/login-enforcement/all", {"mfa_method_ids": method, "auth_method_types": "userpass"})
+    server.facts |= {"method": method, "time": int(time.time())}
+    for name, path in [("ada", "admin-generate"), ("bob", "self-enroll")]:
+        request = server.write(f"auth/staff/login/{name}", {"password": "secret"})["auth"]["mfa_requirement"]["mfa_request_id"]
+        owner = {"entity_id": entity} if name == "ada" else {"mfa_request_id": request}
+        url = server.write(f"{totp}/{path}", {"method_id": method, **owner})["data"]["url"]
+        key = url.partition("secret=")[2].partition("&")[0]
+        code = subprocess.check_output(["oathtool", "--totp", "-s600s", "-b", key], text=True).strip()
+        server.facts[name] = {"mfa_request_id": request, "code": code}
+    server.stop()
+    Path("out/facts.json").write_text(json.dumps(server.facts, indent=1))
+
+
+def aws() -> None:
+    """Saves leases of tagged users, a static role and an unfinished root rotation. It needs the Python that has moto."""
+    url, server = start_double("aws_engine", IAM), Server('storage "file" { path = "out/data" }')
+    [(key, secret)] = control(url, is_ideal=True, add_key="reports")["users"]["server"]["keys"].items()
+    server.write("sys/mounts/aws", {"type": "aws"})
+    server.write("aws/config/root", {"access_key": key, "secret_key": secret, "iam_endpoint": url, "sts_endpoint": url,
+                                     "username_template": "{{.PolicyName}}"})
+    server.write("aws/config/lease", {"lease": "800000h", "lease_max": CENTURY})
+    for name in ["own", "replaced"]:
+        server.write(f"aws/roles/{name}", {"credential_type": "iam_user", "iam_groups": "readers"})
+        server.facts[name] = {"lease_id": server.write(f"aws/creds/{name}")["lease_id"]}
+    server.write("aws/static-roles/reports", {"username": "reports", "rotation_period": 60})
+    server.facts["tokens"]["static_key"] = server.write("aws/static-creds/reports", method="GET")["data"]["access_key"]
+    control(url, fail="DeleteAccessKey")
+    server.facts["tokens"]["root_key"] = server.write("aws/config/rotate-root")["data"]["access_key"]
+    server.stop()
+    server.facts["users"] = control(url)["users"]
     Path("out/facts.json").write_text(json.dumps(server.facts, indent=1))
 
 
@@ -592,10 +645,8 @@ def revocation() -> None:
 
 def versions() -> None:
     """Saves a store that has passed data formats 2 and 3, and a rotated static AWS role. It needs the Python that has moto."""
-    double = subprocess.Popen([sys.executable, TESTS / "it/tests/aws_engine/double.py"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-    CLEANUP.callback(double.kill)
-    url = f"http://127.0.0.1:{int(double.stdout.readline())}"
-    [(key, secret)] = json.loads(http("POST", f"{url}/control", {}, {"Content-Type": "text/plain"})[1])["users"]["server"]["keys"].items()
+    url = start_double("aws_engine")
+    [(key, secret)] = control(url)["users"]["server"]["keys"].items()
     server = Server('storage "file" { path = "out/data" }')
     method = server.write("identity/mfa/method/totp", {"issuer": "Golden"})["data"]["method_id"]
     server.write("identity/mfa/login-enforcement/all", {"mfa_method_ids": method, "auth_method_types": "userpass"})
@@ -651,7 +702,7 @@ PROGRAM, FOLDER = (Path(argument).resolve() for argument in sys.argv[1:3])
 FOLDER.mkdir(exist_ok=True)
 STORES = {make.__name__: make for make in [file, static, seals, raft, etcd, postgresql, mysql, dynamodb, logins, secondaries,
                                            moved, engines, plugins, programs, providers, mfa, rollback, recovery, revocation,
-                                           versions, imported, vault]}
+                                           versions, pending, aws, imported, vault]}
 for store in sys.argv[3:]:
     with tempfile.TemporaryDirectory() as work, contextlib.chdir(work), contextlib.ExitStack() as CLEANUP:
         os.mkdir("out")

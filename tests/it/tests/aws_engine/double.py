@@ -1,6 +1,7 @@
 """Runs moto with checks of signatures and permissions, and stops when standard input is closed.
 
-Prints the port. The user `server` has only the permissions that the manual lists. POST /control
+Listens on a free port, or on the HOST:PORT of its argument, and prints the port.
+The user `server` has only the permissions that the manual lists. POST /control
 changes these settings, and returns them with the users and the calls so far:
 
 - `hold`: the response to the next successful call of this action waits until `held` is set to false.
@@ -9,6 +10,7 @@ changes these settings, and returns them with the users and the calls so far:
 - `add_key`: gives this user a further access key.
 - `remove_key`: deletes the key with this ID.
 - `remove`: deletes this user.
+- `load`: gives these users, as an earlier response has described them, their IDs, keys and tags.
 - `throttle`: the number of the next calls that are throttled, by action. It starts at 1 for each.
 - `miss`: each action that starts with one of these words gets NoSuchEntity.
 - `is_ideal`: turns throttling and lag off.
@@ -58,6 +60,7 @@ def policy(actions: str) -> str:
 def describe(user: Any) -> dict[str, Any]:
     return {
         "keys": {key.access_key_id: key.secret_access_key for key in user.access_keys},
+        "id": user.id,
         "path": user.path,
         "policies": [*user.managed_policies, *user.policies],
         "groups": [group.name for group in IAM.get_groups_for_user(user.name)],
@@ -65,7 +68,19 @@ def describe(user: Any) -> dict[str, Any]:
     }
 
 
+def load(name: str, saved: dict[str, Any]) -> None:
+    if name not in IAM.users:
+        IAM.create_user("us-east-1", name, tags=saved["tags"])
+    user = IAM.users[name]
+    user.id, user.access_keys = saved["id"], []
+    for key_id, secret in saved["keys"].items():
+        key = IAM.access_keys[key_id] = user.create_access_key("AKIA")
+        key.access_key_id, key.secret_access_key = key_id, secret
+
+
 def control(changes: dict[str, Any]) -> dict[str, Any]:
+    for name, saved in changes.pop("load", {}).items():
+        load(name, saved)
     if changes.keys() & {"add_key", "remove_key"}:
         EARLIER_KEYS.clear()
     if name := changes.pop("add_key", None):
@@ -177,7 +192,8 @@ def main() -> None:
     IAM.attach_group_policy(managed.arn, "readers")
     IAM.put_group_policy("readers", "queues", policy("sqs:ListQueues"))
     settings.INITIAL_NO_AUTH_ACTION_COUNT = 0
-    server = make_server("127.0.0.1", 0, application, threaded=True)
+    host, port = (sys.argv[1] if sys.argv[1:] else "127.0.0.1:0").split(":")
+    server = make_server(host, int(port), application, threaded=True)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     print(server.server_port, flush=True)
     sys.stdin.read()

@@ -10,6 +10,10 @@ use std::{
 use client::{ApiRequest, Client, Method, Reply, Transfer};
 use serde_json::Value;
 use tempfile::TempDir;
+use tokio::{
+    io::copy_bidirectional,
+    net::{TcpListener, TcpStream},
+};
 
 use crate::support::{TestServer, Variables, free_address, repository};
 
@@ -111,6 +115,19 @@ pub(super) async fn assert_refused(config: &str, texts: &[&str]) {
     };
     server.until(&format!("report {texts:?}"), error).await;
     assert_eq!(server.ended().code(), Some(1));
+}
+
+/// Listens on an address that a store contains until the test ends. Relays to `target`.
+pub(super) async fn relay(stored: &str, target: String) {
+    let bind = async || TcpListener::bind(stored).await.map_err(|it| format!("{stored}: {it}"));
+    let listener = testkit::poll::retry_async(bind).await;
+    tokio::spawn(async move {
+        loop {
+            let Ok((mut client, _)) = listener.accept().await else { continue };
+            let Ok(mut server) = TcpStream::connect(&target).await else { continue };
+            tokio::spawn(async move { copy_bidirectional(&mut client, &mut server).await });
+        }
+    });
 }
 
 /// Sends a snapshot to an endpoint that restores it.

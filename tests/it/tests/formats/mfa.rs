@@ -5,9 +5,9 @@ use serde_json::json;
 use super::{fixture::Fixture, releases::SETTINGS};
 use crate::{
     import::harness::Api,
-    mfa::{User, refused, token},
+    mfa::{User, refused, text, token, validate},
     oidc_provider::{App, claims},
-    support::TestServer,
+    support::{TestServer, free_address},
 };
 
 #[tokio::test]
@@ -33,4 +33,30 @@ async fn keys_used_codes_and_clients_open() {
     assert_eq!(root.read("sys/config/ui/headers/X-Golden").await["value"], "a");
     let version = root.read("kv/metadata/a").await["versions"]["1"].take();
     assert_eq!([&version["created_by"]["actor"], &version["deleted_by"]["actor"]], ["root"; 2]);
+}
+
+#[tokio::test]
+async fn the_pending_logins_of_493be298_get_their_tokens() {
+    let fixture = Fixture::new("493be298/pending.tar.gz");
+    let offset = fixture.facts["time"].as_i64().unwrap() - jiff::Timestamp::now().as_second();
+    let clock = vec![
+        ("LD_PRELOAD", testkit::system::faketime()),
+        ("FAKETIME", format!("{offset:+}")),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
+    ];
+    let config = format!("{SETTINGS}{}", fixture.file_stanza());
+    let mut server = TestServer::launch_at(free_address(), &config, "", clock);
+    server.ready().await;
+    fixture.unseal(&server).await;
+    let (api, method) = (Api::of(server.client(None)), text(&fixture.facts["method"]));
+    for name in ["ada", "bob"] {
+        let (pending, code) = (&fixture.facts[name], text(&fixture.facts[name]["code"]));
+        refused(&validate(&api, pending, &[(&method, "000000")]).await, 403, "failed to");
+        let user = api.with_token(&token(&validate(&api, pending, &[(&method, &code)]).await));
+        let own = user.read("auth/token/lookup-self").await;
+        assert_eq!(own["policies"], json!([name, "default"]));
+        assert_eq!(own["creation_ttl"], 7200);
+    }
+    // SIGKILL would leave the shared memory of libfaketime behind.
+    server.stop();
 }

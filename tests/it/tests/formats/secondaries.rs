@@ -2,33 +2,16 @@
 
 use client::Client;
 use serde_json::{Value, json};
-use tokio::{
-    io::copy_bidirectional,
-    net::{TcpListener, TcpStream},
-};
 
 use super::{
     content::{assert_intact, assert_same_responses, assert_usable},
-    fixture::Fixture,
+    fixture::{Fixture, relay},
     releases::SETTINGS,
 };
 use crate::support::{TestServer, free_address};
 
 /// The address of the primary that the secondaries have stored. They connect to no other one.
 const PRIMARY: &str = "127.83.82.1:18201";
-
-/// Listens on [`PRIMARY`] until the test ends, and relays the connections to `target`.
-async fn relay_to(target: String) {
-    let bind = async || TcpListener::bind(PRIMARY).await.map_err(|it| format!("{PRIMARY}: {it}"));
-    let listener = testkit::poll::retry_async(bind).await;
-    tokio::spawn(async move {
-        loop {
-            let Ok((mut client, _)) = listener.accept().await else { continue };
-            let Ok(mut server) = TcpStream::connect(&target).await else { continue };
-            tokio::spawn(async move { copy_bidirectional(&mut client, &mut server).await });
-        }
-    });
-}
 
 async fn start(fixture: &Fixture, folder: &str, facts: &Value, address: &str) -> TestServer {
     let (path, seal) = (fixture.path(folder), facts["seals"][0].as_str().unwrap());
@@ -63,7 +46,7 @@ async fn the_secondaries_of_0404d27e_open_and_follow_their_primary() {
 #[tokio::test]
 async fn the_cluster_that_f94a96e8_has_moved_opens_and_gets_the_requests_of_its_old_node() {
     let (fixture, address) = (Fixture::new("f94a96e8/moved.tar.gz"), free_address());
-    relay_to(address.clone()).await;
+    relay(PRIMARY, address.clone()).await;
     let new = start(&fixture, "data", &fixture.facts, &address).await;
     new.active().await;
     assert_same_responses(&fixture, &new).await;
@@ -78,7 +61,7 @@ async fn the_cluster_that_f94a96e8_has_moved_opens_and_gets_the_requests_of_its_
 
 async fn check(name: &str) {
     let (fixture, address) = (Fixture::new(name), free_address());
-    relay_to(address.clone()).await;
+    relay(PRIMARY, address.clone()).await;
     let east = start(&fixture, "east", &fixture.facts["east"], &free_address()).await;
     let south = start(&fixture, "south", &fixture.facts["south"], &free_address()).await;
     south.active().await;
