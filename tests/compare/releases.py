@@ -17,11 +17,12 @@ LIST = Path(__file__).with_suffix(".md")
 
 
 def corrections(commit: str) -> Allowed:
-    """Returns the differences that are allowed beside a release: its section of the list, and all later sections."""
+    """Returns the differences that are allowed beside a release."""
     page, heading = LIST.read_text(), f"\n## Corrected after {commit}\n"
     if heading not in page:
         raise SetupError(f'{LIST} has no section "{heading.strip()}"; check --release, or add the section')
-    return Allowed(page, heading)
+    own = page.partition(f"\n## Wrong only in {commit}\n")[2].partition("\n## ")[0]
+    return Allowed(page + own, heading)
 
 
 def lifecycles(areas: list[Area]) -> list[Lifecycle]:

@@ -56,6 +56,11 @@ class RequestTest(unittest.TestCase):
         self.assertEqual(breaks(*case, "493be298"), ['value ou: ["dev"] → []'])
         self.assertRaises(SetupError, releases.corrections, "0404")
 
+    def test_a_fault_of_one_release_excuses_nothing_in_another(self) -> None:
+        case = Response(200, {"request_id": "any", "warnings": ["any"]}), DONE, request("POST sys/mounts/:path")
+        self.assertEqual(breaks(*case, "493be298"), [])
+        self.assertEqual(breaks(*case, "0404d27e"), ["status 200 → 204 by a warning"])
+
     def test_a_lost_operation_or_parameter_is_a_break(self) -> None:
         found = releases.undeclared({"GET a": set(), "POST a": {"old", "kept"}}, {"POST a": {"kept", "new"}})
         allowed = releases.corrections("0404d27e")
