@@ -178,9 +178,10 @@ fn decode(text: &[u8]) -> Option<Secret<Vec<u8>>> {
             return Some(Secret::new(raw.to_vec()));
         }
     }
+    let unpadded = trimmed.strip_suffix(b"=").unwrap_or(trimmed);
     let key = hex::decode(trimmed).ok().or_else(|| crypto::base64::decode(trimmed).ok());
     let key = key
-        .or_else(|| crypto::base64::decode_with(trimmed, |it| URL_SAFE_NO_PAD.decode(it).ok()))
+        .or_else(|| crypto::base64::decode_with(unpadded, |it| URL_SAFE_NO_PAD.decode(it).ok()))
         .map(Secret::new);
     key.filter(|key| key.expose().len() == KEY_BYTES)
 }

@@ -43,6 +43,7 @@ async fn keys_are_read_in_all_encodings() {
         &HEX.to_uppercase(),
         BASE64,
         "x-9CidqQ0iwtWB_JO42OdTcRKZchRgczsIFX0ev_LnU",
+        "x-9CidqQ0iwtWB_JO42OdTcRKZchRgczsIFX0ev_LnU=\n",
         "x-9CidqQ0iwtWB_JO42O\r\ndTcRKZchRgczsIFX0ev_LnU",
         "env://KEY",
         &file("hex", HEX.as_bytes()),
