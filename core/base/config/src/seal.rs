@@ -47,6 +47,9 @@ const WITHOUT_EFFECT: &[&str] = &["purpose"];
 const KEY_NAMES: &str = "crypto_key current_key_id key_id key_label key_name key_ring kms_key_id \
                          mount_path vault_name";
 
+/// Settings that identify the service or device that has the key of a seal.
+const KEY_LOCATIONS: &str = "namespace project region token_label address endpoint slot";
+
 /// Returns Vault's default intervals for the health checks of a seal.
 impl Default for HealthChecks {
     fn default() -> Self {
@@ -102,16 +105,25 @@ pub(crate) fn read(
 /// name once the disabled stanza is gone. Another migration may come first, so the temporary name
 /// depends on the key. It is stored, so its calculation must not change.
 fn name_successor(seals: &mut [SealStanza]) {
-    let disabled: Vec<_> =
-        seals.iter().filter(|it| it.disabled).map(|it| it.name.clone()).collect();
-    for SealStanza { stanza, name, .. } in seals.iter_mut().filter(|seal| !seal.disabled) {
-        if *name == stanza.label && stanza.label != "shamir" && disabled.contains(&stanza.label) {
-            let values = KEY_NAMES.split(' ').filter_map(|key| stanza.settings.get(key));
-            let bytes = values.flat_map(|value| value.bytes().chain([0]));
-            let hash = bytes.fold(0_u32, |hash, byte| hash.wrapping_mul(257) ^ u32::from(byte));
-            *name = format!("{}-{hash:08x}", stanza.label);
+    let (disabled, enabled): (Vec<_>, Vec<_>) = seals.iter_mut().partition(|seal| seal.disabled);
+    for SealStanza { stanza, name, .. } in enabled {
+        let Some(old) = disabled.iter().find(|old| old.name == stanza.label) else { continue };
+        if *name == stanza.label && stanza.label != "shamir" {
+            let key = joined_values(stanza, KEY_NAMES);
+            let hash = key.iter().fold(0_u32, |hash, &it| hash.wrapping_mul(257) ^ u32::from(it));
+            // Two services can have keys of one name, and a rollback needs another temporary name.
+            // Only the order of the locations counts, because each node may have its own address.
+            let is_reversed = key == joined_values(&old.stanza, KEY_NAMES)
+                && joined_values(stanza, KEY_LOCATIONS) < joined_values(&old.stanza, KEY_LOCATIONS);
+            *name = format!("{}-{:08x}", stanza.label, if is_reversed { !hash } else { hash });
         }
     }
+}
+
+/// Returns the values of the settings in `keys`, each followed by a zero byte.
+fn joined_values(stanza: &Stanza, keys: &str) -> Vec<u8> {
+    let values = keys.split(' ').filter_map(|key| stanza.settings.get(key));
+    values.flat_map(|value| value.bytes().chain([0])).collect()
 }
 
 /// Applies the variable `SEAL_TYPE`, which sets the type of the seal, unless there are several.

@@ -87,3 +87,16 @@ fn seals_get_their_default_names() {
         check(text, |it| names(it).join(" "), want.to_owned());
     }
 }
+
+#[test]
+fn a_rollback_between_keys_of_one_name_gets_another_temporary_name() {
+    for (old, new, want) in
+        [("x", "y", "a-00003131"), ("x.east", "y.east", "a-00003131"), ("y", "x", "a-ffffcece")]
+    {
+        let text = format!(
+            r#"seal "a" {{ key_id = "1" address = "{new}" }}
+            seal "a" {{ key_id = "1" address = "{old}" disabled = true }}"#
+        );
+        check(&text, |it| it.seals[0].name.clone(), want.to_owned());
+    }
+}
