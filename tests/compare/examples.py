@@ -68,6 +68,8 @@ def load(server: Server, text: str) -> Verdict:
     if not result.stdout:
         return f"exit code {result.returncode}: {result.stderr}", set()
     checks = [it for it in json.loads(result.stdout)["children"] if it["name"] == "Parse Configuration"]
+    if not checks:
+        raise SetupError(f'operator diagnose of {server.name} has no check "Parse Configuration": {result.stdout}')
     error = " ".join(it["message"] for it in checks if it["status"] == "fail")
     return error, set(IGNORED_KEY.findall(json.dumps(checks)))
 

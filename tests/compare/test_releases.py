@@ -50,6 +50,12 @@ class RequestTest(unittest.TestCase):
         self.assertEqual(breaks(denial, DONE, call), ["allowed against the policy"])
         self.assertEqual(breaks(DONE, denial, call), ["denied by the policy"])
 
+    def test_twins_do_not_excuse_every_new_denial(self) -> None:
+        twin, denial = replace(WRITE.endpoint, has_twins=True), rejection("permission denied", 403)
+        for form, expected in (("deny plus", []), ("deny glob below", ["denied by the policy"])):
+            call = replace(WRITE, endpoint=twin, policy=Policy(("deny", form), {}))
+            self.assertEqual(breaks(DONE, denial, call, "493be298"), expected)
+
     def test_a_correction_holds_only_for_the_releases_before_it(self) -> None:
         case = data(ou=["dev"]), data(ou=[]), request("POST pki/roles/:name", ou=None)
         self.assertEqual(breaks(*case, "0404d27e"), [])
