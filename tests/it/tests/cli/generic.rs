@@ -28,6 +28,9 @@ const CASES: &[Case] = &[
     ok("read -field=k cubbyhole/a", &["v"]),
     ok("read cubbyhole/a x=y", &["k      v\n"]).err(&["WARNING!", "* Endpoint ignored these"]),
     ok("write sys/policy/p policy=# polcy=1", &["Success!"]).err(&["unknown parameters: polcy\n"]),
+    ok("write sys/mounts/misplaced type=kv max_lease_ttl=1h ttl=1", &["Success!"])
+        .err(&["max_lease_ttl has no effect", "unknown parameters: ttl\n"]),
+    ok("delete sys/mounts/misplaced", &["Success!"]),
     ok("write -field=random_bytes sys/tools/random byts=1", &["="]).err(&["parameters: byts\n"]),
     ok("write -wrap-ttl=1m sys/tools/random byts=1", &["wrapping"]).err(&["parameters: byts\n"]),
     ok("read -field=k cubbyhole/a x=y", &["v"]).err(&["parameters: x\n"]),

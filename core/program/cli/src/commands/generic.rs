@@ -179,8 +179,11 @@ fn print_reply_or(args: &Args, reply: &Reply, message: &str) -> Outcome {
 /// server that names them.
 pub(super) fn warn_of_ignored(args: &Args, reply: &Reply) {
     let has_warning = |it: Secret| it.warnings().iter().any(|it| it.starts_with(IGNORED_WARNING));
-    if let Some(names) = reply.ignored_parameters()
-        && (args.field().is_some() || !Secret::of(reply).is_some_and(has_warning))
+    let notice = format!(" {}", reply.notice().unwrap_or_default());
+    let mut names: Vec<&str> = reply.ignored_parameters().unwrap_or_default().split(' ').collect();
+    names.retain(|name| !notice.contains(&format!(" {name} has no effect")));
+    let names = names.join(" ");
+    if !names.is_empty() && (args.field().is_some() || !Secret::of(reply).is_some_and(has_warning))
     {
         out::warning(&format!(
             "WARNING! The server ignored these unknown parameters: {names}\nCheck their spelling \
