@@ -35,7 +35,7 @@ impl SealName {
 
     /// Reports whether this is a name such as `transit-1a2b3c4d`. The configuration parser gives
     /// it to the new seal of a migration between two unnamed seals of this type.
-    pub(crate) fn is_temporary(&self, kind: &str) -> bool {
+    pub fn is_temporary(&self, kind: &str) -> bool {
         self.0.rsplit_once('-').is_some_and(|(prefix, hash)| {
             prefix == kind && hash.len() == 8 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())
         })

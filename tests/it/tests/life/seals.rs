@@ -2,7 +2,7 @@
 
 use std::{fs, process::Command};
 
-use client::Client;
+use client::{ApiRequest, Client};
 use serde_json::{Value, json};
 
 use super::{
@@ -142,7 +142,19 @@ async fn unnamed_seals_of_one_type_are_migrated_repeatedly() {
         server.has_seals(&[name]).await;
     }
     server.restart().await;
-    server.configure(&[unnamed('3', "")]);
+    // Another key with the same ID gets the stored temporary name, so it needs a name of its own.
+    let same_id = |settings: &str| unnamed('4', settings).replace("\"4\"", "\"3\"");
+    server.configure(&[unnamed('3', " disabled = true\n"), same_id("")]);
+    server.server.restart().await;
+    let body = json!({"key": keys.recovery_keys[0], "migrate": true});
+    let refused = server.root.send(&ApiRequest::put("sys/unseal", body)).await.unwrap();
+    assert!(refused.text.contains("set an unused name"), "{}", refused.text);
+    server.configure(&[unnamed('3', " disabled = true\n"), same_id(" name = \"new\"\n")]);
+    server.server.restart().await;
+    server.run(&["operator", "unseal", "-migrate", &keys.recovery_keys[0]]);
+    server.server.active().await;
+    server.has_seals(&["new"]).await;
+    server.configure(&[same_id("")]);
     server.restart().await;
     server.has_seals(&["static"]).await;
 }

@@ -111,7 +111,15 @@ impl Node {
 
     /// Checks whether operators have to confirm that another seal replaces the main seal.
     fn check_migration(&self, migrate: bool, seal: Option<&SealName>) -> Result<()> {
+        // Keys of one name in two services can get the same temporary seal name.
+        let has_temporary_name =
+            self.facts.protection.seals().iter().any(|it| it.name.is_temporary(&it.config.kind));
         match (migrate, self.facts.protection.is_migrating()) {
+            (true, false) if has_temporary_name => Err(Error::invalid(
+                "migrate option passed, but seal migration is not possible: the storage already \
+                 has a seal with the name of the new one; to migrate to another key, set an unused \
+                 name in the stanza of the new seal on all nodes, and restart",
+            )),
             (true, false) => {
                 Err(Error::invalid("migrate option passed, but seal migration is not possible"))
             }
