@@ -19,8 +19,10 @@ const DELAY_MAX: Seconds = Seconds(3600);
 #[serde(default)]
 pub(crate) struct Config {
     /// ID or domain of the tenant. The default is the variable `AZURE_TENANT_ID`.
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) tenant_id: String,
     /// Audience that tokens must have. The default is the variable `AZURE_AD_RESOURCE`.
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) resource: String,
     /// Name of the cloud. The default is the variable `AZURE_ENVIRONMENT`, or `AzurePublicCloud`.
     pub(crate) environment: String,

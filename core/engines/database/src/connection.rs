@@ -63,6 +63,7 @@ pub(crate) struct Details {
     pub(crate) connection_url: String,
     /// User that manages the other users.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-ignores-null" = true))]
     pub(crate) username: Option<String>,
     /// Password of the user that manages the other users.
     #[serde(skip_serializing_if = "is_unset")]

@@ -38,9 +38,10 @@ async fn null_selects_the_default_of_a_parameter_that_cannot_be_empty() {
 
 #[tokio::test]
 async fn null_keeps_a_setting_that_cannot_be_empty() {
-    let world = World::with(&["auth/jwt", "auth/ldap", "pki"]).await;
+    let world = World::with(&["auth/azure", "auth/jwt", "auth/ldap", "pki"]).await;
     let role = json!({"role_type": "jwt", "user_claim": "sub", "bound_subject": "a"});
     for (path, body, names) in [
+        ("auth/azure/config", json!({"tenant_id": "a", "resource": "b"}), "tenant_id resource"),
         ("auth/jwt/role/r", role, "role_type user_claim"),
         ("auth/ldap/config", json!({"url": "ldap://127.0.0.1:1"}), "url"),
         ("identity/oidc/key/k", json!({"algorithm": "ES256"}), "algorithm"),

@@ -31,10 +31,12 @@ async fn null_keeps_the_protection_of_a_connection_and_an_empty_text_removes_it(
     mount.set("config/db", unverified(POSTGRESQL, "host=127.0.0.1 port=0")).await;
     let scram = "scram-sha-256";
     for (given, stored) in [(json!(scram), scram), (Value::Null, scram), (json!(""), "")] {
-        mount.set("config/db", json!({"password_authentication": given, "tls_ca": null})).await;
+        let changes = json!({"password_authentication": given, "tls_ca": null, "username": null});
+        mount.set("config/db", changes).await;
         let config = mount.read("config/db").await.unwrap();
         assert_eq!(config["connection_details"]["password_authentication"], stored);
         assert_eq!(config["connection_details"].get("tls_ca"), None);
+        assert_eq!(config["connection_details"]["username"], "u");
     }
 }
 
