@@ -7,6 +7,6 @@ lifecycles                      the steps from issuing a credential to using it 
 pair, session, results          run calls on both servers, and read the state afterwards
 fields, certificates            compare two responses
 findings, allowed               a difference, and whether the manual lists it
-releases, examples              further checks if the peer is an earlier release; see releases.md
+releases, examples, providers   further checks if the peer is an earlier release; see releases.md
 shrink, run                     reduce a finding to a few calls, and print the report
 """

@@ -63,11 +63,11 @@ def main() -> int:
         areas = catalog.load(peer, ours)
         lifecycles = releases.lifecycles(areas) if options.release else list(LIFECYCLES)
         run = Run(areas, options.only, allowed, not options.no_shrink, lifecycles)
+        constants, started = keys.create(), [peer, ours]
         losses: list[str] = []
         if options.release and options.only == "*":
             losses += releases.lost_operations(peer, ours, allowed)
-            losses += examples.rejected(options.release, peer, ours)
-        constants, started = keys.create(), [peer, ours]
+            losses += examples.rejected(options.release, peer, ours, constants)
         on_cluster = options.requests * options.cluster_share
         single = Pair(Side(peer, constants), Side(ours, constants))
         run.generate(single, options.seed, options.requests - on_cluster)

@@ -6,15 +6,17 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+from . import providers
 from .connection import TIMEOUT_SECONDS, SetupError
-from .sandbox import ENVIRONMENT, FOLDER
+from .sandbox import FOLDER, SERVICE, Refusal
 from .servers import Server
 
 BLOCK = re.compile(r"^ *```hcl\n(.*?)^ *```", re.MULTILINE | re.DOTALL)
 STORAGE = re.compile(r'^\s*storage\s+"', re.MULTILINE)
 # These checks would use the hosts and the files that an example names.
-SKIPPED_CHECKS = "system,storage,disk,lock,cluster,autounseal,listener,tls"
-IGNORED_KEY = re.compile(r"unknown or unsupported field (\S+)")
+SKIPPED_CHECKS = "system,disk,cluster,listener,tls"
+PROVIDER_CHECKS = "storage,lock,autounseal"
+IGNORED_KEY = re.compile(r'unknown or unsupported field (\S+)|the setting \\"(\S+)\\" is unknown')
 # The first word of a line that shows that an example is a policy, and the folder for such policies.
 POLICIES = {'path "': "sys/policies/acl", 'rule "': "sys/policies/password"}
 
@@ -52,26 +54,39 @@ def load(server: Server, text: str) -> Verdict:
             response = server.request("PUT", f"{folder}/example", {"policy": text})
             server.require("DELETE", f"{folder}/example")
             return "" if response.ok else response.error, set()
+    return diagnose(server, text, f"{SKIPPED_CHECKS},{PROVIDER_CHECKS}", {"Parse Configuration"})
+
+
+def open_provider(server: Server, stanza: str) -> Verdict:
+    """Opens a provider. If it connects to its service, it has accepted its settings, although the service refuses."""
+    Refusal.contacted.clear()
+    names = {"Parse Configuration", "Check Storage", "HA Storage", "Check Autounseal Encryption"}
+    error, ignored = diagnose(server, f'{stanza}\napi_addr = "{SERVICE}"', SKIPPED_CHECKS, names)
+    return "" if Refusal.contacted.is_set() else error, ignored
+
+
+def diagnose(server: Server, text: str, skipped: str, names: set[str]) -> Verdict:
+    """Runs `operator diagnose`, and returns the verdict of the checks with these names."""
     config = FOLDER / "example.hcl"
     config.write_text(completed(text))
-    command = [
-        str(server.program),
-        "operator",
-        "diagnose",
-        f"-config={config}",
-        f"-skip={SKIPPED_CHECKS}",
-        "-format=json",
-    ]
+    flags = [f"-config={config}", f"-skip={skipped}", "-timeout=3s", "-format=json"]
+    command = [str(server.program), "operator", "diagnose", *flags]
     result = subprocess.run(
-        command, env=ENVIRONMENT, cwd=FOLDER, capture_output=True, text=True, timeout=TIMEOUT_SECONDS, check=False
+        command,
+        env=providers.VARIABLES,
+        cwd=FOLDER,
+        capture_output=True,
+        text=True,
+        timeout=TIMEOUT_SECONDS,
+        check=False,
     )
     if not result.stdout:
         return f"exit code {result.returncode}: {result.stderr}", set()
-    checks = [it for it in json.loads(result.stdout)["children"] if it["name"] == "Parse Configuration"]
+    checks = [it for it in json.loads(result.stdout)["children"] if it["name"] in names]
     if not checks:
-        raise SetupError(f'operator diagnose of {server.name} has no check "Parse Configuration": {result.stdout}')
+        raise SetupError(f"operator diagnose of {server.name} has none of the checks {names}: {result.stdout}")
     error = " ".join(it["message"] for it in checks if it["status"] == "fail")
-    return error, set(IGNORED_KEY.findall(json.dumps(checks)))
+    return error, {field or setting for field, setting in IGNORED_KEY.findall(json.dumps(checks))}
 
 
 def regression(theirs: Verdict, ours: Verdict) -> str:
@@ -79,10 +94,30 @@ def regression(theirs: Verdict, ours: Verdict) -> str:
     return "" if theirs[0] else ours[0] or ", ".join(f"{it} is ignored" for it in sorted(ours[1] - theirs[1]))
 
 
-def rejected(commit: str, release: Server, ours: Server) -> list[str]:
-    verdicts = {origin: (load(release, text), load(ours, text)) for origin, text in of_release(commit)}
+def rejected(commit: str, release: Server, ours: Server, keys: dict[str, str]) -> list[str]:
+    examples = list(of_release(commit))
+    verdicts = {origin: (load(release, text), load(ours, text)) for origin, text in examples}
     loaded = sum(not error for (error, _), _ in verdicts.values())
     if not loaded:
         raise SetupError(f"the peer loads no example of {commit}; check that it is this release")
     print(f"the release loads {loaded} of its {len(verdicts)} examples", flush=True)
-    return [f"{origin}: {why}" for origin, both in verdicts.items() if (why := regression(*both))]
+    losses = [f"{origin}: {why}" for origin, both in verdicts.items() if (why := regression(*both))]
+    stanzas = {stanza: origin for origin, text in examples for stanza in providers.stanzas(text)}
+    return losses + rejected_providers(stanzas, release, ours, keys)
+
+
+def rejected_providers(stanzas: dict[str, str], release: Server, ours: Server, keys: dict[str, str]) -> list[str]:
+    """Returns the regressions of the providers. `stanzas` maps each stanza to its origin."""
+    losses, unchecked = [], []
+    for stanza, origin in stanzas.items():
+        providers.create_files(stanza, keys)
+        theirs = open_provider(release, stanza)
+        if theirs[0]:
+            unchecked.append(stanza.partition(" {")[0])
+        elif why := regression(theirs, open_provider(ours, stanza)):
+            losses.append(f"{origin}: {why}")
+    opened = len(stanzas) - len(unchecked)
+    if not opened:
+        raise SetupError("the peer accepts no storage backend or seal of its examples")
+    print(f"the release accepts {opened} provider stanzas; not checked: {', '.join(unchecked)}", flush=True)
+    return losses

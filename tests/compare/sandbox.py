@@ -1,5 +1,6 @@
 """Isolates a run from the network, because generated settings make the servers open connections."""
 
+import contextlib
 import http.server
 import os
 import socketserver
@@ -39,6 +40,14 @@ ENVIRONMENT = {
 
 class Refusal(http.server.BaseHTTPRequestHandler):
     """Stands for every outside service. It answers with a status that no client retries."""
+
+    # Set by each connection, whatever its protocol.
+    contacted = threading.Event()
+
+    def handle(self) -> None:
+        self.contacted.set()
+        with contextlib.suppress(ConnectionError):
+            super().handle()
 
     def do_GET(self) -> None:
         self.rfile.read(int(self.headers.get("Content-Length", 0)))

@@ -4,7 +4,7 @@ import unittest
 from dataclasses import replace
 from unittest.mock import Mock
 
-from . import examples, releases
+from . import examples, providers, releases
 from .calls import Call, Policy
 from .catalog import Area
 from .connection import Json, Response, SetupError
@@ -83,3 +83,15 @@ class ExampleTest(unittest.TestCase):
 
     def test_a_key_must_not_become_unknown(self) -> None:
         self.assertEqual(examples.regression(("", {"other"}), ("", {"other", "ui"})), "ui is ignored")
+
+    def test_a_provider_uses_only_the_addresses_and_files_of_the_sandbox(self) -> None:
+        here = providers.ADDRESS
+        for given, expected in {
+            "db.example.com:3306": here,
+            "https://a:2379,https://b": f"https://{here},https://{here}",
+            "postgres://u:p@db/name?sslmode=require": f"postgres://u:p@{here}/name?sslmode=require",
+            "file:///etc/strongroom/key": f"file://{providers.FILES}/key",
+            "/var/lib/data": f"{providers.FILES}/data",
+        }.items():
+            found = providers.stanzas(f'ui = true\nseal "a" {{ key = "{given}" }} # comment')
+            self.assertEqual(list(found), [f'seal "a" {{\nkey = "{expected}"\n}}'])
