@@ -101,6 +101,8 @@ async fn effects(root: &Caller, moto: &Moto) -> Vec<(String, Value)> {
         facts.push((action.to_owned(), call));
     }
     for (name, mut user) in moto.created() {
+        // The ID is random.
+        user["id"].take();
         user["keys"] = user["keys"].as_object().unwrap().len().into();
         facts.push((name.rsplitn(3, '-').last().unwrap().to_owned(), user));
     }

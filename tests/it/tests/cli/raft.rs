@@ -34,7 +34,7 @@ const COMMANDS: &[Case] = &[
     fails(1, "operator raft snapshot save {home}", &["Cannot write", "directory"]),
     ok(
         "write sys/storage/raft/snapshot-auto/config/a interval=24h path_prefix={home}/missing",
-        &[],
+        &["Success!"],
     )
     .err(&["the schedule saves no snapshots", "create the folder on each node"]),
     ok("delete sys/storage/raft/snapshot-auto/config/a", &["Success!"]),

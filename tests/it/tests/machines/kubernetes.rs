@@ -277,6 +277,8 @@ async fn wrong_settings_are_not_stored_and_a_silent_cluster_delays_only_its_logi
     let config = json!({"kubernetes_host": host, "disable_local_ca_jwt": true});
     let role = json!({"bound_service_account_names": "a", "bound_service_account_namespaces": "b"});
     let selector = "bound_service_account_namespace_selector";
+    let expression = format!("{{key: a, operator: In, values: [{}a]}}", "a,".repeat(1000));
+    let nested = format!("matchExpressions: [&e {expression}{}]", ", *e".repeat(100));
     for (path, changes, text) in [
         ("config", json!({"kubernetes_host": ""}), "no host provided"),
         ("config", json!({"kubernetes_host": "ftp://127.0.0.1"}), "kubernetes_host must be"),
@@ -287,7 +289,7 @@ async fn wrong_settings_are_not_stored_and_a_silent_cluster_delays_only_its_logi
         ("role/a", json!({"bound_service_account_names": ""}), "can not be empty"),
         ("role/a", json!({"bound_service_account_namespaces": "*,a"}), "can not mix"),
         ("role/a", json!({"alias_name_source": "x"}), "alias_name_source"),
-        ("role/a", json!({selector: format!("[&a a{}]", ", *a".repeat(17))}), "16 YAML aliases"),
+        ("role/a", json!({selector: nested}), "expand to more than 2 MiB"),
         ("role/a", json!({selector: "{}"}), "needs matchLabels"),
         ("role/a", json!({selector: "matchLabel: {a: b}"}), "unknown field"),
         (
