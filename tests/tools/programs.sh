@@ -322,8 +322,8 @@ etcd_from_source() {
 
 release_programs() {
   local commit
-  # The feature `import` includes all secrets engines and auth methods.
-  for commit in "${RELEASES[@]}"; do release "$commit" import; done
+  # The feature `import` includes all secrets engines and auth methods. The others are for the examples.
+  for commit in "${RELEASES[@]}"; do release "$commit" import,awskms,azurekeyvault,gcpckms,transit,kubernetes; done
 }
 
 # Builds the server of an earlier release, for the tests of upgrades. $2 names further features.
