@@ -1,11 +1,37 @@
-//! Runs the walk-throughs of the manual that need only a development server.
+//! Runs the examples of the README and the manual that need only a development server.
 
-use crate::{page::Page, support::TestServer};
+use std::{
+    fs,
+    panic::{AssertUnwindSafe, catch_unwind},
+};
+
+use crate::{
+    page::{self, Page},
+    support::{TestServer, repository},
+};
+
+/// Returns the README and the pages for users. The other pages show how to work on the source.
+fn pages() -> Vec<String> {
+    let summary = fs::read_to_string(repository().join("docs/SUMMARY.md")).unwrap();
+    let (for_users, _) = summary.split_once("\n# Internals\n").unwrap();
+    let links = for_users.lines().filter_map(|line| line.strip_suffix(')')?.split_once("]("));
+    links.map(|(_, page)| format!("docs/{page}")).chain(["README.md".to_owned()]).collect()
+}
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_walk_throughs_of_the_basic_features_work() {
-    for page in ["secrets/kv", "access/policies", "access/tokens", "access/wrapping"] {
+async fn the_examples_work_in_the_shell_of_the_readme() {
+    let (mut commands, mut failed) = (0, Vec::new());
+    for path in pages() {
+        let steps = Page::read(&path).basic_steps();
+        if steps.is_empty() {
+            continue;
+        }
+        commands += steps.len();
         let (server, _root) = TestServer::dev().await;
-        Page::read(&format!("docs/{page}.md")).follow("Walk-through", &server);
+        if catch_unwind(AssertUnwindSafe(|| page::run(&steps, &server))).is_err() {
+            failed.push(path);
+        }
     }
+    assert!(failed.is_empty(), "the examples of these pages fail: {failed:?}");
+    assert!(commands > 200, "only {commands} commands were found");
 }

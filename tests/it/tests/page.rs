@@ -1,7 +1,6 @@
 //! Reads the commands of a page of the manual, so that tests can run them.
 //!
-//! A line `# On …` in a code block names the machines for the following commands. A comment after a
-//! command states its result.
+//! `docs/CONTRIBUTING.md` describes the notation of examples.
 
 use std::{
     fs,
@@ -16,12 +15,15 @@ use crate::support::{TestServer, binary, repository};
 pub(crate) struct Page(Vec<(String, Vec<String>)>);
 
 /// One command of a page.
+#[derive(Clone, Default)]
 pub(crate) struct Step {
     /// The text after `# On`, such as `node-1` or `the active node`.
     pub(crate) place: String,
     pub(crate) command: String,
     /// The comment after the command, or an empty text.
     pub(crate) comment: String,
+    /// What the command needs besides a development server, such as `cluster`.
+    pub(crate) needs: Option<String>,
 }
 
 impl Page {
@@ -56,51 +58,97 @@ impl Page {
         &section.unwrap_or_else(|| panic!("the page has no section {heading:?}")).1
     }
 
-    /// Runs the commands of a section in one shell, against a development server. Each command must
-    /// succeed, and print the text of its comment `# prints: …`. Returns the working folder.
+    /// Runs all commands of a section, as [`run`] does.
     pub(crate) fn follow(&self, heading: &str, server: &TestServer) -> TempDir {
-        const END: &str = "--- end of a step ---";
-        let (home, steps) = (TempDir::new().unwrap(), self.steps(heading));
+        let steps = self.steps(heading);
         assert!(!steps.is_empty(), "the section {heading:?} has no commands");
-        std::os::unix::fs::symlink(binary(), home.path().join("strongroom")).unwrap();
-        let lines: Vec<_> =
-            steps.iter().map(|it| format!("{}\necho '{END}'", it.command)).collect();
-        let script = format!("exec 2>&1\n{}", lines.join("\n"));
-        let path = format!("{}:{}", home.path().display(), std::env::var("PATH").unwrap());
-        let mut shell = Command::new("bash");
-        shell.args(["-e", "-o", "pipefail", "-c", &script]).current_dir(home.path());
-        shell.env_clear().env("HOME", home.path()).env("PATH", path).stdin(Stdio::null());
-        let output = shell.env("VAULT_ADDR", server.url()).env("VAULT_TOKEN", "root").output();
-        let output = output.unwrap();
-        let printed = String::from_utf8_lossy(&output.stdout);
-        assert!(output.status.success(), "{printed}");
-        for (step, printed) in steps.iter().zip(printed.split(END)) {
-            let expected = step.comment.trim().strip_prefix("prints: ").unwrap_or_default();
-            assert!(printed.contains(expected), "{} prints {printed}", step.command);
-        }
-        home
+        run(&steps, server)
     }
 
-    /// Returns the commands of a section. A code block of the type `text` shows output.
-    pub(crate) fn steps(&self, heading: &str) -> Vec<Step> {
-        let (mut steps, mut place, mut block) = (Vec::new(), String::new(), None);
-        let mut lines = self.lines(heading).iter().map(String::as_str);
-        while let Some(line) = lines.next() {
-            if let Some(language) = line.strip_prefix("```") {
-                block = block.is_none().then_some(language);
-                place.clear();
-            } else if let Some(machines) = line.strip_prefix("# On ") {
-                machines.clone_into(&mut place);
-            } else if block.is_some_and(|language| language != "text") && !line.is_empty() {
-                let (command, comment) = line.split_once("  # ").unwrap_or((line, ""));
-                let mut command = command.trim_end().to_owned();
-                if command.ends_with("<<END") {
-                    let text: Vec<_> = lines.by_ref().take_while(|line| *line != "END").collect();
-                    command = format!("{command}\n{}\nEND", text.join("\n"));
-                }
-                steps.push(Step { place: place.clone(), command, comment: comment.to_owned() });
-            }
-        }
-        steps
+    /// Returns the commands of the whole page that need only a development server.
+    pub(crate) fn basic_steps(&self) -> Vec<Step> {
+        let all = self.0.iter().flat_map(|(_, lines)| parse(lines));
+        all.filter(|step| step.needs.is_none()).collect()
     }
+
+    /// Returns the commands of a section.
+    pub(crate) fn steps(&self, heading: &str) -> Vec<Step> {
+        parse(self.lines(heading))
+    }
+}
+
+/// Returns the commands of the `sh` blocks, and a command that saves each block with a file name.
+fn parse(lines: &[String]) -> Vec<Step> {
+    let (mut steps, mut lines) = (Vec::new(), lines.iter());
+    while let Some(line) = lines.next() {
+        let Some((indent, info)) = line.split_once("```") else { continue };
+        let block = lines.by_ref().map(|line| line.strip_prefix(indent).unwrap_or(line));
+        let block: Vec<_> = block.take_while(|line| *line != "```").collect();
+        let value = |key| info.split(' ').find_map(|word| word.strip_prefix(key));
+        let empty = Step { needs: value("needs=").map(str::to_owned), ..Step::default() };
+        if let Some(name) = value("file=") {
+            let command = format!("cat >{name} <<'END'\n{}\nEND", block.join("\n"));
+            steps.push(Step { command, ..empty });
+        } else if info.split(' ').next() == Some("sh") {
+            steps.extend(commands(&block, empty));
+        }
+    }
+    steps
+}
+
+/// Returns the commands of a code block, as copies of `template`.
+fn commands(block: &[&str], mut template: Step) -> Vec<Step> {
+    let (mut steps, mut lines) = (Vec::new(), block.iter().copied());
+    while let Some(line) = lines.next() {
+        if let Some(machines) = line.strip_prefix("# On ") {
+            machines.clone_into(&mut template.place);
+        } else if !line.is_empty() && !line.starts_with('#') {
+            let mut line = line.to_owned();
+            while line.ends_with(['\\', '|']) {
+                line = format!("{line}\n{}", lines.next().unwrap());
+            }
+            let (command, comment) = line.split_once("  # ").unwrap_or((&line, ""));
+            let mut command = command.trim_end().to_owned();
+            if command.contains("<<END") || command.contains("<<'END'") {
+                let text: Vec<_> = lines.by_ref().take_while(|line| *line != "END").collect();
+                command = format!("{command}\n{}\nEND", text.join("\n"));
+            }
+            steps.push(Step { command, comment: comment.to_owned(), ..template.clone() });
+        }
+    }
+    steps
+}
+
+/// Runs commands in the shell that the README leaves a reader in: it has the README's variables, and
+/// the token file that a development server writes. Returns the working directory.
+pub(crate) fn run(steps: &[Step], server: &TestServer) -> TempDir {
+    const END: &str = "--- end of a step ---";
+    let home = TempDir::new().unwrap();
+    let bin = home.path().join("target/trial");
+    fs::create_dir_all(&bin).unwrap();
+    std::os::unix::fs::symlink(binary(), bin.join("strongroom")).unwrap();
+    fs::write(home.path().join(".vault-token"), "root").unwrap();
+    let readme = Page::read("README.md").basic_steps().into_iter().map(|step| step.command);
+    let mut script: Vec<_> = readme.filter(|command| command.starts_with("export ")).collect();
+    for Step { command, comment, .. } in steps {
+        script.push(match comment.starts_with("fails: ") {
+            true => format!("if {command}\nthen echo 'this step must fail'; exit 1; fi"),
+            false => command.clone(),
+        });
+        script.push(format!("echo '{END}'"));
+    }
+    let script = script.join("\n").replace("http://127.0.0.1:8200", &server.url());
+    let mut shell = Command::new("bash");
+    shell.args(["-eu", "-o", "pipefail", "-c", &format!("exec 2>&1\n{script}")]);
+    shell.env_clear().env("HOME", home.path()).env("PATH", std::env::var("PATH").unwrap());
+    let output = shell.current_dir(home.path()).stdin(Stdio::null()).output().unwrap();
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let results: Vec<_> = printed.split(END).collect();
+    for (number, (Step { command, comment, .. }, printed)) in steps.iter().zip(&results).enumerate()
+    {
+        assert!(number + 1 < results.len(), "{command}\nstops with: {printed}");
+        let expected = ["prints: ", "fails: "].iter().find_map(|start| comment.strip_prefix(start));
+        assert!(printed.contains(expected.unwrap_or_default()), "{command}\nprints: {printed}");
+    }
+    home
 }

@@ -10,7 +10,6 @@ mod node;
 mod pins;
 mod provider_names;
 mod providers;
-mod readme;
 
 use std::{
     fs,
