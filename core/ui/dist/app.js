@@ -771,9 +771,17 @@ function Toasts() {
 
 // web/lib/format.ts
 function count(number, singular, plural = `${singular}s`) {
-  return `${number.toLocaleString("en")} ${number === 1 ? singular : plural}`;
+  return `${number.toLocaleString("en", { maximumFractionDigits: 20 })} ${number === 1 ? singular : plural}`;
 }
 function duration(seconds) {
+  const days = seconds < 172800 ? 0 : Math.floor(seconds / 86400);
+  const hours = Math.floor(seconds / 3600) - days * 24;
+  const minutes = Math.floor(seconds / 60) % 60;
+  const rest = Number((seconds % 60).toFixed(9));
+  const parts = [days && count(days, "day"), hours && `${hours} h`, minutes && `${minutes} min`, rest && `${rest} s`];
+  return seconds > 0 ? parts.filter(Boolean).join(" ") : `${seconds} s`;
+}
+function roughDuration(seconds) {
   if (seconds < 90) return `${Math.round(seconds)} s`;
   if (seconds < 3570) return `${Math.round(seconds / 60)} min`;
   if (seconds < 172800) return `${Math.round(seconds / 3600)} h`;
@@ -783,11 +791,11 @@ function duration(seconds) {
 function relativeTime(time2, now = Date.now()) {
   const seconds = (time2.getTime() - now) / 1e3;
   if (Math.abs(seconds) < 5) return "just now";
-  return seconds < 0 ? `${duration(-seconds)} ago` : `in ${duration(seconds)}`;
+  return seconds < 0 ? `${roughDuration(-seconds)} ago` : `in ${roughDuration(seconds)}`;
 }
 function size(bytes) {
-  if (bytes < 1024) return count(bytes, "byte");
-  return bytes < 1 << 20 ? `${(bytes / 1024).toFixed(1)} KiB` : `${(bytes / (1 << 20)).toFixed(1)} MiB`;
+  const power = [3, 2, 1].find((it) => bytes > 0 && bytes % 1024 ** it === 0);
+  return power ? `${(bytes / 1024 ** power).toLocaleString("en")} ${"KMG"[power - 1]}iB` : count(bytes, "byte");
 }
 
 // web/lib/session.ts
@@ -4632,7 +4640,7 @@ function problemOf({
     return `${count(consecutive_errors, "attempt has", "attempts have")} failed; ${last_snapshot_error}. ${remedy}`;
   }
   const age = (Date.now() - Date.parse(last_snapshot_start ?? "")) / 1e3;
-  return age > interval * OVERDUE_INTERVALS ? `the last snapshot is ${duration(age)} old; ${remedy}` : "";
+  return age > interval * OVERDUE_INTERVALS ? `the last snapshot is ${roughDuration(age)} old; ${remedy}` : "";
 }
 function ofReplication(kind, status) {
   const problems = new Map((status.problems ?? []).map((it) => [`${it.code} ${it.secondary_id}`, it]));
@@ -4703,7 +4711,7 @@ function Age({ reading }) {
   if (!reading.isOld) return null;
   return /* @__PURE__ */ a3(Badge, { tone: "warning", children: [
     "As of ",
-    duration((Date.now() - (reading.loadedAt ?? 0)) / 1e3),
+    roughDuration((Date.now() - (reading.loadedAt ?? 0)) / 1e3),
     " ago"
   ] });
 }
@@ -4800,7 +4808,7 @@ var LINK_TONES = {
 };
 function lagText({ state, copy: copy2, lagCommits, lagSeconds }) {
   if (copy2) return `${count(copy2.entries, "entry", "entries")} copied, ${size(copy2.bytes)}`;
-  if (lagCommits > 0) return `${count(lagCommits, "commit")}, ${duration(lagSeconds)}`;
+  if (lagCommits > 0) return `${count(lagCommits, "commit")}, ${roughDuration(lagSeconds)}`;
   return state === "streaming" ? "None" : "Unknown";
 }
 var LINK_COLUMNS = [

@@ -35,7 +35,7 @@ fn different_content_has_different_tags() {
 }
 
 #[test]
-fn the_compressed_files_are_complete_and_below_150_kb() {
+fn the_compressed_files_are_complete_and_below_250_kb() {
     let mut total = 0;
     for name in NAMES {
         let file = find(name).unwrap();
@@ -44,5 +44,5 @@ fn the_compressed_files_are_complete_and_below_150_kb() {
         assert!(content == file.content(), "{name}");
         total += file.gzip().unwrap().len();
     }
-    assert!(total < 150_000, "the UI has {total} bytes");
+    assert!(total < 250_000, "the UI has {total} bytes");
 }

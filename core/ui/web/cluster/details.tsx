@@ -2,7 +2,7 @@
 
 import type { ComponentChildren, VNode } from "preact";
 import { rootCommand } from "../lib/command";
-import { count, duration, size } from "../lib/format";
+import { count, duration, roughDuration, size } from "../lib/format";
 import { Badge } from "../parts/notice";
 import { Command } from "../parts/page";
 import { type Column, Table } from "../parts/table";
@@ -112,7 +112,7 @@ const LINK_TONES = {
 
 function lagText({ state, copy, lagCommits, lagSeconds }: ReplicationLink): string {
   if (copy) return `${count(copy.entries, "entry", "entries")} copied, ${size(copy.bytes)}`;
-  if (lagCommits > 0) return `${count(lagCommits, "commit")}, ${duration(lagSeconds)}`;
+  if (lagCommits > 0) return `${count(lagCommits, "commit")}, ${roughDuration(lagSeconds)}`;
   // Without a connection, a lag of zero can also mean that this cluster does not know it.
   return state === "streaming" ? "None" : "Unknown";
 }

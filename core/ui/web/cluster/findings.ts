@@ -1,6 +1,6 @@
 // Turns the readings into problems with their remedies, and into one verdict.
 
-import { count, duration } from "../lib/format";
+import { count, roughDuration } from "../lib/format";
 import { hasStatus, messageOf } from "../lib/http";
 import type { Tone } from "../parts/notice";
 import { rolesOf } from "./links";
@@ -108,7 +108,7 @@ export function problemOf({
     return `${count(consecutive_errors, "attempt has", "attempts have")} failed; ${last_snapshot_error}. ${remedy}`;
   }
   const age = (Date.now() - Date.parse(last_snapshot_start ?? "")) / 1000;
-  return age > interval * OVERDUE_INTERVALS ? `the last snapshot is ${duration(age)} old; ${remedy}` : "";
+  return age > interval * OVERDUE_INTERVALS ? `the last snapshot is ${roughDuration(age)} old; ${remedy}` : "";
 }
 
 function ofReplication(kind: string, status: ReplicationRole): Finding[] {

@@ -1,7 +1,7 @@
 // A card for one reading. It says when its data is old, cannot be read, or is denied.
 
 import type { ComponentChildren, VNode } from "preact";
-import { duration } from "../lib/format";
+import { roughDuration } from "../lib/format";
 import { messageOf } from "../lib/http";
 import { Icon } from "../parts/icon";
 import { Badge, Loading } from "../parts/notice";
@@ -11,7 +11,7 @@ import type { Reading } from "./readings";
 /** Shows the age of old data, and nothing for current data. */
 export function Age({ reading }: { reading: Reading<unknown> }): VNode | null {
   if (!reading.isOld) return null;
-  return <Badge tone="warning">As of {duration((Date.now() - (reading.loadedAt ?? 0)) / 1000)} ago</Badge>;
+  return <Badge tone="warning">As of {roughDuration((Date.now() - (reading.loadedAt ?? 0)) / 1000)} ago</Badge>;
 }
 
 /** Names the rule that the token lacks. */
