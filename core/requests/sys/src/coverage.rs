@@ -3,6 +3,7 @@
 //! The patterns only suggest example paths, and the real access control list decides on them.
 
 pub(crate) mod denials;
+pub(crate) mod kv;
 pub(crate) mod mount_change;
 
 use std::{sync::Arc, time::Duration};

@@ -191,10 +191,9 @@ async fn explain(sys: &Services, cx: Context<'_>, input: Input) -> Result<Reply<
     let is_readable = |name: &str| subject.is_local && permissions.may_read(&policy_path(name));
     let mut hints = hints::for_path(&permissions, &target, &probe);
     hints.extend(logical::path::warning(&target.path));
-    if explanation.refusal.is_some() {
-        let stray = hints::stray_rules(&permissions, &target, &probe, &acl, cx.now);
-        hints.extend(stray.into_iter().filter(|(name, _)| is_readable(name)).map(|(_, hint)| hint));
-    }
+    let stray = hints::stray_rules(&permissions, &target, &probe, &acl, cx.now);
+    hints.extend(stray.into_iter().filter(|(name, _)| is_readable(name)).map(|(_, hint)| hint));
+    hints.extend(hints::partial_denial(&permissions, &target, &probe, &acl));
     let readable = explanation.rules.iter().filter(|found| is_readable(found.policy));
     let show = |found: &MatchedRule<'_>| {
         ShownRule::new(found, subject.origins(found.policy, &permissions))

@@ -128,7 +128,11 @@ async fn a_kv_upgrade_names_the_rules_that_stop_applying() {
         put(&root, &format!("sys/mounts/{mount}"), json!({"type": "kv"})).await;
     }
     policy(&root, "p", "plain/* !plain/admin").await;
-    policy(&root, "q", "plain/app/* ready/* !ready/a !ready/data/a !ready/metadata/a").await;
+    let partial = "plain/app/* ready/* !ready/a !ready/data/a !ready/metadata/a";
+    policy(&root, "q", partial).await;
+    assert_has(&run(&server, &admin, "kv enable-versioning ready", "no\n"), &["ready/destroy/a"]);
+    let complete = format!("{partial} !ready/destroy/a !ready/delete/a !ready/undelete/a");
+    policy(&root, "q", &complete).await;
     let denial = r#"1 (policy "p", line 2, misses "plain/data/admin")"#;
     for line in ["kv enable-versioning plain", "secrets tune -version=2 plain"] {
         assert_has(&run(&server, &admin, line, "no\n"), &[denial, "Nothing was changed"]);

@@ -12,7 +12,7 @@ use logical::{PeekView, budget};
 use policy::{Acl, Policy, Rule};
 use sdk::{Context, Result};
 
-use super::{TIME_MAX, compile, example, overlap};
+use super::{TIME_MAX, compile, example, kv, overlap};
 use crate::{
     NamespaceRecord, Services, explain::policy_path,
     namespaces::root_only::check_path_in_namespace, permissions::Permissions,
@@ -60,6 +60,7 @@ pub(crate) async fn warnings(sys: &Services, cx: &Context<'_>, name: &str) -> Re
     search.compare(sys, cx, &own, None).await?;
     // An error leaves the warnings that were found before it.
     let _ = search.compare_with_others(sys, cx, &own).await;
+    let _ = search.check_kv(sys, cx, &own).await;
     Ok(search.warnings)
 }
 
@@ -71,6 +72,21 @@ impl EscapeSearch {
     /// Records that a denial misses a namespace. Returns false if that is already known.
     fn report_once(&mut self, policy: &Policy, denial: &Rule) -> bool {
         self.reported.insert(format!("{:?} {}", policy.name, denial.path))
+    }
+
+    /// Checks that the denials of a policy cover all paths of their secrets in KV version 2.
+    async fn check_kv(&mut self, sys: &Services, cx: &Context<'_>, own: &Compiled) -> Result<()> {
+        let (policy, acl) = own;
+        let grants = rules(policy, is_grant);
+        let denials = rules(policy, |it| it.capabilities.denies());
+        for denial in denials {
+            if self.is_finished() {
+                break;
+            }
+            budget::spend(grants.len() + 1).await;
+            self.warnings.extend(kv::warning(sys, cx, acl, &grants, denial).await?);
+        }
+        Ok(())
     }
 
     /// Pairs a policy with the others of its namespace that the caller may list and read.

@@ -241,7 +241,10 @@ impl Change<'_> {
                 _ => &["data/"],
             };
             let mut patterns = endpoints.iter().map(|it| format!("{prefix}{mount}{it}{rest}"));
-            patterns.find(|new| !has(new, capability))
+            patterns.find(|new| !has(new, capability)).or_else(|| match (self.to, capability) {
+                (None, Capability::Deny) => super::kv::writable(acl, &from, rest),
+                _ => None,
+            })
         })
     }
 }

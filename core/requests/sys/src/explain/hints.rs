@@ -3,9 +3,10 @@
 use jiff::Timestamp;
 use logical::Data;
 use mount::Mount;
-use policy::{Acl, Spellings};
+use policy::{Acl, Capability, Spellings};
 
 use crate::{
+    coverage::kv,
     explain::Target,
     help::type_name,
     permissions::{Permissions, Probe},
@@ -48,8 +49,27 @@ pub(super) fn for_path(permissions: &Permissions, target: &Target, probe: &Probe
     )]
 }
 
+/// Returns advice if a rule denies the data of a secret, but another path still changes the secret.
+pub(super) fn partial_denial(
+    permissions: &Permissions,
+    target: &Target,
+    probe: &Probe,
+    acl: &Acl,
+) -> Option<String> {
+    let mount = versioned(permissions, target, probe)?.path();
+    let secret = probe.rest().strip_prefix("data/")?;
+    let open = format!("{}{}", target.prefix, kv::writable(acl, mount, secret)?);
+    acl.denies(&format!("{mount}data/{secret}"), Capability::Read).then(|| {
+        format!(
+            "The policies still allow changes to this secret through {open:?}. Deny it under each \
+             of {}.",
+            kv::PREFIXES
+        )
+    })
+}
+
 /// Finds the rules that would match a path of KV version 2 if it had no segment such as `data`.
-/// Returns the name of the policy and the advice for each.
+/// Returns the name of the policy and the advice for each. An allowed request needs no more grants.
 pub(super) fn stray_rules(
     permissions: &Permissions,
     target: &Target,
@@ -62,17 +82,24 @@ pub(super) fn stray_rules(
     let Some((endpoint, secret)) = found else { return Vec::new() };
     let (parameters, spellings) = (Data::new(), Spellings::default());
     let (request, bare) = (probe.request(&parameters), format!("{}{secret}", mount.path()));
-    let matching = acl.explain(&request, &spellings, now).rules;
+    let actual = acl.explain(&request, &spellings, now);
+    let (is_refused, matching) = (actual.refusal.is_some(), &actual.rules);
     let mut stray =
         acl.explain(&policy::AccessRequest { path: &bare, ..request }, &spellings, now).rules;
+    let is_denied = acl.denies(request.path, request.capability);
+    stray.retain(|found| if found.rule.capabilities.denies() { !is_denied } else { is_refused });
     stray.retain(|found| !matching.iter().any(|other| std::ptr::eq(other.rule, found.rule)));
     let mount = format!("{}{}", target.prefix, mount.path());
     let advise = |found: &policy::MatchedRule<'_>| {
         let (policy, line, pattern) = (found.policy, found.rule.line, &found.rule.path);
         let meant = format!("{mount}{endpoint}/{}", pattern.strip_prefix(&mount)?);
+        let remedy = match found.rule.capabilities.denies() {
+            true => format!("Deny it under each of {}, as in {meant:?}", kv::PREFIXES),
+            false => format!("For this request, write {meant:?}"),
+        };
         let hint = format!(
             "Policy {policy:?}, line {line}, has the path {pattern:?}, but the mount has KV version \
-             2. For this request, write {meant:?}."
+             2. {remedy}."
         );
         Some((policy.to_owned(), hint))
     };
