@@ -24,7 +24,8 @@ pub const RETRIES_MAX: u32 = 1_000;
 /// long as the previous one.
 pub const RETRY_WAIT_DEFAULT: Duration = Duration::from_secs(1);
 
-const PREFIXES: [&str; 3] = ["STRONGROOM_", "BAO_", "VAULT_"];
+/// Prefixes of the environment variables, from the highest precedence to the lowest.
+pub const PREFIXES: [&str; 3] = ["STRONGROOM_", "BAO_", "VAULT_"];
 
 /// Token of a client. Its memory is wiped on drop, and `Debug` does not show it.
 #[derive(Clone, Eq, PartialEq)]

@@ -159,7 +159,7 @@ pub(crate) fn reason(error: &reqwest::Error) -> String {
     }
     if text.contains("UnknownIssuer") {
         return "the server's certificate is signed by an unknown authority; name a file with \
-                the authority's certificate in STRONGROOM_CACERT, or for a join in \
+                the authority's certificate in VAULT_CACERT, or for a join in \
                 leader_ca_cert_file"
             .to_owned();
     }

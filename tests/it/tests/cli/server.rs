@@ -123,7 +123,7 @@ fn a_dev_server_with_tls_prints_its_authority() {
     testkit::poll::block_until("the server answers", || {
         terminal.run(&trusting, "").status.success()
     });
-    terminal.check(&[fails(1, "status", &["unknown authority", "STRONGROOM_CACERT"])]);
+    terminal.check(&[fails(1, "status", &["unknown authority", "VAULT_CACERT"])]);
     let accepts = |name: &str| {
         let line = format!("status -ca-cert={authority} -tls-server-name={name}");
         terminal.run(&line, "").status.success()

@@ -96,7 +96,8 @@ async fn unknown_path(_: &Kv2, cx: Context<'_>, _: Nothing) -> Result<Reply> {
     let verb = command.map_or("put", |(_, verb)| verb);
     let text = format!(
         "Invalid path for a versioned K/V secrets engine. See the API docs for the appropriate \
-         API endpoints to use. If using the OpenBao CLI, use 'bao kv {verb}' for this operation."
+         API endpoints to use. If using the Strongroom CLI, use 'strongroom kv {verb}' for this \
+         operation."
     );
     Ok(Reply::warning(text).with_outcome(Outcome::NotFound))
 }

@@ -62,7 +62,8 @@ struct Line {
 async fn replay(topic: &str, text: &str, mut server: Server) -> Server {
     let mut ran = 0;
     for line in text.lines() {
-        let line: Line = serde_json::from_str(line).expect("a line of the corpus");
+        let line = line.replace("OpenBao CLI, use 'bao", "Strongroom CLI, use 'strongroom");
+        let line: Line = serde_json::from_str(&line).expect("a line of the corpus");
         if SKIPPED.iter().any(|(t, numbers, _)| *t == topic && numbers.contains(&line.n)) {
             continue;
         }
