@@ -76,7 +76,7 @@ pub use crate::{
     late::{Late, LateSecret, client_left, has_client_left, unless_abandoned, without_client},
     memo::Memo,
     namespace::{NAMESPACE_NAMES, NAMESPACES, Namespace, ROOT_NAMESPACE},
-    notice::WARNING_HEADER,
+    notice::{WARNING_HEADER, set_task_notice},
     operation::Operation,
     parsed::{Parse, Parsed, Parser},
     pattern::Pattern,

@@ -1,6 +1,7 @@
 //! Changes of the users of PostgreSQL. Each change is one transaction.
 
 mod options;
+mod skipped;
 
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 use sdk::Error;
@@ -9,6 +10,7 @@ use tokio_postgres::{Client, SimpleQueryMessage, error::SqlState};
 use zeroize::Zeroizing;
 
 pub(crate) use self::options::{Options, WITHOUT_EFFECT};
+use self::skipped::Skipped;
 use crate::{
     session::{Action, Answer, Change, Failure, FailureKind, log_step},
     sql::{Dialect, Filler},
@@ -59,6 +61,7 @@ pub(crate) struct Session {
     /// The task that owns the socket.
     task: AbortHandle,
     hashes_passwords: bool,
+    skipped: Skipped,
 }
 
 impl Session {
@@ -122,6 +125,7 @@ impl Session {
             Some(password) => Some(hash(password).await?),
             None => None,
         };
+        let secrets = [filler.password, hash.as_deref()];
         filler.password = hash.as_deref().or(filler.password);
         self.execute(BEGIN).await?;
         if !self.lock().await? {
@@ -129,7 +133,13 @@ impl Session {
         }
         let changed = self.change(change, &filler).await;
         changed.map_err(|it| it.without(hash.as_deref().unwrap_or_default()))?;
-        self.execute("COMMIT").await
+        self.execute("COMMIT").await?;
+        let warnings = self.skipped.take();
+        // A dropped user has no privileges left, whatever was skipped.
+        if !warnings.is_empty() && self.has_user(change.user).await.unwrap_or(true) {
+            skipped::report(&warnings, change.user, secrets);
+        }
+        Ok(())
     }
 
     /// Waits for the lock of the engine. Returns `false` if another session keeps it.

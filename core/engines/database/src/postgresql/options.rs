@@ -15,7 +15,7 @@ use tokio_postgres::{
 };
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use super::Session;
+use super::{Session, Skipped};
 use crate::{
     address::{Address, Host},
     connection::{Details, given},
@@ -135,8 +135,9 @@ impl Options {
             Some(refusal) => Failure { kind: FailureKind::Login, text: refusal.message().into() },
             None => Failure::of_transport(&error),
         })?;
-        let task = tokio::spawn(socket).abort_handle();
-        let session = Session { client, task, hashes_passwords };
+        let skipped = Skipped::default();
+        let task = tokio::spawn(skipped.clone().collect(socket)).abort_handle();
+        let session = Session { client, task, hashes_passwords, skipped };
         if !setup.is_empty() {
             session.execute(&setup).await?;
         }

@@ -11,7 +11,7 @@
 use std::sync::Arc;
 
 use barrier::Transaction;
-use logical::{Code, INTENTS, Namespace, Result, View, budget, keys_below, read_each};
+use logical::{Code, INTENTS, Memo, Namespace, Result, View, budget, keys_below, read_each};
 use mount::{TransactionView, view::is_store_failure};
 
 use crate::{
@@ -137,6 +137,7 @@ pub(crate) async fn commit(
     namespace: &NamespaceState,
     transaction: Transaction,
     awaited: Option<String>,
+    memo: &Memo,
 ) -> Result<()> {
     namespace.admit(&transaction, true).await?;
     let awaited = match awaited {
@@ -163,7 +164,7 @@ pub(crate) async fn commit(
         if has_successor { no_longer_active() } else { error }
     })?;
     match &awaited {
-        Some(awaited) => Box::pin(awaited.run(active, namespace)).await,
+        Some(awaited) => memo.run_task(Box::pin(awaited.run(active, namespace))).await,
         None => Ok(()),
     }
 }

@@ -82,10 +82,11 @@ pub(super) async fn serve_from(
         let done = Box::pin(revocation::finish(active, &received.namespace, memo, response)).await;
         result = done.and(result);
     }
-    if committed
-        && let (Ok(response), Some(text)) = (&mut result, active.format.warning_since(format))
-    {
-        response.add_notice(&text);
+    if committed && let Ok(response) = &mut result {
+        let of_task = audited.as_ref().and_then(|audited| audited.memo.task_notice());
+        for text in of_task.into_iter().chain(active.format.warning_since(format)) {
+            response.add_notice(&text);
+        }
     }
     let result = Replica(active).complete(audited.as_ref(), result, &mut committed).await;
     match audited {

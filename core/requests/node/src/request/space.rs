@@ -41,7 +41,9 @@ pub(super) fn commit(
     let revokes = awaited.is_none() && !written_intents(&transaction, &[REVOKE_INTENTS]).is_empty();
     Either::Right(match revokes {
         true => Either::Left(Box::pin(commit_revocation(active, namespace, transaction, memo))),
-        false => Either::Right(Box::pin(intents::commit(active, namespace, transaction, awaited))),
+        false => {
+            Either::Right(Box::pin(intents::commit(active, namespace, transaction, awaited, memo)))
+        }
     })
 }
 
@@ -94,7 +96,7 @@ async fn commit_revocation(
             }
         }
     }
-    match intents::commit(active, namespace, transaction, None).await {
+    match intents::commit(active, namespace, transaction, None, memo).await {
         Err(error) if !is_repeated && is_full(&error) => {
             memo.insert(StorageFull, ());
             return Err(mount::conflict());

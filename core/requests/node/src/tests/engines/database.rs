@@ -157,3 +157,28 @@ async fn a_database_that_hangs_delays_only_its_mount(database: &Database) {
         (answer, ..) = hanging => panic!("a request has ended: {:?}", answer.err()),
     }
 }
+
+#[tokio::test]
+async fn a_skipped_grant_gives_a_warning() {
+    if testkit::system::lacks("postgres") {
+        return;
+    }
+    let (database, server) = (Database::start(), Server::start().await);
+    let objects =
+        "CREATE ROLE admin LOGIN CREATEROLE PASSWORD 'first'; CREATE TABLE orders (id int);
+        GRANT ALL ON orders TO admin";
+    database.sql(objects).await;
+    server.write("sys/mounts/db", json!({"type": "database"})).await;
+    server.write("db/config/main", connection(&format!("{}/postgres", database.0.address()))).await;
+    let warnings = async |statement: &str| {
+        let role = json!({"db_name": "main", "creation_statements": [CREATE, statement]});
+        server.write("db/roles/app", role).await;
+        server.send(TestRequest::new(READ, "db/creds/app")).await.unwrap().warnings.concat()
+    };
+    let grant = r#"GRANT SELECT ON orders TO "{{name}}""#;
+    assert!(warnings(grant).await.contains("no privileges were granted for \"orders\""));
+    let quoting = "DO $$ BEGIN RAISE WARNING '{{password}}' USING ERRCODE = '01007'; END $$";
+    assert!(warnings(quoting).await.contains("REVOKE: [password]. The"));
+    database.sql("ALTER TABLE orders OWNER TO admin").await;
+    assert_eq!(warnings(grant).await, "");
+}
