@@ -46,7 +46,7 @@ macro_rules! field {
 }
 
 field! { BindSecretId,
-    /// Whether a login needs a secret ID.
+    /// Whether login requires a secret ID.
     bind_secret_id: bool, bind_secret_id
 }
 field! { BoundCidrList,
@@ -54,37 +54,37 @@ field! { BoundCidrList,
     bound_cidr_list: Option<Vec<Network>>, secret_id_bound_cidrs
 }
 field! { LocalSecretIds,
-    /// Whether the secret IDs stay in this cluster.
+    /// Whether secret IDs are local to this cluster.
     local_secret_ids: bool, local_secret_ids
 }
 field! { Period,
-    /// Period of periodic tokens; 0 for ordinary tokens.
+    /// Renewal period for periodic tokens; 0 for non-periodic tokens.
     #[schemars(extend("x-aliases" = ["period"]))]
     token_period: Seconds, token.token_period
 }
 field! { Policies,
-    /// Policies of the tokens.
+    /// Policies to attach to issued tokens.
     #[schemars(extend("x-aliases" = ["policies"]))]
     token_policies: PolicyNames, token.token_policies
 }
 field! { SecretIdBoundCidrs,
-    /// Networks from which clients may log in.
+    /// CIDR blocks from which clients may log in.
     secret_id_bound_cidrs: Option<Vec<Network>>, secret_id_bound_cidrs
 }
 field! { SecretIdNumUses,
-    /// Number of logins with each new secret ID; 0 for no limit.
+    /// Number of times each new secret ID can be used; 0 for no limit.
     secret_id_num_uses: u32, secret_id_num_uses
 }
 field! { SecretIdTtl,
-    /// Lifetime of each new secret ID; 0 for no limit.
+    /// TTL of each new secret ID; 0 for no limit.
     secret_id_ttl: Seconds, secret_id_ttl
 }
 field! { TokenBoundCidrs,
-    /// Networks from which the tokens may be used; empty for all.
+    /// CIDR blocks from which the tokens may be used; empty for all.
     token_bound_cidrs: Vec<Cidr>, token.token_bound_cidrs
 }
 field! { TokenMaxTtl,
-    /// Maximum lifetime of the tokens including renewals; 0 for the maximum of the mount.
+    /// Maximum TTL of issued tokens, including renewals; 0 for the mount's maximum.
     token_max_ttl: Seconds, token.token_max_ttl
 }
 field! { TokenNumUses,
@@ -92,7 +92,7 @@ field! { TokenNumUses,
     token_num_uses: u32, token.token_num_uses
 }
 field! { TokenTtl,
-    /// Lifetime of the tokens; 0 for the default of the mount.
+    /// TTL of issued tokens; 0 for the mount's default.
     token_ttl: Seconds, token.token_ttl
 }
 
@@ -108,10 +108,10 @@ struct Set<F> {
 struct Shown<F> {
     #[serde(flatten)]
     field: F,
-    /// Older name of `token_period`, if the client has used it.
+    /// Older name of `token_period`. Only returned if it was set.
     #[serde(skip_serializing_if = "Option::is_none")]
     period: Option<Seconds>,
-    /// Older name of `token_policies`, if the client has used it.
+    /// Older name of `token_policies`. Only returned if it was set.
     #[serde(skip_serializing_if = "Option::is_none")]
     policies: Option<PolicyNames>,
 }

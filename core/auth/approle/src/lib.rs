@@ -39,15 +39,19 @@ struct AppRole {
 }
 
 impl Engine for AppRole {
-    const HELP: &'static str = "Logs programs in with a role ID and a secret ID. Create a role at \
-                                role/<name>, read role/<name>/role-id, and write to \
-                                role/<name>/secret-id. Programs send both IDs to login.";
+    const HELP: &'static str = "Authenticates applications with a role ID and a secret ID. Create \
+                                a role at role/<name>, read role/<name>/role-id, and write to \
+                                role/<name>/secret-id. Applications send both IDs to the login \
+                                endpoint.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     const HAS_LOGIN_ROLES: bool = true;
 
     fn routes(routes: &mut Routes<Self>) {
-        routes.at("login", "Logs a program in.").login(login::login).writes(Writes::SharedOrLocal);
+        routes
+            .at("login", "Logs in with a role ID and a secret ID.")
+            .login(login::login)
+            .writes(Writes::SharedOrLocal);
         roles::routes(routes);
         fields::routes(routes);
         secrets::routes(routes);

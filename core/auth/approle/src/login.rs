@@ -20,7 +20,7 @@ use crate::{
 pub(crate) struct Credentials {
     /// Role ID.
     role_id: String,
-    /// Secret ID, unless the role needs none.
+    /// Secret ID, if the role requires one.
     #[serde(default)]
     secret_id: Sensitive,
 }

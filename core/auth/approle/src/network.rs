@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize, Serializer};
 /// Maximum number of networks in one list.
 const NETWORKS_MAX: usize = 1000;
 
-/// A network that responses always show with its prefix length, as Vault does for these fields.
+/// A CIDR block. Responses always include the prefix length, as in Vault.
 #[derive(Clone, Copy, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub(crate) struct Network(pub(crate) Cidr);

@@ -39,16 +39,16 @@ pub(crate) struct Role {
 #[derive(Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(crate) struct Settings {
-    /// Whether a login needs a secret ID; true by default.
+    /// Whether login requires a secret ID; true by default.
     pub(crate) bind_secret_id: bool,
-    /// Keeps the secret IDs in this cluster. Only the creation of the role can set this.
+    /// Keeps secret IDs local to this cluster. Can only be set when the role is created.
     pub(crate) local_secret_ids: bool,
-    /// Networks from which clients may log in; empty for all.
+    /// CIDR blocks from which clients may log in; empty for all.
     #[schemars(extend("x-aliases" = ["bound_cidr_list"]))]
     pub(crate) secret_id_bound_cidrs: Option<Vec<Network>>,
-    /// Number of logins with each new secret ID; 0 for no limit.
+    /// Number of times each new secret ID can be used; 0 for no limit.
     pub(crate) secret_id_num_uses: u32,
-    /// Lifetime of each new secret ID; 0 for no limit.
+    /// TTL of each new secret ID; 0 for no limit.
     pub(crate) secret_id_ttl: Seconds,
     #[serde(flatten)]
     pub(crate) token: TokenParams,
@@ -173,7 +173,7 @@ impl OpenRole {
 /// The name of a role in the path of a request.
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct Named {
-    /// Name of the role. Upper and lower case are the same.
+    /// Name of the role. Case-insensitive.
     role_name: String,
 }
 

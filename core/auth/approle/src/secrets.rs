@@ -30,18 +30,18 @@ const NEVER: &str = "0001-01-01T00:00:00Z";
 struct Create {
     #[serde(flatten)]
     name: Named,
-    /// Metadata of the tokens, as the text of a JSON object. Audit entries contain it in plain text.
+    /// Token metadata, as a JSON-encoded string. Appears in the audit log in plaintext.
     #[serde(default)]
     metadata: String,
-    /// Networks from which clients may log in; a part of the role's `secret_id_bound_cidrs`.
+    /// CIDR blocks from which clients may log in; a subset of the role's `secret_id_bound_cidrs`.
     #[serde(default)]
     cidr_list: Vec<Network>,
-    /// Networks from which the tokens may be used; a part of the role's `token_bound_cidrs`.
+    /// CIDR blocks from which the tokens may be used; a subset of the role's `token_bound_cidrs`.
     #[serde(default)]
     token_bound_cidrs: Vec<Network>,
-    /// Number of logins; at most the role's `secret_id_num_uses`, which is the default.
+    /// Number of uses; at most the role's `secret_id_num_uses`, which is the default.
     num_uses: Option<u32>,
-    /// Lifetime; at most the role's `secret_id_ttl`, which is the default.
+    /// TTL; at most the role's `secret_id_ttl`, which is the default.
     ttl: Option<Seconds>,
 }
 
@@ -81,39 +81,39 @@ struct ByAccessor {
 struct Created {
     /// Secret ID. The server cannot show it again.
     secret_id: String,
-    /// Accessor, with which the secret ID can be looked up and destroyed.
+    /// Accessor used to look up or destroy the secret ID.
     secret_id_accessor: String,
-    /// Number of logins; 0 for no limit.
+    /// Number of uses; 0 for no limit.
     secret_id_num_uses: u32,
-    /// Lifetime; 0 for no limit.
+    /// TTL; 0 for no limit.
     secret_id_ttl: Seconds,
 }
 
 #[derive(JsonSchema, Serialize)]
 struct Shown {
-    /// Networks from which clients may log in.
+    /// CIDR blocks from which clients may log in.
     cidr_list: Vec<Network>,
-    /// Time of the creation.
+    /// Creation time.
     creation_time: String,
     /// Expiry time; in the year 1 if the secret ID never expires.
     expiration_time: String,
-    /// Time of the last counted login, or of the creation.
+    /// Time of the last counted use, or the creation time.
     last_updated_time: String,
-    /// Metadata of the tokens.
+    /// Token metadata.
     metadata: BTreeMap<String, String>,
     /// Accessor of the secret ID.
     secret_id_accessor: String,
-    /// Remaining logins; 0 for no limit.
+    /// Remaining uses; 0 for no limit.
     secret_id_num_uses: u32,
-    /// Requested lifetime; 0 for no limit.
+    /// Requested TTL; 0 for no limit.
     secret_id_ttl: Seconds,
-    /// Networks from which the tokens may be used.
+    /// CIDR blocks from which the tokens may be used.
     token_bound_cidrs: Vec<Network>,
 }
 
 pub(crate) fn routes(routes: &mut Routes<AppRole>) {
     routes
-        .at("role/:role_name/secret-id", "Creates a secret ID, or lists the accessors of all.")
+        .at("role/:role_name/secret-id", "Generates a secret ID, or lists secret ID accessors.")
         .ignoring_case()
         .list(list)
         .parsing("metadata", crate::metadata::meaning)
@@ -121,31 +121,31 @@ pub(crate) fn routes(routes: &mut Routes<AppRole>) {
         .write(generate)
         .writes(Writes::SharedOrLocal);
     routes
-        .at("role/:role_name/custom-secret-id", "Stores a secret ID that the client has chosen.")
+        .at("role/:role_name/custom-secret-id", "Registers a custom secret ID.")
         .ignoring_case()
         .parsing("metadata", crate::metadata::meaning)
         .survives_revocation(SURVIVOR)
         .write(create_custom)
         .writes(Writes::SharedOrLocal);
     routes
-        .at("role/:role_name/secret-id/lookup", "Shows a secret ID.")
+        .at("role/:role_name/secret-id/lookup", "Looks up a secret ID.")
         .ignoring_case()
         .write(lookup)
         .writes(Writes::Nothing);
     routes
-        .at("role/:role_name/secret-id/destroy", "Deletes a secret ID. Its tokens stay valid.")
+        .at("role/:role_name/secret-id/destroy", "Destroys a secret ID. Its tokens stay valid.")
         .ignoring_case()
         .write(destroy)
         .writes(Writes::SharedOrLocal)
         .delete(destroy)
         .writes(Writes::SharedOrLocal);
     routes
-        .at("role/:role_name/secret-id-accessor/lookup", "Shows the secret ID of an accessor.")
+        .at("role/:role_name/secret-id-accessor/lookup", "Looks up a secret ID by accessor.")
         .ignoring_case()
         .write(lookup_accessor)
         .writes(Writes::Nothing);
     routes
-        .at("role/:role_name/secret-id-accessor/destroy", "Deletes the secret ID of an accessor.")
+        .at("role/:role_name/secret-id-accessor/destroy", "Destroys a secret ID by accessor.")
         .ignoring_case()
         .write(destroy_accessor)
         .writes(Writes::SharedOrLocal)

@@ -32,7 +32,7 @@ pub(crate) fn routes(routes: &mut Routes<AppRole>) {
     routes
         .at(
             "tidy/secret-id",
-            "Starts to delete expired secret IDs, as the server does each minute.",
+            "Starts deleting expired secret IDs. The server also does this every minute.",
         )
         .write(tidy)
         .writes(Writes::SharedOrLocal);

@@ -14,7 +14,7 @@ pub(crate) struct AccountRole {
     /// ARN of the role that the server assumes in the account.
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) sts_role: String,
-    /// External ID that the trust policy of the role demands.
+    /// External ID required by the role's trust policy.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(crate) external_id: String,
 }

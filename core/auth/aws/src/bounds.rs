@@ -15,25 +15,25 @@ const ITEMS_MAX: usize = 1000;
 #[derive(Clone, Default, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
 pub(crate) struct Bounds {
-    /// ARNs of the users and roles that may log in. A `*` at the end stands for any text.
+    /// ARNs of the users and roles that may log in. A trailing `*` is a wildcard.
     pub(crate) bound_iam_principal_arn: Vec<String>,
-    /// `ec2_instance` demands that the caller's session has the name of a running instance.
+    /// With `ec2_instance`, the caller's session name must be the ID of a running instance.
     pub(crate) inferred_entity_type: String,
     /// Region of the inferred instance.
     pub(crate) inferred_aws_region: String,
-    /// Accounts of the inferred instance.
+    /// Allowed account IDs for the inferred instance.
     bound_account_id: Vec<String>,
-    /// Images of the inferred instance.
+    /// Allowed AMI IDs for the inferred instance.
     bound_ami_id: Vec<String>,
-    /// IDs of the inferred instance.
+    /// Allowed instance IDs for the inferred instance.
     bound_ec2_instance_id: Vec<String>,
-    /// Instance profiles of the inferred instance. A `*` at the end stands for any text.
+    /// Allowed instance profile ARNs for the inferred instance. A trailing `*` is a wildcard.
     bound_iam_instance_profile_arn: Vec<String>,
-    /// Roles of the inferred instance's profile. A `*` at the end stands for any text.
+    /// Allowed IAM role ARNs for the inferred instance's profile. A trailing `*` is a wildcard.
     bound_iam_role_arn: Vec<String>,
-    /// Subnets of the inferred instance.
+    /// Allowed subnet IDs for the inferred instance.
     bound_subnet_id: Vec<String>,
-    /// VPCs of the inferred instance.
+    /// Allowed VPC IDs for the inferred instance.
     bound_vpc_id: Vec<String>,
 }
 

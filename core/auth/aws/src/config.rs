@@ -19,25 +19,25 @@ const HEADERS_MAX: usize = 64;
 #[derive(Clone, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
 pub(crate) struct Config {
-    /// ID of the key for calls to IAM and EC2. The default is the role of the machine or pod.
+    /// Access key ID for calls to IAM and EC2. Defaults to the instance or pod role.
     pub(crate) access_key: String,
-    /// Secret of `access_key`.
+    /// Secret access key for `access_key`.
     pub(crate) secret_key: Sensitive,
-    /// URL that replaces the endpoints of EC2.
+    /// Custom EC2 endpoint URL.
     pub(crate) endpoint: String,
-    /// URL that replaces the endpoint of IAM.
+    /// Custom IAM endpoint URL.
     pub(crate) iam_endpoint: String,
-    /// URL that replaces the global endpoint of STS.
+    /// Custom STS endpoint URL.
     pub(crate) sts_endpoint: String,
     /// Region of `sts_endpoint`.
     pub(crate) sts_region: String,
-    /// Sends each login to STS in the region for which the client has signed it.
+    /// Sends each login request to the STS region that the client signed it for.
     pub(crate) use_sts_region_from_client: bool,
-    /// Value that clients must sign in the header `X-Vault-AWS-IAM-Server-ID`.
+    /// Value that clients must sign in the `X-Vault-AWS-IAM-Server-ID` header.
     pub(crate) iam_server_id_header_value: String,
-    /// Further headers `X-Amz-…` that a signed request may have.
+    /// Additional `X-Amz-…` headers allowed in a signed request.
     pub(crate) allowed_sts_header_values: Vec<String>,
-    /// Number of retries of a call after a temporary error; -1 for 2, or 10 after throttling.
+    /// Maximum retries after a transient error. -1 means 2, or 10 when throttled.
     max_retries: i64,
 }
 

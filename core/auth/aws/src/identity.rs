@@ -21,13 +21,13 @@ const EC2_METADATA: [&str; 3] = ["ami_id", "instance_id", "region"];
 #[derive(Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(crate) struct Identity {
-    /// Fact that becomes the name of the alias.
+    /// Attribute to use as the entity alias name.
     pub(crate) iam_alias: IamAlias,
-    /// Facts that become metadata of the token and the alias, or `default`.
+    /// Attributes to add to the token and alias metadata, or `default`.
     pub(crate) iam_metadata: Vec<String>,
-    /// Setting of the login type `ec2`. It is stored for tools that always send it.
+    /// Setting for the `ec2` auth type. Stored only for tools that always send it.
     ec2_alias: Ec2Alias,
-    /// Setting of the login type `ec2`. It is stored for tools that always send it.
+    /// Setting for the `ec2` auth type. Stored only for tools that always send it.
     ec2_metadata: Vec<String>,
 }
 

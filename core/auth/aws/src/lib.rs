@@ -41,26 +41,26 @@ struct Aws {
 }
 
 impl Engine for Aws {
-    const HELP: &'static str = "Logs IAM users and roles in with a signed request. Bind them at \
-                                role/<name>. The settings at config/ are optional.";
+    const HELP: &'static str = "Authenticates IAM users and roles with a signed request. Bind them \
+                                at role/<name>. The settings at config/ are optional.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_LOGIN_ROLES: bool = true;
 
     fn routes(routes: &mut Routes<Self>) {
-        routes.at("login", "Logs an IAM user or role in.").login(login::login);
+        routes.at("login", "Logs in as an IAM user or role.").login(login::login);
         routes
-            .at("config/client", "Configures the access to AWS, and the checks of logins.")
+            .at("config/client", "Configures AWS credentials and login validation.")
             .exists(config::exists)
             .read(config::read)
             .write(config::write)
             .delete(config::delete);
         routes
-            .at("config/identity", "Configures the aliases and the metadata of logins.")
+            .at("config/identity", "Configures the alias name and metadata set at login.")
             .read(identity::read)
             .write(identity::write);
         routes.resource(
             "config/sts/:name",
-            "Manages the role with which the server reads the account with this ID.",
+            "Manages the STS role that the server assumes to access an AWS account.",
             Resource::new(accounts::ACCOUNTS).validate(accounts::validate),
         );
         routes.at("role", "Lists the roles.").formerly_at("roles").list_records(roles::RESOURCE);

@@ -27,10 +27,11 @@ pub(crate) struct Role {
 
 #[derive(Deserialize, JsonSchema, Serialize)]
 pub(crate) struct Settings {
-    /// Type of the logins. Only `iam` exists.
+    /// Auth type. Only `iam` is supported.
     #[serde(default)]
     auth_type: String,
-    /// Binds the unique IDs of the ARNs, so that a new user or role with a bound name is refused.
+    /// Resolves bound ARNs to unique IDs, so a re-created user or role with the same name is
+    /// rejected.
     #[serde(default = "yes")]
     pub(crate) resolve_aws_unique_ids: bool,
     #[serde(flatten)]
@@ -61,7 +62,7 @@ struct Ec2Settings {
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct Write {
-    /// Name of the role. Upper and lower case are the same.
+    /// Name of the role. Case-insensitive.
     role: String,
     #[serde(flatten)]
     changes: Changes<Settings>,

@@ -51,7 +51,7 @@ pub(crate) struct SignedRequest {
     iam_request_url: Sensitive,
     /// Body of the signed request, in base64.
     iam_request_body: String,
-    /// Headers of the signed request: a JSON object, which may be a text or in base64.
+    /// Headers of the signed request: a JSON object, optionally as a string or base64-encoded.
     iam_request_headers: Value,
 }
 

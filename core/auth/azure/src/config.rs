@@ -18,19 +18,20 @@ const DELAY_MAX: Seconds = Seconds(3600);
 #[derive(Clone, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
 pub(crate) struct Config {
-    /// ID or domain of the tenant. The default is the variable `AZURE_TENANT_ID`.
+    /// Tenant ID or domain. The default is the `AZURE_TENANT_ID` environment variable.
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) tenant_id: String,
-    /// Audience that tokens must have. The default is the variable `AZURE_AD_RESOURCE`.
+    /// Audience that tokens must have. The default is the `AZURE_AD_RESOURCE` environment variable.
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) resource: String,
-    /// Name of the cloud. The default is the variable `AZURE_ENVIRONMENT`, or `AzurePublicCloud`.
+    /// Name of the cloud. The default is the `AZURE_ENVIRONMENT` environment variable, or
+    /// `AzurePublicCloud`.
     pub(crate) environment: String,
-    /// Application or managed identity with which the server reads resources.
+    /// Client ID of the application or managed identity that the server uses to read resources.
     pub(crate) client_id: String,
-    /// Secret of the application. Without it, the server uses its managed or workload identity.
+    /// Client secret. Without it, the server uses its managed or workload identity.
     pub(crate) client_secret: Sensitive,
-    /// Number of retries of a call to Resource Manager, or for its token, after a temporary error.
+    /// Maximum retries of a Resource Manager or token request after a transient error.
     max_retries: i64,
     /// Delay before the first retry. A read returns nanoseconds, as in Vault.
     retry_delay: Seconds,

@@ -30,21 +30,21 @@ struct Azure {
 }
 
 impl Engine for Azure {
-    const HELP: &'static str = "Logs managed identities and service principals of Azure in with an \
-                                access token. Name the tenant at config, and bind identities at \
+    const HELP: &'static str = "Authenticates Azure managed identities and service principals with \
+                                an access token. Set the tenant at config, and bind identities at \
                                 role/<name>.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_LOGIN_ROLES: bool = true;
 
     fn routes(routes: &mut Routes<Self>) {
-        routes.at("login", "Logs an identity of Azure in.").login(login::login);
+        routes.at("login", "Logs in with an Azure access token.").login(login::login);
         routes
-            .at("config", "Configures the tenant, and the access to Azure Resource Manager.")
+            .at("config", "Configures the tenant and access to Azure Resource Manager.")
             .exists(config::exists)
             .read(config::read)
             .write(config::write)
             .delete(config::delete);
-        routes.at("rotate-root", "Is not supported.").hidden().write(config::rotate);
+        routes.at("rotate-root", "Not supported.").hidden().write(config::rotate);
         routes.at("role", "Lists the roles.").list_records(roles::RESOURCE);
         routes
             .at("role/:name", "Manages a role.")

@@ -22,7 +22,7 @@ use crate::{
 pub(crate) struct Credentials {
     /// Name of the role.
     role: String,
-    /// Access token of Microsoft Entra for the configured resource.
+    /// Microsoft Entra access token for the configured resource.
     jwt: Sensitive,
     #[serde(flatten)]
     names: Names,

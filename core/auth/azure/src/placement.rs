@@ -27,7 +27,7 @@ pub(crate) struct Names {
     pub(crate) vm_name: String,
     /// Name of the scale set. It takes precedence over `vm_name`.
     pub(crate) vmss_name: String,
-    /// ID of a resource of another type. Both names above take precedence over it.
+    /// Resource ID, for other resource types. `vm_name` and `vmss_name` take precedence.
     pub(crate) resource_id: String,
 }
 

@@ -40,15 +40,15 @@ pub(crate) struct Role {
 pub(crate) struct Settings {
     /// Object IDs of the identities that may log in, or only `*` for all.
     bound_service_principal_ids: Vec<String>,
-    /// Groups of which the identity must have one, or only `*` for no condition.
+    /// Group IDs. The identity must belong to at least one; a single `*` allows any.
     bound_group_ids: Vec<String>,
-    /// Subscriptions of the resource that logs in.
+    /// Subscription IDs that login is restricted to.
     bound_subscription_ids: Vec<String>,
-    /// Resource groups of the resource that logs in.
+    /// Resource groups that login is restricted to.
     bound_resource_groups: Vec<String>,
-    /// Locations of the resource that logs in.
+    /// Locations that login is restricted to.
     bound_locations: Vec<String>,
-    /// Scale sets of the machine that logs in.
+    /// Scale sets that login is restricted to.
     bound_scale_sets: Vec<String>,
     #[serde(flatten)]
     pub(crate) token: TokenParams,
@@ -56,7 +56,7 @@ pub(crate) struct Settings {
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct Write {
-    /// Name of the role. Upper and lower case are the same.
+    /// Name of the role. Case-insensitive.
     name: String,
     #[serde(flatten)]
     changes: Changes<Settings>,

@@ -13,11 +13,11 @@ const OCSP_CACHE_ENTRIES_MAX: usize = 100_000;
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(crate) struct Config {
-    /// Renews tokens without the certificate of their login.
+    /// Allows token renewal without the client certificate used at login.
     pub(crate) disable_binding: bool,
-    /// Gives the metadata of a token also to the alias of its entity.
+    /// Copies the token's metadata to the entity alias.
     pub(crate) enable_identity_alias_metadata: bool,
-    /// Names the certificate in the error of a refused login.
+    /// Includes certificate details in the error for a failed login.
     pub(crate) enable_metadata_on_failures: bool,
     /// Number of OCSP responses that the mount keeps in memory; 0 for 100.
     ocsp_cache_size: usize,

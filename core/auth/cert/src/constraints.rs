@@ -21,19 +21,19 @@ pub(crate) type List = Option<Vec<String>>;
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(crate) struct Constraints {
-    /// Patterns, one of which must match the common name, a DNS name or an email address.
+    /// Glob patterns. At least one must match the common name, a DNS SAN or an email SAN.
     allowed_names: List,
-    /// Patterns, one of which must match the common name.
+    /// Glob patterns. At least one must match the common name.
     allowed_common_names: List,
-    /// Patterns, one of which must match a DNS name.
+    /// Glob patterns. At least one must match a DNS SAN.
     allowed_dns_sans: List,
-    /// Patterns, one of which must match an email address.
+    /// Glob patterns. At least one must match an email SAN.
     allowed_email_sans: List,
-    /// Patterns, one of which must match a URI.
+    /// Glob patterns. At least one must match a URI SAN.
     allowed_uri_sans: List,
-    /// Patterns, one of which must match an organizational unit.
+    /// Glob patterns. At least one must match an organizational unit.
     allowed_organizational_units: List,
-    /// Patterns, one of which must match an organization.
+    /// Glob patterns. At least one must match an organization.
     allowed_organizations: List,
     /// Extensions that must all match, as `OID:pattern`, or as `hex:OID:pattern` for the DER bytes.
     required_extensions: List,

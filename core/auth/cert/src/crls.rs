@@ -37,26 +37,26 @@ const REFRESHES_MAX: usize = 16;
 pub(crate) struct Write {
     #[serde(flatten)]
     name: Named,
-    /// The list in PEM.
+    /// The CRL in PEM format.
     #[serde(default)]
     crl: String,
-    /// URL from which the server downloads the list, now and regularly.
+    /// URL to fetch the CRL from, immediately and then periodically.
     #[serde(default)]
     url: String,
 }
 
 #[derive(JsonSchema, Serialize)]
 pub(crate) struct Shown {
-    /// The source of a list that is downloaded.
+    /// Distribution point of a fetched CRL.
     cdp: Option<ShownSource>,
-    /// The revoked serial numbers in decimal digits.
+    /// The revoked serial numbers in decimal.
     serials: BTreeMap<String, Nothing>,
 }
 
 #[derive(JsonSchema, Serialize)]
 struct ShownSource {
     url: String,
-    /// Time at which the issuer has promised the next list.
+    /// The CRL's next update time.
     valid_until: Option<String>,
 }
 

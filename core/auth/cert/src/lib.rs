@@ -28,14 +28,14 @@ struct CertMethod {
 }
 
 impl Engine for CertMethod {
-    const HELP: &'static str = "Logs clients in with their TLS certificates. A role at \
-                                certs/<name> trusts an authority or one certificate. The lists at \
+    const HELP: &'static str = "Authenticates clients with TLS certificates. A role at \
+                                certs/<name> trusts a CA or a single certificate. CRLs at \
                                 crls/<name> revoke certificates.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_LOGIN_ROLES: bool = true;
 
     fn routes(routes: &mut Routes<Self>) {
-        routes.at("login", "Logs a client in with its TLS certificate.").login(login::login);
+        routes.at("login", "Logs in with a TLS client certificate.").login(login::login);
         routes.at("config", "Configures the mount.").read(config::read).write(config::write);
         routes.at("certs", "Lists the roles.").list_records(roles::RESOURCE);
         routes

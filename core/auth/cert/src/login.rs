@@ -34,7 +34,7 @@ const CACHED_READS_MAX: usize = 4;
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct Credentials {
-    /// Name of the role. Without it, the first role that admits the certificate is used.
+    /// Name of the role. Defaults to the first role that matches the certificate.
     #[serde(default)]
     name: String,
 }

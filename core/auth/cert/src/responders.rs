@@ -29,19 +29,19 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 #[derive(Clone, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
 pub(crate) struct OcspSettings {
-    /// Asks an OCSP server whether the client's certificate is revoked.
+    /// Checks the client certificate's revocation status with OCSP.
     pub(crate) ocsp_enabled: bool,
-    /// Certificates in PEM that may sign responses, in addition to the issuer.
+    /// Certificates in PEM format that may sign responses, in addition to the issuer.
     pub(crate) ocsp_ca_certificates: String,
     /// URLs of OCSP servers, instead of those in the client's certificate.
     ocsp_servers_override: List,
-    /// Admits the client if no server gives a valid answer.
+    /// Allows login if no OCSP server returns a valid response.
     ocsp_fail_open: bool,
-    /// Asks all servers, and refuses the client if one of them reports a revocation.
+    /// Queries all OCSP servers, and rejects the client if one of them reports a revocation.
     ocsp_query_all_servers: bool,
     /// Maximum age of a response; 0 for no limit.
     ocsp_this_update_max_age: Seconds,
-    /// Number of further attempts with a server that fails.
+    /// Maximum retries per OCSP server.
     ocsp_max_retries: u32,
 }
 

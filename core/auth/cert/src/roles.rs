@@ -42,14 +42,15 @@ const OCSP_FIELDS: &[&str] = &[
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(crate) struct Role {
-    /// Trusted authorities in PEM. If the first certificate is no authority, only it is trusted.
+    /// Trusted CA certificates in PEM format. If the first is not a CA, only that certificate is
+    /// trusted.
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) certificate: String,
     /// Display name of the tokens. The default is the name of the role.
     pub(crate) display_name: String,
     #[serde(flatten)]
     pub(crate) constraints: Constraints,
-    /// OIDs of the extensions whose texts become metadata of the token.
+    /// OIDs of the extensions whose values are added to the token's metadata.
     pub(crate) allowed_metadata_extensions: List,
     #[serde(flatten)]
     pub(crate) ocsp: OcspSettings,
@@ -68,7 +69,7 @@ pub(crate) struct Stored {
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct Named {
-    /// Name of the role or list. Upper and lower case are the same.
+    /// Name of the role or CRL. Case-insensitive.
     name: String,
 }
 

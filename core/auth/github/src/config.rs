@@ -27,9 +27,9 @@ pub(crate) struct Config {
 pub(crate) struct Settings {
     /// Name of the organization whose members may log in.
     pub(crate) organization: String,
-    /// ID of the organization, which logins compare. Without it, the server asks GitHub for it.
+    /// Organization ID, which is verified at login. Fetched from GitHub if omitted.
     pub(crate) organization_id: u64,
-    /// URL of the API of GitHub Enterprise, such as `https://github.example.com/api/v3/`.
+    /// GitHub Enterprise API URL, such as `https://github.example.com/api/v3/`.
     pub(crate) base_url: String,
     #[serde(flatten)]
     pub(crate) token: TokenParams,

@@ -21,13 +21,13 @@ pub fn open() -> Arc<dyn Backend> {
 struct GitHub;
 
 impl Engine for GitHub {
-    const HELP: &'static str = "Logs the members of a GitHub organization in with a personal access \
-                                token. Name the organization at config, and give policies to its \
-                                teams at map/teams/<team>.";
+    const HELP: &'static str = "Authenticates members of a GitHub organization with a personal \
+                                access token. Set the organization at config, and map its teams to \
+                                policies at map/teams/<team>.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     fn routes(routes: &mut Routes<Self>) {
-        routes.at("login", "Logs a user in.").login(login::login);
+        routes.at("login", "Authenticates a user.").login(login::login);
         routes.at("config", "Configures the organization.").read(config::read).write(config::write);
         mappings::routes(routes);
     }

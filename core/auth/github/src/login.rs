@@ -19,7 +19,7 @@ const TOKEN_BYTES_MAX: usize = 4096;
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct Credentials {
-    /// Personal access token of GitHub, with the scope `read:org`.
+    /// GitHub personal access token with the `read:org` scope.
     token: Sensitive,
 }
 

@@ -22,7 +22,7 @@ const VALUE_BYTES_MAX: usize = 64 << 10;
 
 #[derive(Deserialize, JsonSchema, Serialize)]
 struct Mapping {
-    /// Slug of the team, or name of the user, as it was written.
+    /// Team slug or username, as it was written.
     key: String,
     /// Names of the policies, separated by commas.
     value: String,
@@ -30,7 +30,7 @@ struct Mapping {
 
 #[derive(Deserialize, JsonSchema)]
 struct Named {
-    /// Slug of the team, or name of the user. `default` stands for all members.
+    /// Team slug or username. `default` applies to all members.
     key: String,
 }
 

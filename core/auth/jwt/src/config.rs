@@ -13,45 +13,45 @@ pub(crate) const CONFIG: Item<Config> = Item::new("config");
 #[derive(Clone, Default, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
 pub(crate) struct Config {
-    /// Required value of the claim `iss`.
+    /// Required value of the `iss` claim.
     pub(crate) bound_issuer: String,
-    /// Role of a login that names none.
+    /// Role to use if the login request specifies none.
     pub(crate) default_role: String,
-    /// Trusted certificates for `jwks_url`, in PEM; empty for those of the system.
+    /// CA certificates for `jwks_url`, in PEM format; empty for the system trust store.
     pub(crate) jwks_ca_pem: String,
-    /// Several JSON web key sets, each with `jwks_url` and `jwks_ca_pem`.
+    /// List of JWKS sources, each with `jwks_url` and `jwks_ca_pem`.
     pub(crate) jwks_pairs: Vec<JwksPair>,
-    /// URL of a JSON web key set.
+    /// URL of a JSON Web Key Set (JWKS).
     pub(crate) jwks_url: String,
     /// Accepted signature algorithms; empty for all.
     jwt_supported_algs: Vec<String>,
-    /// Public keys or certificates in PEM.
+    /// Public keys or certificates in PEM format.
     pub(crate) jwt_validation_pubkeys: Vec<String>,
-    /// Moves the parameter `namespace` of a redirect URI into the state. The default is true.
+    /// Moves the `namespace` parameter of a redirect URI into the state. The default is true.
     pub(crate) namespace_in_state: Option<bool>,
-    /// ID of this server at the OpenID provider, for browser logins.
+    /// Client ID from the OIDC provider, for browser login.
     pub(crate) oidc_client_id: String,
-    /// Secret of this server at the OpenID provider.
+    /// Client secret from the OIDC provider.
     pub(crate) oidc_client_secret: Sensitive,
-    /// Trusted certificates for the OpenID provider, in PEM; empty for those of the system.
+    /// CA certificates for the OIDC provider, in PEM format; empty for the system trust store.
     pub(crate) oidc_discovery_ca_pem: String,
     /// URL of the issuer, without `/.well-known/openid-configuration`.
     pub(crate) oidc_discovery_url: String,
-    /// How the provider sends its response: `query` (the default) or `form_post`.
+    /// OIDC response mode: `query` (the default) or `form_post`.
     oidc_response_mode: String,
-    /// What the provider sends: `code` (the default), or `id_token`, which needs `form_post`.
+    /// OIDC response types: `code` (the default), or `id_token`, which requires `form_post`.
     oidc_response_types: Vec<String>,
-    /// Special handling of a provider's groups. `provider` is `azure`, `ibmisam` or `secureauth`.
+    /// Provider-specific group handling. `provider` is `azure`, `ibmisam` or `secureauth`.
     provider_config: Data,
-    /// Must be empty: certificates with unknown critical extensions are always refused.
+    /// Must be empty: certificates with unknown critical extensions are always rejected.
     unsupported_critical_cert_extensions: Vec<String>,
 }
 
 #[derive(Clone, Deserialize, JsonSchema, PartialEq, Serialize)]
 pub(crate) struct JwksPair {
-    /// URL of a JSON web key set.
+    /// URL of a JSON Web Key Set (JWKS).
     pub(crate) jwks_url: String,
-    /// Trusted certificates for the URL, in PEM; empty for those of the system.
+    /// CA certificates for the URL, in PEM format; empty for the system trust store.
     #[serde(default)]
     pub(crate) jwks_ca_pem: String,
 }

@@ -26,25 +26,31 @@ pub fn open() -> Arc<dyn Backend> {
 struct JwtAuth;
 
 impl Engine for JwtAuth {
-    const HELP: &'static str = "Logs programs in with a JSON web token, and people with a browser \
-                                and an OpenID provider. Name the keys or the provider at config, \
-                                and create roles at role/<name>.";
+    const HELP: &'static str = "Authenticates applications with a JWT, and users in a browser with \
+                                an OIDC provider. Set the keys or the provider at config, and \
+                                create roles at role/<name>.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_LOGIN_ROLES: bool = true;
 
     fn routes(routes: &mut Routes<Self>) {
         routes
-            .at("config", "Manages the source of the keys, and the client at the OpenID provider.")
+            .at("config", "Configures the JWT validation keys and the OIDC client.")
             .read(config::read)
             .write(config::write);
-        routes.at("login", "Logs a client in with a JWT.").login(login::login);
+        routes.at("login", "Logs in with a JWT.").login(login::login);
         routes
-            .at("oidc/auth_url", "Begins a browser login, and returns the URL of the provider.")
+            .at(
+                "oidc/auth_url",
+                "Starts an OIDC login and returns the provider's authorization URL.",
+            )
             .auth(PathAuth::None)
             .write(oidc::begin)
             .writes(Writes::Local);
         routes
-            .at("oidc/callback", "A read completes a browser login. A write takes a posted form.")
+            .at(
+                "oidc/callback",
+                "Completes an OIDC login (read), or accepts a form_post response (write).",
+            )
             .login_by_read(oidc::complete)
             .write(oidc::take_form)
             .writes(Writes::Local);

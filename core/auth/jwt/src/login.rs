@@ -21,7 +21,7 @@ pub(crate) struct Credentials {
     role: String,
     /// The signed JWT.
     jwt: Sensitive,
-    /// Access token for Microsoft Graph, if a JWT of Entra ID does not contain the groups.
+    /// Access token for Microsoft Graph, if an Entra ID JWT does not contain the groups.
     distributed_claim_access_token: Sensitive,
 }
 

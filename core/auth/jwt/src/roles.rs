@@ -37,45 +37,45 @@ pub(crate) struct Role {
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(crate) struct Rules {
-    /// URIs to which the provider may send the browser. On loopback addresses, any port is allowed.
+    /// Allowed redirect URIs. On loopback addresses, any port is allowed.
     pub(crate) allowed_redirect_uris: Option<Vec<String>>,
-    /// Audiences, of which the claim `aud` must contain one.
+    /// Allowed audiences. The `aud` claim must contain at least one.
     pub(crate) bound_audiences: Option<Vec<String>>,
     /// Required claims by name or JSON pointer, each with a value or a list of accepted values.
     pub(crate) bound_claims: Option<Data>,
-    /// `string` (the default), or `glob` if `*` in `bound_claims` matches any text.
+    /// `string` (the default), or `glob` to treat `*` in `bound_claims` as a wildcard.
     bound_claims_type: String,
-    /// Required value of the claim `sub`.
+    /// Required value of the `sub` claim.
     pub(crate) bound_subject: String,
-    /// Claims by name or JSON pointer, each with the key of the metadata to which it is copied.
+    /// Map of claims (by name or JSON pointer) to the metadata keys they are copied to.
     pub(crate) claim_mappings: Option<BTreeMap<String, String>>,
-    /// Accepted difference between the clocks; 0 for 60 s, -1 for none.
+    /// Allowed clock skew; 0 for 60 s, -1 for none.
     pub(crate) clock_skew_leeway: SignedSeconds,
-    /// Lifetime of a JWT without the claim `exp`; 0 for 150 s, -1 for none.
+    /// TTL of a JWT without the `exp` claim; 0 for 150 s, -1 for none.
     pub(crate) expiration_leeway: SignedSeconds,
-    /// Name or JSON pointer of the claim with the groups of the user.
+    /// Name or JSON pointer of the claim that lists the user's groups.
     pub(crate) groups_claim: String,
-    /// Maximum time since the user has authenticated at the provider; 0 for no limit.
+    /// Maximum time since the user last authenticated with the provider; 0 for no limit.
     pub(crate) max_age: Seconds,
-    /// Lifetime of a JWT that has neither `nbf` nor `iat`; 0 for 150 s, -1 for none.
+    /// TTL of a JWT that has neither `nbf` nor `iat`; 0 for 150 s, -1 for none.
     pub(crate) not_before_leeway: SignedSeconds,
     /// Scopes that a browser login requests in addition to `openid`.
     pub(crate) oidc_scopes: Option<Vec<String>>,
     /// `oidc` (the default) for browser logins, or `jwt`.
     #[schemars(extend("x-ignores-null" = true))]
     role_type: String,
-    /// Claim that identifies the user, and becomes the name of the alias.
+    /// Claim that identifies the user. Used as the entity alias name.
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) user_claim: String,
     /// Reads `user_claim` as a JSON pointer.
     pub(crate) user_claim_json_pointer: bool,
-    /// Logs the claims of browser logins at the level `debug`.
+    /// Logs the claims of browser logins at the `debug` level.
     pub(crate) verbose_oidc_logging: bool,
 }
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct Write {
-    /// Name of the role. Upper and lower case are the same.
+    /// Name of the role. Case-insensitive.
     name: String,
     #[serde(flatten)]
     changes: Changes<Settings>,

@@ -26,26 +26,27 @@ pub(crate) struct Config {
     /// URL of the API server, or its host and port.
     #[serde(default)]
     pub(crate) kubernetes_host: String,
-    /// Certificates in PEM that the client of the API server trusts.
+    /// CA certificates for the Kubernetes API server, in PEM format.
     #[serde(default)]
     pub(crate) kubernetes_ca_cert: String,
-    /// Token that may create TokenReviews. The default is the token of the server's pod, or else
-    /// the token of each login.
+    /// Service account JWT for the TokenReview API. Defaults to the server pod's token, or else the
+    /// JWT used to log in.
     #[serde(default)]
     pub(crate) token_reviewer_jwt: Sensitive,
-    /// Public keys or certificates in PEM. If set, a token must have a signature of one of them.
+    /// Public keys or certificates in PEM format. If set, a token must be signed by one of them.
     #[serde(default)]
     pem_keys: Vec<String>,
     /// Issuer that tokens must have, if `disable_iss_validation` is false.
     #[serde(default)]
     issuer: String,
-    /// Leaves the check of the issuer to the API server.
+    /// Leaves issuer validation to the API server.
     #[serde(default = "yes")]
     disable_iss_validation: bool,
-    /// Does not use the certificate and the token of the pod in which the server runs.
+    /// Disables use of the local pod's CA certificate and service account token.
     #[serde(default)]
     pub(crate) disable_local_ca_jwt: bool,
-    /// Copies the account's annotations `vault.hashicorp.com/alias-metadata-*` to its alias.
+    /// Copies the service account's `vault.hashicorp.com/alias-metadata-*` annotations to its
+    /// alias.
     #[serde(default)]
     pub(crate) use_annotations_as_alias_metadata: bool,
 }

@@ -22,15 +22,15 @@ pub fn open() -> Arc<dyn Backend> {
 struct Kubernetes;
 
 impl Engine for Kubernetes {
-    const HELP: &'static str = "Logs pods in with the token of their service account. Name the \
+    const HELP: &'static str = "Authenticates pods with their service account token. Configure the \
                                 cluster at config, and bind service accounts at role/<name>.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_LOGIN_ROLES: bool = true;
 
     fn routes(routes: &mut Routes<Self>) {
-        routes.at("login", "Logs a service account in.").login(login::login);
+        routes.at("login", "Logs in with a service account token.").login(login::login);
         routes
-            .at("config", "Configures the access to the Kubernetes API.")
+            .at("config", "Configures access to the Kubernetes API.")
             .read(config::read)
             .write(config::write);
         routes.at("role", "Lists the roles.").list_records(roles::RESOURCE);

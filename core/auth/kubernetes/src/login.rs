@@ -30,7 +30,7 @@ const ANNOTATION: &str = "vault.hashicorp.com/alias-metadata-";
 pub(crate) struct Credentials {
     /// Name of the role.
     role: String,
-    /// Token of the service account.
+    /// Service account token.
     jwt: Sensitive,
 }
 

@@ -27,17 +27,17 @@ pub(crate) struct Role {
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(crate) struct Settings {
-    /// Names of the service accounts that may log in. `*` stands for any text.
+    /// Names of the service accounts that may log in. `*` is a wildcard.
     #[schemars(extend("x-ignores-null" = true))]
     bound_service_account_names: Vec<String>,
-    /// Namespaces of the service accounts that may log in. `*` stands for any text.
+    /// Namespaces of the service accounts that may log in. `*` is a wildcard.
     bound_service_account_namespaces: Vec<String>,
-    /// Label selector in JSON or YAML for further namespaces. A write without it removes it.
+    /// Label selector in JSON or YAML for additional namespaces. Cleared if a write omits it.
     bound_service_account_namespace_selector: String,
-    /// Audience that the token of a login must have.
+    /// Required audience of the service account token.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(crate) audience: String,
-    /// Name of the alias: the account's UID, or `<namespace>/<name>`.
+    /// Source of the alias name: the service account's UID, or `<namespace>/<name>`.
     pub(crate) alias_name_source: AliasSource,
     #[serde(flatten)]
     pub(crate) token: TokenParams,
@@ -54,7 +54,7 @@ pub(crate) enum AliasSource {
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct Write {
-    /// Name of the role. Upper and lower case are the same.
+    /// Name of the role. Case-insensitive.
     name: String,
     #[serde(flatten)]
     changes: Changes<Settings>,

@@ -22,32 +22,32 @@ const PEM_BYTES_MAX: usize = 256 << 10;
 #[derive(Clone, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
 pub(crate) struct Config {
-    /// URLs of the servers, separated by commas. They are tried in this order.
+    /// LDAP server URLs, separated by commas. They are tried in order.
     #[schemars(extend("format" = "comma-separated", "x-ignores-null" = true))]
     pub(crate) url: String,
     /// Encrypts connections to `ldap://` URLs with StartTLS.
     pub(crate) starttls: bool,
-    /// Accepts every certificate of a server.
+    /// Skips verification of the LDAP server's certificate. Insecure.
     pub(crate) insecure_tls: bool,
-    /// Authorities of the servers in PEM. They replace the authorities of the system.
+    /// CA certificates for the LDAP servers, in PEM format. They replace the system trust store.
     pub(crate) certificate: String,
-    /// Client certificate in PEM.
+    /// Client certificate in PEM format.
     pub(crate) client_tls_cert: Sensitive,
-    /// Private key of `client_tls_cert` in PEM.
+    /// Private key of `client_tls_cert` in PEM format.
     pub(crate) client_tls_key: Sensitive,
-    /// Oldest TLS version: `tls12` or `tls13`.
+    /// Minimum TLS version: `tls12` or `tls13`.
     pub(crate) tls_min_version: String,
-    /// Newest TLS version: `tls12` or `tls13`.
+    /// Maximum TLS version: `tls12` or `tls13`.
     pub(crate) tls_max_version: String,
-    /// Time after which the next URL is tried.
+    /// Connection timeout, after which the next URL is tried.
     pub(crate) connection_timeout: Seconds,
-    /// Time for one bind or search.
+    /// Timeout for each bind or search.
     pub(crate) request_timeout: Seconds,
     /// DN of the account that searches for users and groups.
     pub(crate) binddn: String,
     /// Password of `binddn`.
     pub(crate) bindpass: Sensitive,
-    /// Kind of the directory, which decides how `config/rotate-root` sets the password.
+    /// Directory schema, which determines how `config/rotate-root` sets the password.
     #[schemars(extend("x-null-resets" = true))]
     pub(crate) schema: Schema,
     /// Password policy from which `config/rotate-root` generates the password.
@@ -55,25 +55,25 @@ pub(crate) struct Config {
     /// URLs of the servers at which `config/rotate-root` sets the password. The default is `url`.
     #[schemars(extend("format" = "comma-separated"))]
     pub(crate) rotation_url: String,
-    /// Searches for users anonymously.
+    /// Uses an anonymous bind to discover the user's DN.
     pub(crate) discoverdn: bool,
-    /// DN below which the users are.
+    /// Base DN for user searches.
     pub(crate) userdn: String,
-    /// Attribute with the name of a user.
+    /// Attribute that contains the username.
     pub(crate) userattr: String,
     /// Filter that a user must match, with `{{.UserAttr}}` and `{{.Username}}`.
     pub(crate) userfilter: String,
-    /// Domain of Active Directory. The user `ada` is then `ada@DOMAIN`.
+    /// Active Directory UPN domain. The user `ada` then binds as `ada@DOMAIN`.
     pub(crate) upndomain: String,
     /// With `upndomain`, also finds users by their `sAMAccountName`.
     pub(crate) enable_samaccountname_login: bool,
-    /// Names the alias after the name in the login, instead of the value of `userattr`.
+    /// Uses the login username as the alias name, instead of the value of `userattr`.
     pub(crate) username_as_alias: bool,
-    /// Distinguishes upper and lower case in the names below `users/` and `groups/`.
+    /// Makes the names under `users/` and `groups/` case-sensitive.
     pub(crate) case_sensitive_names: bool,
-    /// Has no effect: an empty password is always refused.
+    /// Has no effect: an empty password is always rejected.
     pub(crate) deny_null_bind: bool,
-    /// DN below which the groups are. Without it, no groups are searched.
+    /// Base DN for group searches. Without it, no groups are searched.
     pub(crate) groupdn: String,
     /// Filter for the groups of a user, with `{{.UserDN}}` and `{{.Username}}`.
     pub(crate) groupfilter: String,
@@ -81,13 +81,13 @@ pub(crate) struct Config {
     pub(crate) groupattr: String,
     /// Searches for groups anonymously.
     pub(crate) anonymous_group_search: bool,
-    /// Reads the groups from the attribute `tokenGroups` of Active Directory.
+    /// Reads groups from Active Directory's `tokenGroups` attribute.
     pub(crate) use_token_groups: bool,
     /// Takes the name of a group from its DN only if the DN has `CN` in upper case.
     pub(crate) use_pre111_group_cn_behavior: bool,
-    /// Number of groups in one page of a search; 0 or less for no pages.
+    /// Page size for group searches; 0 or less disables paging.
     pub(crate) max_page_size: i32,
-    /// When searches follow aliases in the directory.
+    /// When to dereference LDAP aliases during searches.
     pub(crate) dereference_aliases: Dereference,
     #[serde(flatten)]
     pub(crate) token: TokenParams,

@@ -29,17 +29,18 @@ pub fn open() -> Arc<dyn Backend> {
 struct LdapMethod;
 
 impl Engine for LdapMethod {
-    const HELP: &'static str = "Logs users in with their password in an LDAP directory. Describe \
-                                the directory at config, and give policies to its groups at \
-                                groups/<name>. Users log in at login/<name>.";
+    const HELP: &'static str = "Authenticates users against an LDAP directory. Configure the \
+                                connection at config, and map groups to policies at groups/<name>. \
+                                Users log in at login/<name>.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     fn routes(routes: &mut Routes<Self>) {
-        routes.at("login/:username*", "Logs a user in.").ignoring_case().login(login::login);
-        routes.at("config", "Configures the directory.").read(config::read).write(config::write);
+        routes.at("login/:username*", "Authenticates a user.").ignoring_case().login(login::login);
         routes
-            .at("config/rotate-root", "Replaces the password of binddn in the directory.")
-            .write(rotation::start);
+            .at("config", "Configures the LDAP connection.")
+            .read(config::read)
+            .write(config::write);
+        routes.at("config/rotate-root", "Rotates the binddn password.").write(rotation::start);
         routes.at("groups", "Lists the groups that have policies.").list(mappings::list_groups);
         routes
             .at("groups/:name*", "Manages the policies of a group.")
@@ -48,9 +49,11 @@ impl Engine for LdapMethod {
             .write(mappings::write_group)
             .delete(mappings::delete_group)
             .revoking_nothing();
-        routes.at("users", "Lists the users that have own settings.").list(mappings::list_users);
         routes
-            .at("users/:name*", "Manages the policies and further groups of a user.")
+            .at("users", "Lists the users that have policy or group mappings.")
+            .list(mappings::list_users);
+        routes
+            .at("users/:name*", "Manages the policies and additional groups of a user.")
             .ignoring_case()
             .read(mappings::read_user)
             .write(mappings::write_user)

@@ -27,9 +27,9 @@ const REFUSAL: &str = "invalid credentials";
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct Credentials {
-    /// Name of the user in the directory.
+    /// LDAP username.
     username: String,
-    /// Password of the user.
+    /// The user's password.
     #[serde(default)]
     password: Sensitive,
 }

@@ -25,7 +25,7 @@ const ITEMS_MAX: usize = 1000;
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(crate) struct Group {
-    /// Policies of the members.
+    /// Policies for the group's members.
     pub(crate) policies: PolicyNames,
 }
 

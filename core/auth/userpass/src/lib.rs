@@ -19,12 +19,12 @@ pub fn open() -> Arc<dyn Backend> {
 struct Userpass;
 
 impl Engine for Userpass {
-    const HELP: &'static str = "Logs users in with a name and a password. Create users at \
+    const HELP: &'static str = "Authenticates users with a username and password. Create users at \
                                 users/<name>. They log in at login/<name>.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     fn routes(routes: &mut Routes<Self>) {
-        routes.at("login/:username", "Logs a user in.").ignoring_case().login(login::login);
+        routes.at("login/:username", "Authenticates a user.").ignoring_case().login(login::login);
         routes.at("users", "Lists the users.").list_records(users::RESOURCE);
         routes
             .at("users/:username", "Manages a user.")
@@ -34,12 +34,12 @@ impl Engine for Userpass {
             .delete_record(users::RESOURCE)
             .revoking_nothing();
         routes
-            .at("users/:username/password", "Changes the password of a user.")
+            .at("users/:username/password", "Changes a user's password.")
             .part_of(&["users/:username"])
             .ignoring_case()
             .write(users::set_password);
         routes
-            .at("users/:username/policies", "Changes the policies of a user.")
+            .at("users/:username/policies", "Changes a user's policies.")
             .part_of(&["users/:username"])
             .ignoring_case()
             .write(users::set_policies);

@@ -15,7 +15,7 @@ use crate::{
 pub(crate) struct Credentials {
     #[serde(flatten)]
     name: Named,
-    /// Password of the user.
+    /// The user's password.
     #[serde(default)]
     password: Sensitive,
 }

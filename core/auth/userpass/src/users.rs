@@ -27,7 +27,7 @@ pub(crate) struct User {
 /// The name of a user in the path of a request.
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct Named {
-    /// Name of the user. Upper and lower case are the same.
+    /// Name of the user. Case-insensitive.
     username: String,
 }
 
@@ -60,7 +60,7 @@ pub(crate) struct SetPassword {
 pub(crate) struct SetPolicies {
     #[serde(flatten)]
     name: Named,
-    /// Policies of the user's tokens.
+    /// Policies to attach to the user's tokens.
     #[schemars(extend("x-aliases" = ["policies"]))]
     token_policies: Option<PolicyNames>,
 }

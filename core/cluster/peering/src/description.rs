@@ -40,7 +40,7 @@ const SECRET_SETTINGS: [&str; 7] = [
 pub struct Provider {
     /// Name of the provider, such as "raft".
     pub kind: String,
-    /// Settings that are equal on all nodes and not secret.
+    /// Non-secret settings that are the same on all nodes.
     pub settings: BTreeMap<String, String>,
     /// Names of the secret settings, which each node supplies itself.
     pub secret_names: Vec<String>,
@@ -50,9 +50,9 @@ pub struct Provider {
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
 pub struct SharedSettings {
-    /// The storage.
+    /// The storage backend.
     pub storage: Provider,
-    /// The HA lock, if the storage does not provide it.
+    /// The HA lock, if the storage backend does not provide one.
     pub ha_storage: Option<Provider>,
     /// The main seal. A witness does not receive it.
     pub seal: Option<Provider>,
@@ -60,11 +60,11 @@ pub struct SharedSettings {
     pub tls: Provider,
     /// Names that the certificates of all data nodes contain, such as that of a load balancer.
     pub tls_names: Vec<String>,
-    /// Certificate authority that clients trust, in PEM. May be empty.
+    /// CA certificate that clients trust, in PEM format. May be empty.
     pub ca_pem: String,
-    /// Whether the set-up gives each data node an audit log in a file.
+    /// Whether setup enables a file audit device on each data node.
     pub audit_log: bool,
-    /// Folder of the daily snapshots, which each data node needs. May be empty.
+    /// Directory for daily snapshots, required on each data node. May be empty.
     pub snapshot_folder: String,
 }
 

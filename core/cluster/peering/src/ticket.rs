@@ -111,9 +111,9 @@ impl Ticket {
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub struct Envelope {
-    /// ID of the cluster for which the request is meant.
+    /// ID of the target cluster.
     pub cluster_id: String,
-    /// ID of the peer credential or the node whose secret has encrypted the message.
+    /// ID of the join token or the node whose secret encrypted the message.
     pub id: String,
     /// The encrypted request, in base64.
     pub message: String,

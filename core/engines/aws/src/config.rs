@@ -29,23 +29,23 @@ const FEDERATED_BYTES_MAX: usize = 32;
 #[derive(Clone, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
 pub(crate) struct Config {
-    /// ID of the key for calls to IAM and STS. The default is the role of the machine or pod.
+    /// Access key ID for calls to IAM and STS. Defaults to the instance or pod role.
     pub(crate) access_key: String,
-    /// Secret of `access_key`.
+    /// Secret access key for `access_key`.
     pub(crate) secret_key: Sensitive,
-    /// Region of the calls. The default is `AWS_REGION`, `AWS_DEFAULT_REGION` or `us-east-1`.
+    /// AWS region. The default is `AWS_REGION`, `AWS_DEFAULT_REGION` or `us-east-1`.
     pub(crate) region: String,
-    /// URL that replaces the endpoint of IAM.
+    /// Custom IAM endpoint URL.
     pub(crate) iam_endpoint: String,
-    /// URL that replaces the endpoint of STS.
+    /// Custom STS endpoint URL.
     pub(crate) sts_endpoint: String,
-    /// Region of the calls to STS. The default is `region`.
+    /// Region for STS requests. The default is `region`.
     pub(crate) sts_region: String,
-    /// URLs of STS that are tried in order if the first endpoint does not work.
+    /// STS endpoints to try in order if the primary endpoint fails.
     pub(crate) sts_fallback_endpoints: Vec<String>,
     /// Region of each of the `sts_fallback_endpoints`.
     pub(crate) sts_fallback_regions: Vec<String>,
-    /// Number of retries of a call after a temporary error; -1 for 2, or 10 after throttling.
+    /// Maximum retries after a transient error. -1 means 2, or 10 when throttled.
     pub(crate) max_retries: i64,
     /// Template for the names of users and sessions, with `.Type`, `.DisplayName` and `.PolicyName`.
     username_template: String,
@@ -166,9 +166,9 @@ struct Lifetimes {
 
 #[derive(Deserialize, JsonSchema, Serialize)]
 struct LeaseSettings {
-    /// Lifetime of the lease of an IAM user; 0 for the default of the mount.
+    /// Lease TTL for IAM users; 0 for the mount's default.
     lease: DurationText,
-    /// Maximum lifetime including renewals; 0 for the maximum of the mount.
+    /// Maximum TTL including renewals; 0 for the mount's maximum.
     lease_max: DurationText,
 }
 
@@ -184,11 +184,7 @@ pub(crate) async fn lease_terms(view: &dyn View) -> Result<LeaseTerms> {
 }
 
 pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
-    routes
-        .at("config/root", "Configures the access to AWS.")
-        .exists(exists)
-        .read(read)
-        .write(write);
+    routes.at("config/root", "Configures access to AWS.").exists(exists).read(read).write(write);
     routes
         .at("config/lease", "Configures the leases of IAM users.")
         .read(read_lease)

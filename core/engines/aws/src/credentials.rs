@@ -14,42 +14,42 @@ use crate::{
 pub(crate) struct Order {
     /// Name of the role.
     pub(crate) name: String,
-    /// Lifetime of temporary credentials. The default is `default_sts_ttl`, or one hour.
+    /// TTL of temporary credentials. The default is `default_sts_ttl`, or one hour.
     pub(crate) ttl: Option<Seconds>,
     /// ARN of the IAM role to assume. It is required if the role has several `role_arns`.
     #[serde(default)]
     pub(crate) role_arn: String,
-    /// Name of the session of an assumed role. The default comes from `username_template`.
+    /// Session name for an assumed role. The default comes from `username_template`.
     #[serde(default)]
     pub(crate) role_session_name: String,
-    /// Code of the MFA device, for a session token.
+    /// Code from the MFA device, for a session token.
     #[serde(default)]
     pub(crate) mfa_code: String,
 }
 
 #[derive(Default, JsonSchema, Serialize)]
 pub(crate) struct Issued {
-    /// ID of the access key.
+    /// Access key ID.
     pub(crate) access_key: String,
-    /// Secret of the access key.
+    /// Secret access key.
     pub(crate) secret_key: String,
-    /// Token of temporary credentials; null for an IAM user.
+    /// Session token for temporary credentials; null for an IAM user.
     pub(crate) session_token: Option<String>,
     /// Older name of `session_token`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) security_token: Option<String>,
-    /// ARN of the session of an assumed role.
+    /// ARN of the assumed-role session.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) arn: Option<String>,
-    /// Remaining lifetime of temporary credentials.
+    /// Remaining TTL of temporary credentials.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ttl: Option<Seconds>,
 }
 
 pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
     for (pattern, help) in [
-        ("creds/:name", "Creates credentials with a lease."),
-        ("sts/:name", "Creates credentials with a lease, like creds/<name>."),
+        ("creds/:name", "Generates dynamic credentials."),
+        ("sts/:name", "Generates dynamic credentials, like creds/<name>."),
     ] {
         let endpoint = routes.at(pattern, help);
         endpoint

@@ -73,7 +73,7 @@ struct Named {
 }
 
 impl Engine for AwsEngine {
-    const HELP: &'static str = "Creates IAM users and temporary credentials of AWS, and rotates the \
+    const HELP: &'static str = "Creates IAM users and temporary AWS credentials, and rotates the \
                                 access keys of existing users. Write config/root and roles/<name>, \
                                 and then read creds/<name>.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];

@@ -41,29 +41,29 @@ pub(crate) struct Role {
 pub(crate) struct Settings {
     /// `iam_user`, `assumed_role`, `federation_token` or `session_token`.
     credential_type: String,
-    /// ARNs of managed policies. An IAM user gets them, and they limit temporary credentials.
+    /// Managed policy ARNs. Attached to IAM users, or used to restrict temporary credentials.
     pub(crate) policy_arns: Option<Vec<String>>,
-    /// Policy in JSON. An IAM user gets it, and it limits temporary credentials.
+    /// IAM policy in JSON. Attached to IAM users, or used to restrict temporary credentials.
     pub(crate) policy_document: String,
     /// Groups that an IAM user joins. Their policies limit temporary credentials.
     pub(crate) iam_groups: Option<Vec<String>>,
-    /// Tags of an IAM user.
+    /// Tags to attach to IAM users.
     pub(crate) iam_tags: Option<BTreeMap<String, String>>,
     /// Path of an IAM user, such as `/apps/`.
     pub(crate) user_path: String,
-    /// ARN of the policy that is the permissions boundary of an IAM user.
+    /// ARN of the permissions boundary policy for IAM users.
     pub(crate) permissions_boundary_arn: String,
     /// ARNs of the IAM roles that a client may assume.
     pub(crate) role_arns: Option<Vec<String>>,
-    /// External ID that the trust policy of an assumed role demands.
+    /// External ID required by the assumed role's trust policy.
     pub(crate) external_id: String,
-    /// Tags of the session of an assumed role.
+    /// Session tags for an assumed role.
     pub(crate) session_tags: Option<BTreeMap<String, String>>,
     /// ARN or serial number of the MFA device for a session token.
     pub(crate) mfa_serial_number: String,
-    /// Lifetime of temporary credentials if the request has no `ttl`; 0 for one hour.
+    /// TTL of temporary credentials if the request has no `ttl`; 0 for one hour.
     pub(crate) default_sts_ttl: Seconds,
-    /// Maximum lifetime of temporary credentials; 0 for the maximum of the mount.
+    /// Maximum TTL of temporary credentials; 0 for the mount's maximum.
     pub(crate) max_sts_ttl: Seconds,
 }
 
@@ -71,10 +71,10 @@ pub(crate) struct Settings {
 struct Write {
     /// Name of the role.
     name: String,
-    /// Older way to set `policy_document`. It replaces the whole role.
+    /// Deprecated way to set `policy_document`. It replaces the whole role.
     #[serde(default)]
     policy: String,
-    /// Older way to set `role_arns` or `policy_arns`. It replaces the whole role.
+    /// Deprecated way to set `role_arns` or `policy_arns`. It replaces the whole role.
     #[serde(default)]
     arn: String,
     #[serde(flatten)]

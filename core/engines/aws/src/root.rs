@@ -35,7 +35,7 @@ struct Rotated {
 }
 
 pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
-    routes.at("config/rotate-root", "Replaces the access key of config/root.").write(start);
+    routes.at("config/rotate-root", "Rotates the access key in config/root.").write(start);
 }
 
 async fn start(engine: &AwsEngine, cx: Context<'_>, _: Nothing) -> Result<Reply<Rotated>> {

@@ -62,7 +62,7 @@ struct Write {
     name: String,
     /// Name of an existing IAM user. It is required for a new role, and cannot be changed.
     username: Option<String>,
-    /// Time between two rotations, at least one minute. It is required for a new role.
+    /// Time between rotations, at least one minute. It is required for a new role.
     rotation_period: Option<Seconds>,
 }
 
@@ -74,7 +74,7 @@ struct Shown {
     id: String,
     /// Name of the IAM user.
     username: String,
-    /// Time between two rotations.
+    /// Time between rotations.
     rotation_period: Seconds,
     /// Always empty, because users in other accounts are not supported.
     assume_role_arn: &'static str,
@@ -86,9 +86,9 @@ struct Shown {
 
 #[derive(JsonSchema, Serialize)]
 struct StaticCredentials {
-    /// ID of the access key.
+    /// Access key ID.
     access_key: String,
-    /// Secret of the access key.
+    /// Secret access key.
     secret_key: String,
     /// Time of the next rotation. The key works until the rotation after that.
     expiration: String,

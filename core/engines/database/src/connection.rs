@@ -32,20 +32,21 @@ pub(crate) struct Connection {
 
 #[derive(Clone, Deserialize, JsonSchema, Serialize)]
 pub(crate) struct Settings {
-    /// Type of the database: "postgresql-database-plugin", "mysql-database-plugin" or an external plugin.
+    /// Database plugin: "postgresql-database-plugin", "mysql-database-plugin" or an external
+    /// plugin.
     #[serde(default)]
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) plugin_name: String,
     /// Version of an external plugin.
     #[serde(default)]
     pub(crate) plugin_version: String,
-    /// Whether a write of the connection logs in to the database first.
+    /// Whether to verify the connection before saving it.
     #[serde(default = "yes")]
     pub(crate) verify_connection: bool,
-    /// Names of the roles that may use the connection. "*" stands for any text.
+    /// Names of the roles that may use the connection. "*" is a wildcard.
     #[serde(default)]
     pub(crate) allowed_roles: Vec<String>,
-    /// SQL statements that set the password of the connection's own user.
+    /// SQL statements that rotate the root user's password.
     #[serde(default)]
     pub(crate) root_rotation_statements: Statements,
     /// Name of the password policy for new passwords.
@@ -57,18 +58,18 @@ pub(crate) struct Settings {
 #[derive(Clone, Default, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
 pub(crate) struct Details {
-    /// Connection string, in which {{username}} and {{password}} stand for these parameters.
+    /// Connection string, with optional {{username}} and {{password}} placeholders.
     #[serde(skip_serializing_if = "String::is_empty")]
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) connection_url: String,
-    /// User that manages the other users.
+    /// Root username, used to manage database users.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) username: Option<String>,
-    /// Password of the user that manages the other users.
+    /// Password for the root user.
     #[serde(skip_serializing_if = "is_unset")]
     pub(crate) password: Sensitive,
-    /// Template for the names of dynamic users.
+    /// Template for dynamic usernames.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) username_template: Option<String>,
@@ -78,37 +79,38 @@ pub(crate) struct Details {
     /// Maximum number of idle connections. 0 means all, and a negative number means none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) max_idle_connections: Option<i64>,
-    /// Age after which a connection is not used again. 0 means no limit.
+    /// Maximum time a connection may be reused. 0 means no limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) max_connection_lifetime: Option<DurationText>,
-    /// Has no effect, because the user name and the password never need escaping.
+    /// Has no effect, because the username and the password never need escaping.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) disable_escaping: Option<bool>,
-    /// With "scram-sha-256", PostgreSQL gets the hashes of new passwords. The default is "password".
+    /// With "scram-sha-256", new passwords are hashed before they are sent to PostgreSQL. The
+    /// default is "password".
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) password_authentication: Option<String>,
-    /// Authorities that the certificate of the database is verified with, in PEM.
+    /// CA certificates used to verify the database server, in PEM format.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) tls_ca: Option<String>,
-    /// Client certificate, in PEM.
+    /// Client certificate, in PEM format.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) tls_certificate: Option<String>,
-    /// Private key of tls_certificate, in PEM.
+    /// Private key of tls_certificate, in PEM format.
     #[serde(skip_serializing_if = "is_unset")]
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) private_key: Sensitive,
-    /// Client certificate and its private key in one text, in PEM.
+    /// Client certificate and its private key combined, in PEM format.
     #[serde(skip_serializing_if = "is_unset")]
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) tls_certificate_key: Sensitive,
-    /// Name that the certificate of a MySQL server must have, instead of the host.
+    /// Name to verify in the MySQL server's certificate, instead of the host.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) tls_server_name: Option<String>,
-    /// Whether any certificate of a MySQL server is accepted.
+    /// Whether to skip verification of the MySQL server's certificate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) tls_skip_verify: Option<bool>,
 }

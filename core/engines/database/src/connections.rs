@@ -39,15 +39,15 @@ struct Write {
 
 #[derive(JsonSchema, Serialize)]
 struct Shown {
-    /// Type of the database.
+    /// Name of the database plugin.
     plugin_name: String,
     /// Version of the plugin.
     plugin_version: String,
-    /// Whether a write of the connection logs in to the database first.
+    /// Whether to verify the connection before saving it.
     verify_connection: bool,
     /// Names of the roles that may use the connection.
     allowed_roles: Vec<String>,
-    /// SQL statements that set the password of the connection's own user.
+    /// SQL statements that rotate the root user's password.
     root_credentials_rotate_statements: Statements,
     /// Name of the password policy for new passwords.
     password_policy: String,
@@ -69,7 +69,7 @@ struct ShownDetails {
 
 #[derive(Deserialize, JsonSchema)]
 struct Reload {
-    /// Type of the database.
+    /// Name of the database plugin.
     plugin_name: String,
 }
 
@@ -77,7 +77,7 @@ struct Reload {
 struct Reloaded {
     /// Names of the connections.
     connections: Vec<String>,
-    /// Number of the connections.
+    /// Number of connections.
     count: usize,
 }
 
@@ -92,11 +92,11 @@ pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
         .exists(exists);
     // The sessions belong to the active node of each cluster.
     routes
-        .at("reset/:name", "Closes the sessions of a connection, and logs in again.")
+        .at("reset/:name", "Closes a database connection and reconnects.")
         .write(reset)
         .writes(Writes::Local);
     routes
-        .at("reload/:plugin_name", "Closes the sessions of all connections of one type.")
+        .at("reload/:plugin_name", "Resets all connections that use a plugin.")
         .write(reload)
         .writes(Writes::Local);
 }

@@ -75,9 +75,9 @@ struct Named {
 }
 
 impl Engine for DatabaseEngine {
-    const HELP: &'static str = "Creates database users that end with their lease, and rotates the \
-                                passwords of existing users. PostgreSQL, MySQL and MariaDB are \
-                                built in, and other databases need a plugin.";
+    const HELP: &'static str = "Generates dynamic database credentials, and rotates the passwords \
+                                of existing users. PostgreSQL, MySQL and MariaDB are built in, and \
+                                other databases need a plugin.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     const HAS_SHORT_PERIOD: bool = true;

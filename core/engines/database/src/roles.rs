@@ -32,13 +32,13 @@ pub(crate) struct Role {
     pub(crate) creation_statements: Statements,
     /// SQL statements that drop a user, instead of the default ones.
     pub(crate) revocation_statements: Statements,
-    /// SQL statements that extend the life of a user, instead of the default one.
+    /// SQL statements that renew a user, instead of the default one.
     pub(crate) renew_statements: Statements,
-    /// Statements with which an external plugin undoes a failed creation.
+    /// Statements that an external plugin runs to roll back a failed creation.
     pub(crate) rollback_statements: Statements,
-    /// Lifetime of a new lease. 0 means the default of the mount.
+    /// TTL of a new lease. 0 means the mount's default.
     pub(crate) default_ttl: Seconds,
-    /// Maximum lifetime of a lease. 0 means the maximum of the mount.
+    /// Maximum TTL of a lease. 0 means the mount's maximum.
     pub(crate) max_ttl: Seconds,
     #[serde(flatten)]
     pub(crate) credential: Credential,
@@ -48,9 +48,9 @@ pub(crate) struct Role {
 #[derive(Clone, Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(crate) struct Credential {
-    /// Type of the credentials. Only "password" is supported.
+    /// Credential type. Only "password" is supported.
     credential_type: String,
-    /// Settings of the credentials. "password_policy" replaces the policy of the connection.
+    /// Credential settings. "password_policy" overrides the connection's password policy.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     credential_config: BTreeMap<String, String>,
 }
@@ -86,9 +86,9 @@ impl Credential {
 }
 
 pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
-    routes.at("roles", "Lists the roles for dynamic users.").list_records(RESOURCE);
+    routes.at("roles", "Lists the roles for dynamic credentials.").list_records(RESOURCE);
     routes
-        .at("roles/:name", "Reads, writes and deletes a role for dynamic users.")
+        .at("roles/:name", "Reads, writes and deletes a role for dynamic credentials.")
         .read_record(RESOURCE)
         .write(write)
         .delete_record(RESOURCE)

@@ -17,7 +17,7 @@ use crate::{
 const SENT_MAX: usize = 4;
 
 pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
-    routes.at("rotate-root/:name", "Replaces the password of a connection.").write(start);
+    routes.at("rotate-root/:name", "Rotates a connection's root credentials.").write(start);
 }
 
 async fn start(engine: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply> {

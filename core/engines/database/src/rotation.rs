@@ -68,13 +68,13 @@ pub(crate) struct Settings {
 #[derive(Clone, Default, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
 pub(crate) struct Timing {
-    /// Time between two rotations, at least 5 seconds.
+    /// Time between rotations, at least 5 seconds.
     #[serde(skip_serializing_if = "is_zero")]
     pub(crate) rotation_period: Seconds,
-    /// Times of the rotations in UTC, as the five fields of cron, instead of rotation_period.
+    /// Rotation schedule as a five-field cron expression in UTC, instead of rotation_period.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(crate) rotation_schedule: String,
-    /// Time after a scheduled time in which its rotation may start, at least an hour.
+    /// How long after its scheduled time a rotation may start; at least one hour.
     #[serde(skip_serializing_if = "is_zero")]
     pub(crate) rotation_window: Seconds,
 }

@@ -38,13 +38,13 @@ struct Shown {
     /// Time of the last rotation.
     #[serde(skip_serializing_if = "Option::is_none")]
     last_vault_rotation: Option<String>,
-    /// Always false: a new role rotates its password at once.
+    /// Always false: a new role rotates its password immediately.
     skip_import_rotation: bool,
 }
 
 #[derive(JsonSchema, Serialize)]
 struct Credentials {
-    /// Name of the user.
+    /// Database username.
     username: String,
     /// Current password of the user.
     password: String,
@@ -59,17 +59,17 @@ struct Credentials {
 pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
     routes.at("static-roles", "Lists the static roles.").list_records(RESOURCE);
     routes
-        .at("static-roles/:name", "Reads, writes and deletes the role of an existing user.")
+        .at("static-roles/:name", "Reads, writes and deletes a static role.")
         .read(read)
         .write(write)
         .delete(delete)
         .revoking_nothing()
         .record_exists(RESOURCE);
     routes
-        .at("static-creds/:name", "Returns the password of a static role.")
+        .at("static-creds/:name", "Returns a static role's current credentials.")
         .survives_revocation(SURVIVOR)
         .read(credentials);
-    routes.at("rotate-role/:name", "Replaces the password of a static role.").write(rotate);
+    routes.at("rotate-role/:name", "Rotates a static role's password.").write(rotate);
 }
 
 async fn read(_: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply<Shown>> {

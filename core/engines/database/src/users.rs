@@ -145,7 +145,7 @@ impl Leased for User {
 }
 
 pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
-    routes.at("creds/:name", "Creates a user with a lease.").read(issue).writes(Writes::Local);
+    routes.at("creds/:name", "Generates dynamic credentials.").read(issue).writes(Writes::Local);
     routes.lease::<User>();
 }
 

@@ -24,8 +24,8 @@ const DEPRECATION_WARNING: &str = "Reading from 'cubbyhole/response' is deprecat
 struct Cubbyhole;
 
 impl Engine for Cubbyhole {
-    const HELP: &'static str = "Gives each token a private storage. No other token can read it, \
-        not even a root token. The data is deleted when the token expires or is revoked.";
+    const HELP: &'static str = "Gives each token its own private storage. No other token can read \
+        it, not even a root token. The data is deleted when the token expires or is revoked.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_FOLDERS: bool = true;
 

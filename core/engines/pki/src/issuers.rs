@@ -44,10 +44,7 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
     creation_routes(routes);
     key_routes(routes);
     routes
-        .at(
-            "issuer/:issuer_ref",
-            "Manages the name, the usages, the chain and the URLs of an issuer.",
-        )
+        .at("issuer/:issuer_ref", "Manages an issuer's name, usages, chain and URLs.")
         .read(settings::read)
         .write(settings::write)
         .patch(settings::patch)
@@ -67,12 +64,12 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .revoking_nothing()
         .auth(PathAuth::Sudo);
     routes
-        .at("root/sign-intermediate", "Signs the request of an intermediate CA.")
+        .at("root/sign-intermediate", "Signs an intermediate CA's CSR.")
         .also_at("issuer/:issuer_ref/sign-intermediate")
         .survives_revocation(crate::leaves::SURVIVOR)
         .write(intermediate::sign)
         .writes(Writes::Local);
-    let help = "Signs a self-issued CA certificate, without any check of its content.";
+    let help = "Signs a self-issued CA certificate without validating its content.";
     routes
         .at("root/sign-self-issued", help)
         .write(intermediate::sign_self_issued)
@@ -89,7 +86,10 @@ fn public_routes(routes: &mut Routes<Pki>) {
     let open = PathAuth::None;
     routes.at("issuers", "Lists the issuers.").list(fetch::list).auth(open);
     routes.at("ca", "Returns the default issuer in DER.").read(fetch::default_der).auth(open);
-    routes.at("ca/pem", "Returns the default issuer in PEM.").read(fetch::default_pem).auth(open);
+    routes
+        .at("ca/pem", "Returns the default issuer in PEM format.")
+        .read(fetch::default_pem)
+        .auth(open);
     routes.at("cert/ca", "Returns the default issuer.").read(fetch::default_json).auth(open);
     let help = "Returns the chain of the default issuer.";
     routes.at("ca_chain", help).read(fetch::chain_pem).auth(open);
@@ -102,19 +102,19 @@ fn public_routes(routes: &mut Routes<Pki>) {
 
 fn creation_routes(routes: &mut Routes<Pki>) {
     routes
-        .at("root/generate/:exported", "Generates a self-signed issuer.")
+        .at("root/generate/:exported", "Generates a self-signed root CA.")
         .also_at("issuers/generate/root/:exported")
         .write(root::generate);
-    let help = "Generates a self-signed issuer, by default with the name `next`.";
+    let help = "Generates a self-signed root CA, named `next` by default.";
     routes
         .at("root/rotate/:exported", help)
         .part_of(&["root/generate/:exported", "issuers/generate/root/:exported"])
         .write(root::rotate);
     routes
-        .at("intermediate/generate/:exported", "Generates the signing request of an issuer.")
+        .at("intermediate/generate/:exported", "Generates a CSR for an intermediate CA.")
         .also_at("issuers/generate/intermediate/:exported")
         .write(intermediate::generate);
-    let help = "Generates a signing request for an existing key.";
+    let help = "Generates a CSR for an existing key.";
     routes
         .at("intermediate/cross-sign", help)
         .part_of(&["intermediate/generate/existing", "issuers/generate/intermediate/existing"])
@@ -124,7 +124,7 @@ fn creation_routes(routes: &mut Routes<Pki>) {
         .also_at("issuers/import/bundle")
         .write(import::bundle);
     routes
-        .at("intermediate/set-signed", "Imports issuers, and refuses keys.")
+        .at("intermediate/set-signed", "Imports issuer certificates. Private keys are rejected.")
         .also_at("issuers/import/cert")
         .write(import::certificates);
 }
@@ -132,14 +132,14 @@ fn creation_routes(routes: &mut Routes<Pki>) {
 fn key_routes(routes: &mut Routes<Pki>) {
     routes.at("keys", "Lists the keys.").list(keys::list);
     routes
-        .at("keys/generate/internal", "Generates a key, and returns it only under `exported`.")
+        .at("keys/generate/internal", "Generates a key. Only `exported` returns the private key.")
         .distinct()
         .also_at("keys/generate/exported")
         .also_at("keys/generate/kms")
         .write(keys::generate);
     routes.at("keys/import", "Imports a key.").write(keys::import);
     routes
-        .at("key/:key_ref", "Manages a key. No operation returns its private part.")
+        .at("key/:key_ref", "Manages a key. The private key is never returned.")
         .read(keys::read)
         .write(keys::rename)
         .delete(keys::delete);

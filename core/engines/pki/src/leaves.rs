@@ -38,21 +38,21 @@ struct Order {
     issuer_ref: String,
     #[serde(flatten)]
     names: Names,
-    /// Lifetime of the certificate. The role limits it.
+    /// TTL of the certificate. The role limits it.
     ttl: Seconds,
-    /// End of the validity in the format of RFC 3339, instead of `ttl`.
+    /// End of the validity period in RFC 3339 format, instead of `ttl`.
     not_after: String,
     /// Encoding of the certificates and the key in the response.
     format: Format,
     /// Structure of the private key in the response.
     private_key_format: KeyFormat,
-    /// Whether `ca_chain` leaves out self-signed certificates.
+    /// Whether `ca_chain` omits self-signed certificates.
     remove_roots_from_chain: bool,
 }
 
 #[derive(Deserialize, JsonSchema)]
 struct Sign {
-    /// The certificate signing request in PEM.
+    /// The CSR in PEM format.
     #[serde(default)]
     csr: String,
     #[serde(flatten)]
@@ -77,17 +77,14 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .write(issue)
         .writes(Writes::Local);
     routes
-        .at(
-            "sign/:role",
-            "Signs a certificate for the key of a CSR, with names that the role allows.",
-        )
+        .at("sign/:role", "Signs a CSR, subject to the role's restrictions.")
         .also_at("issuer/:issuer_ref/sign/:role")
         .closing_alone("issuer/:issuer_ref/sign/:role")
         .survives_revocation(SURVIVOR)
         .write(sign)
         .writes(Writes::Local);
     routes
-        .at("sign-verbatim", "Signs a certificate with all names and extensions of a CSR.")
+        .at("sign-verbatim", "Signs a CSR verbatim, with all its names and extensions.")
         .also_at("sign-verbatim/:role")
         .also_at("issuer/:issuer_ref/sign-verbatim")
         .also_at("issuer/:issuer_ref/sign-verbatim/:role")

@@ -45,7 +45,7 @@ pub fn open() -> std::sync::Arc<dyn sdk::Backend> {
 
 impl Engine for Pki {
     const HELP: &'static str = "Issues and revokes X.509 certificates. Generate or import an \
-                                issuer first, and then write a role that names what it may sign.";
+                                issuer first, and then write a role that defines what it may sign.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const SEGMENT_DEFAULTS: &'static [(&'static str, &'static str)] = &[("issuer_ref", "default")];
 

@@ -65,7 +65,7 @@ struct Write {
 pub(crate) fn routes(routes: &mut Routes<Pki>) {
     routes.at("roles", "Lists the roles.").list_records(RESOURCE);
     routes
-        .at("roles/:name", "Manages a role. A write resets the fields that it does not give.")
+        .at("roles/:name", "Manages a role. A write resets omitted fields to their defaults.")
         .read_record(RESOURCE)
         .write(write)
         .patch(patch)

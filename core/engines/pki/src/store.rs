@@ -45,16 +45,16 @@ struct BySerial {
 
 #[derive(JsonSchema, Serialize)]
 struct Found {
-    /// The certificate in PEM.
+    /// The certificate in PEM format.
     certificate: String,
-    /// Time of the revocation in Unix seconds, or 0.
+    /// Revocation time in Unix seconds, or 0.
     revocation_time: i64,
-    /// Time of the revocation in the format of RFC 3339, or an empty text.
+    /// Revocation time in RFC 3339 format, or an empty string.
     revocation_time_rfc3339: String,
     /// ID of the issuer of a revoked certificate.
     #[serde(skip_serializing_if = "Option::is_none")]
     issuer_id: Option<String>,
-    /// Identifier of the key that has signed the certificate.
+    /// Identifier of the key that signed the certificate.
     authority_key_id: String,
 }
 
@@ -74,13 +74,13 @@ struct Details {
     dns_names: Vec<String>,
     /// Distinguished name of the issuer.
     issuer: String,
-    /// Type of the key.
+    /// Key type.
     key_type: &'static str,
-    /// Size of the key; 0 for Ed25519.
+    /// Key size; 0 for Ed25519.
     key_bits: u16,
-    /// Start of the validity, in the format of RFC 3339.
+    /// Start of the validity period, in RFC 3339 format.
     not_before: String,
-    /// End of the validity, in the format of RFC 3339.
+    /// End of the validity period, in RFC 3339 format.
     not_after: String,
 }
 
@@ -118,7 +118,7 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .reaches_from("certs/detailed/:serial", &["cert/:serial"])
         .list(list_detailed);
     routes
-        .at("cert/:serial", "Returns a certificate and the time of its revocation.")
+        .at("cert/:serial", "Returns a certificate and its revocation time.")
         .auth(PathAuth::None)
         .read(read);
     routes

@@ -24,10 +24,10 @@ const CLUSTER: Item<Cluster> = Item::new("config/cluster");
 #[serde(default)]
 pub(crate) struct Cluster {
     /// URL of this mount on this cluster, such as `https://secrets.example.com/v1/pki`. ACME and
-    /// the template `{{cluster_path}}` use it.
+    /// the `{{cluster_path}}` template use it.
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) path: String,
-    /// URL for the template `{{cluster_aia_path}}`, usually with plain HTTP.
+    /// URL for the `{{cluster_aia_path}}` template, usually with plain HTTP.
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) aia_path: String,
 }
@@ -135,7 +135,7 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
     let help = "Sets the URLs in certificates, for issuers that have no URLs of their own.";
     routes.at("config/urls", help).read(read_urls).write(write_urls);
     routes
-        .at("config/cluster", "Sets the addresses of the mount on this cluster.")
+        .at("config/cluster", "Sets the mount's URLs on this cluster.")
         .read(read_cluster)
         .write(write_cluster)
         .writes(Writes::Local);

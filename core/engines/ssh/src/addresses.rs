@@ -20,7 +20,7 @@ const ZERO_ADDRESS_ROLES_MAX: usize = 1000;
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(crate) struct ZeroAddress {
-    /// Roles that issue passwords for addresses outside their cidr_list, too.
+    /// Roles that may issue OTPs for any IP address, even outside their cidr_list.
     roles: Vec<String>,
 }
 
@@ -39,12 +39,12 @@ struct Found {
 
 pub(crate) fn routes(routes: &mut Routes<Ssh>) {
     routes
-        .at("config/zeroaddress", "Manages the roles that issue passwords for any address.")
+        .at("config/zeroaddress", "Manages the roles that issue OTPs for any IP address.")
         .read(read)
         .write(write)
         .delete(delete);
     routes
-        .at("lookup", "Returns the roles that issue passwords for an address.")
+        .at("lookup", "Returns the roles that issue OTPs for an IP address.")
         .write(lookup)
         .writes(Writes::Nothing);
 }

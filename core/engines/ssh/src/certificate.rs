@@ -51,7 +51,7 @@ pub(crate) struct Signer {
 
 #[derive(Clone, JsonSchema, Serialize)]
 pub(crate) struct Certificate {
-    /// Serial number in hexadecimal digits.
+    /// Serial number in hexadecimal.
     serial_number: String,
     /// The certificate, as the content of a file such as id_ed25519-cert.pub.
     signed_key: String,

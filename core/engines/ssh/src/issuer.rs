@@ -24,7 +24,7 @@ pub(crate) struct Issuer {
     pub(crate) issuer_id: String,
     /// Name of the issuer, which may be empty.
     pub(crate) issuer_name: String,
-    /// Public key, as a line for TrustedUserCAKeys of sshd.
+    /// Public key, as a line for sshd's TrustedUserCAKeys.
     pub(crate) public_key: String,
 }
 

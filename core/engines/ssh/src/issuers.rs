@@ -20,7 +20,7 @@ use crate::{
 struct NewKey {
     /// Private key to import, in PEM and without a passphrase.
     private_key: Sensitive,
-    /// Public half of private_key.
+    /// Public key that matches private_key.
     public_key: String,
     /// Whether the server generates the key. The default is true unless a key is given.
     #[schemars(extend("x-ignores-null" = true))]
@@ -63,7 +63,7 @@ struct Rename {
 
 #[derive(Deserialize, JsonSchema, Serialize)]
 struct DefaultIssuer {
-    /// The default issuer. A request may give its name, and a response has its ID.
+    /// The default issuer. Accepts a name or ID; responses return the ID.
     default: String,
 }
 
@@ -104,7 +104,7 @@ pub(crate) fn routes(routes: &mut Routes<Ssh>) {
         .reaches_from("issuers/:issuer_ref", &["issuer/:issuer_ref"])
         .list(list);
     routes
-        .at("issuers/import", "Generates or imports a further issuer.")
+        .at("issuers/import", "Generates or imports an additional issuer.")
         .reaches(&["config/ca", "config/issuers"])
         .closing_alone("issuers/import/:issuer_name")
         .also_at("issuers/import/:issuer_name")

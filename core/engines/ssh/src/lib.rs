@@ -39,8 +39,8 @@ struct Ssh;
 impl Engine for Ssh {
     const HELP: &'static str = "Issues SSH certificates and one-time passwords. For certificates, \
                                 create a key at config/ca and a role at roles/<role>, and send \
-                                public keys to sign/<role>. Passwords come from creds/<role>, and \
-                                hosts check them at verify.";
+                                public keys to sign/<role>. OTPs come from creds/<role>, and hosts \
+                                check them at verify.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     fn routes(routes: &mut Routes<Self>) {

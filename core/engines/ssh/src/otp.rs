@@ -28,10 +28,10 @@ pub(crate) struct Password {
     pub(crate) expires: i64,
 }
 
-/// The login for which a password is valid. The host must compare it with the actual login.
+/// The login for which an OTP is valid. The host must compare it with the actual login.
 #[derive(Deserialize, JsonSchema, Serialize)]
 pub struct Login {
-    /// User on the host.
+    /// Username on the remote host.
     pub username: String,
     /// IP address of the host.
     pub ip: String,
@@ -52,7 +52,7 @@ struct Create {
     /// IP address of the host.
     #[serde(default)]
     ip: String,
-    /// User on the host. The default is default_user of the role.
+    /// Username on the remote host. Defaults to the role's default_user.
     #[serde(default)]
     username: String,
 }
@@ -71,7 +71,7 @@ struct Created {
 
 #[derive(Deserialize, JsonSchema)]
 struct Verify {
-    /// The password that the host has received.
+    /// The OTP that the host received.
     #[serde(default)]
     otp: Sensitive,
 }
@@ -89,7 +89,7 @@ pub(crate) fn routes(routes: &mut Routes<Ssh>) {
         .write(create)
         .writes(Writes::Local);
     routes
-        .at("verify", "Uses up a one-time password, and returns its user and host.")
+        .at("verify", "Verifies and consumes a one-time password, and returns its user and host.")
         .auth(PathAuth::None)
         .write(verify)
         .writes(Writes::Local);

@@ -18,15 +18,15 @@ const ROLE_BYTES_MAX: usize = 256 * 1024;
 pub(crate) struct Role {
     /// What the role issues: "ca" for certificates, or "otp" for one-time passwords.
     pub(crate) key_type: String,
-    /// User for requests that name none.
+    /// Username to use if the request specifies none.
     #[schemars(extend("format" = "comma-separated"))]
     pub(crate) default_user: String,
-    /// Users that a request may name, separated by commas, or "*" for all.
+    /// Allowed usernames, separated by commas, or "*" for all.
     #[schemars(extend("format" = "comma-separated"))]
     pub(crate) allowed_users: String,
-    /// Lifetime for requests that set none. The default is that of the mount.
+    /// TTL to use if the request specifies none. Defaults to the mount's setting.
     pub(crate) ttl: Seconds,
-    /// Maximum lifetime. The default is that of the mount.
+    /// Maximum TTL. Defaults to the mount's setting.
     pub(crate) max_ttl: Seconds,
     #[serde(flatten)]
     pub(crate) otp: OtpSettings,
@@ -38,13 +38,13 @@ pub(crate) struct Role {
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(crate) struct OtpSettings {
-    /// Networks of the hosts for which passwords are issued, separated by commas.
+    /// CIDR blocks for which OTPs are issued, separated by commas.
     #[schemars(extend("format" = "comma-separated"))]
     pub(crate) cidr_list: String,
-    /// Networks for which no passwords are issued, separated by commas.
+    /// CIDR blocks for which no OTPs are issued, separated by commas.
     #[schemars(extend("format" = "comma-separated"))]
     pub(crate) exclude_cidr_list: String,
-    /// SSH port of the hosts, which clients get with a password. The default is 22.
+    /// SSH port of the hosts, returned with each OTP. The default is 22.
     pub(crate) port: u16,
 }
 
@@ -60,23 +60,23 @@ pub(crate) struct CaSettings {
     pub(crate) default_user_template: bool,
     /// Whether allowed_users may contain identity templates.
     pub(crate) allowed_users_template: bool,
-    /// Domains of host certificates, separated by commas, or "*" for all.
+    /// Allowed domains for host certificates, separated by commas, or "*" for all.
     #[schemars(extend("format" = "comma-separated"))]
     pub(crate) allowed_domains: String,
     /// Whether allowed_domains may contain identity templates.
     pub(crate) allowed_domains_template: bool,
     /// Whether the value of a template may be a list of users or domains.
     pub(crate) allow_commas_in_identity_templates: bool,
-    /// Whether a host may have a name in allowed_domains itself.
+    /// Whether host certificates may use the domains in allowed_domains themselves.
     pub(crate) allow_bare_domains: bool,
-    /// Whether a host may have a name below one in allowed_domains.
+    /// Whether host certificates may use subdomains of allowed_domains.
     pub(crate) allow_subdomains: bool,
     /// Whether a certificate may have no principals. It can then be valid for all users or hosts.
     pub(crate) allow_empty_principals: bool,
     /// Critical options that a request may set, separated by commas. Empty allows all.
     #[schemars(extend("format" = "comma-separated"))]
     pub(crate) allowed_critical_options: String,
-    /// Critical options for requests that set none.
+    /// Critical options to use if the request specifies none.
     pub(crate) default_critical_options: Options,
     /// Whether every certificate has default_critical_options. A request can then only add others.
     // Vault lacks this field, and clients compare the whole response.
@@ -85,7 +85,7 @@ pub(crate) struct CaSettings {
     /// Extensions that a request may set, separated by commas, or "*" for all.
     #[schemars(extend("format" = "comma-separated"))]
     pub(crate) allowed_extensions: String,
-    /// Extensions for requests that set none.
+    /// Extensions to use if the request specifies none.
     pub(crate) default_extensions: Options,
     /// Whether the values of default_extensions may contain identity templates.
     pub(crate) default_extensions_template: bool,
@@ -98,7 +98,7 @@ pub(crate) struct CaSettings {
     pub(crate) allowed_user_key_lengths: KeyLengths,
     /// Signature algorithm of an RSA issuer: rsa-sha2-256 (the default) or rsa-sha2-512.
     pub(crate) algorithm_signer: String,
-    /// Time by which certificates are backdated. The default is 30 s.
+    /// How far to backdate certificates. The default is 30 s.
     pub(crate) not_before_duration: Option<Seconds>,
     /// Name or ID of the issuer, or "default".
     pub(crate) issuer_ref: String,

@@ -76,13 +76,13 @@ struct Tidied {
 pub(crate) fn routes(routes: &mut Routes<Ssh>) {
     routes.at("roles", "Lists the roles.").list(list);
     routes
-        .at("roles/:role", "Manages a role. A write resets the fields that it does not give.")
+        .at("roles/:role", "Manages a role. A write resets omitted fields to their defaults.")
         .read(read)
         .write(write)
         .delete(delete)
         .revoking_nothing();
     routes
-        .at("tidy/dynamic-keys", "Does nothing: the roles of the type dynamic no longer exist.")
+        .at("tidy/dynamic-keys", "Has no effect: dynamic key roles no longer exist.")
         .delete(tidy);
 }
 

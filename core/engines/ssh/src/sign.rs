@@ -24,9 +24,9 @@ const SURVIVOR: &str = "SSH certificates cannot be revoked. They stay valid unti
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Wanted {
-    /// Lifetime of the certificate. The default is that of the role.
+    /// TTL of the certificate. Defaults to the role's setting.
     ttl: Seconds,
-    /// Names of users or hosts, separated by commas. The default is default_user of the role.
+    /// Usernames or hostnames, separated by commas. The default is the role's default_user.
     #[schemars(extend("format" = "comma-separated"))]
     valid_principals: String,
     /// Type of the certificate: "user" (the default) or "host".
@@ -34,9 +34,9 @@ struct Wanted {
     cert_type: Option<String>,
     /// Key ID, which hosts write to their logs. The role must have allow_user_key_ids.
     key_id: String,
-    /// Critical options, which replace the defaults of the role.
+    /// Critical options, which replace the role's defaults.
     critical_options: Options,
-    /// Extensions, which replace the defaults of the role.
+    /// Extensions, which replace the role's defaults.
     extensions: Options,
 }
 
@@ -66,7 +66,7 @@ struct Issue {
 
 #[derive(JsonSchema, Serialize)]
 struct Signed {
-    /// ID of the issuer that has signed the certificate.
+    /// ID of the issuer that signed the certificate.
     issuer_id: String,
     #[serde(flatten)]
     certificate: Certificate,
@@ -74,7 +74,7 @@ struct Signed {
 
 #[derive(JsonSchema, Serialize)]
 struct Issued {
-    /// The new private key in PEM. The server does not store it.
+    /// The new private key in PEM format. The server does not store it.
     private_key: String,
     /// The key_type of the request.
     private_key_type: String,

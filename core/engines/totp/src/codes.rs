@@ -43,7 +43,7 @@ struct Verified {
 
 pub(crate) fn routes(routes: &mut Routes<Totp>) {
     routes
-        .at("code/:name", "Returns the current code of a key, or accepts a correct code once.")
+        .at("code/:name", "Generates a code, or validates one. Each code is accepted only once.")
         .read(generate)
         .write(verify);
 }

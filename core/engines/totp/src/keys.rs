@@ -28,10 +28,10 @@ struct Write {
     key_size: Option<usize>,
     /// Width of the QR code in pixels, or 0 for no QR code. The default is 200.
     qr_size: Option<u64>,
-    /// The key of another service, in base32.
+    /// The shared key to import, in base32.
     #[serde(default)]
     key: Sensitive,
-    /// The key of another service with its settings, as an otpauth URL.
+    /// The key to import and its settings, as an otpauth URL.
     #[serde(default)]
     url: Sensitive,
     /// Number of periods by which a verified code may be early or late: 0 or 1. The default is 1.

@@ -23,8 +23,10 @@ mod entry;
 const BACKUP_BYTES_MAX: usize = 8 << 20;
 
 pub(crate) fn routes(routes: &mut Routes<Transit>) {
-    routes.at("backup/:name", "Returns a key with all its versions in plain text.").read(backup);
-    routes.at("restore", "Creates a key from a backup.").also_at("restore/:name").write(restore);
+    routes
+        .at("backup/:name", "Returns a plaintext backup of a key and all its versions.")
+        .read(backup);
+    routes.at("restore", "Restores a key from a backup.").also_at("restore/:name").write(restore);
 }
 
 #[derive(JsonSchema, Serialize)]
@@ -36,7 +38,7 @@ struct Backup {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Restore {
-    /// The text that "backup" has returned.
+    /// The backup data returned by the "backup" endpoint.
     backup: String,
     /// Name of the key. The default is the name in the backup.
     name: String,

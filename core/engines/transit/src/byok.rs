@@ -15,24 +15,24 @@ const VERSION_UNITS: usize = 16;
 
 #[derive(Deserialize, JsonSchema)]
 struct Input {
-    /// Name of the RSA key that encrypts. It is usually the imported wrapping key of the receiver.
+    /// Name of the RSA key to wrap with, usually the destination's imported wrapping key.
     destination: String,
     /// Name of the key to export. It must be exportable.
     source: String,
-    /// A version of the source, or "latest". By default, all versions are exported.
+    /// Version of the source key, or "latest". By default, all versions are exported.
     version: Option<String>,
-    /// Hash function of RSA-OAEP: "SHA1", "SHA256" (the default), "SHA384" or "SHA512".
+    /// Hash function for RSA-OAEP: "SHA1", "SHA256" (the default), "SHA384" or "SHA512".
     hash: Option<String>,
 }
 
 #[derive(JsonSchema, Serialize)]
 struct Exported {
-    /// Name of the source.
+    /// Name of the source key.
     name: String,
-    /// Type of the source.
+    /// Type of the source key.
     #[serde(rename = "type")]
     kind: String,
-    /// The parameter "ciphertext" of an import, for each version.
+    /// The wrapped key for each version, to import as "ciphertext".
     keys: BTreeMap<String, String>,
 }
 

@@ -26,10 +26,10 @@ const PEM_BYTES_MAX: usize = 64 << 10;
 struct RequestInput {
     /// Name of the key.
     name: String,
-    /// A certificate request as PEM, whose subject and extensions are copied.
+    /// A CSR in PEM format, whose subject and extensions are copied.
     #[serde(default)]
     csr: String,
-    /// Version of the key. The default is the latest.
+    /// Key version. The default is the latest.
     #[serde(default)]
     version: i64,
 }
@@ -38,10 +38,10 @@ struct RequestInput {
 struct Request {
     /// Name of the key.
     name: String,
-    /// Type of the key.
+    /// Key type.
     #[serde(rename = "type")]
     kind: String,
-    /// The signed certificate request as PEM.
+    /// The signed CSR in PEM format.
     csr: String,
 }
 
@@ -49,9 +49,9 @@ struct Request {
 struct ChainInput {
     /// Name of the key.
     name: String,
-    /// The certificate of the key as PEM, followed by those of its authorities.
+    /// The key's certificate in PEM format, followed by its CA chain.
     certificate_chain: String,
-    /// Version of the key. The default is the latest.
+    /// Key version. The default is the latest.
     #[serde(default)]
     version: u32,
 }
@@ -60,23 +60,23 @@ struct ChainInput {
 struct Chain {
     /// Name of the key.
     name: String,
-    /// Type of the key.
+    /// Key type.
     #[serde(rename = "type")]
     kind: String,
-    /// The stored certificates as PEM.
+    /// The stored certificates in PEM format.
     #[serde(rename = "certificate-chain")]
     chain: String,
-    /// The stored certificates as PEM, under the name that OpenBao uses.
+    /// The stored certificates in PEM format, under the name that OpenBao uses.
     certificate_chain: String,
 }
 
 pub(crate) fn routes(routes: &mut Routes<Transit>) {
     routes
-        .at("keys/:name/csr", "Returns a certificate request that the key has signed.")
+        .at("keys/:name/csr", "Returns a CSR signed with the key.")
         .write(request)
         .writes(Writes::Nothing);
     routes
-        .at("keys/:name/set-certificate", "Stores the certificate chain of a version of the key.")
+        .at("keys/:name/set-certificate", "Sets the certificate chain for a key version.")
         .write(set_chain);
 }
 

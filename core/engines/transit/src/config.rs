@@ -15,13 +15,13 @@ const CACHE_SIZE_MIN: u64 = 10;
 
 pub(crate) fn routes(routes: &mut Routes<Transit>) {
     routes.at("keys/:name/config", "Changes the settings of a key.").write(configure);
-    routes.at("keys/:name/trim", "Deletes old versions of a key for good.").write(trim);
+    routes.at("keys/:name/trim", "Permanently deletes old versions of a key.").write(trim);
     routes
         .at("config/keys", "Manages the settings for all keys.")
         .read(read_keys)
         .write(write_keys);
     routes
-        .at("cache-config", "Stores a cache size for Vault's clients. It has no effect.")
+        .at("cache-config", "Stores a cache size for compatibility with Vault. It has no effect.")
         .read(read_cache)
         .write(write_cache);
 }
@@ -40,7 +40,7 @@ struct Configure {
     exportable: Option<bool>,
     /// Whether backups of the key are allowed. This cannot be turned off.
     allow_plaintext_backup: Option<bool>,
-    /// Age at which the key gets a new version, at least an hour. 0 disables this rotation.
+    /// Automatic rotation period, at least one hour. 0 disables automatic rotation.
     auto_rotate_period: Option<Seconds>,
 }
 
@@ -54,7 +54,7 @@ struct Trim {
 
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 struct KeysConfig {
-    /// Whether "encrypt" refuses to create missing keys.
+    /// Whether to prevent "encrypt" from creating missing keys.
     disable_upsert: Option<bool>,
 }
 

@@ -28,11 +28,11 @@ pub(crate) fn routes(routes: &mut Routes<Transit>) {
         .creating_shared();
     routes.at("decrypt/:name", "Decrypts a ciphertext.").write(decrypt).writes(Writes::Nothing);
     routes
-        .at("rewrap/:name", "Encrypts a ciphertext again, without returning the plaintext.")
+        .at("rewrap/:name", "Rewraps a ciphertext without returning the plaintext.")
         .write(rewrap)
         .writes(Writes::Nothing);
     routes
-        .at("datakey/:plaintext/:name", "Returns a new random key, encrypted with a named key.")
+        .at("datakey/:plaintext/:name", "Generates a data key, encrypted with a named key.")
         .write(data_key)
         .writes(Writes::Nothing);
 }
@@ -45,17 +45,17 @@ struct Encrypt {
     // A client whose variable is null must not store the ciphertext of an empty text.
     #[schemars(extend("x-keeps-null" = true))]
     plaintext: Option<String>,
-    /// Context from which a derived key is computed, in base64.
+    /// Context for key derivation, in base64.
     context: Option<String>,
     /// Data that is authenticated but not encrypted, in base64. Decryption needs the same data.
     associated_data: Option<String>,
     /// Nonce in base64, only for convergent keys from Vault 0.6.1.
     nonce: Option<String>,
-    /// Version of the key. The default is the latest.
+    /// Key version. The default is the latest.
     key_version: Option<i64>,
     /// Padding for RSA: "oaep" (default) or "pkcs1v15".
     padding_scheme: Option<String>,
-    /// Several values to encrypt, each with its own parameters.
+    /// Batch of values to encrypt, each with its own parameters.
     batch_input: Option<Vec<Item>>,
     /// HTTP status if only some items of a batch fail. The default is 400.
     partial_failure_response_code: Option<i64>,
@@ -71,17 +71,17 @@ struct Encrypt {
 struct Decrypt {
     /// Name of the key.
     name: String,
-    /// Ciphertext, as "encrypt" has returned it.
+    /// Ciphertext returned by "encrypt".
     ciphertext: Option<String>,
-    /// Context from which a derived key is computed, in base64.
+    /// Context for key derivation, in base64.
     context: Option<String>,
-    /// Associated data of the encryption, in base64.
+    /// Associated data used for encryption, in base64.
     associated_data: Option<String>,
     /// Nonce in base64, only for convergent keys from Vault 0.6.1.
     nonce: Option<String>,
     /// Padding for RSA: "oaep" (default) or "pkcs1v15".
     padding_scheme: Option<String>,
-    /// Several ciphertexts, each with its own parameters.
+    /// Batch of ciphertexts, each with its own parameters.
     batch_input: Option<Vec<Item>>,
     /// HTTP status if only some items of a batch fail. The default is 400.
     partial_failure_response_code: Option<i64>,
@@ -91,21 +91,21 @@ struct Decrypt {
 struct Rewrap {
     /// Name of the key.
     name: String,
-    /// Ciphertext, as "encrypt" has returned it.
+    /// Ciphertext returned by "encrypt".
     ciphertext: Option<String>,
-    /// Context from which a derived key is computed, in base64.
+    /// Context for key derivation, in base64.
     context: Option<String>,
     /// Associated data of the old and the new ciphertext, in base64.
     associated_data: Option<String>,
     /// Nonce in base64, only for convergent keys from Vault 0.6.1.
     nonce: Option<String>,
-    /// Version of the key for the new ciphertext. The default is the latest.
+    /// Key version for the new ciphertext. The default is the latest.
     key_version: Option<i64>,
     /// RSA padding of the old ciphertext: "oaep" (default) or "pkcs1v15".
     decrypt_padding_scheme: Option<String>,
     /// RSA padding of the new ciphertext: "oaep" (default) or "pkcs1v15".
     encrypt_padding_scheme: Option<String>,
-    /// Several ciphertexts, each with its own parameters.
+    /// Batch of ciphertexts, each with its own parameters.
     batch_input: Option<Vec<Item>>,
 }
 
@@ -118,13 +118,13 @@ struct DataKey {
     /// Size of the data key: 128, 256 (default) or 512.
     #[schemars(extend("x-ignores-null" = true))]
     bits: Option<i64>,
-    /// Context from which a derived key is computed, in base64.
+    /// Context for key derivation, in base64.
     context: Option<String>,
     /// Data that is authenticated but not encrypted, in base64. Decryption needs the same data.
     associated_data: Option<String>,
     /// Nonce in base64, only for convergent keys from Vault 0.6.1.
     nonce: Option<String>,
-    /// Version of the key. The default is the latest.
+    /// Key version. The default is the latest.
     key_version: Option<i64>,
     /// Padding for RSA: "oaep" (default) or "pkcs1v15".
     padding_scheme: Option<String>,

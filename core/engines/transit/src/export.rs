@@ -16,7 +16,7 @@ use crate::{
 
 pub(crate) fn routes(routes: &mut Routes<Transit>) {
     routes
-        .at("export/:type/:name", "Returns the versions of a key in plain text.")
+        .at("export/:type/:name", "Exports the versions of a key in plaintext.")
         .also_at("export/:type/:name/:version")
         .read(export);
 }
@@ -28,10 +28,10 @@ struct Export {
     part: String,
     /// Name of the key.
     name: String,
-    /// Number of a version, or "latest". The default is all usable versions.
+    /// Version number, or "latest". The default is all usable versions.
     #[serde(default)]
     version: String,
-    /// "der" or "pem" for PKCS#8 and SubjectPublicKeyInfo, or "raw". The default is Vault's form.
+    /// "der" or "pem" for PKCS#8 and SubjectPublicKeyInfo, or "raw". The default is Vault's format.
     #[serde(default)]
     format: String,
 }
@@ -40,7 +40,7 @@ struct Export {
 struct Exported {
     /// Name of the key.
     name: String,
-    /// Type of the key.
+    /// Key type.
     #[serde(rename = "type")]
     kind: &'static str,
     /// The exported versions by their numbers.

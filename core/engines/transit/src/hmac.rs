@@ -30,7 +30,7 @@ struct Input {
     /// The algorithm, as part of the path. It overrides "algorithm".
     #[schemars(extend("x-stands-for" = "algorithm"))]
     urlalgorithm: Option<String>,
-    /// Version of the key. The default is the latest.
+    /// Key version. The default is the latest.
     #[serde(default)]
     key_version: i64,
     /// Items to process. Each replaces "input".

@@ -25,18 +25,18 @@ const TEXT_BYTES_MAX: usize = 16 << 10;
 
 #[derive(JsonSchema, Serialize)]
 struct WrappingKey {
-    /// The public RSA key as PEM.
+    /// The public RSA key in PEM format.
     public_key: String,
 }
 
 #[derive(Deserialize, JsonSchema)]
 struct Source {
-    /// An AES-256 key that is encrypted for "wrapping_key" with RSA-OAEP, followed by the key that
-    /// this AES key wraps with AES-KWP, all in base64. An asymmetric key is in PKCS #8.
+    /// An AES-256 key encrypted for "wrapping_key" with RSA-OAEP, followed by the target key
+    /// wrapped with it using AES-KWP, all in base64. Asymmetric keys must be in PKCS #8 format.
     ciphertext: Option<String>,
-    /// Hash function of RSA-OAEP: "SHA1", "SHA256" (the default), "SHA384" or "SHA512".
+    /// Hash function for RSA-OAEP: "SHA1", "SHA256" (the default), "SHA384" or "SHA512".
     hash_function: Option<String>,
-    /// A public key as PEM, instead of "ciphertext". It can only verify and encrypt.
+    /// A public key in PEM format, instead of "ciphertext". It can only verify and encrypt.
     public_key: Option<String>,
 }
 
@@ -46,16 +46,16 @@ struct ImportInput {
     name: String,
     #[serde(flatten)]
     source: Source,
-    /// Type of the key. The default is "aes256-gcm96".
+    /// Key type. The default is "aes256-gcm96".
     #[serde(rename = "type")]
     kind: Option<String>,
-    /// Whether the server may add versions that it generates.
+    /// Whether the imported key can be rotated.
     #[serde(default)]
     allow_rotation: bool,
-    /// Time after which the key is rotated. It needs "allow_rotation".
+    /// Time after which the key is rotated. Requires "allow_rotation".
     #[serde(default)]
     auto_rotate_period: Seconds,
-    /// Whether each request derives its key from a context.
+    /// Whether to use key derivation, which requires a context in each request.
     #[serde(default)]
     derived: bool,
     /// Accepted, but has no effect.
@@ -75,17 +75,15 @@ struct VersionInput {
     name: String,
     #[serde(flatten)]
     source: Source,
-    /// A version with only a public key, which gets its private key. By default, a version is added.
+    /// Existing public-only version to add the private key to. By default, a new version is
+    /// created.
     version: Option<u32>,
 }
 
 pub(crate) fn routes(routes: &mut Routes<Transit>) {
     // Clients expect the key from a read, and a mount that imports nothing should not wait for one.
     routes
-        .at(
-            "wrapping_key",
-            "Returns the public key with which keys are encrypted for their import.",
-        )
+        .at("wrapping_key", "Returns the public wrapping key for importing keys.")
         .read(wrapping_key)
         .writes(Writes::Shared);
     routes.at("keys/:name/import", "Imports a key that was generated elsewhere.").write(import);

@@ -29,11 +29,14 @@ pub(crate) fn routes(routes: &mut Routes<Transit>) {
     routes.at("keys", "Lists the names of the keys.").list(list);
     routes.at("keys/:name", "Manages a key.").read(read).write(create).delete(delete);
     routes
-        .at("keys/:name/soft-delete", "Blocks all use of a key, until it is restored.")
+        .at(
+            "keys/:name/soft-delete",
+            "Soft-deletes a key, which blocks all use until it is restored.",
+        )
         .reaches(&["keys/:name", "keys/:name/config"])
         .delete(soft_delete);
     routes
-        .at("keys/:name/soft-delete-restore", "Allows the use of a soft-deleted key again.")
+        .at("keys/:name/soft-delete-restore", "Restores a soft-deleted key.")
         .reaches(&["keys/:name", "keys/:name/config"])
         .write(soft_restore);
 }
@@ -63,17 +66,17 @@ struct Create {
     /// "hmac".
     #[serde(rename = "type")]
     kind: String,
-    /// Size of a key of the type "hmac", from 32 to 512 bytes.
+    /// Size of an "hmac" key, from 32 to 512 bytes.
     key_size: usize,
-    /// Whether each request names a context, from which its key is derived.
+    /// Whether to use key derivation, which requires a context in each request.
     derived: bool,
-    /// Whether the same plaintext and context always give the same ciphertext. Needs "derived".
+    /// Whether the same plaintext and context always give the same ciphertext. Requires "derived".
     convergent_encryption: bool,
     /// Whether the key can be exported. This cannot be turned off later.
     exportable: bool,
     /// Whether backups of the key are allowed. This cannot be turned off later.
     allow_plaintext_backup: bool,
-    /// Age at which the key gets a new version, at least an hour. 0 disables this rotation.
+    /// Automatic rotation period, at least one hour. 0 disables automatic rotation.
     auto_rotate_period: Seconds,
 }
 
@@ -82,7 +85,7 @@ struct Create {
 pub(crate) struct KeyInfo {
     /// Name of the key.
     name: String,
-    /// Type of the key.
+    /// Key type.
     #[serde(rename = "type")]
     kind: &'static str,
     /// Size of an HMAC key in bytes.
@@ -91,7 +94,7 @@ pub(crate) struct KeyInfo {
     /// The usable versions: the Unix time of their creation, or their public keys.
     #[serde(skip_serializing_if = "Option::is_none")]
     keys: Option<BTreeMap<String, VersionInfo>>,
-    /// Number of the newest version.
+    /// Latest key version.
     latest_version: u32,
     /// Oldest version that is not trimmed, or 0.
     min_available_version: u32,
@@ -108,12 +111,12 @@ pub(crate) struct KeyInfo {
     #[serde(skip_serializing_if = "Option::is_none")]
     imported_key_allow_rotation: Option<bool>,
     derived: bool,
-    /// Function that derives keys.
+    /// Key derivation function.
     #[serde(skip_serializing_if = "Option::is_none")]
     kdf: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     convergent_encryption: Option<bool>,
-    /// Scheme of convergent encryption, or -1 if each version has its own.
+    /// Convergent encryption version, or -1 if each key version has its own.
     #[serde(skip_serializing_if = "Option::is_none")]
     convergent_encryption_version: Option<i8>,
     supports_encryption: bool,

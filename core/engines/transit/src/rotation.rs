@@ -28,7 +28,7 @@ enum Task {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Transit>) {
-    routes.at("keys/:name/rotate", "Adds a new version to a key.").write(rotate);
+    routes.at("keys/:name/rotate", "Rotates a key by adding a new version.").write(rotate);
     routes.internal_task(run_task);
 }
 

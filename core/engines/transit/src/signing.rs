@@ -25,7 +25,7 @@ struct Common {
     /// The data, encoded in base64.
     #[serde(default)]
     input: String,
-    /// Context of a derived key, encoded in base64.
+    /// Context for key derivation, in base64.
     context: Option<String>,
     /// Must be empty for Ed25519 keys, because Ed25519ctx and Ed25519ph are not supported.
     signature_context: Option<String>,
@@ -39,7 +39,7 @@ struct SignInput {
     common: Common,
     #[serde(flatten)]
     parameters: Parameters,
-    /// Version of the key. The default is the latest.
+    /// Key version. The default is the latest.
     #[serde(default)]
     key_version: i64,
 }

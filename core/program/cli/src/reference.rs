@@ -9,10 +9,10 @@ use testkit::manual::{check_generated, escape};
 
 use crate::{commands, help};
 
-const START: &str = "# Commands
+const START: &str = "# CLI reference
 
-This page is generated from the program. `strongroom COMMAND -h` prints the same text.
-[The command line](../start/command-line.md) explains addresses, tokens and the input of values.
+This page lists every command and flag. `strongroom COMMAND -h` prints the same text.
+The [CLI guide](../start/command-line.md) explains addresses, tokens and how to pass values.
 ";
 
 fn flags<'a>(all: impl IntoIterator<Item = &'a Flag>) -> String {
@@ -47,11 +47,8 @@ fn the_reference_of_the_commands_is_current() {
     let mut sections: Vec<_> =
         groups.chain(commands::all().map(|it| (it.name, section(it)))).collect();
     sections.sort_unstable();
-    let mut page = format!("{START}\n## Shared flags\n\nThe HTTP flags:\n{}", flags(HTTP));
-    page += &format!(
-        "\nThe flags for the output:\n{}",
-        flags([FORMAT, FIELD, DETAILED].into_iter().flatten())
-    );
+    let mut page = format!("{START}\n## Shared flags\n\nHTTP flags:\n{}", flags(HTTP));
+    page += &format!("\nOutput flags:\n{}", flags([FORMAT, FIELD, DETAILED].into_iter().flatten()));
     for (name, text) in sections {
         let level = if name.contains(' ') { "###" } else { "##" };
         page += &format!("\n{level} {name}\n{text}");

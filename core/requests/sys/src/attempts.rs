@@ -22,7 +22,7 @@ pub const TOKEN_REQUIRED: &str = ":token-required";
 /// The parameter that names a rekey or root token generation.
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct OperationId {
-    /// ID of the operation.
+    /// Nonce of the operation.
     #[serde(default)]
     nonce: String,
 }

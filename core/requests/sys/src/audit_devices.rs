@@ -22,7 +22,7 @@ struct Device {
     /// Device type: "file", "socket", "syslog" or "http".
     #[serde(default, rename = "type")]
     kind: String,
-    /// Description for humans.
+    /// Human-readable description.
     #[serde(default)]
     description: String,
     /// Options of the device, such as `file_path`.
@@ -37,14 +37,14 @@ struct Device {
 struct HashRequest {
     /// Path of the audit device.
     path: String,
-    /// The text to hash.
+    /// The string to hash.
     #[serde(default)]
     input: String,
 }
 
 #[derive(JsonSchema, Serialize)]
 struct Hashed {
-    /// The text as audit entries of the device contain it.
+    /// The hash, as it appears in the device's audit log.
     hash: String,
 }
 
@@ -86,10 +86,10 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .write(enable)
         .delete(disable);
     routes
-        .at("audit-hash/:path*", "Returns the HMAC that an audit device writes for a text.")
+        .at("audit-hash/:path*", "Returns the HMAC that an audit device writes for a string.")
         .write(hash)
         .writes(Writes::Nothing);
-    let help = "Lists the request headers that audit entries contain.";
+    let help = "Lists the audited request headers.";
     routes.at("config/auditing/request-headers", help).auth(PathAuth::Sudo).read(list_headers);
     let help = "Adds a request header to audit entries, or removes it.";
     routes

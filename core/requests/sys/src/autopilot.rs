@@ -24,17 +24,17 @@ const DEAD_MIN: Duration = Duration::from_secs(60);
 
 #[derive(Deserialize, JsonSchema)]
 struct ConfigChanges {
-    /// Whether to remove failed members.
+    /// Whether to remove dead servers automatically.
     cleanup_dead_servers: Option<bool>,
     /// Time without contact after which a member is unhealthy.
     last_contact_threshold: Option<SignedSeconds>,
     /// Time without contact after which a member is removed.
     dead_server_last_contact_threshold: Option<SignedSeconds>,
-    /// Number of writes that a healthy member may lack.
+    /// Maximum number of log entries that a healthy member may lag behind.
     max_trailing_logs: Option<i64>,
-    /// Number of voters that always remain.
+    /// Minimum number of voters to keep.
     min_quorum: Option<i64>,
-    /// Time for which a new member must be healthy before it gets a vote.
+    /// How long a new member must be healthy before it becomes a voter.
     server_stabilization_time: Option<SignedSeconds>,
     /// Accepted, but has no effect.
     #[serde(rename = "disable_upgrade_migration")]
@@ -44,17 +44,17 @@ struct ConfigChanges {
 /// The settings as responses and the storage have them, with durations such as `10s`.
 #[derive(Deserialize, JsonSchema, Serialize)]
 struct ConfigText {
-    /// Whether to remove failed members.
+    /// Whether to remove dead servers automatically.
     cleanup_dead_servers: bool,
     /// Time without contact after which a member is removed.
     dead_server_last_contact_threshold: String,
     /// Time without contact after which a member is unhealthy.
     last_contact_threshold: String,
-    /// Number of writes that a healthy member may lack.
+    /// Maximum number of log entries that a healthy member may lag behind.
     max_trailing_logs: u64,
-    /// Number of voters that always remain.
+    /// Minimum number of voters to keep.
     min_quorum: u64,
-    /// Time for which a new member must be healthy before it gets a vote.
+    /// How long a new member must be healthy before it becomes a voter.
     server_stabilization_time: String,
 }
 
@@ -201,7 +201,7 @@ impl AutopilotConfig {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    let help = "Reads or changes the settings for the promotion and removal of members.";
+    let help = "Reads or updates the autopilot configuration.";
     routes
         .at("storage/raft/autopilot/configuration", help)
         .flags(&[Flag::OnDrSecondaries])

@@ -17,7 +17,7 @@ struct Paths {
     #[serde(rename = "paths")]
     #[schemars(extend("format" = "path"))]
     current: Vec<String>,
-    /// Deprecated name of "paths". The response covers the paths of both parameters.
+    /// Deprecated alias for "paths". The response covers the paths of both parameters.
     #[serde(rename = "path")]
     #[schemars(extend("format" = "path", "x-stands-for" = "paths"))]
     deprecated: Vec<String>,

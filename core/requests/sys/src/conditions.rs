@@ -30,18 +30,18 @@ pub struct Fault {
     pub public: &'static str,
 }
 
-/// Something that is wrong at present. Nodes of different versions exchange it.
+/// An active health condition. Nodes of different versions exchange it.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
 pub struct Condition {
-    /// Kind of the condition, such as "disk-space".
+    /// Condition code, such as "disk-space".
     pub code: String,
     /// "warning", "problem" or "outage".
     #[schemars(with = "String")]
     pub severity: Severity,
     /// What the condition is about, such as "Schedule daily". May be empty.
     pub subject: String,
-    /// What is wrong, a semicolon, and the remedy.
+    /// The problem and how to fix it, separated by a semicolon.
     pub message: String,
 }
 

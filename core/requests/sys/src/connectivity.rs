@@ -11,19 +11,19 @@ use crate::{Condition, NodeStatus, Readiness, Services, events::log_now};
 pub struct Connectivity {
     /// The nodes that belong to the cluster, or that the configuration names.
     pub nodes: Vec<NodeConnection>,
-    /// Whether neither the cluster nor a node has a problem.
+    /// Whether the cluster and all its nodes are free of problems.
     pub connected: bool,
-    /// Whether there are problems, and all of them usually end within seconds.
+    /// Whether there are problems, and all of them usually resolve within seconds.
     pub pending: bool,
-    /// Number of nodes that can fail at present, whichever they are.
+    /// Number of arbitrary node failures that the cluster can currently tolerate.
     pub failure_tolerance: usize,
-    /// Sentences that say which failures the cluster survives. Empty without an active node.
+    /// Descriptions of the failures that the cluster can tolerate. Empty without an active node.
     pub survives: String,
-    /// Problems of the cluster as a whole, each with its remedy.
+    /// Cluster-wide problems, each with a suggested fix.
     pub problems: Vec<String>,
     /// Findings that are not problems.
     pub notes: Vec<String>,
-    /// The conditions of the cluster as a whole. Those that are not warnings are also in "problems".
+    /// Cluster-wide conditions. Those that are not warnings are also in "problems".
     pub conditions: Vec<Condition>,
 }
 
@@ -33,28 +33,28 @@ pub struct NodeConnection {
     /// Names and addresses of the node. Unknown ones are empty.
     #[serde(flatten)]
     pub node: NodeStatus,
-    /// Why a connection of the node fails, or null.
+    /// The node's connection error, or null.
     pub connection_error: Option<String>,
-    /// ID of the node, if it is a member of a clustered storage.
+    /// ID of the node, if it is a member of a clustered storage backend.
     pub node_id: Option<String>,
     /// Whether the node responds and is sealed. A witness is always sealed.
     pub sealed: bool,
-    /// Whether a standby would serve like the active node. Null for other nodes.
+    /// Whether a standby is ready to take over from the active node. Null for other nodes.
     pub readiness: Option<Readiness>,
     /// One sentence for each difference from the active node that is a problem.
     pub differences: Vec<String>,
     /// "active", "standby", "witness", "sealed", "joining", "outside" or "unknown".
     #[schemars(with = "String")]
     pub role: NodeRole,
-    /// Whether the node votes, or null if it is not a member of a clustered storage.
+    /// Whether the node votes, or null if it is not a member of a clustered storage backend.
     pub voter: Option<bool>,
-    /// Time for a message to the node and back in milliseconds, or null.
+    /// Round-trip time to the node in milliseconds, or null.
     pub round_trip_ms: Option<f64>,
     /// Milliseconds by which the clock of the node is ahead, or null.
     pub clock_difference_ms: Option<i64>,
-    /// Number of writes that a member of a clustered storage lacks, or null.
+    /// Number of writes that a member of a clustered storage backend lags behind, or null.
     pub lag: Option<u64>,
-    /// All problems of the node, each with its remedy.
+    /// The node's problems, each with a suggested fix.
     pub problems: Vec<String>,
     /// The conditions that the node reports. Those that are not warnings are also in "problems".
     pub conditions: Vec<Condition>,
@@ -94,7 +94,7 @@ struct NodeAddress {
 
 #[derive(Deserialize, JsonSchema)]
 struct Test {
-    /// Whether all nodes first try their plugins, databases and audit devices again.
+    /// Whether all nodes first recheck their plugins, databases and audit devices.
     #[serde(default)]
     fresh: bool,
 }
@@ -106,7 +106,10 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .flags(&[Flag::OnDrSecondaries])
         .read(test);
     routes
-        .at("ha-status/forget", "Forgets a node of a shared storage that is gone for good.")
+        .at(
+            "ha-status/forget",
+            "Removes a decommissioned node from a cluster with a shared storage backend.",
+        )
         .reaches(&["ha-status"])
         .flags(&[Flag::OnDrSecondaries])
         .write(forget)

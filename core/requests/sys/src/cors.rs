@@ -37,7 +37,7 @@ const STANDARD_HEADERS: [&str; 10] = [
 pub struct Cors {
     /// Origins that may send requests, such as `https://app.example.com`, or only `*` for all.
     allowed_origins: Vec<String>,
-    /// Request headers that pages may send, besides the standard ones.
+    /// Allowed request headers, in addition to the standard ones.
     allowed_headers: Vec<String>,
     /// Whether browsers may send cookies and client certificates.
     pub allow_credentials: bool,
@@ -54,12 +54,12 @@ struct Settings {
 
 #[derive(JsonSchema, Serialize)]
 struct Shown {
-    /// Whether the server answers requests from other origins.
+    /// Whether CORS is enabled.
     enabled: bool,
     /// Origins that may send requests.
     #[serde(skip_serializing_if = "Option::is_none")]
     allowed_origins: Option<Vec<String>>,
-    /// All request headers that pages may send.
+    /// All allowed request headers.
     #[serde(skip_serializing_if = "Option::is_none")]
     allowed_headers: Option<Vec<String>>,
     /// Whether browsers may send cookies and client certificates.
@@ -122,7 +122,7 @@ fn check_list(field: &str, entries: &[String], is_allowed: fn(u8) -> bool) -> Re
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
-        .at("config/cors", "Reads, sets or disables cross-origin resource sharing.")
+        .at("config/cors", "Reads, sets or disables cross-origin resource sharing (CORS).")
         .auth(PathAuth::Sudo)
         .read(read)
         .write(write)

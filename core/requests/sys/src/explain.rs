@@ -65,7 +65,7 @@ struct Input {
     /// Parameters of the request.
     #[serde(default)]
     parameters: Data,
-    /// Lifetime of the wrapping token, if the request asks for response wrapping.
+    /// TTL of the wrapping token, if the request asks for response wrapping.
     #[serde(default)]
     wrap_ttl: Seconds,
     #[serde(flatten)]
@@ -78,15 +78,16 @@ struct Output {
     allowed: bool,
     /// The operation that policies check. Many endpoints check a creation as an update.
     operation: &'static str,
-    /// The path that has decided. It differs from the request if the endpoint has several spellings.
+    /// The path that determined the result. It can differ from the request if the endpoint has
+    /// aliases.
     path: String,
-    /// The reason as one word, such as "granted" or "no_rule".
+    /// Reason code, such as "granted" or "no_rule".
     reason: &'static str,
-    /// The reason as a sentence.
+    /// Human-readable reason.
     message: String,
     /// The rules that match the path. Those that apply come first.
     rules: Vec<ShownRule>,
-    /// Whether policies are left out because the caller may not read them.
+    /// Whether policies are omitted because the caller may not read them.
     incomplete: bool,
     /// Advice on likely mistakes.
     hints: Vec<String>,
@@ -96,7 +97,7 @@ struct Output {
 struct ShownRule {
     /// Name of the policy.
     policy: String,
-    /// Line of the rule in the text of the policy.
+    /// Line number of the rule in the policy.
     line: u32,
     /// Path pattern of the rule, with the values of its templates.
     pattern: String,
@@ -104,7 +105,7 @@ struct ShownRule {
     capabilities: Vec<&'static str>,
     /// The rule's part in the decision, such as "grants", "denies" or "outranked".
     effect: &'static str,
-    /// From where the subject has the policy.
+    /// Where the subject gets the policy from.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     origins: Vec<Origin>,
 }

@@ -7,20 +7,23 @@ use crate::Services;
 
 #[derive(JsonSchema, Serialize)]
 struct Status {
-    /// Whether work on other systems or the links to other clusters are held.
+    /// Whether changes to external systems or replication links are on hold.
     held: bool,
-    /// A sentence for each cause of the hold.
+    /// The reasons for the hold.
     reasons: Vec<String>,
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
-        .at("hold", "Shows whether the cluster holds its work on other systems.")
+        .at("hold", "Shows whether changes to external systems are on hold.")
         .distinct()
         .flags(&[Flag::OnDrSecondaries])
         .read(status);
     routes
-        .at("hold/release", "Begins the held work, and opens the links to other clusters.")
+        .at(
+            "hold/release",
+            "Releases the hold, resuming changes to external systems and replication.",
+        )
         .distinct()
         .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)

@@ -24,15 +24,15 @@ const MEMORY: &str = "total available free active inactive wired laundry buffers
 
 #[derive(JsonSchema, Serialize)]
 struct HostInfo {
-    /// Model of each logical processor.
+    /// Model of each logical CPU.
     cpu: Vec<Value>,
-    /// Seconds that each logical processor has spent in each state.
+    /// Seconds that each logical CPU has spent in each state.
     cpu_times: Vec<Data>,
     /// Usage of the root file system and of each mounted block device.
     disk: Vec<Value>,
     /// Name, operating system and uptime of the machine.
     host: Value,
-    /// Usage of the memory, in bytes.
+    /// Memory usage, in bytes.
     memory: Data,
     /// Time of the measurement.
     timestamp: String,
@@ -40,7 +40,7 @@ struct HostInfo {
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
-        .at("host-info", "Describes the machine of this node.")
+        .at("host-info", "Returns information about this node's host.")
         .flags(&[Flag::OnDrSecondaries, Flag::Redirected])
         .read(read);
 }

@@ -124,7 +124,7 @@ impl Entry {
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
-        .at("in-flight-req", "Returns the requests that this node is handling.")
+        .at("in-flight-req", "Returns this node's in-flight requests.")
         .flags(&[Flag::OnDrSecondaries, Flag::Redirected])
         .read(read);
 }

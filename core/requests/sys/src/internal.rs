@@ -84,7 +84,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .auth(PathAuth::None)
         .read(mount);
-    let help = "Lists the types of engines and auth methods in this server. Any token may ask.";
+    let help = "Lists the available secrets engine and auth method types. Any token has access.";
     routes
         .at("internal/ui/mount-types", help)
         .flags(&[Flag::InNamespaces])

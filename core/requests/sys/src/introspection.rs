@@ -11,7 +11,7 @@ use crate::Services;
 
 #[derive(JsonSchema, Serialize)]
 struct Counters {
-    /// The numbers, by the kind of object.
+    /// Counts by object type.
     counters: BTreeMap<&'static str, Total>,
 }
 
@@ -58,7 +58,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .flags(&[Flag::InNamespaces])
         .read(entities);
     routes
-        .at("internal/inspect/router/:tag", "Lists the mounts as the router has them.")
+        .at("internal/inspect/router/:tag", "Lists the router's mount entries.")
         .only_if(|sys| sys.settings.introspection)
         .auth(PathAuth::Sudo)
         .read(router);

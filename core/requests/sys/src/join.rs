@@ -19,7 +19,7 @@ use crate::Services;
 struct ChallengeRequest {
     /// ID of the new node.
     server_id: String,
-    /// Random text, which proves that the response is new.
+    /// Random string that proves the response is fresh.
     nonce: String,
 }
 
@@ -32,7 +32,7 @@ struct Solution {
     cluster_addr: String,
     /// Fingerprint of the new node's key.
     fingerprint: String,
-    /// Whether the new node never votes.
+    /// Whether the new node joins as a non-voter.
     non_voter: bool,
     /// Proof that the new node has solved the challenge.
     answer: String,

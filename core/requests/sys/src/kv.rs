@@ -28,38 +28,38 @@ const RESERVED_READS: usize = 7;
 
 #[derive(Deserialize, JsonSchema)]
 struct Input {
-    /// Path of a secret with its mount, such as "secret/app". A slash at the end means a folder.
+    /// Path of a secret with its mount, such as "secret/app". A trailing slash means a folder.
     #[schemars(extend("format" = "location"))]
     source: String,
-    /// New path with its mount. With a slash at the end, a secret keeps its name in this folder.
+    /// New path with its mount. With a trailing slash, a secret keeps its name in this folder.
     #[schemars(extend("format" = "location"))]
     destination: String,
     /// Whether existing secrets at the destination are replaced. Their history is lost.
     #[serde(default)]
     overwrite: bool,
-    /// Number of the newest versions to carry. 0 means all. A move destroys the others.
+    /// Number of most recent versions to transfer. 0 means all. A move destroys the others.
     #[serde(default)]
     newest: u32,
-    /// Whether the request only checks, and changes nothing.
+    /// Whether to validate the request without changing anything.
     #[serde(default)]
     dry_run: bool,
-    /// Whether the request may carry a part of a folder. The response then has "next".
+    /// Whether a folder may be transferred in batches. The response then includes "next".
     #[serde(default)]
     in_steps: bool,
-    /// The value of "next" from the previous step. Secrets up to this name are left out.
+    /// The value of "next" from the previous batch. Secrets up to this name are skipped.
     #[serde(default)]
     after: String,
 }
 
 #[derive(JsonSchema, Serialize)]
 struct Output {
-    /// The secrets that were carried. After a dry run, the secrets that would be carried.
+    /// The secrets that were transferred, or that would be in a dry run.
     secrets: Vec<Carried>,
-    /// Whether all secrets fit into one commit, as far as the number of keys is concerned.
+    /// Whether the number of keys is small enough for a single atomic commit.
     atomic: bool,
-    /// Number of secrets that are left for further steps.
+    /// Number of secrets left for later batches.
     remaining: usize,
-    /// The value of "after" for the next step, if secrets remain.
+    /// The value of "after" for the next batch, if secrets remain.
     #[serde(skip_serializing_if = "Option::is_none")]
     next: Option<String>,
 }

@@ -26,13 +26,13 @@ struct Lookup {
 struct Target {
     #[serde(flatten)]
     parameter: Lookup,
-    /// Lease ID, if the parameter `lease_id` is empty.
+    /// Lease ID, if the `lease_id` parameter is empty.
     url_lease_id: String,
 }
 
 #[derive(Deserialize, JsonSchema)]
 struct Prefix {
-    /// Beginning of the lease IDs, in whole segments.
+    /// Lease ID prefix, in whole path segments.
     prefix: String,
 }
 
@@ -40,7 +40,7 @@ struct Prefix {
 struct Renewal {
     #[serde(flatten)]
     target: Target,
-    /// Requested lease time. Default: the TTL of the role or mount.
+    /// Requested lease TTL. Default: the TTL of the role or mount.
     #[serde(default)]
     increment: SignedSeconds,
 }
@@ -69,7 +69,7 @@ struct Filter {
 
 #[derive(JsonSchema, Serialize)]
 struct Details {
-    /// Time when the lease ends.
+    /// Time when the lease expires.
     expire_time: Time,
     /// Lease ID.
     id: String,
@@ -81,7 +81,7 @@ struct Details {
     path: String,
     /// Whether the lease can be renewed.
     renewable: bool,
-    /// Remaining time of the lease.
+    /// Remaining TTL of the lease.
     ttl: Seconds,
     /// Error of the last attempt to revoke the lease.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -90,16 +90,16 @@ struct Details {
 
 #[derive(JsonSchema, Serialize)]
 struct Counts {
-    /// Number of leases, by accessor of their mount.
+    /// Number of leases, by mount accessor.
     #[serde(rename = "counts")]
     by_mount: BTreeMap<String, u64>,
-    /// Number of all leases that could not be revoked.
+    /// Total number of irrevocable leases.
     lease_count: usize,
 }
 
 #[derive(JsonSchema, Serialize)]
 struct IrrevocableList {
-    /// Number of all leases that could not be revoked.
+    /// Total number of irrevocable leases.
     lease_count: usize,
     /// The leases, up to the limit.
     leases: Vec<Irrevocable>,
@@ -115,7 +115,7 @@ struct Irrevocable {
 
 #[derive(JsonSchema, Serialize)]
 struct Progress {
-    /// Number of leases that wait for their revocation. Above 100, it is an upper bound.
+    /// Number of leases pending revocation. Above 100, it is an upper bound.
     pending: usize,
     /// Number of leases whose last revocation has failed.
     failed: usize,
@@ -131,7 +131,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .writes(Writes::Nothing)
         .list(list_top);
     routes
-        .at("leases/lookup/:prefix*", "Lists the leases below a prefix.")
+        .at("leases/lookup/:prefix*", "Lists the leases under a prefix.")
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .auth(PathAuth::Sudo)
         .list(list);
@@ -141,11 +141,11 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .write(tidy)
         .writes(Writes::Nothing);
     routes
-        .at("leases/count", "Counts the leases that could not be revoked.")
+        .at("leases/count", "Counts irrevocable leases.")
         .flags(&[Flag::InNamespaces])
         .read(count);
     routes
-        .at("leases", "Lists the leases that could not be revoked.")
+        .at("leases", "Lists irrevocable leases.")
         .flags(&[Flag::InNamespaces])
         .auth(PathAuth::Sudo)
         .read(list_irrevocable);
@@ -169,7 +169,7 @@ fn renew_and_revoke_routes(routes: &mut Routes<Services>) {
     routes
         .at(
             "leases/revoke-prefix/:prefix*",
-            "Revokes all leases below a prefix, or shows the progress.",
+            "Revokes all leases under a prefix, or shows the progress.",
         )
         .formerly_at("revoke-prefix/:prefix*")
         .flags(&[Flag::InNamespaces])
@@ -177,7 +177,7 @@ fn renew_and_revoke_routes(routes: &mut Routes<Services>) {
         .read(progress)
         .write(revoke_prefix)
         .writes(Writes::Local);
-    let help = "Revokes all leases below a prefix, even if the backend fails.";
+    let help = "Revokes all leases under a prefix, even if the backend fails.";
     routes
         .at("leases/revoke-force/:prefix*", help)
         .formerly_at("revoke-force/:prefix*")

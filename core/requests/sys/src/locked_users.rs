@@ -10,7 +10,7 @@ use crate::{Services, user_names};
 
 #[derive(Deserialize, JsonSchema)]
 struct Filter {
-    /// Accessor of the only auth method whose users are listed.
+    /// Only lists users of the auth method with this accessor.
     #[serde(default)]
     mount_accessor: String,
 }
@@ -19,15 +19,15 @@ struct Filter {
 struct User {
     /// Accessor of the auth method.
     mount_accessor: String,
-    /// Name of the user, as in the list or in a login.
+    /// Username, as listed or as entered at login.
     alias_identifier: String,
 }
 
 #[derive(JsonSchema, Serialize)]
 struct Locked {
-    /// The locked users of the namespace of the request.
+    /// The locked users in the request's namespace.
     by_namespace: Vec<InNamespace>,
-    /// Number of all locked users.
+    /// Total number of locked users.
     total: usize,
 }
 
@@ -59,7 +59,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .flags(&[Flag::InNamespaces])
         .read(list);
     routes
-        .at("locked-users/:mount_accessor/unlock/:alias_identifier*", "Ends the lockout of a user.")
+        .at("locked-users/:mount_accessor/unlock/:alias_identifier*", "Unlocks a user.")
         .flags(&[Flag::InNamespaces])
         .write(unlock)
         .writes(Writes::Local);

@@ -88,11 +88,11 @@ struct LoggerLevel {
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
-        .at("monitor", "Streams the log of this node.")
+        .at("monitor", "Streams this node's log.")
         .flags(&[Flag::OnDrSecondaries, Flag::Redirected])
         .read(monitor);
     routes
-        .at("loggers", "Reads, sets or resets the levels of all loggers of this node.")
+        .at("loggers", "Reads, sets or resets the level of all loggers on this node.")
         .flags(&[Flag::OnDrSecondaries])
         .read(read_all)
         .write(set_all)
@@ -100,7 +100,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .delete(reset_all)
         .writes(Writes::Local);
     routes
-        .at("loggers/:name", "Reads, sets or resets the level of one logger of this node.")
+        .at("loggers/:name", "Reads, sets or resets the level of one logger on this node.")
         .flags(&[Flag::OnDrSecondaries])
         .read(read_one)
         .write(set_one)

@@ -37,9 +37,9 @@ struct Server {
     node_id: String,
     /// Always "3".
     protocol_version: &'static str,
-    /// Whether the member votes.
+    /// Whether the member is a voter.
     voter: bool,
-    /// True for a witness, and otherwise missing.
+    /// True for a witness, and otherwise omitted.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     witness: bool,
 }
@@ -50,23 +50,23 @@ pub(crate) const MEMBER_PATHS: &[&str] =
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
-        .at("storage/raft/configuration", "Lists the members of the storage.")
+        .at("storage/raft/configuration", "Lists the Raft peers.")
         .flags(&[Flag::OnDrSecondaries])
         .read(list);
     routes
-        .at("storage/raft/promote", "Gives a member a vote.")
+        .at("storage/raft/promote", "Promotes a peer to voter.")
         .reaches(MEMBER_PATHS)
         .flags(&[Flag::OnDrSecondaries])
         .write(promote)
         .writes(Writes::Local);
     routes
-        .at("storage/raft/demote", "Takes the vote from a member. The member keeps the data.")
+        .at("storage/raft/demote", "Demotes a peer to non-voter. The peer keeps its data.")
         .reaches(MEMBER_PATHS)
         .flags(&[Flag::OnDrSecondaries])
         .write(demote)
         .writes(Writes::Local);
     routes
-        .at("storage/raft/remove-peer", "Removes a member from the storage.")
+        .at("storage/raft/remove-peer", "Removes a peer from the Raft cluster.")
         .flags(&[Flag::OnDrSecondaries])
         .write(remove)
         .writes(Writes::Local);

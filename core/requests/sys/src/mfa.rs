@@ -13,9 +13,9 @@ use crate::Services;
 
 #[derive(Deserialize, JsonSchema)]
 struct Validation {
-    /// The ID in the response to the login.
+    /// The MFA request ID from the login response.
     mfa_request_id: Sensitive,
-    /// For the ID or the name of each method, a list with its code.
+    /// Map of MFA method IDs or names to a list containing the passcode.
     #[serde(default)]
     mfa_payload: Data,
 }
@@ -41,7 +41,7 @@ impl Passcode {
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
-        .at("mfa/validate", "Checks the second factor of a login, and returns its token.")
+        .at("mfa/validate", "Validates MFA for a login and returns the token.")
         .flags(&[Flag::InNamespaces])
         .auth(PathAuth::None)
         .write(validate)

@@ -12,7 +12,7 @@ use crate::{Services, plugin_mounts};
 /// The details of a mount that clients without a token see if `listing_visibility` is `unauth`.
 #[derive(JsonSchema, Serialize)]
 pub(crate) struct MountSummary {
-    /// Description for humans.
+    /// Human-readable description.
     description: String,
     /// Options of the backend, such as "version" for kv.
     options: Option<BTreeMap<String, String>>,
@@ -28,23 +28,23 @@ pub(crate) struct MountDetails {
     summary: MountSummary,
     /// Accessor of the mount.
     accessor: String,
-    /// Settings of the mount. A lease time of 0 selects the server's value.
+    /// Settings of the mount. A lease TTL of 0 selects the server's value.
     config: Config,
     /// Stored, but has no effect.
     external_entropy_access: bool,
-    /// Stored, but has no effect: mounts are not replicated.
+    /// Whether the mount is local, and so not replicated to performance secondaries.
     local: bool,
     /// Plugin version that was requested.
     plugin_version: String,
-    /// Version of the backend that runs.
+    /// Running plugin version.
     running_plugin_version: String,
     /// Digest of the external plugin that serves the mount. Empty for a built-in type.
     running_sha256: String,
     /// Stored, but has no effect.
     seal_wrap: bool,
-    /// UUID that names the mount's part of the storage.
+    /// UUID that identifies the mount's data in storage.
     uuid: String,
-    /// "supported", unless the mount is a part of the server or an external plugin.
+    /// "supported", unless the mount is part of the server or an external plugin.
     #[serde(skip_serializing_if = "Option::is_none")]
     deprecation_status: Option<&'static str>,
 }
@@ -53,7 +53,7 @@ pub(crate) struct MountDetails {
 struct Config {
     #[serde(flatten)]
     settings: Settings,
-    /// Lockout of users after failed logins.
+    /// User lockout settings.
     #[serde(skip_serializing_if = "Option::is_none")]
     user_lockout_config: Option<UserLockout>,
 }
@@ -63,7 +63,7 @@ struct Config {
 pub(crate) struct TuneSettings {
     #[serde(flatten)]
     settings: Settings,
-    /// Description for humans.
+    /// Human-readable description.
     description: String,
     /// Stored, but has no effect. Absent unless it is set.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -77,19 +77,19 @@ pub(crate) struct TuneSettings {
 
 #[derive(JsonSchema, Serialize)]
 struct Settings {
-    /// Default lease time in seconds.
+    /// Default lease TTL in seconds.
     default_lease_ttl: i64,
     /// Stored, but has no effect.
     force_no_cache: bool,
-    /// Maximum lease time in seconds.
+    /// Maximum lease TTL in seconds.
     max_lease_ttl: i64,
     /// Response headers the backend can set.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     allowed_response_headers: Vec<String>,
-    /// Request fields that audit entries contain in clear text.
+    /// Request fields that audit entries contain in plaintext.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     audit_non_hmac_request_keys: Vec<String>,
-    /// Response fields that audit entries contain in clear text.
+    /// Response fields that audit entries contain in plaintext.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     audit_non_hmac_response_keys: Vec<String>,
     /// Request headers the backend receives.
@@ -98,17 +98,17 @@ struct Settings {
     /// "unauth" shows the mount to clients without a token.
     #[serde(skip_serializing_if = "String::is_empty")]
     listing_visibility: String,
-    /// Type of the tokens that logins create. Only auth methods have it.
+    /// Type of token issued at login. Auth methods only.
     #[serde(skip_serializing_if = "Option::is_none")]
     token_type: Option<&'static str>,
 }
 
 #[derive(JsonSchema, Serialize)]
 struct UserLockout {
-    /// Seconds without a failed login after which the count starts again.
+    /// Seconds without a failed login after which the counter resets.
     #[serde(rename = "user_lockout_counter_reset_duration")]
     counter_reset: i64,
-    /// Whether users are never locked out.
+    /// Whether user lockout is disabled.
     #[serde(rename = "user_lockout_disable")]
     disable: bool,
     /// Seconds for which a user is locked out.

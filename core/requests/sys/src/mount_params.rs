@@ -37,13 +37,13 @@ pub(crate) struct Enable {
     #[serde(default, rename = "type")]
     #[schemars(extend("x-aliases" = ["plugin_name"]))]
     kind: String,
-    /// Description for humans.
+    /// Human-readable description.
     #[serde(default)]
     description: String,
-    /// Settings as for tuning, such as lease times, headers and visibility.
+    /// Tunable settings, such as lease TTLs, headers and visibility.
     #[schemars(extend("format" = "parameters", "x-members" = CONFIG))]
     config: Option<Data>,
-    /// Whether performance secondaries do not get the mount.
+    /// Whether the mount is local, and so not replicated to performance secondaries.
     #[serde(default)]
     local: bool,
     /// Stored, but has no effect.
@@ -65,15 +65,15 @@ pub(crate) struct Enable {
 pub(crate) struct Tune {
     /// Path of the mount.
     pub(crate) path: String,
-    /// Default lease time. "system" or 0 selects the server's default.
+    /// Default lease TTL. "system" or 0 selects the server's default.
     default_lease_ttl: Option<DurationText>,
-    /// Maximum lease time. "system" or 0 selects the server's maximum.
+    /// Maximum lease TTL. "system" or 0 selects the server's maximum.
     max_lease_ttl: Option<DurationText>,
-    /// Description for humans.
+    /// Human-readable description.
     description: Option<String>,
-    /// Request fields that audit entries contain in clear text.
+    /// Request fields that audit entries contain in plaintext.
     audit_non_hmac_request_keys: Option<Vec<String>>,
-    /// Response fields that audit entries contain in clear text.
+    /// Response fields that audit entries contain in plaintext.
     audit_non_hmac_response_keys: Option<Vec<String>>,
     /// Backend options to change. Other options stay the same.
     options: Option<BTreeMap<String, String>>,
@@ -83,9 +83,9 @@ pub(crate) struct Tune {
     passthrough_request_headers: Option<Vec<String>>,
     /// Response headers the backend can set.
     allowed_response_headers: Option<Vec<String>>,
-    /// Type of the tokens that logins create.
+    /// Type of token issued at login.
     token_type: Option<String>,
-    /// Lockout of users after failed logins: `lockout_threshold`, `lockout_duration`,
+    /// User lockout settings: `lockout_threshold`, `lockout_duration`,
     /// `lockout_counter_reset_duration` and `lockout_disable`.
     user_lockout_config: Option<Data>,
     /// Plugin version.

@@ -36,7 +36,7 @@ struct Name {
 struct Settings {
     #[serde(flatten)]
     name: Name,
-    /// Key-value pairs for users. A write replaces all pairs, and a patch merges them.
+    /// Custom key-value metadata. A write replaces all pairs, and a patch merges them.
     #[serde(default)]
     custom_metadata: Data,
     /// Must be empty: a namespace cannot have a seal of its own.
@@ -46,17 +46,17 @@ struct Settings {
 
 #[derive(JsonSchema, Serialize)]
 struct Details {
-    /// Key-value pairs for users.
+    /// Custom key-value metadata.
     custom_metadata: BTreeMap<String, String>,
-    /// ID of the namespace, in which its tokens end.
+    /// ID of the namespace, which is also the suffix of its tokens.
     id: String,
     /// Whether the namespace itself is locked.
     locked: bool,
     /// Full path of the namespace.
     path: String,
-    /// Always false: a deleted namespace disappears at once.
+    /// Always false: a deleted namespace disappears immediately.
     tainted: bool,
-    /// UUID that names the namespace's part of the storage.
+    /// UUID that identifies the namespace's data in storage.
     uuid: String,
 }
 
@@ -64,7 +64,7 @@ struct Details {
 struct Listing {
     /// Details of each namespace, by its entry in `keys`.
     key_info: BTreeMap<String, Details>,
-    /// Paths of the namespaces, relative to that of the request.
+    /// Paths of the namespaces, relative to the request's namespace.
     keys: Vec<String>,
 }
 

@@ -76,7 +76,7 @@ impl Encoded {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Options {
-    /// Text that is appended to every operation ID.
+    /// String that is appended to every operation ID.
     context: String,
     /// Whether the path of a mount is a parameter. Each type of mount then appears once.
     generic_mount_paths: bool,

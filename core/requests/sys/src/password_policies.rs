@@ -26,7 +26,7 @@ struct Write {
 
 #[derive(Deserialize, JsonSchema, Serialize)]
 struct Stored {
-    /// Text of the policy in HCL or JSON. A write can encode it in base64.
+    /// The policy in HCL or JSON. Can be base64-encoded when writing.
     #[serde(default)]
     policy: String,
     /// Source of the random numbers. Only "platform" is available.

@@ -29,7 +29,7 @@ struct Secondary {
 struct NewFilter {
     /// ID of the secondary, as in its activation token.
     id: String,
-    /// Whether the secondary gets only the paths ("allow"), or all others ("deny").
+    /// Whether to replicate only the listed paths ("allow"), or all others ("deny").
     mode: Mode,
     /// Namespaces and mounts, such as "eu/", "eu/secret/" or "auth/ldap/".
     paths: Vec<String>,
@@ -37,7 +37,7 @@ struct NewFilter {
 
 #[derive(JsonSchema, Serialize)]
 struct Settings {
-    /// Whether the secondary gets only the paths ("allow"), or all others ("deny").
+    /// Whether to replicate only the listed paths ("allow"), or all others ("deny").
     mode: Mode,
     /// Namespaces and mounts, such as "eu/", "eu/secret/" or "auth/ldap/".
     paths: Vec<String>,
@@ -45,14 +45,14 @@ struct Settings {
 
 #[derive(Default, JsonSchema, Serialize)]
 struct Filtered {
-    /// Mounts that the secondary does not get, although it gets their namespaces.
+    /// Mounts that are not replicated to the secondary, although their namespaces are.
     dynamic_filtered_mounts: Vec<String>,
-    /// Namespaces that the secondary does not get.
+    /// Namespaces that are not replicated to the secondary.
     dynamic_filtered_namespaces: Vec<String>,
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    let help = "Manages the filter of the paths that a performance secondary gets.";
+    let help = "Manages a performance secondary's path filter.";
     routes
         .at("replication/performance/primary/paths-filter/:id", help)
         .flags(&[Flag::BeforeFirstCopy, Flag::ChangesRole])
@@ -61,7 +61,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .writes(Writes::Local)
         .delete(delete)
         .writes(Writes::Local);
-    let help = "Lists the namespaces and mounts that the filter of a secondary excludes.";
+    let help = "Lists the namespaces and mounts that a secondary's path filter excludes.";
     routes
         .at("replication/performance/primary/dynamic-filter/:id", help)
         .distinct()

@@ -41,16 +41,16 @@ struct Registration {
     kind: String,
     /// Name of the plugin, which is the type of its mounts or connections.
     name: String,
-    /// Version of the plugin. The default is the one that the program reports.
+    /// Version of the plugin. The default is the one that the plugin reports.
     version: String,
-    /// Name of the program's file in the plugin directory.
+    /// Name of the plugin binary in the plugin directory.
     command: String,
-    /// SHA-256 digest of the file, in hexadecimal digits.
+    /// SHA-256 digest of the file, in hexadecimal.
     #[schemars(extend("x-aliases" = ["sha_256"]))]
     sha256: String,
-    /// Arguments of the process.
+    /// Arguments to pass to the plugin.
     args: Vec<String>,
-    /// Environment variables of the process, as NAME=VALUE.
+    /// Environment variables for the plugin, as NAME=VALUE.
     env: Vec<String>,
 }
 
@@ -63,14 +63,14 @@ struct Entry {
     name: String,
     /// Version of the plugin, or empty.
     version: String,
-    /// Whether the type is a part of the server.
+    /// Whether the plugin is built in.
     builtin: bool,
-    /// "supported" for a built-in type, and otherwise missing.
+    /// "supported" for a built-in type, and otherwise omitted.
     #[serde(skip_serializing_if = "Option::is_none")]
     deprecation_status: Option<&'static str>,
     /// Whether the configuration declares the plugin.
     declarative: bool,
-    /// File of the program.
+    /// Name of the plugin binary.
     command: String,
     /// SHA-256 digest of the file.
     sha256: String,
@@ -80,7 +80,7 @@ struct Entry {
 struct Details {
     #[serde(flatten)]
     entry: Entry,
-    /// Arguments of the process.
+    /// Arguments to pass to the plugin.
     args: Vec<String>,
 }
 

@@ -31,14 +31,14 @@ pub enum PublicHandler {
 pub(crate) const ENDPOINTS: &[PublicEndpoint] = &[
     PublicEndpoint {
         path: "health",
-        help: "Reports the state of this node.",
+        help: "Returns this node's health status.",
         flags: &[Flag::OnEveryNode, Flag::Redacted],
         operations: &[Operation::Read, Operation::Header],
         handler: PublicHandler::Health,
     },
     PublicEndpoint {
         path: "init",
-        help: "Initializes the storage, or reports this.",
+        help: "Initializes the server, or returns its initialization status.",
         flags: &[Flag::OnEveryNode, Flag::CarriesKeys],
         operations: &[Operation::Read, Operation::Update],
         handler: PublicHandler::Init,
@@ -52,7 +52,7 @@ pub(crate) const ENDPOINTS: &[PublicEndpoint] = &[
     },
     PublicEndpoint {
         path: "seal-backend-status",
-        help: "Reports whether the seals work.",
+        help: "Returns the health of the seals.",
         flags: &[Flag::OnEveryNode],
         operations: &[Operation::Read],
         handler: PublicHandler::SealBackendStatus,
@@ -66,14 +66,14 @@ pub(crate) const ENDPOINTS: &[PublicEndpoint] = &[
     },
     PublicEndpoint {
         path: "storage/raft/join",
-        help: "Lets this node join a cluster.",
+        help: "Joins this node to a cluster.",
         flags: &[Flag::OnEveryNode, Flag::OnDrSecondaries, Flag::CarriesKeys],
         operations: &[Operation::Update],
         handler: PublicHandler::Join,
     },
     PublicEndpoint {
         path: "unseal",
-        help: "Enters an unseal key.",
+        help: "Submits an unseal key.",
         flags: &[Flag::OnEveryNode, Flag::CarriesKeys, Flag::Redacted],
         operations: &[Operation::Update],
         handler: PublicHandler::Unseal,

@@ -34,7 +34,7 @@ struct RateQuota {
     /// Length of an interval. The default is one second.
     #[serde(default)]
     interval: Seconds,
-    /// Time for which a client that has exceeded the rate is refused.
+    /// How long a client is blocked after exceeding the rate limit.
     #[serde(default)]
     block_interval: Seconds,
     /// "ip" gives each address its own rate, and "none" lets all clients share the rate.
@@ -64,7 +64,7 @@ struct LeaseQuota {
 struct CountedQuota {
     #[serde(flatten)]
     quota: LeaseQuota,
-    /// Present number of leases.
+    /// Current number of leases.
     counter: usize,
 }
 
@@ -91,7 +91,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .flags(&[Flag::RepairsQuotas])
         .list(list);
     routes
-        .at("quotas/rate-limit/:name", "Reads, sets or deletes a limit on the rate of requests.")
+        .at("quotas/rate-limit/:name", "Reads, sets or deletes a rate-limit quota.")
         .distinct()
         .flags(&[Flag::RepairsQuotas])
         .read(read_rate)
@@ -103,7 +103,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .flags(&[Flag::RepairsQuotas])
         .list(list);
     routes
-        .at("quotas/lease-count/:name", "Reads, sets or deletes a limit on the number of leases.")
+        .at("quotas/lease-count/:name", "Reads, sets or deletes a lease-count quota.")
         .distinct()
         .flags(&[Flag::RepairsQuotas])
         .read(read_leases)

@@ -92,7 +92,7 @@ struct Listing {
 
 pub(crate) fn routes<E: RawAccess>(routes: &mut Routes<E>) {
     routes
-        .at("raw/:path*", "Reads, writes, deletes or lists decrypted entries of the store.")
+        .at("raw/:path*", "Reads, writes, deletes or lists decrypted storage entries.")
         .only_if(E::is_enabled)
         .auth(PathAuth::Sudo)
         .read(read::<E>)

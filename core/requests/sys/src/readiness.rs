@@ -9,7 +9,7 @@ pub struct Readiness {
     /// "ready", "differs", "not-ready" or "not-checked".
     #[schemars(with = "String")]
     pub state: ReadinessState,
-    /// Why the check is incomplete. Missing if it is complete.
+    /// Why the check is incomplete. Omitted if it is complete.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// What would change after a failover.
@@ -33,11 +33,11 @@ pub enum ReadinessState {
 /// One thing that would change after a failover.
 #[derive(Clone, Debug, Eq, JsonSchema, PartialEq, Serialize)]
 pub struct Difference {
-    /// Kind of the difference, such as "setting" or "plugin".
+    /// Type of difference, such as "setting" or "plugin".
     pub kind: String,
     /// What differs, such as the name of the setting. May be empty.
     pub subject: String,
-    /// The difference and its remedy.
+    /// The difference and how to fix it.
     pub message: String,
 }
 

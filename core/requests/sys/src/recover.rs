@@ -30,16 +30,16 @@ struct Input {
     /// Path of a secrets mount, such as "pki".
     #[schemars(extend("format" = "path"))]
     mount: String,
-    /// Path of a KV secret with its mount, such as "secret/app". A slash at the end means a folder.
+    /// Path of a KV secret with its mount, such as "secret/app". A trailing slash means a folder.
     #[schemars(extend("format" = "location"))]
     kv: String,
     /// Name of an ACL policy, in lower case.
     policy: String,
-    /// Whether the request only checks, and changes nothing.
+    /// Whether to validate the request without changing anything.
     dry_run: bool,
-    /// Whether an existing mount, secret or policy is replaced. Its present content is lost.
+    /// Whether an existing mount, secret or policy is replaced. Its current content is lost.
     overwrite: bool,
-    /// Whether a snapshot is accepted although nothing proves that it is complete.
+    /// Whether to accept a snapshot whose completeness cannot be verified.
     force: bool,
 }
 
@@ -49,7 +49,7 @@ struct Output {
     recovered: u64,
     /// How many of these replace an existing one.
     replaced: u64,
-    /// Number of secrets that were left out, because they exist.
+    /// Number of secrets that were skipped because they already exist.
     skipped: u64,
     /// Paths or names of the first 100 recovered objects.
     names: Vec<String>,

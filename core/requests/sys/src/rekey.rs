@@ -36,10 +36,10 @@ const PGP_UNITS: usize = 16;
 struct NewRekey {
     #[serde(flatten)]
     split: Split,
-    /// Whether the server keeps a copy of the encrypted keys.
+    /// Whether the server keeps a backup of the encrypted keys.
     #[serde(default)]
     backup: bool,
-    /// Whether the new keys take effect only after their holders have entered them.
+    /// Whether the new keys take effect only after their holders have verified them.
     #[serde(default)]
     require_verification: bool,
 }
@@ -53,7 +53,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         // them, a client can create a root token.
         ("rotate/recovery/init", PathAuth::Sudo, ROTATE),
     ] {
-        let help = "Begins, shows or cancels the creation of new unseal keys or recovery keys.";
+        let help = "Starts, reads or cancels a rekey of the unseal keys or recovery keys.";
         routes
             .at(pattern, help)
             .acting_on(keys_of)
@@ -67,7 +67,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
             .writes(Writes::Local);
     }
     key_routes(routes);
-    let help = "Creates a new root key. The unseal keys and recovery keys remain valid.";
+    let help = "Rotates the root key. The unseal keys and recovery keys remain valid.";
     routes
         .at("rotate/root", help)
         .reaches(&["rotate", "rekey/init"])
@@ -87,7 +87,10 @@ fn key_routes(routes: &mut Routes<Services>) {
         ("rotate/recovery/update", "rotate/recovery/verify", PathAuth::Token, ROTATE),
     ] {
         routes
-            .at(update_path, "Enters a present key. The last required key returns the new keys.")
+            .at(
+                update_path,
+                "Submits a current key share. Returns the new keys once the threshold is reached.",
+            )
             .acting_on(keys_of)
             .strict_twins()
             .flags(flags)
@@ -95,7 +98,7 @@ fn key_routes(routes: &mut Routes<Services>) {
             .write(update)
             .writes(Writes::Local);
         routes
-            .at(verify_path, "Enters a new key, to prove that its holder has received it.")
+            .at(verify_path, "Submits a new key share to verify the rekey.")
             .acting_on(keys_of)
             .strict_twins()
             .flags(flags)

@@ -15,7 +15,7 @@ const MOVES_MAX: usize = 32;
 
 #[derive(Deserialize, JsonSchema)]
 struct Move {
-    /// Present path of the mount. The path of an auth method begins with `auth/`.
+    /// Current path of the mount. The path of an auth method begins with `auth/`.
     #[serde(default)]
     #[schemars(extend("format" = "path"))]
     from: String,

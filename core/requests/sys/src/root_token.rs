@@ -57,21 +57,21 @@ struct Decoded {
 /// The state of a root token generation. The endpoints of `generate-root` return all fields.
 #[derive(JsonSchema, Serialize)]
 struct Status {
-    /// Whether a generation is in progress.
+    /// Whether token generation is in progress.
     started: bool,
-    /// Whether this request has entered the last required key.
+    /// Whether this request submitted the last required key.
     complete: bool,
-    /// Number of keys that were entered.
+    /// Number of key shares submitted.
     progress: usize,
-    /// Number of keys that are needed.
+    /// Number of key shares required.
     required: usize,
-    /// One-time password, if the server has generated it for this request.
+    /// One-time password, if the server generated it for this request.
     #[serde(skip_serializing_if = "Option::is_none")]
     otp: Option<String>,
     /// Length of a one-time password.
     #[serde(skip_serializing_if = "Option::is_none")]
     otp_length: Option<usize>,
-    /// ID of the operation.
+    /// Nonce of the operation.
     #[serde(skip_serializing_if = "Option::is_none")]
     nonce: Option<String>,
     /// Fingerprint of the PGP key that encrypts the token, or empty.
@@ -107,7 +107,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         ),
     ] {
         routes
-            .at(attempt_path, "Begins, shows or cancels the generation of a root token.")
+            .at(attempt_path, "Starts, reads or cancels root token generation.")
             .acting_on(token_of)
             .strict_twins()
             .flags(flags)
@@ -118,7 +118,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
             .writes(Writes::Local)
             .delete(cancel)
             .writes(Writes::Local);
-        let help = "Enters a key. The last required key returns the encrypted root token.";
+        let help =
+            "Submits a key share. Returns the encoded root token once the threshold is reached.";
         routes
             .at(update_path, help)
             .acting_on(token_of)
@@ -130,7 +131,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
             .writes(Writes::Local);
     }
     routes
-        .at("decode-token", "Decrypts a root token with its one-time password.")
+        .at("decode-token", "Decodes a root token with its one-time password.")
         .flags(&[Flag::OnDrSecondaries, Flag::CarriesKeys])
         .auth(PathAuth::None)
         .write(decode)

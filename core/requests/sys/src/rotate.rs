@@ -47,7 +47,7 @@ struct KeyStatus {
     encryptions: u64,
     /// Time when the key was created.
     install_time: Time,
-    /// Number of the key, which each rotation increments.
+    /// Key term, which each rotation increments.
     term: u32,
 }
 
@@ -65,7 +65,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .write(rotate)
         .writes(Writes::Local);
     routes
-        .at("rotate/config", "Reads or changes the settings of the automatic key rotation.")
+        .at("rotate/config", "Reads or updates the automatic key rotation settings.")
         .strict_twins()
         .also_at("rotate/keyring/config")
         .flags(&[Flag::OnDrSecondaries])

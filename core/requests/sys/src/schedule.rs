@@ -24,17 +24,17 @@ const PREFIX_BYTES_MAX: usize = 900;
 /// A schedule for automatic snapshots.
 #[derive(Clone, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 pub struct SnapshotSchedule {
-    /// Time between two automatic snapshots, in seconds.
+    /// Time between automatic snapshots, in seconds.
     pub interval: u64,
     /// Number of automatic snapshots to keep.
     pub retain: u64,
-    /// Folder of the automatic snapshots, on each node or in the bucket.
+    /// Directory for automatic snapshots, on each node or in the bucket.
     pub path_prefix: String,
-    /// Prefix of the file names of the automatic snapshots.
+    /// File name prefix for automatic snapshots.
     pub file_prefix: String,
     /// Maximum total size of the schedule's snapshots, in bytes. 0 means no maximum.
     pub local_max_space: u64,
-    /// Kind of the destination of the automatic snapshots.
+    /// Destination type for automatic snapshots.
     #[serde(default)]
     pub storage_type: StorageType,
     /// Bucket and credentials, unless the destination is a local folder.
@@ -45,16 +45,16 @@ pub struct SnapshotSchedule {
 /// The settings of a schedule that a request changes.
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct ScheduleChanges {
-    /// Time between two snapshots, at least 1m.
+    /// Time between snapshots, at least 1m.
     interval: Option<SignedSeconds>,
     /// Number of snapshots to keep. The default is 1.
     #[schemars(extend("x-ignores-null" = true))]
     retain: Option<i64>,
-    /// Kind of the destination: "local", "aws-s3", "azure-blob" or "google-gcs".
+    /// Destination type: "local", "aws-s3", "azure-blob" or "google-gcs".
     storage_type: Option<String>,
-    /// Absolute path of an existing folder, or the folder in the bucket.
+    /// Absolute path of an existing directory, or the prefix in the bucket.
     path_prefix: Option<String>,
-    /// Beginning of the file names. Schedules with the same folder need different ones.
+    /// File name prefix. Schedules that share a directory need different prefixes.
     #[schemars(extend("x-ignores-null" = true))]
     file_prefix: Option<String>,
     /// Maximum size of all snapshots of the schedule, in bytes. 0 means no maximum.

@@ -22,7 +22,7 @@ pub struct NodeStatus {
     pub api_address: String,
     /// Address at which other nodes reach the node.
     pub cluster_address: String,
-    /// Host name of the node.
+    /// Hostname of the node.
     pub hostname: String,
     /// Time of the node's last heartbeat, or null for the active node.
     last_echo: Option<Time>,
@@ -50,7 +50,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .write(seal)
         .writes(Writes::Local);
     routes
-        .at("step-down", "Lets another node become active.")
+        .at("step-down", "Makes the active node step down.")
         .flags(&[Flag::OnDrSecondaries, Flag::WriteOnly])
         .auth(PathAuth::Sudo)
         .write(step_down)

@@ -31,9 +31,9 @@ struct NewSeal {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(crate) struct Split {
-    /// Number of new keys.
+    /// Number of new key shares.
     secret_shares: i64,
-    /// Number of new keys that will be needed.
+    /// New key threshold.
     secret_threshold: i64,
     /// PGP keys that encrypt the new keys, one for each.
     pgp_keys: Vec<String>,
@@ -76,13 +76,13 @@ struct SealDetails {
     /// Type of the seal, such as "shamir".
     #[serde(rename = "type")]
     kind: String,
-    /// Whether this is the main seal of the store.
+    /// Whether this is the main seal.
     main: bool,
-    /// Whether the configuration of this node has the seal.
+    /// Whether the seal is in this node's configuration.
     configured: bool,
     /// Number of unseal keys.
     secret_shares: usize,
-    /// Number of unseal keys that are needed.
+    /// Number of unseal keys required.
     secret_threshold: usize,
 }
 
@@ -115,7 +115,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .delete(remove)
         .writes(Writes::Local);
     routes
-        .at("seals/root-key/rewrap", "Wraps the root key again for each seal that cannot unseal.")
+        .at("seals/root-key/rewrap", "Rewraps the root key for each seal that cannot unseal.")
         .reaches(REKEYS)
         .flags(&[Flag::OnDrSecondaries, Flag::CarriesKeys])
         .auth(PathAuth::Sudo)

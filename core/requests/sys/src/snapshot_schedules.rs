@@ -28,7 +28,7 @@ struct ScheduleWrite {
 struct Status {
     /// Number of failed attempts since the last one that succeeded.
     consecutive_errors: u32,
-    /// Error of the last attempt. Empty if it has succeeded.
+    /// Error of the last attempt. Empty if it succeeded.
     last_snapshot_error: String,
     /// Time of the newest snapshot.
     last_snapshot_start: Option<Time>,
@@ -40,7 +40,7 @@ struct Status {
 
 #[derive(JsonSchema, Serialize)]
 struct Overview {
-    /// Time of the last snapshot that a client has requested since this node became active.
+    /// Time of the last snapshot that a client requested since this node became active.
     last_download: Option<Time>,
     /// Status of each schedule, by its name.
     schedules: BTreeMap<String, ScheduleOverview>,

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use crate::Services;
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    let help = "Returns a snapshot of the storage, or restores one of the same cluster.";
+    let help = "Takes a snapshot, or restores one from the same cluster.";
     routes
         .at("storage/raft/snapshot", help)
         .flags(&[Flag::OnDrSecondaries, Flag::RelaysReads, Flag::Archive])
@@ -18,12 +18,12 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .write(restore_own)
         .writes(Writes::Local);
     routes
-        .at("storage/raft/snapshot-force", "Restores a snapshot of any cluster.")
+        .at("storage/raft/snapshot-force", "Restores a snapshot from any cluster.")
         .flags(&[Flag::OnDrSecondaries, Flag::Archive])
         .write(restore_any)
         .writes(Writes::Local);
     routes
-        .at("storage/raft/snapshot-copy", "Restores a snapshot of any cluster as a test copy.")
+        .at("storage/raft/snapshot-copy", "Restores a snapshot from any cluster as a test copy.")
         .reaches(&["storage/raft/snapshot-force"])
         .flags(&[Flag::OnDrSecondaries, Flag::Archive])
         .write(restore_copy)
@@ -34,7 +34,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Restore {
-    /// In the query: whether the request fails if the snapshot lacks current keys, credentials or leases.
+    /// Query parameter: whether the request fails if the snapshot lacks current keys, credentials
+    /// or leases.
     reject_losses: bool,
 }
 

@@ -20,7 +20,7 @@ const KEYS_MAX: usize = 255;
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct WithToken {
-    /// Whether the node only checks the request, and changes nothing.
+    /// Whether to validate the request without changing anything.
     dry_run: bool,
 }
 
@@ -29,30 +29,31 @@ struct WithToken {
 struct WithKeys {
     /// Unseal keys, or recovery keys with auto-unseal. At least the threshold is needed.
     keys: Vec<String>,
-    /// Whether the node only checks the request, and changes nothing.
+    /// Whether to validate the request without changing anything.
     dry_run: bool,
 }
 
 /// The result of a take-over.
 #[derive(Clone, Debug, JsonSchema, Serialize)]
 pub struct TakeOver {
-    /// Node ID of the voter that continues.
+    /// Node ID of the surviving voter.
     pub node_id: String,
     /// Node ID of the removed voter. Null if the cluster had only one voter already.
     pub removed_node_id: Option<String>,
-    /// Whether the voter that continues is the active node now.
+    /// Whether the surviving voter is now the active node.
     pub active: bool,
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
-        .at("storage/raft/take-over", "Lets the survivor of two voters continue alone.")
+        .at("storage/raft/take-over", "Lets the surviving node of a two-voter cluster take over.")
         .reaches(crate::members::MEMBER_PATHS)
         .flags(&[Flag::OnDrSecondaries, Flag::TakeOver])
         .auth(PathAuth::Sudo)
         .write(with_token)
         .writes(Writes::Local);
-    let help = "Lets the survivor of two voters continue alone, with the consent of key holders.";
+    let help =
+        "Lets the surviving node of a two-voter cluster take over, authorized by key shares.";
     routes
         .at("storage/raft/take-over/keys", help)
         .flags(&[Flag::OnDrSecondaries, Flag::TakeOver, Flag::CarriesKeys])

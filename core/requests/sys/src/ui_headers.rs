@@ -102,11 +102,14 @@ impl UiHeaders {
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
-        .at("config/ui/headers", "Lists the further HTTP headers of the web UI.")
+        .at("config/ui/headers", "Lists the web UI's custom HTTP headers.")
         .auth(PathAuth::Sudo)
         .list(list);
     routes
-        .at("config/ui/headers/:header", "Reads, sets or removes an HTTP header of the web UI.")
+        .at(
+            "config/ui/headers/:header",
+            "Reads, sets or removes a custom HTTP header for the web UI.",
+        )
         .ignoring_case()
         .auth(PathAuth::Sudo)
         .read(read)

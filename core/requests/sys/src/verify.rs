@@ -69,18 +69,18 @@ impl VerifyReport {
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
-        .at("verify", "Decrypts the next stored entries, and reports the damaged ones.")
+        .at("verify", "Verifies the next batch of storage entries and reports corrupt ones.")
         .distinct()
         .flags(&[Flag::OnDrSecondaries, Flag::RepairsQuotas])
         .auth(PathAuth::Sudo)
         .read(verify);
     routes
-        .at("storage/limits", "Returns the largest entry that the storage takes.")
+        .at("storage/limits", "Returns the storage backend's entry size limits.")
         .reaches(&["config/state/sanitized"])
         .flags(&[Flag::OnDrSecondaries])
         .read(limits);
     routes
-        .at("storage/rollback/acknowledge", "Ends the report of a storage rollback on all nodes.")
+        .at("storage/rollback/acknowledge", "Clears the storage rollback alert on all nodes.")
         .distinct()
         .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)

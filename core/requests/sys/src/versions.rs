@@ -26,7 +26,7 @@ struct History {
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
-        .at("version-history", "Lists the versions that have been active.")
+        .at("version-history", "Lists the server's version history.")
         .flags(&[Flag::InNamespaces, Flag::OnDrSecondaries])
         .list(list);
 }

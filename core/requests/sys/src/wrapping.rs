@@ -23,7 +23,7 @@ struct Details {
     /// Time at which the response was wrapped.
     #[serde(rename = "creation_time")]
     time: Time,
-    /// Initial lifetime of the wrapping token.
+    /// Initial TTL of the wrapping token.
     #[serde(rename = "creation_ttl")]
     ttl: Seconds,
 }

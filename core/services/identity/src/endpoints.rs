@@ -24,7 +24,7 @@ struct ById {
 
 #[derive(Deserialize, JsonSchema)]
 struct ByName {
-    /// Name, in any case.
+    /// Name. Case-insensitive.
     name: String,
 }
 

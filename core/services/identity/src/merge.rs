@@ -19,13 +19,14 @@ use crate::{
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
 pub(crate) struct Merge {
-    /// IDs of the entities that are merged, and then no longer exist.
+    /// IDs of the entities to merge. They are deleted afterward.
     pub(crate) from_entity_ids: Vec<String>,
-    /// ID of the entity that remains.
+    /// ID of the entity to merge into.
     pub(crate) to_entity_id: String,
-    /// IDs of the aliases that remain where two entities have an alias in the same auth method.
+    /// IDs of the aliases to keep when two entities have an alias in the same auth method.
     conflicting_alias_ids_to_keep: Vec<String>,
-    /// Has no effect. If several entities have a key for one MFA method, that of the remaining one counts.
+    /// Has no effect. If several entities have a secret for the same MFA method, the target
+    /// entity's is kept.
     force: bool,
 }
 

@@ -29,13 +29,16 @@ use crate::IdentityBackend;
 /// Declares the endpoints below `mfa/`.
 pub(crate) fn routes(routes: &mut Routes<IdentityBackend>) {
     let at = "mfa/method/totp/generate";
-    routes.at(at, "Creates the caller's key for a method.").write(enrolment::own);
+    routes.at(at, "Generates a TOTP secret for the caller.").write(enrolment::own);
     let at = "mfa/method/totp/admin-generate";
-    routes.at(at, "Creates the key of an entity for a method.").write(enrolment::generate);
+    routes.at(at, "Generates a TOTP secret for an entity.").write(enrolment::generate);
     let at = "mfa/method/totp/admin-destroy";
-    routes.at(at, "Deletes the key of an entity for a method.").write(enrolment::destroy);
+    routes.at(at, "Destroys an entity's TOTP secret.").write(enrolment::destroy);
     routes
-        .at("mfa/method/totp/self-enroll", "Creates a key for a login that waits for its code.")
+        .at(
+            "mfa/method/totp/self-enroll",
+            "Generates a TOTP secret for self-enrollment during login.",
+        )
         .auth(PathAuth::None)
         .write(enrolment::during_login)
         .writes(Writes::Local);

@@ -51,7 +51,7 @@ pub(crate) fn routes(routes: &mut Routes<IdentityBackend>) {
     routes.at("oidc/key/:name/rotate", "Rotates a key.").write(keys::rotate);
     routes.at("oidc/role", "Lists the roles.").list_records(roles::RESOURCE);
     routes
-        .at("oidc/role/:name", "Manages a role, which describes identity tokens.")
+        .at("oidc/role/:name", "Manages an identity token role.")
         .record_exists(roles::RESOURCE)
         .read_record(roles::RESOURCE)
         .write(roles::write)

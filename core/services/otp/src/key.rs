@@ -28,9 +28,9 @@ pub struct Key {
 #[derive(Clone, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
 pub struct Settings {
-    /// Name of the service or organization. A generated key needs it.
+    /// Name of the service or organization. Required when generating a key.
     pub issuer: String,
-    /// Name of the user's account. A generated key needs it.
+    /// Name of the user's account. Required when generating a key.
     pub account_name: String,
     /// Time after which the code changes.
     pub period: Seconds,

@@ -47,7 +47,7 @@ impl Default for Document {
     fn default() -> Self {
         let info = json!({
             "title": "Strongroom API",
-            "description": "The HTTP API of Strongroom. All paths are below `/v1/`.",
+            "description": "The HTTP API of Strongroom. All paths are prefixed with `/v1/`.",
             "version": env!("CARGO_PKG_VERSION"),
             "license": { "name": env!("CARGO_PKG_LICENSE") },
         });

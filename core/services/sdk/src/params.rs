@@ -42,9 +42,9 @@ pub struct Nothing {}
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Paging {
-    /// Name after which the list begins.
+    /// Lists only the entries after this name, for pagination.
     pub after: String,
-    /// Maximum number of names. 0 or less means all.
+    /// Maximum number of entries to return. 0 or less means all.
     pub limit: i64,
 }
 

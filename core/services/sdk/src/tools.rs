@@ -42,7 +42,8 @@ pub struct RandomInput {
     /// The number of bytes, as part of the path. It overrides "bytes".
     #[schemars(extend("x-stands-for" = "bytes"))]
     urlbytes: Option<String>,
-    /// "platform", "seal" or "all". The bytes always come from the generator of the platform.
+    /// "platform", "seal" or "all". The bytes always come from the platform's random number
+    /// generator.
     source: Option<String>,
     /// "auto" or "hmacdrbg". Accepted, but has no effect.
     drbg: Option<String>,

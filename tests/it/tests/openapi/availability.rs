@@ -9,19 +9,19 @@ use testkit::manual::check_generated;
 use super::{DOCUMENT, fetch, members, mount_engines, reference::methods_of};
 use crate::support::{INMEM, TestServer};
 
-const START: &str = "# Availability of endpoints
+const START: &str = "# Endpoint availability
 
-This page is generated from the declarations of the endpoints. An empty cell means no.
+This table shows which nodes and namespaces serve each endpoint, and whether it requires a token. An empty cell means no.
 
 | column | meaning |
 |---|---|
-| token | What a request needs. With `listener`, it needs a token unless the listener's `disable_unauthed_*` setting is false. |
-| standby | The methods that a standby can answer itself. It forwards the others to the active node. |
-| namespaces | Whether namespaces other than the root have the endpoint. |
-| DR | Whether a DR secondary serves the endpoint. |
-| other flags | Further properties, which `core/base/logical/src/flag.rs` explains. |
+| token | The authentication required. With `listener`, a token is required unless the listener's `disable_unauthed_*` setting is false. |
+| standby | The methods that a standby can serve locally. It forwards the others to the active node. |
+| namespaces | Whether the endpoint is available outside the root namespace. |
+| DR | Whether a disaster recovery (DR) secondary serves the endpoint. |
+| other flags | Additional properties, described in `core/base/logical/src/flag.rs`. |
 
-A mount has the name of its type here, except `secret` (KV version 2) and `kv` (version 1).
+Each mount is shown at a path named after its type, except `secret` (KV version 2) and `kv` (version 1).
 
 | path | methods | token | standby | namespaces | DR | other flags |
 |---|---|---|---|---|---|---|

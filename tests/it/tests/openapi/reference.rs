@@ -7,14 +7,14 @@ use testkit::manual::{check_generated, escape};
 use super::{DOCUMENT, fetch, members, mount_engines};
 use crate::support::TestServer;
 
-/// The end of each page's name, its subject, and the starts of its paths. The last page has the others.
+/// The end of each page's name, its title, and the starts of its paths. The last page has the others.
 const PAGES: [(&str, &str, &[&str]); 3] = [
-    ("system", "the system and of identities", &["/sys/", "/identity/"]),
-    ("logins", "auth methods and tokens", &["/auth/"]),
-    ("secrets", "secrets engines", &["/"]),
+    ("system", "System API", &["/sys/", "/identity/"]),
+    ("logins", "Auth methods API", &["/auth/"]),
+    ("secrets", "Secrets engines API", &["/"]),
 ];
 const START: &str = "This page is generated from the server's [OpenAPI document](api-help.md), which also describes the responses.
-All paths begin with `/v1`. A mount has the name of its type here, except `secret` (KV version 2) and `kv` (version 1).
+All paths begin with `/v1`. Each mount is shown at a path named after its type, except `secret` (KV version 2) and `kv` (version 1).
 Instead of `LIST` or `SCAN`, a client can send `GET` with `?list=true` or `?scan=true`.
 ";
 
@@ -62,8 +62,8 @@ fn endpoint(document: &Value, path: &str, item: &Value) -> String {
     parameters.sort();
     parameters.dedup_by(|a, b| a.split('`').nth(1) == b.split('`').nth(1));
     let token = match (item["x-vault-sudo"] == true, item["x-vault-unauthenticated"] == true) {
-        (true, _) => " Needs `sudo`.",
-        (_, true) => " Needs no token.",
+        (true, _) => " Requires `sudo`.",
+        (_, true) => " Unauthenticated.",
         _ => "",
     };
     let about = escape(item["description"].as_str().unwrap_or_default());
@@ -78,8 +78,8 @@ async fn the_reference_of_the_api_is_current() {
     let document = fetch(&root, ApiRequest::get(DOCUMENT)).await;
     let mut paths: Vec<_> = members(&document["paths"]).collect();
     paths.sort_by_key(|(path, _)| path.split('/').collect::<Vec<_>>());
-    for (name, subject, starts) in PAGES {
-        let (mut page, mut group) = (format!("# API of {subject}\n\n{START}"), String::new());
+    for (name, title, starts) in PAGES {
+        let (mut page, mut group) = (format!("# {title}\n\n{START}"), String::new());
         let is_own = |path: &str| starts.iter().any(|start| path.starts_with(start));
         for (path, item) in paths.extract_if(.., |(path, _)| is_own(path)) {
             let depth = if path.starts_with("/auth/") { 2 } else { 1 };

@@ -31,13 +31,13 @@ const POSTED_TOKEN_BYTES_MAX: usize = 16 << 10;
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(crate) struct Callback {
-    /// State that the provider has returned.
+    /// State that the provider returned.
     state: String,
-    /// Code that the provider has returned.
+    /// Authorization code that the provider returned.
     code: Sensitive,
-    /// ID token that the provider has posted.
+    /// ID token that the provider posted.
     id_token: Sensitive,
-    /// Value that the client has sent to `oidc/auth_url`.
+    /// Value that the client sent to `oidc/auth_url`.
     client_nonce: Sensitive,
 }
 

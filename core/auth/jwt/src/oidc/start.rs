@@ -19,7 +19,7 @@ const CLIENT_NONCE_BYTES_MAX: usize = 256;
 pub(crate) struct Start {
     /// Name of the role; empty for the default role.
     role: String,
-    /// URI to which the provider sends the browser. The role must allow it.
+    /// Redirect URI. The role must allow it.
     redirect_uri: String,
     /// Random value that the client repeats at `oidc/callback`.
     client_nonce: Sensitive,

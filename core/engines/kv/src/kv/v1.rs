@@ -29,7 +29,7 @@ pub(super) struct StoredSecret<D> {
 struct Kv1;
 
 impl Engine for Kv1 {
-    const HELP: &'static str = "Stores secrets as JSON objects, without versions. A field ttl in a \
+    const HELP: &'static str = "Stores secrets as JSON objects, without versions. A ttl field in a \
         secret tells clients how often to read it again; the secret does not expire.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_FOLDERS: bool = true;

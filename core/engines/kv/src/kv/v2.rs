@@ -52,7 +52,7 @@ impl Engine for Kv2 {
         metadata::routes(routes);
         listing::routes(routes);
         subkeys::routes(routes);
-        let unknown = routes.at(":path*", "Unknown path. Secrets are below data/ and metadata/.");
+        let unknown = routes.at(":path*", "Unknown path. Secrets are under data/ and metadata/.");
         unknown.free_form().hidden();
         for (operation, _) in COMMANDS {
             unknown.on(operation, unknown_path).writes(Writes::Nothing);

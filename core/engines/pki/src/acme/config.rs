@@ -30,7 +30,7 @@ pub(super) const NO_CLUSTER_PATH: &str = "ACME feature requires local cluster 'p
 #[derive(Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(super) struct Config {
-    /// Whether the mount serves ACME.
+    /// Whether ACME is enabled on the mount.
     enabled: bool,
     /// Names or IDs of the issuers that ACME may use, or `*` for all.
     #[schemars(extend("x-ignores-null" = true))]
@@ -40,18 +40,19 @@ pub(super) struct Config {
     allowed_roles: Vec<String>,
     /// Whether certificates get the extended key usages of their role, instead of only `ServerAuth`.
     pub(super) allow_role_ext_key_usage: bool,
-    /// Rule for directories without a role in their path: `sign-verbatim`, `forbid` or `role:NAME`.
+    /// Policy for ACME directories without a role in their path: `sign-verbatim`, `forbid` or
+    /// `role:NAME`.
     #[schemars(extend("x-ignores-null" = true))]
     default_directory_policy: String,
-    /// IP address and port of the DNS server for challenges. By default, the system's are used.
+    /// IP address and port of the DNS server for challenges. Defaults to the system resolvers.
     dns_resolver: String,
-    /// Accounts that need an external account binding.
+    /// Which accounts require external account binding (EAB).
     pub(super) eab_policy: EabPolicy,
-    /// Maximum lifetime of a certificate.
+    /// Maximum TTL of a certificate.
     pub(super) max_ttl: Seconds,
-    /// The only networks to which `http-01` connects. By default, it connects to all except local ones.
+    /// CIDR blocks that `http-01` validation is restricted to. Defaults to all but local addresses.
     challenge_permitted_ip_ranges: Vec<String>,
-    /// Networks to which `http-01` never connects.
+    /// CIDR blocks that `http-01` validation never connects to.
     challenge_excluded_ip_ranges: Vec<String>,
 }
 

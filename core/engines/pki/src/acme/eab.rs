@@ -93,13 +93,17 @@ impl Binding {
 }
 
 pub(super) fn routes(routes: &mut Routes<Pki>) {
-    add(routes, patterns!("new-eab"), "Creates a key with which one ACME client can register.")
-        // A key for the directory of a role gives no access to a directory without a role.
-        .acting_on(|pattern| if pattern.contains("roles/") { "role" } else { "issuer" })
-        .closing_alone("issuer/:issuer_ref/acme/new-eab")
-        .closing_alone("issuer/:issuer_ref/roles/:role/acme/new-eab")
-        .write(create)
-        .writes(Writes::Local);
+    add(
+        routes,
+        patterns!("new-eab"),
+        "Creates an external account binding (EAB) key for one ACME client.",
+    )
+    // A key for the directory of a role gives no access to a directory without a role.
+    .acting_on(|pattern| if pattern.contains("roles/") { "role" } else { "issuer" })
+    .closing_alone("issuer/:issuer_ref/acme/new-eab")
+    .closing_alone("issuer/:issuer_ref/roles/:role/acme/new-eab")
+    .write(create)
+    .writes(Writes::Local);
     routes.at("eab", "Lists the unused keys for external account binding.").list(list);
     routes
         .at("eab/:key_id", "Deletes an unused key for external account binding.")

@@ -32,7 +32,7 @@ struct AccountDetails {
     key_id: String,
     /// Status of the account.
     status: AccountStatus,
-    /// Contacts that the client has named.
+    /// Contacts that the client provided.
     contacts: Vec<String>,
     /// Time at which the account was created.
     created_time: String,
@@ -54,7 +54,7 @@ struct OrderDetails {
     /// Status of the order.
     #[schemars(with = "String")]
     status: Status,
-    /// Ordered names and addresses.
+    /// Names and addresses in the order.
     identifiers: Vec<String>,
     /// Serial number of the certificate, or empty.
     cert_serial_number: String,

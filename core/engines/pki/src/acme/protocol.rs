@@ -21,18 +21,21 @@ use crate::Pki;
 
 /// The endpoints that take signed requests, with their help texts.
 const SIGNED: [([&str; 4], &str); 12] = [
-    (patterns!("new-account"), "Creates an ACME account, or finds the account of a key."),
+    (patterns!("new-account"), "Creates an ACME account, or looks one up by key."),
     (patterns!("account/:kid"), "Reads, changes or deactivates an ACME account."),
     (patterns!("key-change"), "Replaces the key of an ACME account."),
-    (patterns!("new-order"), "Orders a certificate by ACME."),
+    (patterns!("new-order"), "Creates an ACME order."),
     (patterns!("orders"), "Lists the orders of an ACME account."),
-    (patterns!("orders/:order_id"), "Lists the orders of an ACME account after one order."),
+    (
+        patterns!("orders/:order_id"),
+        "Lists an ACME account's orders, starting after the given order.",
+    ),
     (patterns!("order/:order_id"), "Reads an ACME order."),
-    (patterns!("order/:order_id/finalize"), "Signs the certificate of an ACME order."),
+    (patterns!("order/:order_id/finalize"), "Finalizes an ACME order and issues its certificate."),
     (patterns!("order/:order_id/cert"), "Returns the certificate of an ACME order with its chain."),
     (patterns!("authorization/:auth_id"), "Reads or deactivates an ACME authorization."),
     (patterns!("challenge/:auth_id/:challenge_type"), "Reads or verifies an ACME challenge."),
-    (patterns!("revoke-cert"), "Revokes a certificate by ACME."),
+    (patterns!("revoke-cert"), "Revokes a certificate through ACME."),
 ];
 
 /// A request with a valid signature and a fresh nonce.

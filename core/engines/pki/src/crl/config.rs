@@ -16,22 +16,22 @@ const SECONDS_MAX: i64 = 100 * 365 * 24 * 3600;
 #[derive(Clone, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
 pub(super) struct Config {
-    /// Time for which a CRL is valid.
+    /// How long a CRL is valid.
     expiry: DurationText,
-    /// Whether the CRLs are empty. Revocations are still recorded.
+    /// Whether to serve empty CRLs. Revocations are still recorded.
     pub(super) disable: bool,
-    /// Whether OCSP requests are refused.
+    /// Whether the OCSP responder is disabled.
     pub(super) ocsp_disable: bool,
-    /// Time for which an OCSP response is valid. With 0, a response names no next update.
+    /// How long an OCSP response is valid. With 0, a response has no next update time.
     ocsp_expiry: DurationText,
-    /// Whether auto_rebuild_grace_period decides when a CRL is renewed. Otherwise it is renewed after
-    /// half of its validity.
+    /// Whether CRLs are rebuilt according to auto_rebuild_grace_period. Otherwise they are rebuilt
+    /// halfway through their validity period.
     auto_rebuild: bool,
-    /// Time before its expiry at which a CRL is renewed.
+    /// How long before its expiry a CRL is rebuilt.
     auto_rebuild_grace_period: DurationText,
-    /// Whether delta CRLs list the recent revocations. Needs auto_rebuild.
+    /// Whether delta CRLs list the recent revocations. Requires auto_rebuild.
     pub(super) enable_delta: bool,
-    /// Has no effect, because a delta CRL contains each revocation at once.
+    /// Has no effect, because a delta CRL contains each revocation immediately.
     delta_rebuild_interval: DurationText,
     /// Whether expired certificates can be revoked.
     pub(super) allow_expired_cert_revocation: bool,

@@ -40,18 +40,21 @@ impl Default for OcspPlaces {
 
 #[derive(Deserialize, JsonSchema)]
 struct InPath {
-    /// The OCSP request: DER in base64.
+    /// The OCSP request: base64-encoded DER.
     req: String,
 }
 
 pub(super) fn routes(routes: &mut Routes<Pki>) {
     routes
-        .at("ocsp", "Answers the OCSP request in the body.")
+        .at("ocsp", "Responds to the OCSP request in the body.")
         .auth(PathAuth::None)
         .body("application/ocsp-request", REQUEST_BYTES_MAX)
         .write(post)
         .writes(Writes::Nothing);
-    routes.at("ocsp/:req*", "Answers the OCSP request in the path.").auth(PathAuth::None).read(get);
+    routes
+        .at("ocsp/:req*", "Responds to the OCSP request in the path.")
+        .auth(PathAuth::None)
+        .read(get);
 }
 
 async fn post(engine: &Pki, cx: Context<'_>, _: Nothing) -> Result<Reply> {

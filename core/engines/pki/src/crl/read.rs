@@ -31,7 +31,7 @@ pub(super) struct IssuerPath {
 
 #[derive(JsonSchema, Serialize)]
 pub(super) struct CrlText {
-    /// The CRL in PEM, or in base64 if the request asked for DER.
+    /// The CRL in PEM format, or in base64 if the request asked for DER.
     crl: String,
 }
 
@@ -47,7 +47,7 @@ impl CrlText {
 
 #[derive(JsonSchema, Serialize)]
 struct AsCertificate {
-    /// The CRL in PEM.
+    /// The CRL in PEM format.
     certificate: String,
     /// Always 0.
     revocation_time: i64,
@@ -83,9 +83,12 @@ pub(super) fn routes(routes: &mut Routes<Pki>) {
         .also_at("issuer/:issuer_ref/crl/delta/pem")
         .auth(PathAuth::None)
         .read(read_of_issuer);
-    routes.at("crl/rotate", "Renews all CRLs of this cluster.").read(rotate).writes(Writes::Local);
     routes
-        .at("crl/rotate-delta", "Renews the delta CRLs of this cluster.")
+        .at("crl/rotate", "Rebuilds all CRLs on this cluster.")
+        .read(rotate)
+        .writes(Writes::Local);
+    routes
+        .at("crl/rotate-delta", "Rebuilds the delta CRLs on this cluster.")
         .read(rotate_delta)
         .writes(Writes::Local);
 }

@@ -39,9 +39,9 @@ struct Common {
     crl_number: u64,
     /// For a delta CRL, the number of its complete CRL. The default, -1, makes a complete CRL.
     delta_crl_base_number: Option<i64>,
-    /// Time for which the new CRL is valid. The default is 72 hours.
+    /// How long the new CRL is valid. The default is 72 hours.
     next_update: Option<DurationText>,
-    /// "pem", which is the default, or "der" for DER in base64.
+    /// "pem" (the default), or "der" for base64-encoded DER.
     #[schemars(extend("x-ignores-null" = true))]
     format: Option<String>,
 }
@@ -50,7 +50,7 @@ struct Common {
 struct Resign {
     #[serde(flatten)]
     common: Common,
-    /// CRLs in PEM that the issuer has signed, such as those of several clusters.
+    /// CRLs in PEM format that the issuer has signed, such as those of several clusters.
     #[serde(default)]
     crls: Vec<String>,
 }
@@ -62,7 +62,7 @@ struct SignList {
     /// The entries of the CRL.
     #[serde(default, deserialize_with = "list_or_item")]
     revoked_certs: Vec<GivenEntry>,
-    /// Further extensions of the CRL.
+    /// Additional extensions of the CRL.
     #[serde(default, deserialize_with = "list_or_item")]
     extensions: Vec<GivenExtension>,
 }
@@ -82,7 +82,7 @@ fn list_or_item<'de, D: Deserializer<'de>, T: DeserializeOwned>(
 struct GivenEntry {
     /// Serial number in hexadecimal, with or without colons or hyphens.
     serial_number: Value,
-    /// Time of the revocation, in the format of RFC 3339 or in Unix seconds.
+    /// Revocation time, in RFC 3339 format or in Unix seconds.
     revocation_time: Value,
     /// Extensions of the entry.
     extensions: Option<Vec<GivenExtension>>,
@@ -95,7 +95,7 @@ struct GivenExtension {
     /// Whether a client must reject the CRL if it does not know the extension.
     #[serde(default)]
     critical: Value,
-    /// Value of the extension: DER in base64.
+    /// Extension value, as base64-encoded DER.
     value: Base64,
 }
 

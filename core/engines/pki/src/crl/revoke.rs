@@ -31,7 +31,8 @@ const SHOWN_CHARS_MAX: usize = 128;
 struct Target {
     /// Serial number of a stored certificate, in hexadecimal with colons or hyphens.
     serial_number: Option<String>,
-    /// The certificate in PEM, instead of its serial number. An issuer of the mount must have signed it.
+    /// The certificate in PEM format, instead of its serial number. An issuer of the mount must
+    /// have signed it.
     certificate: Option<String>,
 }
 
@@ -39,15 +40,15 @@ struct Target {
 struct TargetWithKey {
     #[serde(flatten)]
     target: Target,
-    /// The private key of the certificate, in PEM.
+    /// The private key of the certificate, in PEM format.
     private_key: Sensitive,
 }
 
 #[derive(JsonSchema, Serialize)]
 struct Revoked {
-    /// Time of the revocation, in Unix seconds.
+    /// Revocation time, in Unix seconds.
     revocation_time: i64,
-    /// Time of the revocation, in the format of RFC 3339.
+    /// Revocation time, in RFC 3339 format.
     revocation_time_rfc3339: String,
     /// Always "revoked".
     state: &'static str,
@@ -56,7 +57,10 @@ struct Revoked {
 pub(super) fn routes(routes: &mut Routes<Pki>) {
     routes.at("revoke", "Revokes a certificate.").write(revoke_any).writes(Writes::Local);
     routes
-        .at("revoke-with-key", "Revokes a certificate for the holder of its private key.")
+        .at(
+            "revoke-with-key",
+            "Revokes a certificate, using its private key as proof of possession.",
+        )
         .write(revoke_with_key)
         .writes(Writes::Local);
     routes.at("issuer/:issuer_ref/revoke", "Revokes an issuer.").write(revoke_issuer);

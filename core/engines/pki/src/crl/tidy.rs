@@ -39,15 +39,15 @@ struct ShownSettings(BTreeMap<String, Value>);
 struct Status {
     /// "Inactive", "Running", "Finished" or "Cancelled".
     state: State,
-    /// What a running operation does at the moment.
+    /// Current step of the running operation.
     message: Option<&'static str>,
-    /// Always null. The server logs a failed step and repeats it.
+    /// Always null. The server logs a failed step and retries it.
     error: Option<String>,
     /// Start of the operation.
     time_started: Option<String>,
     /// End of the operation.
     time_finished: Option<String>,
-    /// End of the last operation, from which the interval of auto-tidy counts.
+    /// End time of the last operation. The auto-tidy interval starts from this time.
     last_auto_tidy_finished: Option<String>,
     /// UUID of the mount.
     internal_backend_uuid: String,
@@ -65,13 +65,13 @@ struct Status {
     acme_account_deleted_count: Option<u64>,
     /// Number of deleted ACME orders.
     acme_orders_deleted_count: Option<u64>,
-    /// 0, because a mount has no such data.
+    /// Always 0, because this data is not stored.
     cert_metadata_deleted_count: Option<u64>,
-    /// 0, because a mount has no such data.
+    /// Always 0, because this data is not stored.
     cmpv2_nonce_deleted_count: Option<u64>,
-    /// 0, because a mount has no such data.
+    /// Always 0, because this data is not stored.
     cross_revoked_cert_deleted_count: Option<u64>,
-    /// 0, because a mount has no such data.
+    /// Always 0, because this data is not stored.
     revocation_queue_deleted_count: Option<u64>,
     /// Number of stored certificates, with maintain_stored_certificate_counts.
     current_cert_store_count: Option<u32>,
@@ -88,14 +88,17 @@ struct Report {
 }
 
 pub(super) fn routes(routes: &mut Routes<Pki>) {
-    routes.at("tidy", "Starts to delete expired data.").write(start).writes(Writes::Local);
+    routes
+        .at("tidy", "Starts a tidy operation, which deletes expired data.")
+        .write(start)
+        .writes(Writes::Local);
     routes.at("tidy-status", "Returns the state of the last tidy operation.").read(status);
     routes
         .at("tidy-cancel", "Cancels the running tidy operation.")
         .write(cancel)
         .writes(Writes::Local);
     routes
-        .at("config/auto-tidy", "Configures regular tidy operations.")
+        .at("config/auto-tidy", "Configures automatic tidy operations.")
         .read(read_config)
         .write(write_config);
 }

@@ -12,7 +12,7 @@ pub(super) const KEYLESS_DEFAULT: &str = "the default issuer has no key, so it c
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(super) struct IssuerChoice {
-    /// The default issuer. A request may give its name, and a response has its ID.
+    /// The default issuer. Accepts a name or ID; responses return the ID.
     #[schemars(extend("x-ignores-null" = true))]
     default: Option<String>,
     /// Whether each generated root and each imported issuer with a key becomes the default.
@@ -21,7 +21,7 @@ pub(super) struct IssuerChoice {
 
 #[derive(Deserialize, JsonSchema, Serialize)]
 pub(super) struct KeyChoice {
-    /// The default key. A request may give its name, and a response has its ID.
+    /// The default key. Accepts a name or ID; responses return the ID.
     default: String,
 }
 

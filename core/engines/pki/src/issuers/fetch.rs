@@ -42,7 +42,7 @@ pub(super) struct Summary {
     key_id: String,
     serial_number: String,
     common_name: String,
-    /// End of the validity, in the form of RFC 3339.
+    /// End of the validity period, in RFC 3339 format.
     not_after: String,
 }
 
@@ -50,9 +50,9 @@ pub(super) struct Summary {
 pub(super) struct Public {
     issuer_id: String,
     issuer_name: String,
-    /// The certificate as PEM.
+    /// The certificate in PEM format.
     certificate: String,
-    /// The chain as PEM, beginning with the issuer.
+    /// The chain in PEM format, beginning with the issuer.
     ca_chain: Vec<String>,
 }
 
@@ -70,12 +70,12 @@ impl Public {
 /// The default issuer, in the form of `cert/:serial`.
 #[derive(JsonSchema, Serialize)]
 pub(super) struct DefaultIssuer {
-    /// The certificate or the chain, as PEM.
+    /// The certificate or the chain, in PEM format.
     certificate: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     ca_chain: Option<String>,
     authority_key_id: String,
-    /// Time of the revocation in seconds since 1970, or 0.
+    /// Revocation time in Unix seconds, or 0.
     revocation_time: i64,
     revocation_time_rfc3339: String,
 }

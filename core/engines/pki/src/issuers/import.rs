@@ -22,7 +22,7 @@ const PEM_BYTES_MIN: usize = 75;
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(super) struct Input {
-    /// CA certificates as PEM, and private keys without a passphrase if the path takes keys.
+    /// CA certificates in PEM format, and unencrypted private keys if the endpoint accepts keys.
     pem_bundle: Sensitive,
     /// The same as `pem_bundle`, but only for certificates.
     #[schemars(extend("x-stands-for" = "pem_bundle"))]
@@ -32,7 +32,7 @@ pub(super) struct Input {
 /// The IDs of what the bundle contains. An empty list is `null`, as in Vault.
 #[derive(Default, JsonSchema, Serialize)]
 pub(super) struct Imported {
-    /// The ID of the key of each issuer, or an empty text.
+    /// Each issuer's key ID, or an empty string.
     mapping: BTreeMap<String, String>,
     imported_issuers: Option<Vec<String>>,
     imported_keys: Option<Vec<String>>,

@@ -45,11 +45,12 @@ pub(super) struct Generate {
     /// A request has no validity. Vault accepts these parameters, and clients send them.
     #[serde(flatten)]
     _lifetime: Lifetime,
-    /// Whether the request asks for a CA certificate. Active Directory Certificate Services need it.
+    /// Whether the CSR requests a CA certificate. Active Directory Certificate Services requires
+    /// this.
     add_basic_constraints: bool,
-    /// Key usages that the request asks for, such as `CertSign`.
+    /// Key usages to request in the CSR, such as `CertSign`.
     key_usage: Vec<String>,
-    /// Size of the digest for an RSA signature: 256 (the default), 384 or 512.
+    /// Hash size in bits for an RSA signature: 256 (the default), 384 or 512.
     signature_bits: i64,
     /// Format of the response.
     format: Format,
@@ -57,7 +58,7 @@ pub(super) struct Generate {
 
 #[derive(JsonSchema, Serialize)]
 pub(super) struct Request {
-    /// The signing request.
+    /// The CSR.
     csr: String,
     key_id: String,
     #[serde(flatten)]
@@ -108,13 +109,14 @@ pub(super) async fn cross_sign(
 pub(super) struct Sign {
     /// ID or name of the signing issuer. The default is the default issuer.
     issuer_ref: Option<String>,
-    /// The signing request as PEM.
+    /// The CSR in PEM format.
     csr: String,
-    /// Whether the subject, the alternative names and further extensions come from the request.
+    /// Whether to take the subject, SANs and other extensions from the CSR.
     use_csr_values: bool,
     /// Subject key identifier in hexadecimal. The default is derived from the key.
     skid: String,
-    /// Whether a certificate that would outlive the issuer is treated like a leaf, and not shortened.
+    /// Whether a certificate that would outlive the issuer is treated like a leaf, and not
+    /// truncated.
     enforce_leaf_not_after_behavior: bool,
     /// Has no effect. Name the issuer in the mount that imports the certificate.
     #[serde(rename = "issuer_name")]
@@ -130,7 +132,7 @@ pub(super) struct Signed {
     /// The new certificate, followed by the chain of the issuer.
     ca_chain: Vec<String>,
     serial_number: String,
-    /// End of the validity, in seconds since 1970.
+    /// End of the validity period, in Unix seconds.
     expiration: i64,
 }
 
@@ -240,9 +242,9 @@ async fn load_signer(cx: &Context<'_>, reference: Option<&str>) -> Result<Signer
 pub(super) struct SelfIssued {
     /// ID or name of the signing issuer. The default is the default issuer.
     issuer_ref: Option<String>,
-    /// A CA certificate as PEM, whose subject is also its issuer.
+    /// A CA certificate in PEM format, whose subject is also its issuer.
     certificate: String,
-    /// Whether its key must have the same type as that of the signing issuer.
+    /// Whether the certificate's key type must match the signing issuer's.
     require_matching_certificate_algorithms: bool,
 }
 

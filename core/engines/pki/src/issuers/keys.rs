@@ -63,7 +63,7 @@ impl NewKey {
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct Import {
-    /// One private key as PEM, without a passphrase.
+    /// One private key in PEM format, without a passphrase.
     pem_bundle: Sensitive,
     /// Name of the key.
     #[serde(default)]
@@ -80,7 +80,7 @@ pub(super) struct KeyRef {
 pub(super) struct Rename {
     #[serde(flatten)]
     target: KeyRef,
-    /// New name of the key. Without it, the key loses its name.
+    /// New name of the key. If omitted, the name is cleared.
     #[serde(default)]
     key_name: String,
 }
@@ -96,10 +96,10 @@ pub(super) struct Details {
     key_id: String,
     key_name: String,
     key_type: &'static str,
-    /// The identifier that certificates for this key have by default.
+    /// Default subject key identifier of certificates for this key.
     #[serde(skip_serializing_if = "Option::is_none")]
     subject_key_id: Option<String>,
-    /// The key as PEM, if it is exported.
+    /// The key in PEM format, if it is exported.
     #[serde(skip_serializing_if = "Option::is_none")]
     private_key: Option<String>,
 }

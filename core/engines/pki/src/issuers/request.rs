@@ -28,18 +28,18 @@ const ALT_NAMES_MAX: usize = 256;
 pub(super) struct Names {
     /// Common name of the subject.
     pub(super) common_name: String,
-    /// DNS names and e-mail addresses, separated by commas.
+    /// DNS and email SANs, separated by commas.
     #[schemars(extend("format" = "comma-separated"))]
     alt_names: String,
-    /// IP addresses among the alternative names.
+    /// IP SANs.
     ip_sans: Vec<String>,
-    /// URIs among the alternative names.
+    /// URI SANs.
     uri_sans: Vec<String>,
-    /// Other alternative names, each in the form `<oid>;UTF8:<value>`.
+    /// Other SANs, each in the form `<oid>;UTF8:<value>`.
     other_sans: Vec<String>,
-    /// Whether the common name is left out of the alternative names.
+    /// Whether to exclude the common name from the SANs.
     exclude_cn_from_sans: bool,
-    /// The attribute `serialNumber` of the subject. It is not the number of the certificate.
+    /// The subject's `serialNumber` attribute. This is not the certificate's serial number.
     pub(super) serial_number: String,
     /// Organizational units of the subject.
     ou: Vec<String>,
@@ -137,13 +137,14 @@ fn host(name: &str) -> Option<String> {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(super) struct Lifetime {
-    /// Lifetime of the certificate. The mount sets its default and its maximum.
+    /// TTL of the certificate. The mount sets its default and its maximum.
     ttl: Seconds,
-    /// End of the validity, such as `2040-12-31T23:59:59Z`, instead of `ttl`. It has no maximum.
+    /// End of the validity period, such as `2040-12-31T23:59:59Z`, instead of `ttl`. It has no
+    /// maximum.
     not_after: String,
-    /// Time by which the certificate is backdated. The default is 30 s.
+    /// How far to backdate the certificate. The default is 30 s.
     not_before_duration: Seconds,
-    /// Start of the validity, instead of `not_before_duration`.
+    /// Start of the validity period, instead of `not_before_duration`.
     not_before: String,
 }
 
@@ -189,16 +190,15 @@ pub(super) struct CaFields {
     lifetime: Lifetime,
     #[serde(flatten)]
     limits: NameLimits,
-    /// Number of CAs that may follow below this one, or -1 for no limit. The default is one less
-    /// than the limit of the signing issuer.
+    /// Maximum path length, or -1 for no limit. The default is one less than the signing issuer's.
     max_path_length: Option<i64>,
     /// A CA always has `CertSign` and `CRLSign`. This parameter can add `DigitalSignature`.
     key_usage: Vec<String>,
     /// Extended key usages to which the CA is limited, such as `ServerAuth`.
     ext_key_usage: Vec<String>,
-    /// Further extended key usages, as OIDs.
+    /// Additional extended key usages, as OIDs.
     ext_key_usage_oids: Vec<String>,
-    /// Size of the digest for an RSA signature: 256 (the default), 384 or 512.
+    /// Hash size in bits for an RSA signature: 256 (the default), 384 or 512.
     signature_bits: i64,
     /// Whether an RSA signature uses PSS.
     use_pss: bool,
@@ -289,14 +289,14 @@ pub(super) struct KeySource {
     key_ref: Option<String>,
     #[serde(flatten)]
     new: NewKey,
-    /// Form of an exported key: `der` for PKCS #1 or SEC 1, or `pkcs8`.
+    /// Format of an exported key: `der` for PKCS #1 or SEC 1, or `pkcs8`.
     private_key_format: KeyFormat,
 }
 
 /// The private key in a response, if the client has asked for it.
 #[derive(Default, JsonSchema, Serialize)]
 pub(super) struct ExportedKey {
-    /// The private key. No later request returns it.
+    /// The private key. It cannot be retrieved later.
     #[serde(skip_serializing_if = "Option::is_none")]
     private_key: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]

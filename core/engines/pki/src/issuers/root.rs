@@ -33,7 +33,7 @@ pub(super) struct Root {
     /// The certificate again, because it is its own issuer.
     issuing_ca: String,
     serial_number: String,
-    /// End of the validity, in seconds since 1970.
+    /// End of the validity period, in Unix seconds.
     expiration: i64,
     issuer_id: String,
     issuer_name: String,

@@ -64,12 +64,12 @@ struct Settings {
     issuer_name: String,
     /// Issuers that replace the computed chain. The first must be `self`.
     manual_chain: Vec<String>,
-    /// What happens to a certificate that would outlive the issuer. With `err`, a leaf is refused
-    /// and a CA is shortened.
+    /// What happens to a certificate that would outlive the issuer. With `err`, a leaf is rejected
+    /// and a CA is truncated.
     leaf_not_after_behavior: NotAfterBehavior,
     /// Any of `read-only`, `issuing-certificates`, `crl-signing` and `ocsp-signing`.
     usage: Vec<String>,
-    /// Algorithm for CRLs and OCSP, such as `SHA256WithRSAPSS`. Empty selects that of the key.
+    /// Algorithm for CRLs and OCSP, such as `SHA256WithRSAPSS`. Empty selects the key's default.
     revocation_signature_algorithm: String,
     #[serde(flatten)]
     urls: Urls,
@@ -192,7 +192,7 @@ pub(super) struct Update {
 pub(crate) struct Details {
     #[serde(flatten)]
     public: Public,
-    /// ID of the key, or empty if the mount lacks it.
+    /// ID of the key, or empty if the key is not in the mount.
     key_id: String,
     /// IDs of the chain that replaces the computed one.
     manual_chain: Option<Vec<String>>,
@@ -204,7 +204,7 @@ pub(crate) struct Details {
     urls: Urls,
     enable_aia_url_templating: bool,
     revoked: bool,
-    /// Time of the revocation, in seconds since 1970.
+    /// Revocation time, in Unix seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     revocation_time: Option<i64>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -18,18 +18,18 @@ const ALT_NAMES_MAX: usize = 1000;
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(super) struct Names {
-    /// Common name of the subject. It is also an alternative name if it is a host name or an address.
+    /// Common name of the subject. Also added as a SAN if it is a hostname or an address.
     common_name: String,
-    /// Whether the common name is left out of the alternative names.
+    /// Whether to exclude the common name from the SANs.
     exclude_cn_from_sans: bool,
-    /// Further DNS names and e-mail addresses, separated by commas.
+    /// Additional DNS and email SANs, separated by commas.
     #[schemars(extend("format" = "comma-separated"))]
     alt_names: String,
-    /// IP addresses, as alternative names.
+    /// IP SANs.
     ip_sans: Vec<String>,
-    /// URIs, as alternative names.
+    /// URI SANs.
     uri_sans: Vec<String>,
-    /// Other alternative names, as `<oid>;UTF8:<value>`.
+    /// Other SANs, as `<oid>;UTF8:<value>`.
     other_sans: Vec<String>,
     /// Value of `serialNumber` in the subject. This is not the serial number of the certificate.
     serial_number: String,

@@ -18,20 +18,20 @@ use crate::{
 /// A new certificate.
 #[derive(JsonSchema, Serialize)]
 pub(super) struct Issued {
-    /// The certificate. With the format `pem_bundle`, the key precedes it and the chain follows it.
+    /// The certificate. With the `pem_bundle` format, the key precedes it and the chain follows it.
     certificate: String,
-    /// The certificate of the issuer.
+    /// The issuing CA certificate.
     issuing_ca: String,
-    /// The certificates of the issuer and of the authorities above it.
+    /// The CA chain, starting with the issuer.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     ca_chain: Vec<String>,
     /// Serial number of the certificate.
     serial_number: String,
-    /// Identifier of the key that has signed the certificate.
+    /// Identifier of the key that signed the certificate.
     authority_key_id: String,
-    /// Start of the validity, in Unix seconds.
+    /// Start of the validity period, in Unix seconds.
     not_before: i64,
-    /// End of the validity, in Unix seconds.
+    /// End of the validity period, in Unix seconds.
     expiration: i64,
     /// The generated private key. The server does not keep it.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -24,7 +24,7 @@ pub(super) struct Verbatim {
     /// OIDs of extended key usages, if the CSR has none.
     #[serde(default)]
     ext_key_usage_oids: Vec<String>,
-    /// Size of the digest that an RSA issuer signs: 256, 384 or 512. 0 means 256.
+    /// Hash size in bits for an RSA issuer: 256, 384 or 512. 0 means 256.
     #[serde(default)]
     signature_bits: i64,
     /// Whether an RSA issuer signs with PSS.

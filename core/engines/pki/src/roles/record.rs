@@ -14,23 +14,24 @@ const DEFAULT_KEY_USAGE: [&str; 3] = ["DigitalSignature", "KeyAgreement", "KeyEn
 pub(crate) struct Role {
     /// Name or ID of the issuer that signs the certificates.
     pub(crate) issuer_ref: String,
-    /// Lifetime of a certificate if the request sets none. 0 means the default of the mount.
+    /// TTL of a certificate if the request sets none. 0 means the mount's default.
     pub(crate) ttl: Seconds,
-    /// Maximum of `ttl` in a request. 0 means the maximum of the mount.
+    /// Maximum TTL that can be requested. 0 means the mount's maximum.
     pub(crate) max_ttl: Seconds,
-    /// Time by which the validity starts before the request. 0 means 30 seconds.
+    /// How far to backdate certificates. 0 means 30 seconds.
     pub(crate) not_before_duration: Seconds,
-    /// Fixed start of the validity, in the format of RFC 3339.
+    /// Fixed start of the validity period, in RFC 3339 format.
     pub(crate) not_before: String,
-    /// `permit`, `duration` or `forbid`. With each of them, a request cannot choose the start.
+    /// `permit`, `duration` or `forbid`. Regardless of the value, a request cannot set the start
+    /// time.
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) not_before_bound: String,
-    /// Fixed end of the validity, in the format of RFC 3339.
+    /// Fixed end of the validity period, in RFC 3339 format.
     pub(crate) not_after: String,
     /// Limit for `not_after` in a request: `permit`, `forbid`, `ttl-limited`, or the latest time.
     pub(crate) not_after_bound: String,
 
-    /// Whether every DNS name and e-mail address is allowed.
+    /// Whether any DNS name or email address is allowed.
     pub(crate) allow_any_name: bool,
     /// Whether `localhost` and `localdomain` are allowed.
     pub(crate) allow_localhost: bool,
@@ -42,68 +43,68 @@ pub(crate) struct Role {
     pub(crate) allow_globs_in_identity_templates: bool,
     /// Whether the entries of `allowed_domains` themselves are allowed.
     pub(crate) allow_bare_domains: bool,
-    /// Whether all names below the entries of `allowed_domains` are allowed, also wildcards.
+    /// Whether subdomains of `allowed_domains` are allowed, including wildcards.
     pub(crate) allow_subdomains: bool,
-    /// Whether `*` in an entry of `allowed_domains` stands for any text, also for several labels.
+    /// Whether `allowed_domains` may contain glob patterns. A `*` can match multiple labels.
     pub(crate) allow_glob_domains: bool,
     /// Whether a name may have a wildcard in its first label.
     pub(crate) allow_wildcard_certificates: bool,
     /// Not supported, and always false.
     pub(crate) allow_token_displayname: bool,
-    /// Whether names and the domains of e-mail addresses must be valid host names.
+    /// Whether names and the domains of email addresses must be valid hostnames.
     pub(crate) enforce_hostnames: bool,
-    /// Whether IP addresses are allowed as alternative names.
+    /// Whether IP SANs are allowed.
     pub(crate) allow_ip_sans: bool,
-    /// Networks to which the IP addresses must belong. An empty list allows all.
+    /// Allowed CIDR blocks for IP SANs. An empty list allows all.
     pub(crate) allowed_ip_sans_cidr: Vec<Cidr>,
-    /// Allowed URIs, in which `*` stands for any text.
+    /// Allowed URI SANs, in which `*` is a wildcard.
     pub(crate) allowed_uri_sans: Vec<String>,
     /// Whether `allowed_uri_sans` may contain templates such as `{{identity.entity.name}}`.
     pub(crate) allowed_uri_sans_template: bool,
-    /// Allowed other names, as `<oid>;UTF8:<value>` with `*` for any text. A single `*` allows all.
+    /// Allowed other SANs, as `<oid>;UTF8:<value>` with `*` as a wildcard. A single `*` allows all.
     pub(crate) allowed_other_sans: Vec<String>,
-    /// Allowed values of `serialNumber` in the subject, in which `*` stands for any text.
+    /// Allowed values of `serialNumber` in the subject, in which `*` is a wildcard.
     pub(crate) allowed_serial_numbers: Vec<String>,
     /// Source of `serialNumber` in the subject: `json` for the parameter, `json-csr` also for the CSR.
     pub(crate) serial_number_source: String,
-    /// Allowed values of `UID` in the subject, in which `*` stands for any text.
+    /// Allowed values of `UID` in the subject, in which `*` is a wildcard.
     pub(crate) allowed_user_ids: Vec<String>,
-    /// Whether a certificate needs a common name.
+    /// Whether a common name is required.
     pub(crate) require_cn: bool,
     /// Allowed forms of the common name: `email` and `hostname`, or `disabled` for no check.
     pub(crate) cn_validations: Vec<String>,
     /// Whether the common name of a CSR takes precedence over the parameter.
     pub(crate) use_csr_common_name: bool,
-    /// Whether the alternative names of a CSR replace the parameters.
+    /// Whether the SANs in a CSR take precedence over the parameters.
     pub(crate) use_csr_sans: bool,
 
     /// Type of the keys: `rsa`, `ec`, `ed25519`, or `any` for a role that only signs CSRs.
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) key_type: String,
-    /// Size of generated keys, and minimum size of the key of a CSR. 0 means 2048 or 256.
+    /// Size of generated keys, and minimum key size for CSRs. 0 means 2048 or 256.
     pub(crate) key_bits: i64,
-    /// Size of the digest that an RSA issuer signs: 256, 384 or 512. 0 means 256.
+    /// Hash size in bits for an RSA issuer: 256, 384 or 512. 0 means 256.
     pub(crate) signature_bits: i64,
     /// Whether an RSA issuer signs with PSS.
     pub(crate) use_pss: bool,
 
     /// Key usages, such as `DigitalSignature`.
     pub(crate) key_usage: Vec<String>,
-    /// Further extended key usages, such as `TimeStamping`.
+    /// Additional extended key usages, such as `TimeStamping`.
     pub(crate) ext_key_usage: Vec<String>,
-    /// Further extended key usages, as OIDs.
+    /// Additional extended key usages, as OIDs.
     pub(crate) ext_key_usage_oids: Vec<String>,
     /// Whether the certificates are valid for TLS servers.
     pub(crate) server_flag: bool,
     /// Whether the certificates are valid for TLS clients.
     pub(crate) client_flag: bool,
-    /// Whether the certificates are valid for signing code.
+    /// Whether the certificates are valid for code signing.
     pub(crate) code_signing_flag: bool,
-    /// Whether the certificates are valid for protecting e-mail.
+    /// Whether the certificates are valid for email protection.
     pub(crate) email_protection_flag: bool,
     /// Certificate policies: OIDs, or a JSON list of objects with `oid`, `cps` and `notice`.
     pub(crate) policy_identifiers: Vec<String>,
-    /// Whether the certificates have the extension for basic constraints, with `CA:FALSE`.
+    /// Whether the certificates have the basic constraints extension, with `CA:FALSE`.
     pub(crate) basic_constraints_valid_for_non_ca: bool,
 
     /// Values of `C` in the subject.
@@ -121,9 +122,10 @@ pub(crate) struct Role {
     /// Values of `OU` in the subject.
     pub(crate) ou: Vec<String>,
 
-    /// Whether each certificate has a lease, whose revocation revokes the certificate.
+    /// Whether each certificate gets a lease. Revoking the lease revokes the certificate.
     pub(crate) generate_lease: bool,
-    /// Whether the certificates are not stored. They cannot be listed, or revoked by serial number.
+    /// Whether to skip storing certificates. They then cannot be listed, or revoked by serial
+    /// number.
     pub(crate) no_store: bool,
 }
 

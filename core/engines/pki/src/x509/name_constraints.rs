@@ -15,21 +15,21 @@ use super::{Extension, extension, ia5, oid};
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(crate) struct NameLimits {
-    /// Domains to which the DNS names below the CA are limited.
+    /// Name constraint: permitted DNS domains.
     permitted_dns_domains: Vec<String>,
-    /// Domains that are forbidden for DNS names below the CA.
+    /// Name constraint: excluded DNS domains.
     excluded_dns_domains: Vec<String>,
-    /// Networks to which the IP addresses below the CA are limited.
+    /// Name constraint: permitted IP ranges, in CIDR notation.
     permitted_ip_ranges: Vec<Cidr>,
-    /// Networks that are forbidden for IP addresses below the CA.
+    /// Name constraint: excluded IP ranges, in CIDR notation.
     excluded_ip_ranges: Vec<Cidr>,
-    /// Addresses or domains to which the e-mail addresses below the CA are limited.
+    /// Name constraint: permitted email addresses or domains.
     permitted_email_addresses: Vec<String>,
-    /// Addresses or domains that are forbidden for e-mail addresses below the CA.
+    /// Name constraint: excluded email addresses or domains.
     excluded_email_addresses: Vec<String>,
-    /// Domains to which the URIs below the CA are limited.
+    /// Name constraint: permitted URI domains.
     permitted_uri_domains: Vec<String>,
-    /// Domains that are forbidden for URIs below the CA.
+    /// Name constraint: excluded URI domains.
     excluded_uri_domains: Vec<String>,
 }
 

@@ -60,9 +60,9 @@ pub(crate) struct Policy {
 pub(crate) struct Urls {
     /// URLs of the issuer's certificate.
     pub(crate) issuing_certificates: Vec<String>,
-    /// URLs of the CRL.
+    /// CRL distribution point URLs.
     pub(crate) crl_distribution_points: Vec<String>,
-    /// URLs of the delta CRL.
+    /// Delta CRL distribution point URLs.
     pub(crate) delta_crl_distribution_points: Vec<String>,
     /// URLs of the OCSP responders.
     pub(crate) ocsp_servers: Vec<String>,

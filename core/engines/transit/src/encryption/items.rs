@@ -38,47 +38,47 @@ pub(super) enum Action {
     Rewrap,
 }
 
-/// One value of a request.
+/// One item in a request.
 #[derive(Default, Deserialize, JsonSchema, PartialEq)]
 pub(super) struct Item {
     /// Data to encrypt, in base64.
     pub(super) plaintext: Option<String>,
     /// Ciphertext to decrypt or rewrap.
     pub(super) ciphertext: Option<String>,
-    /// Context from which a derived key is computed, in base64.
+    /// Context for key derivation, in base64.
     pub(super) context: Option<String>,
     /// Data that is authenticated but not encrypted, in base64.
     pub(super) associated_data: Option<String>,
     /// Nonce in base64, only for convergent keys from Vault 0.6.1.
     pub(super) nonce: Option<String>,
-    /// Version of the key that encrypts. The default is the latest.
+    /// Key version to encrypt with. The default is the latest.
     pub(super) key_version: Option<i64>,
     /// Padding for RSA: "oaep" (default) or "pkcs1v15".
     pub(super) padding_scheme: Option<String>,
-    /// Padding of the old ciphertext of a rewrap.
+    /// Padding of the old ciphertext when rewrapping.
     pub(super) decrypt_padding_scheme: Option<String>,
-    /// Padding of the new ciphertext of a rewrap.
+    /// Padding of the new ciphertext when rewrapping.
     pub(super) encrypt_padding_scheme: Option<String>,
-    /// Text that the result repeats.
+    /// Arbitrary string that is echoed in the result.
     pub(super) reference: Option<String>,
 }
 
 /// The result for one value.
 #[derive(Default, JsonSchema, Serialize)]
 pub(super) struct ItemResult {
-    /// Ciphertext, which names the version of the key.
+    /// Ciphertext, prefixed with the key version.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) ciphertext: Option<String>,
-    /// Version of the key that has encrypted.
+    /// Key version used for encryption.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) key_version: Option<u32>,
     /// Decrypted data, in base64.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) plaintext: Option<String>,
-    /// Reason why an item of a batch has failed.
+    /// Error message for a failed batch item.
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<String>,
-    /// The reference of an item of a batch.
+    /// The batch item's reference.
     #[serde(skip_serializing_if = "Option::is_none")]
     reference: Option<String>,
 }

@@ -22,7 +22,7 @@ const BYTES_PER_MICRO: usize = 256;
 pub(crate) struct Item {
     /// The data, encoded in base64.
     pub(crate) input: Option<String>,
-    /// Context of a derived key, encoded in base64.
+    /// Context for key derivation, in base64.
     pub(crate) context: Option<String>,
     /// Must be empty for Ed25519 keys, because Ed25519ctx and Ed25519ph are not supported.
     pub(crate) signature_context: Option<String>,
@@ -30,7 +30,7 @@ pub(crate) struct Item {
     pub(crate) signature: Option<String>,
     /// The HMAC to verify.
     pub(crate) hmac: Option<String>,
-    /// Any text, which the result of this item repeats.
+    /// Arbitrary string that is echoed in this item's result.
     pub(crate) reference: Value,
 }
 
@@ -61,7 +61,7 @@ pub(crate) struct Output {
     /// The HMAC, with the version of the key as a prefix.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) hmac: Option<String>,
-    /// Version of the key that has signed.
+    /// Key version used for signing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) key_version: Option<u32>,
     /// Public key that was derived from the context, encoded in base64.
@@ -79,7 +79,7 @@ struct BatchResult {
     /// Name of "public_key" in a batch.
     #[serde(skip_serializing_if = "Option::is_none")]
     publickey: Option<String>,
-    /// Reason why the item has failed.
+    /// Error message for a failed item.
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<String>,
     /// The reference of the item.

@@ -27,11 +27,11 @@ pub(crate) struct Parameters {
     /// Whether the input is the hash of the message.
     #[serde(default)]
     prehashed: bool,
-    /// Padding of RSA: "pss" (the default) or "pkcs1v15".
+    /// RSA signature algorithm: "pss" (the default) or "pkcs1v15".
     signature_algorithm: Option<String>,
-    /// "asn1" (the default), or "jws" for the encoding of JSON web signatures.
+    /// "asn1" (the default), or "jws" for the JWS encoding.
     marshaling_algorithm: Option<String>,
-    /// Length of the salt of "pss": "auto" (the default), "hash", or a number of bytes.
+    /// Salt length for "pss": "auto" (the default), "hash", or a number of bytes.
     salt_length: Option<String>,
 }
 

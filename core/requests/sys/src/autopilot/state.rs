@@ -11,7 +11,7 @@ use crate::{MemberState, Services, failure_tolerance, values::Time};
 
 #[derive(JsonSchema, Serialize)]
 pub(super) struct State {
-    /// Number of voters that can fail before the cluster lacks a majority or an unsealed voter.
+    /// Number of voters that can fail before the cluster loses quorum or has no unsealed voter.
     failure_tolerance: usize,
     /// Whether all members are healthy.
     healthy: bool,
@@ -21,7 +21,7 @@ pub(super) struct State {
     servers: BTreeMap<String, Server>,
     /// Node IDs of the voters, beginning with the leader.
     voters: Vec<String>,
-    /// Node IDs of the members that never vote.
+    /// Node IDs of the permanent non-voters.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     non_voters: Vec<String>,
 }
@@ -36,7 +36,7 @@ struct Server {
     id: String,
     /// Time since the last contact with the leader, such as "1.5s".
     last_contact: String,
-    /// Index of the last write that the member has.
+    /// Index of the member's last log entry.
     last_index: u64,
     /// Term of the leader.
     last_term: u64,
@@ -52,7 +52,7 @@ struct Server {
     status: &'static str,
     /// Server version that the member runs. Empty if it is unknown.
     version: String,
-    /// True for a witness, and otherwise missing.
+    /// True for a witness, and otherwise omitted.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     witness: bool,
 }

@@ -38,7 +38,7 @@ const ELSEWHERE: &str = "With performance replication, the move also revokes the
 
 #[derive(Deserialize, JsonSchema)]
 struct Input {
-    /// Present path of the mount. The path of an auth method begins with `auth/`.
+    /// Current path of the mount. The path of an auth method begins with `auth/`.
     #[schemars(extend("format" = "path"))]
     from: String,
     /// New path of the mount. Without it, the change is the upgrade from KV version 1 to 2.
@@ -74,7 +74,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at(
             "policies/mount-change",
-            "Previews what a move or a KV upgrade does to rules and leases.",
+            "Previews how a mount move or KV upgrade affects policies and leases.",
         )
         .distinct()
         .flags(&[Flag::InNamespaces])

@@ -29,7 +29,7 @@ pub(super) struct SubjectInput {
     /// Name of the entity that sends the request.
     #[schemars(extend("x-keeps-null" = true))]
     entity_name: Option<String>,
-    /// Policies of a token that sends the request. They add to those of an entity.
+    /// Policies of a token that sends the request. They are added to the entity's policies.
     #[schemars(extend("x-keeps-null" = true))]
     policies: Option<Vec<String>>,
 }
@@ -43,7 +43,7 @@ pub(super) struct Subject {
     profile: Option<Arc<Profile>>,
 }
 
-/// A way in which a subject has a policy.
+/// The source of one of a subject's policies.
 #[derive(JsonSchema, PartialEq, Serialize)]
 pub(super) struct Origin {
     /// "token", "entity" or "group".

@@ -38,7 +38,7 @@ pub(super) struct Input {
 pub(super) struct Output {
     /// The policies that allow or deny requests to the path. The root policy is not listed.
     policies: Vec<Reach>,
-    /// Whether policies, entities or groups are left out because the caller may not read them.
+    /// Whether policies, entities or groups are omitted because the caller may not read them.
     incomplete: bool,
     /// Advice on likely mistakes.
     hints: Vec<String>,
@@ -56,7 +56,7 @@ struct Reach {
     denies: bool,
     /// The rules that have this effect.
     rules: Vec<ShownRule>,
-    /// The entities that have the policy themselves.
+    /// The entities that the policy is directly attached to.
     entities: Vec<Holder>,
     /// The groups that have the policy. Their members and subgroups inherit it.
     groups: Vec<Holder>,

@@ -15,7 +15,7 @@ const KEY_LENGTH: usize = 24;
 
 #[derive(Deserialize, JsonSchema)]
 struct Target {
-    /// Path of a namespace below that of the request. Default: the namespace of the request.
+    /// Path of a descendant namespace. Defaults to the request's namespace.
     #[serde(default)]
     path: String,
 }
@@ -24,7 +24,8 @@ struct Target {
 struct Unlock {
     #[serde(flatten)]
     target: Target,
-    /// The key that the lock returned. A token of an ancestor namespace with sudo needs none.
+    /// The key returned when the namespace was locked. Not required for a sudo token from an
+    /// ancestor namespace.
     #[serde(default)]
     unlock_key: Sensitive,
 }
@@ -37,7 +38,10 @@ struct Locked {
 
 pub(super) fn routes(routes: &mut Routes<Services>) {
     routes
-        .at("namespaces/api-lock/lock/:path*", "Refuses all requests to a namespace and below.")
+        .at(
+            "namespaces/api-lock/lock/:path*",
+            "Locks a namespace, rejecting all requests to it and its descendants.",
+        )
         .flags(&[Flag::InNamespaces])
         .write(lock);
     routes

@@ -22,14 +22,14 @@ const INTERVAL_MAX: Duration = Duration::from_secs(3600);
 const FINGERPRINT_CHARS: usize = 64;
 
 pub(super) fn routes(routes: &mut Routes<Services>) {
-    let help = "Returns the present certificate of an enrolled node, and the cluster's addresses.";
+    let help = "Returns the current certificate of an enrolled node, and the cluster's addresses.";
     routes
         .at("peers/check-in", help)
         .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::None)
         .write(check_in)
         .writes(Writes::Local);
-    let help = "Adds an enrolled node to the members of the storage raft.";
+    let help = "Adds an enrolled node to the Raft cluster.";
     routes
         .at("peers/admit", help)
         .flags(&[Flag::OnDrSecondaries])

@@ -23,16 +23,16 @@ const TTL_SECONDS: RangeInclusive<u64> = 10..=730 * 24 * 3600;
 pub(super) struct PeerConfig {
     #[serde(flatten)]
     pub(super) settings: SharedSettings,
-    /// Lifetime of the certificates that the cluster's own authority issues.
+    /// TTL of the certificates that the cluster's own CA issues.
     certificate_ttl: Seconds,
 }
 
 #[derive(Deserialize, JsonSchema)]
 struct ConfigChanges {
-    /// The storage.
+    /// The storage backend.
     #[schemars(extend("x-keeps-null" = true))]
     storage: Option<Provider>,
-    /// The HA lock, if the storage does not provide it. An empty kind removes it.
+    /// The HA lock, if the storage backend does not provide one. An empty kind removes it.
     #[schemars(extend("x-keeps-null" = true))]
     ha_storage: Option<Provider>,
     /// The main seal.
@@ -43,16 +43,16 @@ struct ConfigChanges {
     tls: Option<Provider>,
     /// Names that the certificates of all data nodes contain, such as that of a load balancer.
     tls_names: Option<Vec<String>>,
-    /// Certificate authority that clients trust, in PEM.
+    /// CA certificate that clients trust, in PEM format.
     ca_pem: Option<String>,
-    /// Whether the set-up gives each data node an audit log in a file.
+    /// Whether setup enables a file audit device on each data node.
     audit_log: Option<bool>,
-    /// Folder of the daily snapshots, which each data node needs.
+    /// Directory for daily snapshots, required on each data node.
     snapshot_folder: Option<String>,
-    /// Private key of the cluster's own authority, in PEM. It cannot be read or replaced later.
+    /// Private key of the cluster's own CA, in PEM format. It cannot be read or replaced later.
     #[schemars(extend("x-keeps-null" = true))]
     authority_key: Option<Sensitive>,
-    /// Lifetime of the certificates that the cluster's own authority issues.
+    /// TTL of the certificates that the cluster's own CA issues.
     certificate_ttl: Option<Seconds>,
 }
 

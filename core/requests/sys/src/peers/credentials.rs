@@ -60,21 +60,22 @@ const VALID: &str = "valid";
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct CreateRequest {
-    /// Lifetime of the credential. The default and the maximum are 15 minutes.
+    /// TTL of the join token. The default and the maximum are 15 minutes.
     ttl: Seconds,
-    /// URLs at which the new node reaches the cluster. Default: those of the cluster's nodes.
+    /// URLs at which the new node reaches the cluster. Default: the nodes' addresses.
     addresses: Vec<String>,
-    /// ID of the only node that may use the credential. This node may already belong to the cluster.
+    /// ID of the only node that may use the join token. This node may already belong to the
+    /// cluster.
     node_id: String,
 }
 
 #[derive(JsonSchema, Serialize)]
 struct Created {
-    /// The secret text for the new node.
+    /// The join token for the new node. Keep it secret.
     peer_credential: String,
-    /// ID with which the credential is listed and revoked.
+    /// ID used to list and revoke the join token.
     id: String,
-    /// Time from which the credential is refused.
+    /// Time at which the join token expires.
     expire_time: Time,
     /// URLs at which the new node looks for the cluster.
     addresses: Vec<String>,
@@ -82,9 +83,9 @@ struct Created {
 
 #[derive(JsonSchema, Serialize)]
 struct CredentialList {
-    /// IDs of the credentials, the oldest first.
+    /// IDs of the join tokens, oldest first.
     keys: Vec<String>,
-    /// Details of each credential, by its ID.
+    /// Details of each join token, by its ID.
     key_info: BTreeMap<String, CredentialInfo>,
 }
 
@@ -92,23 +93,23 @@ struct CredentialList {
 struct CredentialInfo {
     /// "valid", "spent", "expired" or "revoked".
     state: &'static str,
-    /// Time of the creation.
+    /// Creation time.
     creation_time: Time,
-    /// Time from which the credential is refused.
+    /// Time at which the join token expires.
     expire_time: Time,
-    /// ID of the node that has used the credential, or for which it is reserved.
+    /// ID of the node that used the join token, or for which it is reserved.
     node_id: String,
 }
 
 #[derive(Deserialize, JsonSchema)]
 struct CredentialId {
-    /// ID of the credential.
+    /// ID of the join token.
     id: String,
 }
 
 pub(super) fn routes(routes: &mut Routes<Services>) {
     routes
-        .at("peers/credentials", "Creates a peer credential for one new node, or lists all.")
+        .at("peers/credentials", "Creates a join token for one new node, or lists join tokens.")
         .reaches(&["storage/raft/configuration", "storage/raft/join"])
         .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
@@ -116,7 +117,7 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
         .write(create)
         .writes(Writes::Local);
     routes
-        .at("peers/credentials/:id", "Revokes a peer credential.")
+        .at("peers/credentials/:id", "Revokes a join token.")
         .reaches(&["storage/raft/configuration", "storage/raft/join"])
         .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)

@@ -30,7 +30,7 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
         .auth(PathAuth::None)
         .write(challenge)
         .writes(Writes::Nothing);
-    let help = "Enrolls a new node that has a peer credential or has solved the challenge.";
+    let help = "Enrolls a new node that has a join token or has solved the challenge.";
     routes
         .at("peers/enroll", help)
         .flags(&[Flag::OnDrSecondaries])

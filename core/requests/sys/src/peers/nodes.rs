@@ -114,7 +114,7 @@ struct NodeInfo {
     witness: bool,
     /// Names in the node's newest certificate.
     certificate_names: Vec<String>,
-    /// Expiry of the node's newest certificate. Null if the cluster has no authority of its own.
+    /// Expiry of the node's newest certificate. Null if the cluster has no CA of its own.
     certificate_expire_time: Option<Time>,
 }
 
@@ -132,10 +132,7 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
         .auth(PathAuth::Sudo)
         .list(list);
     routes
-        .at(
-            "peers/nodes/:node_id",
-            "Ends the enrollment of a node, so that it gets no certificates.",
-        )
+        .at("peers/nodes/:node_id", "Revokes a node's enrollment, so it gets no more certificates.")
         .reaches(&["storage/raft/configuration"])
         .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)

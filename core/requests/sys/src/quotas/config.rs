@@ -13,9 +13,9 @@ const PATH_BYTES_MAX: usize = 512;
 /// A write changes only the settings that it names.
 #[derive(Deserialize, JsonSchema, Serialize)]
 struct Settings {
-    /// Whether requests that a rate limit refuses get audit entries.
+    /// Whether requests rejected by a rate limit are written to the audit log.
     enable_rate_limit_audit_logging: Option<bool>,
-    /// Whether responses show the client's rate in the headers `X-Ratelimit-*` and `Retry-After`.
+    /// Whether responses include the `X-Ratelimit-*` and `Retry-After` headers.
     enable_rate_limit_response_headers: Option<bool>,
     /// Path prefixes without a rate limit, in every namespace. A leading `!` marks an exception.
     rate_limit_exempt_paths: Option<Vec<String>>,

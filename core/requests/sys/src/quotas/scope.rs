@@ -18,7 +18,7 @@ const NAME_BYTES_MAX: usize = 256;
 pub(super) struct Target {
     /// Name of the quota.
     name: String,
-    /// Kind of the quota. A write ignores this parameter.
+    /// Quota type. A write ignores this parameter.
     #[serde(default, rename = "type")]
     kind: String,
     /// A namespace, a mount, or a path below a mount that may end in `*`. Empty for all requests.
@@ -28,7 +28,7 @@ pub(super) struct Target {
     /// Role whose logins the quota limits. The path must be that of an auth method.
     #[serde(default)]
     role: String,
-    /// Whether the quota of a namespace also applies to the namespaces below it.
+    /// Whether a namespace's quota also applies to its descendants.
     #[schemars(extend("x-ignores-null" = true))]
     inheritable: Option<bool>,
 }

@@ -16,7 +16,7 @@ use crate::Services;
 struct Backup {
     /// The encrypted keys in hexadecimal, by fingerprint of their PGP key.
     keys: BTreeMap<String, Vec<String>>,
-    /// ID of the operation that created the keys.
+    /// Nonce of the operation that created the keys.
     nonce: String,
 }
 
@@ -30,7 +30,7 @@ struct BackupDetails {
 
 pub(super) fn routes(routes: &mut Routes<Services>) {
     routes
-        .at("rekey/backup", "Returns or deletes the copies of the unseal keys or recovery keys.")
+        .at("rekey/backup", "Returns or deletes the backup of the unseal keys or recovery keys.")
         .acting_on(super::keys_of)
         .strict_twins()
         .also_at("rekey/recovery-key-backup")

@@ -22,28 +22,28 @@ pub(super) enum Progress {
 pub(super) struct Status {
     /// Whether a rekey is in progress.
     started: bool,
-    /// Number of new keys that will be needed.
+    /// New key threshold.
     t: usize,
-    /// Number of new keys.
+    /// Number of new key shares.
     n: usize,
-    /// Number of present keys that are needed.
+    /// Number of current key shares required.
     required: usize,
     #[serde(flatten)]
     running: Option<Running>,
     #[serde(flatten)]
     pgp: Option<Pgp>,
-    /// ID of the verification of the new keys.
+    /// Nonce for verifying the new keys.
     #[serde(skip_serializing_if = "Option::is_none")]
     verification_nonce: Option<String>,
 }
 
 #[derive(JsonSchema, Serialize)]
 struct Running {
-    /// ID of the operation.
+    /// Nonce of the operation.
     nonce: String,
-    /// Number of present keys that were entered.
+    /// Number of current key shares submitted.
     progress: usize,
-    /// Whether the new keys take effect only after their holders have entered them.
+    /// Whether the new keys take effect only after their holders have verified them.
     verification_required: bool,
 }
 
@@ -52,14 +52,14 @@ struct Pgp {
     /// Fingerprints of the PGP keys that encrypt the new keys.
     #[serde(rename = "pgp_fingerprints")]
     fingerprints: Option<Vec<String>>,
-    /// Whether the server keeps a copy of the encrypted keys.
+    /// Whether the server keeps a backup of the encrypted keys.
     backup: bool,
 }
 
 /// New unseal keys or recovery keys.
 #[derive(JsonSchema, Serialize)]
 pub(super) struct IssuedKeys {
-    /// ID of the operation.
+    /// Nonce of the operation.
     nonce: String,
     /// Always true.
     complete: bool,
@@ -67,9 +67,9 @@ pub(super) struct IssuedKeys {
     shares: Shares,
     #[serde(flatten)]
     pgp: Pgp,
-    /// Whether the new keys take effect only after their holders have entered them.
+    /// Whether the new keys take effect only after their holders have verified them.
     verification_required: bool,
-    /// ID of the verification of the new keys.
+    /// Nonce for verifying the new keys.
     #[serde(skip_serializing_if = "Option::is_none")]
     verification_nonce: Option<String>,
 }
@@ -82,7 +82,7 @@ pub(super) enum VerificationProgress {
     Running(Verification),
     /// The new keys are in effect.
     Complete {
-        /// ID of the verification.
+        /// Nonce of the verification.
         nonce: String,
         /// Always true.
         complete: bool,
@@ -92,15 +92,15 @@ pub(super) enum VerificationProgress {
 /// The state of the verification of new keys.
 #[derive(JsonSchema, Serialize)]
 pub(super) struct Verification {
-    /// ID of the verification.
+    /// Nonce of the verification.
     nonce: String,
-    /// Whether the new keys wait for their verification.
+    /// Whether the new keys are awaiting verification.
     started: bool,
-    /// Number of new keys that are needed.
+    /// Number of new key shares required.
     t: usize,
-    /// Number of new keys.
+    /// Number of new key shares.
     n: usize,
-    /// Number of new keys that were entered.
+    /// Number of new key shares submitted.
     progress: usize,
 }
 

@@ -60,7 +60,7 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
         ("replication/performance/primary/enable", PERFORMANCE_COMMAND),
     ] {
         routes
-            .at(path, "Makes this cluster a primary.")
+            .at(path, "Enables replication with this cluster as the primary.")
             .distinct()
             .flags(flags)
             .write(enable)
@@ -70,14 +70,14 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
         ("replication/dr/primary/demote", DR_COMMAND),
         ("replication/performance/primary/demote", PERFORMANCE_COMMAND),
     ] {
-        let help = "Makes this primary a secondary. It still sends its remaining commits.";
+        let help = "Demotes this primary to a secondary. It still sends its remaining commits.";
         routes.at(path, help).distinct().flags(flags).write(demote).writes(Writes::Local);
     }
     for (path, flags) in [
         ("replication/dr/primary/disable", DR_COMMAND),
         ("replication/performance/primary/disable", PERFORMANCE_COMMAND),
     ] {
-        let help = "Ends the replication of this primary, and forgets its secondaries.";
+        let help = "Disables replication on this primary and removes its secondaries.";
         routes.at(path, help).distinct().flags(flags).write(disable).writes(Writes::Local);
     }
     secondary_routes(routes);
@@ -89,7 +89,7 @@ fn secondary_routes(routes: &mut Routes<Services>) {
         ("replication/dr/primary/secondary-token", DR_COMMAND),
         ("replication/performance/primary/secondary-token", PERFORMANCE_COMMAND),
     ] {
-        let help = "Creates the one-time token with which a cluster becomes a secondary.";
+        let help = "Generates a single-use activation token for a secondary.";
         routes
             .at(path, help)
             .distinct()
@@ -102,7 +102,7 @@ fn secondary_routes(routes: &mut Routes<Services>) {
         ("replication/dr/primary/revoke-secondary", DR_COMMAND),
         ("replication/performance/primary/revoke-secondary", PERFORMANCE_COMMAND),
     ] {
-        let help = "Closes the link to a secondary for good, or revokes its unused token.";
+        let help = "Permanently revokes a secondary's access, or its unused activation token.";
         routes.at(path, help).distinct().flags(flags).write(revoke).writes(Writes::Local);
     }
 }
@@ -111,7 +111,7 @@ fn move_routes(routes: &mut Routes<Services>) {
     routes
         .at(
             "replication/dr/primary/compare",
-            "Lets a secondary compare all entries with this primary.",
+            "Makes a secondary compare all entries with this primary.",
         )
         .distinct()
         .flags(DR_COMMAND)
@@ -129,7 +129,10 @@ fn move_routes(routes: &mut Routes<Services>) {
         .write(move_to)
         .writes(Writes::Local);
     routes
-        .at("replication/dr/primary/check-move", "Runs the checks of a move, and changes nothing.")
+        .at(
+            "replication/dr/primary/check-move",
+            "Runs the preflight checks for a cluster move without changing anything.",
+        )
         .distinct()
         .flags(DR_COMMAND)
         .auth(PathAuth::Sudo)

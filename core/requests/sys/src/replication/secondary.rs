@@ -17,7 +17,7 @@ use crate::{Services, events::log_on_commit, rotate::transaction};
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Authorization {
-    /// Operation token of a DR secondary. It replaces the token in the header.
+    /// DR operation token. It replaces the token in the header.
     #[serde(rename = "dr_operation_token")]
     _token: Sensitive,
 }
@@ -54,7 +54,7 @@ struct Update {
 struct Promote {
     /// Address at which secondaries reach the cluster port, such as that of a TCP load balancer.
     primary_cluster_addr: String,
-    /// Whether the secondary is promoted although it is known to lack data.
+    /// Whether to promote the secondary even if it is known to be missing data.
     force: bool,
     #[serde(flatten)]
     _authorization: Authorization,
@@ -62,7 +62,7 @@ struct Promote {
 
 #[derive(JsonSchema, Serialize)]
 struct PublicKey {
-    /// Key for the parameter of the same name of "secondary-token".
+    /// Public key to pass to "secondary-token".
     secondary_public_key: String,
 }
 
@@ -71,7 +71,7 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
         ("replication/dr/secondary/enable", DR_COMMAND),
         ("replication/performance/secondary/enable", PERFORMANCE_COMMAND),
     ] {
-        let help = "Makes this cluster a secondary. The data of the primary replaces its data.";
+        let help = "Makes this cluster a secondary. Its data is replaced by the primary's.";
         routes
             .at(path, help)
             .distinct()
@@ -84,7 +84,7 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
         ("replication/dr/secondary/generate-public-key", DR_COMMAND),
         ("replication/performance/secondary/generate-public-key", PERFORMANCE_COMMAND),
     ] {
-        let help = "Returns a new key with which the primary encrypts an activation token.";
+        let help = "Generates a public key that the primary uses to encrypt an activation token.";
         routes
             .at(path, help)
             .distinct()
@@ -96,7 +96,8 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
         ("replication/dr/secondary/update-primary", DR_COMMAND),
         ("replication/performance/secondary/update-primary", PERFORMANCE_COMMAND),
     ] {
-        let help = "Lets this secondary follow another primary, and discard commits that it lacks.";
+        let help =
+            "Points this secondary to another primary, discarding commits that primary lacks.";
         routes.at(path, help).distinct().flags(flags).write(update_primary).writes(Writes::Local);
     }
     role_routes(routes);
@@ -108,7 +109,7 @@ fn role_routes(routes: &mut Routes<Services>) {
         ("replication/performance/secondary/promote", PERFORMANCE_COMMAND),
     ] {
         routes
-            .at(path, "Makes this secondary a primary.")
+            .at(path, "Promotes this secondary to primary.")
             .distinct()
             .flags(flags)
             .write(promote)
@@ -118,11 +119,11 @@ fn role_routes(routes: &mut Routes<Services>) {
         ("replication/dr/secondary/disable", DR_COMMAND),
         ("replication/performance/secondary/disable", PERFORMANCE_COMMAND),
     ] {
-        let help = "Ends the replication of this secondary, which keeps its data.";
+        let help = "Disables replication on this secondary, which keeps its data.";
         routes.at(path, help).distinct().flags(flags).write(disable).writes(Writes::Local);
     }
     for path in ["replication/reindex", "replication/dr/secondary/reindex"] {
-        let help = "Lets this secondary compare all its data with the primary, and correct it.";
+        let help = "Compares this secondary's data with the primary's and repairs differences.";
         routes
             .at(path, help)
             .distinct()
@@ -132,7 +133,7 @@ fn role_routes(routes: &mut Routes<Services>) {
             .writes(Writes::Local);
     }
     for path in ["replication/recover", "replication/dr/secondary/recover"] {
-        let help = "Lets this secondary connect to its primary again at once.";
+        let help = "Reconnects this secondary to its primary immediately.";
         routes
             .at(path, help)
             .distinct()
@@ -142,7 +143,7 @@ fn role_routes(routes: &mut Routes<Services>) {
             .writes(Writes::Local);
     }
     routes
-        .at("replication/dr/secondary/operation-token/delete", "Deletes the operation token.")
+        .at("replication/dr/secondary/operation-token/delete", "Deletes the DR operation token.")
         .flags(DR_COMMAND)
         .write(delete_token)
         .writes(Writes::Local);

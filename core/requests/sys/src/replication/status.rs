@@ -29,7 +29,7 @@ pub struct ReplicationDetails {
     pub state: &'static str,
     /// ID that the primary and all its secondaries share.
     pub cluster_id: String,
-    /// Number that each promotion increases.
+    /// Counter that increases with each promotion.
     pub epoch: u64,
     /// Number of the last commit of this cluster.
     pub last_wal: u64,
@@ -39,23 +39,24 @@ pub struct ReplicationDetails {
     /// Equals `last_wal` on a performance primary.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_performance_wal: Option<u64>,
-    /// Hash of the position. It is equal on a primary and a secondary that has all its commits.
+    /// Hash of the replication position. It is equal on a primary and a secondary that has all its
+    /// commits.
     pub merkle_root: String,
     /// Cluster address of the primary.
     pub primary_cluster_addr: String,
-    /// IDs of the secondaries of a primary, also of a demoted one.
+    /// IDs of the secondaries known to a primary or demoted primary.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub known_secondaries: Option<Vec<String>>,
-    /// The secondaries of a primary, also of a demoted one.
+    /// The secondaries of a primary or demoted primary.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secondaries: Option<Vec<SecondaryStatus>>,
     /// The fields that only a secondary has.
     #[serde(flatten)]
     pub following: Option<Following>,
-    /// Whether this secondary would serve like its primary.
+    /// Whether this secondary is ready to take over from its primary.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub readiness: Option<Readiness>,
-    /// Problems that an operator should know of.
+    /// Problems that need an operator's attention.
     pub problems: Vec<ReplicationProblem>,
     /// Differences of a secondary from its primary, and protections that a promoted cluster lacks.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -73,11 +74,11 @@ pub struct Following {
     pub known_primary_cluster_addrs: Vec<String>,
     /// The primary, once this secondary knows it.
     pub primaries: Vec<RemoteCluster>,
-    /// Whether the first copy has ended, so that this secondary can be promoted.
+    /// Whether the initial sync has finished, so that this secondary can be promoted.
     pub has_data: bool,
     /// Whether this cluster is a former primary that has not found the new one yet.
     pub demoted: bool,
-    /// Whether this cluster has moved, and relays the requests of its clients. Missing if false.
+    /// Whether this cluster has moved, and relays the requests of its clients. Omitted if false.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub relays: bool,
     /// The progress of this secondary.
@@ -92,12 +93,12 @@ pub struct SecondaryStatus {
     pub node_id: String,
     /// Whether the activation token of the secondary is still unused.
     pub pending: bool,
-    /// Whether the secondary has moved, and relays the requests of its clients. Missing if false.
+    /// Whether the secondary has moved, and relays the requests of its clients. Omitted if false.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub relays: bool,
-    /// Whether the secondary would serve like this primary.
+    /// Whether the secondary is ready to take over from this primary.
     pub readiness: Readiness,
-    /// The last comparison. Missing if none was requested on this node, or if it was interrupted.
+    /// The last comparison. Omitted if none was requested on this node, or if it was interrupted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub comparison: Option<ComparisonStatus>,
     /// "stream-wals", "merkle-sync" while the secondary catches up, or "idle" without a link.
@@ -119,7 +120,7 @@ pub struct RemoteCluster {
     pub cluster_address: String,
     /// "connected" or "disconnected".
     pub connection_status: &'static str,
-    /// Time of its last message. Missing if this node has received none.
+    /// Time of its last message. Omitted if this node has received none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Time>")]
     pub last_heartbeat: Option<Timestamp>,
@@ -130,11 +131,11 @@ pub struct RemoteCluster {
 pub struct ReplicationLag {
     /// Number of the primary's last commit that the secondary has stored.
     pub last_remote_wal: u64,
-    /// Number of commits that the secondary is known to lack.
+    /// Number of commits that the secondary is known to be missing.
     pub lag_commits: u64,
-    /// Seconds by which the secondary is behind.
+    /// Replication lag in seconds.
     pub lag_seconds: f64,
-    /// Progress of a running copy.
+    /// Progress of a running full sync.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub copy: Option<CopyStatus>,
 }
@@ -151,7 +152,7 @@ pub struct CopyStatus {
 /// A comparison of a secondary with its primary.
 #[derive(Clone, Copy, Debug, Default, JsonSchema, Serialize)]
 pub struct ComparisonStatus {
-    /// Whether the comparison has ended. The numbers are 0 until then.
+    /// Whether the comparison has finished. The numbers are 0 until then.
     pub finished: bool,
     /// Number of the primary's entries.
     pub entries: u64,
@@ -159,7 +160,7 @@ pub struct ComparisonStatus {
     pub differences: u64,
 }
 
-/// A problem of replication.
+/// A replication problem.
 #[derive(Clone, Debug, JsonSchema, Serialize)]
 pub struct ReplicationProblem {
     /// "link" for the connection, "data" if an operator must act, "higher-epoch" for a second primary,
@@ -169,7 +170,7 @@ pub struct ReplicationProblem {
     /// ID of the secondary that the problem is about.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secondary_id: Option<String>,
-    /// The problem and its remedy. Missing if the request has no valid token.
+    /// The problem and how to fix it. Omitted if the request has no valid token.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }
@@ -178,7 +179,7 @@ pub struct ReplicationProblem {
 struct Both {
     /// "disabled" if both kinds of replication are disabled, and otherwise "enabled".
     mode: &'static str,
-    /// Status of disaster recovery.
+    /// Status of disaster recovery (DR) replication.
     dr: ReplicationStatus,
     /// Status of performance replication.
     performance: ReplicationStatus,
@@ -186,13 +187,13 @@ struct Both {
 
 pub(super) fn routes(routes: &mut Routes<Services>) {
     routes
-        .at("replication/status", "Shows the status of both kinds of replication.")
+        .at("replication/status", "Shows the status of DR and performance replication.")
         .flags(&[Flag::OnDrSecondaries, Flag::ReplicationStatus])
         .auth(PathAuth::None)
         .read(both);
     for path in ["replication/dr/status", "replication/performance/status"] {
         routes
-            .at(path, "Shows the role, the links and the lag.")
+            .at(path, "Shows the replication mode, connections and lag.")
             .flags(&[Flag::OnDrSecondaries, Flag::ReplicationStatus])
             .auth(PathAuth::None)
             .read(one);

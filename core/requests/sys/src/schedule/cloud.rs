@@ -10,7 +10,7 @@ const TEXT_BYTES_MAX: usize = 16 << 10;
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum StorageType {
-    /// A folder on the machine of the active node.
+    /// A directory on the active node.
     #[default]
     Local,
     /// Amazon S3, or a compatible service.
@@ -96,17 +96,17 @@ cloud_settings! {
         aws_s3_bucket: String,
         /// Region of the S3 bucket.
         aws_s3_region: String,
-        /// ID of an AWS access key. Without it, the server uses the credentials of its machine.
+        /// AWS access key ID. Without it, the server uses its instance credentials.
         aws_access_key_id: Sensitive,
-        /// Secret of the AWS access key.
+        /// AWS secret access key.
         aws_secret_access_key: Sensitive,
         /// Session token of temporary AWS credentials.
         aws_session_token: Sensitive,
-        /// Address of a service that is compatible with S3.
+        /// Endpoint of an S3-compatible service.
         aws_s3_endpoint: String,
         /// Whether to reach the S3 endpoint without TLS.
         aws_s3_disable_tls: bool,
-        /// Whether the bucket is a part of the path instead of the host name.
+        /// Whether to use path-style instead of virtual-hosted-style URLs.
         aws_s3_force_path_style: bool,
         /// Whether S3 encrypts the snapshots with a KMS key.
         aws_s3_enable_kms: bool,
@@ -122,22 +122,22 @@ cloud_settings! {
         azure_account_name: String,
         /// Source of the Azure credentials: "shared", "managed" or "environment".
         azure_auth_mode: String,
-        /// Key of the Azure storage account, for the mode "shared".
+        /// Key of the Azure storage account, for the "shared" mode.
         azure_account_key: Sensitive,
-        /// Client ID of a managed identity, for the mode "managed".
+        /// Client ID of a managed identity, for the "managed" mode.
         azure_client_id: String,
         /// Name of the Azure cloud, such as "AzureUSGovernmentCloud".
         azure_blob_environment: String,
-        /// URL of the blob service, if it is not that of the Azure cloud.
+        /// Custom Blob Storage endpoint URL.
         azure_endpoint: String,
     }
     GoogleGcs {
         /// Name of the GCS bucket.
         google_gcs_bucket: String,
-        /// Key of a Google service account as JSON. Without it, the server uses the credentials of
-        /// its machine.
+        /// Google service account key as JSON. Without it, the server uses its instance
+        /// credentials.
         google_service_account_key: Sensitive,
-        /// Address of a service that is compatible with GCS.
+        /// Endpoint of a GCS-compatible service.
         google_endpoint: String,
         /// Whether to reach the GCS endpoint without TLS.
         google_disable_tls: bool,

@@ -38,35 +38,35 @@ const CUSTOM_ID_WARNING: &str = concat!(
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(crate) struct CreateInput {
-    /// Custom token; requires sudo.
+    /// Custom token ID; requires sudo.
     id: Sensitive,
-    /// Policies; by default those of the parent.
+    /// Policies to attach. Defaults to the parent token's policies.
     // The names stay as they were sent: a list of empty names must not inherit the parent's policies.
     #[schemars(with = "PolicyNames")]
     policies: Vec<String>,
-    /// Metadata, which audit entries contain.
+    /// Metadata, which appears in the audit log.
     meta: BTreeMap<String, String>,
     /// Creates an orphan token; requires sudo.
     no_parent: bool,
-    /// Does not add the policy `default`.
+    /// Does not add the `default` policy.
     no_default_policy: bool,
-    /// Lifetime.
+    /// TTL of the token.
     #[schemars(extend("x-aliases" = ["lease"]))]
     ttl: DurationText,
-    /// Maximum lifetime, including renewals.
+    /// Maximum TTL, including renewals.
     explicit_max_ttl: DurationText,
     /// Period of a periodic token; requires sudo.
     period: DurationText,
     /// Whether the token can be renewed; true by default.
     renewable: Option<bool>,
-    /// Name in audit entries, after the prefix `token-`.
+    /// Display name in the audit log, prefixed with `token-`.
     display_name: String,
     /// Maximum number of uses; 0 for no limit.
     num_uses: i64,
     /// `service` or `batch`.
     #[serde(rename = "type")]
     kind: String,
-    /// Alias of the entity; requires a token role.
+    /// Entity alias to associate with the token; requires a token role.
     entity_alias: String,
 }
 

@@ -13,12 +13,12 @@ use crate::{TokenEntry, time::until, token::entry::ROOT_PATH};
 pub(crate) struct TokenInfo {
     /// Accessor of the token; empty for a batch token.
     accessor: String,
-    /// Networks from which the token may be used.
+    /// CIDR blocks from which the token may be used.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     bound_cidrs: Vec<String>,
-    /// Creation time, in seconds since 1970.
+    /// Creation time, in Unix seconds.
     creation_time: i64,
-    /// Initial lifetime; 0 if the token never expires.
+    /// Initial TTL; 0 if the token never expires.
     creation_ttl: Seconds,
     /// Name of the token holder in audit entries.
     display_name: String,
@@ -26,12 +26,12 @@ pub(crate) struct TokenInfo {
     entity_id: String,
     /// Expiry time; null if the token never expires.
     expire_time: Option<String>,
-    /// Maximum lifetime that also limits a periodic token; 0 for none.
+    /// Hard limit on the TTL, even for a periodic token; 0 for none.
     explicit_max_ttl: Seconds,
     /// Always empty: an entity gets no policies from other namespaces. Comes with `identity_policies`.
     #[serde(skip_serializing_if = "Option::is_none")]
     external_namespace_policies: Option<BTreeMap<String, Vec<String>>>,
-    /// The token; empty if the request named its accessor.
+    /// The token; empty if it was looked up by accessor.
     id: String,
     /// Policies that the token gets from its entity and the entity's groups.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -42,7 +42,7 @@ pub(crate) struct TokenInfo {
     /// Time of the last renewal.
     #[serde(skip_serializing_if = "Option::is_none")]
     last_renewal: Option<String>,
-    /// Time of the last renewal, in seconds since 1970.
+    /// Time of the last renewal, in Unix seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     last_renewal_time: Option<i64>,
     /// Metadata of the token.
@@ -52,7 +52,7 @@ pub(crate) struct TokenInfo {
     namespace_path: String,
     /// Remaining uses; 0 for no limit.
     num_uses: i64,
-    /// Whether the token has no parent.
+    /// Whether the token is an orphan.
     orphan: bool,
     /// Path of the request that created the token.
     path: String,
@@ -67,7 +67,7 @@ pub(crate) struct TokenInfo {
     /// Name of the token role with which the token was created.
     #[serde(skip_serializing_if = "Option::is_none")]
     role: Option<String>,
-    /// Remaining lifetime; 0 if the token never expires.
+    /// Remaining TTL; 0 if the token never expires.
     ttl: Seconds,
     /// `service` or `batch`.
     #[serde(rename = "type")]

@@ -72,7 +72,7 @@ struct Own {
 struct Renew<T> {
     #[serde(flatten)]
     named: T,
-    /// New lifetime; by default the last one, or that of the auth method.
+    /// Requested TTL. Defaults to the previous TTL, or the auth method's.
     #[serde(default)]
     increment: SignedSeconds,
 }
@@ -141,7 +141,7 @@ fn creations(routes: &mut Routes<TokenBackend>) {
         .write(TokenBackend::create::<false>)
         .writes(Writes::Local);
     routes
-        .at("create-orphan", "Creates a token without a parent.")
+        .at("create-orphan", "Creates an orphan token.")
         .write(TokenBackend::create::<true>)
         .writes(Writes::Local);
     routes
@@ -152,19 +152,19 @@ fn creations(routes: &mut Routes<TokenBackend>) {
 
 fn lookups(routes: &mut Routes<TokenBackend>) {
     routes
-        .at("lookup-self", "Shows the caller's token.")
+        .at("lookup-self", "Looks up the caller's token.")
         .flags(&[Flag::FollowsOwnToken])
         .read(TokenBackend::lookup::<Own>)
         .write(TokenBackend::lookup::<Own>)
         .writes(Writes::Nothing);
     routes
-        .at("lookup", "Shows a token.")
+        .at("lookup", "Looks up a token.")
         .flags(&[Flag::FollowsNamedToken])
         .read(TokenBackend::lookup::<ByToken>)
         .write(TokenBackend::lookup::<ByToken>)
         .writes(Writes::Nothing);
     routes
-        .at("lookup-accessor", "Shows the token of an accessor.")
+        .at("lookup-accessor", "Looks up a token by accessor.")
         .write(TokenBackend::lookup::<ByAccessor>)
         .writes(Writes::Nothing);
     routes
@@ -185,7 +185,7 @@ fn renewals(routes: &mut Routes<TokenBackend>) {
         .write(TokenBackend::renew::<ByToken>)
         .writes(Writes::Local);
     routes
-        .at("renew-accessor", "Renews the token of an accessor.")
+        .at("renew-accessor", "Renews a token by accessor.")
         .write(TokenBackend::renew::<ByAccessor>)
         .writes(Writes::Local);
 }
@@ -202,7 +202,7 @@ fn revocations(routes: &mut Routes<TokenBackend>) {
         .write(TokenBackend::revoke::<ByToken>)
         .writes(Writes::Local);
     routes
-        .at("revoke-accessor", "Revokes the token of an accessor, and its children.")
+        .at("revoke-accessor", "Revokes a token and its children by accessor.")
         .write(TokenBackend::revoke::<ByAccessor>)
         .writes(Writes::Local);
     routes

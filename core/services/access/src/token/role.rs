@@ -27,38 +27,38 @@ pub(crate) struct TokenRole {
 #[derive(Clone, Debug, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(crate) struct Rules {
-    /// Values of `entity_alias` that a request may give. `*` stands for any text.
+    /// Allowed values of `entity_alias`. `*` is a wildcard.
     pub allowed_entity_aliases: Option<Vec<String>>,
-    /// Policies that the tokens may have, also if the parent lacks them. They are the default.
+    /// Policies that the tokens may have, even if the parent lacks them. They are the default.
     pub allowed_policies: PolicyNames,
-    /// Further allowed policies, in whose names `*` stands for any text.
+    /// Glob patterns for additional allowed policies.
     pub allowed_policies_glob: PolicyNames,
     /// Policies that the tokens must not have. Without allowed policies, all others are allowed.
     pub disallowed_policies: PolicyNames,
-    /// Further disallowed policies, in whose names `*` stands for any text.
+    /// Glob patterns for additional disallowed policies.
     pub disallowed_policies_glob: PolicyNames,
-    /// Whether the tokens have no parent.
+    /// Whether to create orphan tokens.
     pub orphan: bool,
-    /// Text that is added to the path of the tokens, for a later revocation by prefix.
+    /// Suffix appended to the tokens' path, so they can be revoked by prefix.
     pub path_suffix: String,
     /// Whether the tokens can be renewed; true by default.
     pub renewable: bool,
-    /// Networks from which the tokens may be used; empty for all.
+    /// CIDR blocks from which the tokens may be used; empty for all.
     #[schemars(extend("x-aliases" = ["bound_cidrs"]))]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub token_bound_cidrs: Vec<Cidr>,
-    /// Maximum lifetime that also limits periodic tokens; 0 for none.
+    /// Hard limit on the TTL, even for periodic tokens; 0 for none.
     #[schemars(extend("x-aliases" = ["explicit_max_ttl"]))]
     pub token_explicit_max_ttl: Seconds,
-    /// Does not add the policy `default`.
+    /// Does not add the `default` policy.
     pub token_no_default_policy: bool,
     /// Maximum number of uses of a token; 0 for no limit.
     #[serde(skip_serializing_if = "is_zero")]
     pub token_num_uses: u32,
-    /// Period of periodic tokens; 0 for ordinary tokens.
+    /// Renewal period for periodic tokens; 0 for non-periodic tokens.
     #[schemars(extend("x-aliases" = ["period"]))]
     pub token_period: Seconds,
-    /// Type of the tokens.
+    /// Type of token to issue.
     pub token_type: RoleTokenType,
 }
 

@@ -18,22 +18,22 @@ use crate::{
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct AliasInput {
-    /// ID of the alias to change.
+    /// ID of the alias to update.
     id: String,
-    /// Name of the user in the auth method.
+    /// Username in the auth method.
     name: String,
     /// Accessor of the auth method.
     mount_accessor: String,
     /// ID of the entity. By default a new alias gets a new entity.
     #[schemars(extend("x-aliases" = ["entity_id"]))]
     canonical_id: String,
-    /// Key-value pairs, which replace the stored ones.
+    /// Key-value metadata. Replaces the existing metadata.
     custom_metadata: Option<Metadata>,
 }
 
 pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
     routes
-        .at("entity-alias", "Creates an entity alias, or changes the one with this ID or name.")
+        .at("entity-alias", "Creates an entity alias, or updates the one with this ID or name.")
         .formerly_at("alias")
         .formerly_at("persona")
         .write(write);

@@ -13,7 +13,7 @@ use crate::{Group, GroupAlias, GroupType, Identities, IdentityBackend, group::AL
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct AliasInput {
-    /// ID of the alias to change.
+    /// ID of the alias to update.
     id: String,
     /// Name of the group in the auth method.
     name: String,
@@ -26,7 +26,7 @@ struct AliasInput {
 
 pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
     routes
-        .at("group-alias", "Creates a group alias, or changes the one with this ID.")
+        .at("group-alias", "Creates a group alias, or updates the one with this ID.")
         .write(write);
     routes
         .at("group-alias/id", "Lists the group aliases by ID.")

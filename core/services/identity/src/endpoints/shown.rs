@@ -22,21 +22,21 @@ pub(super) struct ShownEntity {
     name: String,
     /// Key-value pairs.
     metadata: Option<Metadata>,
-    /// Policies of the entity itself.
+    /// Policies attached directly to the entity.
     policies: Vec<String>,
-    /// Whether the entity's tokens and logins are refused.
+    /// Whether the entity's tokens and logins are rejected.
     disabled: bool,
     /// Aliases of the entity.
     aliases: Vec<ShownAlias>,
     /// IDs of the groups that have the entity as a member.
     direct_group_ids: Vec<String>,
-    /// IDs of the further groups that contain those groups.
+    /// IDs of the groups that the entity belongs to indirectly.
     inherited_group_ids: Vec<String>,
     /// IDs of the direct and inherited groups.
     group_ids: Vec<String>,
     /// IDs of the entities that were merged into this one.
     merged_entity_ids: Option<Vec<String>>,
-    /// Time of the creation.
+    /// Creation time.
     creation_time: String,
     /// Time of the last change.
     last_update_time: String,
@@ -55,7 +55,7 @@ pub(super) struct ShownGroup {
     kind: &'static str,
     /// Key-value pairs.
     metadata: Option<Metadata>,
-    /// Policies of the members.
+    /// Policies for the group's members.
     policies: Option<Vec<String>>,
     /// Alias of an external group, or an empty object.
     alias: OptionalAlias,
@@ -65,9 +65,9 @@ pub(super) struct ShownGroup {
     member_group_ids: Option<Vec<String>>,
     /// IDs of the groups that have this group as a direct member.
     parent_group_ids: Option<Vec<String>>,
-    /// Number of writes of the group.
+    /// Number of writes to the group.
     modify_index: u64,
-    /// Time of the creation.
+    /// Creation time.
     creation_time: String,
     /// Time of the last change.
     last_update_time: String,
@@ -128,7 +128,7 @@ pub(super) struct ShownAlias {
     pub(super) summary: AliasSummary,
     /// IDs of the merged entities that had the alias before.
     merged_from_canonical_ids: Option<Vec<String>>,
-    /// Time of the creation.
+    /// Creation time.
     creation_time: String,
     /// Time of the last change.
     last_update_time: String,

@@ -47,14 +47,11 @@ struct Shown {
 
 pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
     routes
-        .at("mfa/login-enforcement", "Lists the enforcements of MFA.")
+        .at("mfa/login-enforcement", "Lists the MFA login enforcements.")
         .flags(&[Flag::OnStandbys])
         .list(list);
     routes
-        .at(
-            "mfa/login-enforcement/:name",
-            "Manages a rule that demands a second factor for logins.",
-        )
+        .at("mfa/login-enforcement/:name", "Manages an MFA login enforcement.")
         .flags(&[Flag::OnStandbys])
         .read(read)
         .write(write)

@@ -13,13 +13,13 @@ use crate::{Entity, IdentityBackend};
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct OfMethod {
-    /// ID of the method.
+    /// ID of the MFA method.
     method_id: String,
 }
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct OfEntity {
-    /// ID of the method.
+    /// ID of the MFA method.
     method_id: String,
     /// ID of the entity.
     entity_id: String,
@@ -27,10 +27,10 @@ pub(super) struct OfEntity {
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct OfLogin {
-    /// ID of the method.
+    /// ID of the MFA method.
     #[schemars(extend("x-aliases" = ["mfa_method_id"]))]
     method_id: String,
-    /// The ID in the response to the login.
+    /// The MFA request ID from the login response.
     mfa_request_id: Sensitive,
 }
 

@@ -17,13 +17,14 @@ const NAME_BYTES_MAX: usize = 256;
 
 #[derive(Deserialize, JsonSchema)]
 struct ById {
-    /// ID of the method.
+    /// ID of the MFA method.
     method_id: String,
 }
 
 #[derive(Deserialize, JsonSchema)]
 struct Write {
-    /// ID of the method. Without one, the method with this name changes, or a new one is created.
+    /// ID of the method. Without one, the method with this name is updated, or a new one is
+    /// created.
     #[serde(default)]
     method_id: String,
     /// Name of the method, which clients can use instead of its ID.
@@ -35,13 +36,13 @@ struct Write {
 
 #[derive(JsonSchema, Serialize)]
 struct Created {
-    /// ID of the method.
+    /// ID of the MFA method.
     method_id: String,
 }
 
 #[derive(JsonSchema, Serialize)]
 struct Shown {
-    /// ID of the method.
+    /// ID of the MFA method.
     id: String,
     /// Name of the method, or empty.
     name: String,
@@ -83,7 +84,7 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .read(read)
         .write(write)
         .delete(delete);
-    let others = routes.at("mfa/method/duo", "Refuses the other types of methods.");
+    let others = routes.at("mfa/method/duo", "Not supported: TOTP is the only MFA method type.");
     others
         .also_at("mfa/method/okta")
         .also_at("mfa/method/pingid")
@@ -91,7 +92,8 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .distinct()
         .list(none)
         .write(refuse);
-    let others = routes.at("mfa/method/duo/:method_id", "Refuses the other types of methods.");
+    let others =
+        routes.at("mfa/method/duo/:method_id", "Not supported: TOTP is the only MFA method type.");
     others.also_at("mfa/method/okta/:method_id").also_at("mfa/method/pingid/:method_id");
     others.hidden().distinct().read(none).write(refuse).delete(none);
     routes

@@ -60,9 +60,9 @@ pub(super) struct Settings {
     pub(super) key_size: usize,
     /// Width of the QR code in pixels, or 0 for no QR code. The default is 200.
     pub(super) qr_size: u64,
-    /// Number of wrong codes in a row after which the user must wait. The default is 5.
+    /// Number of consecutive failed attempts after which the user must wait. The default is 5.
     pub(super) max_validation_attempts: u32,
-    /// Whether a user without a key may create one during a login, with the first factor alone.
+    /// Whether users who are not yet enrolled may enroll at login, with only their first factor.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) enable_self_enrollment: bool,
 }
@@ -77,15 +77,15 @@ pub(super) struct Enforcement {
 #[derive(Clone, Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(super) struct Targets {
-    /// IDs of the MFA methods. The user needs a code of one of them.
+    /// IDs of the MFA methods. The user must pass one of them.
     pub(super) mfa_method_ids: Vec<String>,
-    /// Accessors of the auth methods whose logins need a code.
+    /// Accessors of the auth methods that require MFA.
     pub(super) auth_method_accessors: Vec<String>,
-    /// Types of the auth methods whose logins need a code, also in the namespaces below.
+    /// Auth method types that require MFA, including in descendant namespaces.
     pub(super) auth_method_types: Vec<String>,
-    /// IDs of the groups whose direct and indirect members need a code.
+    /// IDs of the groups whose direct and indirect members must use MFA.
     pub(super) identity_group_ids: Vec<String>,
-    /// IDs of the entities that need a code.
+    /// IDs of the entities that must use MFA.
     pub(super) identity_entity_ids: Vec<String>,
 }
 

@@ -16,13 +16,13 @@ const ISSUER_BYTES_MAX: usize = 1024;
 
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 pub(super) struct Config {
-    /// Scheme, host and port in the claim `iss`; empty for the `api_addr` of the active node.
+    /// Scheme, host and port in the `iss` claim; empty for the `api_addr` of the active node.
     issuer: String,
 }
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct Write {
-    /// Scheme, host and port in the claim `iss`; empty for the `api_addr` of the active node.
+    /// Scheme, host and port in the `iss` claim; empty for the `api_addr` of the active node.
     issuer: Option<String>,
 }
 

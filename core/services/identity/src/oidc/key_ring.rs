@@ -41,7 +41,7 @@ pub(super) struct Settings {
     pub(super) allowed_client_ids: Vec<String>,
     /// Time between rotations. The default is 24 hours, and the minimum one minute.
     pub(super) rotation_period: Seconds,
-    /// Time for which a public key verifies tokens after its rotation. The default is 24 hours.
+    /// How long a public key verifies tokens after its rotation. The default is 24 hours.
     pub(super) verification_ttl: Seconds,
 }
 

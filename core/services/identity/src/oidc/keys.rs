@@ -41,7 +41,7 @@ pub(super) struct Write {
 pub(super) struct Rotate {
     /// Name of the key.
     name: String,
-    /// Time for which the replaced public key verifies tokens; by default that of the key.
+    /// How long the replaced public key verifies tokens; defaults to the key's setting.
     verification_ttl: Option<Seconds>,
 }
 

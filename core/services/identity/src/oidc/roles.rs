@@ -26,14 +26,14 @@ const CLIENT_ID_BYTES_MAX: usize = 1024;
 #[derive(Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(super) struct Role {
-    /// The claim `aud` of the tokens. The default is a random text.
+    /// The `aud` claim of the tokens. The default is a random string.
     pub(super) client_id: String,
     /// Name of the key that signs the tokens.
     #[schemars(extend("x-ignores-null" = true))]
     pub(super) key: String,
-    /// JSON object with further claims and placeholders, as text or in base64.
+    /// JSON object with additional claims and placeholders, optionally base64-encoded.
     pub(super) template: String,
-    /// Lifetime of the tokens. The default is 24 hours.
+    /// TTL of the tokens. The default is 24 hours.
     pub(super) ttl: Seconds,
 }
 

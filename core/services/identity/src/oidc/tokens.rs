@@ -21,11 +21,11 @@ const LEEWAY: Duration = Duration::from_secs(60);
 
 #[derive(JsonSchema, Serialize)]
 pub(super) struct Created {
-    /// The claim `aud` of the token.
+    /// The `aud` claim of the token.
     client_id: String,
     /// The signed JWT.
     token: String,
-    /// Lifetime of the token.
+    /// TTL of the token.
     ttl: Seconds,
 }
 

@@ -21,33 +21,34 @@ const VALUE_BYTES_MAX: usize = 512;
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
 pub struct TokenParams {
-    /// Custom metadata that each login gives to the alias of its entity.
+    /// Custom metadata to set on the entity alias at each login.
     pub alias_metadata: BTreeMap<String, String>,
-    /// Networks from which clients may log in and use the token; empty for all.
+    /// CIDR blocks from which clients may log in and use the token; empty for all.
     #[schemars(extend("x-aliases" = ["bound_cidrs"]))]
     pub token_bound_cidrs: Vec<Cidr>,
-    /// Maximum lifetime that also limits periodic tokens, and that no later change extends.
+    /// Hard limit on the TTL, even for periodic tokens. Later changes cannot extend it.
     pub token_explicit_max_ttl: Seconds,
-    /// Maximum lifetime including renewals; 0 for the maximum of the mount.
+    /// Maximum TTL including renewals; 0 for the mount's maximum.
     #[schemars(extend("x-aliases" = ["max_ttl"]))]
     pub token_max_ttl: Seconds,
-    /// Does not add the policy `default`.
+    /// Does not add the `default` policy.
     pub token_no_default_policy: bool,
     /// Maximum number of uses of a token; 0 for no limit.
     #[schemars(extend("x-aliases" = ["num_uses"]))]
     pub token_num_uses: u32,
-    /// Period of periodic tokens, which can be renewed without an end; 0 for ordinary tokens.
+    /// Renewal period for periodic tokens, which can be renewed indefinitely; 0 for non-periodic
+    /// tokens.
     #[schemars(extend("x-aliases" = ["period"]))]
     pub token_period: Seconds,
-    /// Policies of the tokens.
+    /// Policies to attach to issued tokens.
     #[schemars(extend("x-aliases" = ["policies"]))]
     pub token_policies: PolicyNames,
-    /// Binds each token to the address from which the client has logged in.
+    /// Binds each token to the IP address that the client logged in from.
     pub token_strictly_bind_ip: bool,
-    /// Lifetime after a login or a renewal; 0 for the default of the mount.
+    /// Token TTL after login or renewal; 0 for the mount's default.
     #[schemars(extend("x-aliases" = ["ttl"]))]
     pub token_ttl: Seconds,
-    /// Type of the tokens, unless the mount enforces one.
+    /// Type of token to issue, unless the mount enforces one.
     #[schemars(extend("x-null-resets" = true))]
     pub token_type: TokenChoice,
 }

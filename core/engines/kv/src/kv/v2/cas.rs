@@ -10,8 +10,8 @@ use crate::kv::v2::{config::Config, record::Record};
 /// Options of a write.
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct Options {
-    /// Expected current version. The write fails if the secret has another one. 0 means that the
-    /// secret must not exist.
+    /// Expected current version. The write fails if it does not match. 0 means that the secret must
+    /// not exist.
     #[serde(default)]
     #[schemars(with = "i64")]
     cas: Change<Value>,

@@ -18,12 +18,12 @@ const CONFIG: Item<Config> = Item::new("config");
 pub(super) struct Config<D = SignedSeconds> {
     /// Number of versions to keep for each secret. 0 means 10.
     pub(super) max_versions: VersionCount,
-    /// Whether writes need the check-and-set parameter.
+    /// Whether writes require the check-and-set parameter.
     pub(super) cas_required: bool,
-    /// Whether writes of metadata need the check-and-set parameter.
+    /// Whether metadata writes require the check-and-set parameter.
     pub(super) metadata_cas_required: bool,
-    /// Time after which a version is deleted. With 0, the setting of the secret applies. A negative
-    /// value disables the deletion for all secrets.
+    /// Time after which a version is deleted. With 0, each secret's own setting applies. A negative
+    /// value disables automatic deletion for all secrets.
     pub(super) delete_version_after: D,
 }
 

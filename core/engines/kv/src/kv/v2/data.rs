@@ -47,7 +47,7 @@ struct Write {
     #[serde(default)]
     #[schemars(extend("format" = "parameters"))]
     data: Change<Object>,
-    /// Options of the write, such as check-and-set.
+    /// Write options, such as check-and-set.
     options: Option<cas::Options>,
 }
 

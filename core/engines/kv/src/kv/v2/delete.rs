@@ -17,7 +17,7 @@ use crate::{
 struct Versions {
     /// Path of the secret.
     path: String,
-    /// Numbers of the versions.
+    /// Version numbers.
     #[serde(default)]
     versions: Vec<i64>,
 }
@@ -32,11 +32,11 @@ enum Change {
 
 /// Declares the endpoints `delete/`, `undelete/` and `destroy/`.
 pub(super) fn routes(routes: &mut Routes<Kv2>) {
-    routes.at("delete/:path*", "Deletes versions of a secret. They can be restored.").write(delete);
-    routes.at("undelete/:path*", "Restores deleted versions of a secret.").write(undelete);
     routes
-        .at("destroy/:path*", "Permanently removes the data of versions of a secret.")
-        .write(destroy);
+        .at("delete/:path*", "Soft-deletes versions of a secret. They can be restored.")
+        .write(delete);
+    routes.at("undelete/:path*", "Restores deleted versions of a secret.").write(undelete);
+    routes.at("destroy/:path*", "Permanently destroys versions of a secret.").write(destroy);
 }
 
 /// Deletes the current secret version.

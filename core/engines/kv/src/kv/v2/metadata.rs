@@ -25,19 +25,19 @@ struct Write {
     /// Expected current version of the metadata.
     #[schemars(extend("x-keeps-null" = true))]
     metadata_cas: Option<i64>,
-    /// Number of versions to keep. 0 means the setting of the mount.
+    /// Number of versions to keep. 0 means the mount's setting.
     #[serde(default)]
     max_versions: Change<VersionCount>,
-    /// Whether writes need the check-and-set parameter.
+    /// Whether writes require the check-and-set parameter.
     #[serde(default)]
     cas_required: Change<bool>,
-    /// Whether writes of metadata need the check-and-set parameter.
+    /// Whether metadata writes require the check-and-set parameter.
     #[serde(default)]
     metadata_cas_required: Change<bool>,
-    /// Time after which a version is deleted. If the mount has such a time too, the shorter applies.
+    /// Time after which a version is deleted. If the mount also sets this, the shorter applies.
     #[serde(default)]
     delete_version_after: Change<SignedSeconds>,
-    /// Key-value pairs for users. A write replaces all pairs, and a patch merges them.
+    /// Custom key-value metadata. A write replaces all pairs, and a patch merges them.
     #[serde(default)]
     custom_metadata: Change<Data>,
 }

@@ -28,22 +28,22 @@ pub(super) struct VersionMetadata {
     created_time: String,
     /// Key-value pairs that users have attached to the secret; null if there are none.
     custom_metadata: Option<BTreeMap<String, String>>,
-    /// Time from which the version counts as deleted, or empty.
+    /// Time at which the version was or will be deleted, or empty.
     deletion_time: String,
-    /// Whether the data of the version was removed permanently.
+    /// Whether the version was permanently destroyed.
     destroyed: bool,
-    /// Number of the version.
+    /// Version number.
     version: u64,
 }
 
 /// The settings of a secret, and the state of its versions.
 #[derive(JsonSchema, Serialize)]
 pub(super) struct Metadata {
-    /// Whether writes need the check-and-set parameter.
+    /// Whether writes require the check-and-set parameter.
     cas_required: bool,
     /// Time at which the secret was created.
     created_time: String,
-    /// Number of writes to the metadata, for the parameter `metadata_cas`.
+    /// Number of writes to the metadata, for the `metadata_cas` parameter.
     current_metadata_version: u64,
     /// Number of the latest version; 0 if there is none.
     current_version: u64,
@@ -51,11 +51,11 @@ pub(super) struct Metadata {
     custom_metadata: Option<BTreeMap<String, String>>,
     /// Time after which a version is deleted.
     delete_version_after: DurationText,
-    /// The client that has last written, deleted or restored a version; null if it is unknown.
+    /// The client that last wrote, deleted or restored a version; null if it is unknown.
     last_updated_by: Option<Author>,
-    /// Number of versions to keep. 0 means the setting of the mount.
+    /// Number of versions to keep. 0 means the mount's setting.
     max_versions: u32,
-    /// Whether writes of metadata need the check-and-set parameter.
+    /// Whether metadata writes require the check-and-set parameter.
     metadata_cas_required: bool,
     /// Number of the oldest version; 0 until a version was removed.
     oldest_version: u64,
@@ -67,15 +67,15 @@ pub(super) struct Metadata {
 
 #[derive(JsonSchema, Serialize)]
 struct VersionState {
-    /// The client that has written the version; null if it is unknown.
+    /// The client that wrote the version; null if it is unknown.
     created_by: Option<Author>,
     /// Time at which the version was written.
     created_time: String,
-    /// The client that has deleted the version, or null.
+    /// The client that deleted the version, or null.
     deleted_by: Option<Author>,
-    /// Time from which the version counts as deleted, or empty.
+    /// Time at which the version was or will be deleted, or empty.
     deletion_time: String,
-    /// Whether the data of the version was removed permanently.
+    /// Whether the version was permanently destroyed.
     destroyed: bool,
 }
 

@@ -22,38 +22,38 @@ pub(super) const OPERATIONS: &str = "tidy_cert_store, tidy_revoked_certs, tidy_i
 pub(super) struct Settings {
     /// Whether expired certificates are deleted.
     pub(super) tidy_cert_store: bool,
-    /// Whether expired certificates are deleted with their revocation, and so leave the CRL.
+    /// Whether expired revoked certificates are deleted and removed from the CRL.
     #[schemars(extend("x-aliases" = ["tidy_revocation_list"]))]
     pub(super) tidy_revoked_certs: bool,
     /// Whether stored certificates that cannot be read are deleted.
     pub(super) tidy_invalid_certs: bool,
-    /// Whether revocations whose issuer was deleted get the ID of an equivalent issuer.
+    /// Whether revocations whose issuer was deleted are associated with an equivalent issuer.
     pub(super) tidy_revoked_cert_issuer_associations: bool,
-    /// Whether expired issuers are deleted, except the default issuer. Their keys stay.
+    /// Whether expired issuers are deleted, except the default issuer. Their keys are kept.
     pub(super) tidy_expired_issuers: bool,
-    /// Whether expired orders and unused accounts of ACME are deleted.
+    /// Whether expired ACME orders and unused ACME accounts are deleted.
     pub(super) tidy_acme: bool,
-    /// Has no effect, because a mount has no such data.
+    /// Has no effect, because this data is not stored.
     tidy_move_legacy_ca_bundle: bool,
-    /// Has no effect, because a mount has no such data.
+    /// Has no effect, because this data is not stored.
     tidy_revocation_queue: bool,
-    /// Has no effect, because a mount has no such data.
+    /// Has no effect, because this data is not stored.
     tidy_cross_cluster_revoked_certs: bool,
-    /// Has no effect, because a mount has no such data.
+    /// Has no effect, because this data is not stored.
     tidy_cert_metadata: bool,
-    /// Has no effect, because a mount has no such data.
+    /// Has no effect, because this data is not stored.
     tidy_cmpv2_nonce_store: bool,
-    /// Time for which a certificate is kept after its expiry.
+    /// How long a certificate is kept after its expiry.
     pub(super) safety_buffer: Seconds,
-    /// Time for which a revoked certificate is kept after its expiry. The default is safety_buffer.
+    /// How long a revoked certificate is kept after its expiry. The default is safety_buffer.
     revoked_safety_buffer: Option<Seconds>,
-    /// Time for which an issuer is kept after its expiry.
+    /// How long an issuer is kept after its expiry.
     pub(super) issuer_safety_buffer: Seconds,
     /// Time after which an ACME account without orders is revoked, and after which it is then deleted.
     pub(super) acme_account_safety_buffer: Seconds,
     /// Has no effect.
     revocation_queue_safety_buffer: Seconds,
-    /// Time to wait for each certificate, to lower the load. More than 30 seconds count as 30.
+    /// Pause between certificates, to reduce load. Capped at 30 seconds.
     pause_duration: DurationText,
     /// Maximum number of certificates that one step examines.
     #[schemars(extend("x-ignores-null" = true))]
@@ -141,13 +141,13 @@ impl Settings {
 #[derive(Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(super) struct AutoTidy {
-    /// Whether each cluster starts tidy operations by itself.
+    /// Whether each cluster runs tidy operations automatically.
     pub(super) enabled: bool,
     /// Time from the end of one tidy operation to the start of the next.
     pub(super) interval_duration: Seconds,
     /// Whether tidy-status counts the stored and the revoked certificates.
     pub(super) maintain_stored_certificate_counts: bool,
-    /// Whether these two numbers are also metrics.
+    /// Whether the stored and revoked certificate counts are published as metrics.
     pub(super) publish_stored_certificate_count_metrics: bool,
     /// Has no effect, because the time of the last tidy operation is stored.
     min_startup_backoff_duration: Seconds,

@@ -19,7 +19,7 @@ const ALLOW_ALL: &str = "allow_all";
 pub(super) struct Assignment {
     /// IDs of the entities.
     entity_ids: Vec<String>,
-    /// IDs of the groups, whose direct and indirect members count.
+    /// IDs of the groups, including their indirect members.
     group_ids: Vec<String>,
 }
 

@@ -42,17 +42,17 @@ struct Request {
     client_id: String,
     /// Names of the scopes, separated by spaces. One must be "openid".
     scope: String,
-    /// One of the client's addresses.
+    /// One of the client's redirect URIs.
     redirect_uri: String,
     /// Must be "code".
     response_type: String,
-    /// A text that the response repeats.
+    /// Opaque value that is returned in the response.
     state: String,
-    /// A text that the ID token repeats.
+    /// Value that is included in the ID token.
     nonce: String,
-    /// Maximum time since the user's login, in seconds. 0 always demands a new login.
+    /// Maximum time since the user's login, in seconds. 0 always requires a new login.
     max_age: Option<i64>,
-    /// The challenge of PKCE, which a public client needs.
+    /// PKCE code challenge. Required for public clients.
     code_challenge: String,
     /// "S256" or "plain" (the default).
     code_challenge_method: String,
@@ -60,10 +60,7 @@ struct Request {
 
 pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
     routes
-        .at(
-            "oidc/provider/:name/authorize",
-            "Returns a code with which a client gets the caller's ID token.",
-        )
+        .at("oidc/provider/:name/authorize", "Returns an authorization code for the caller.")
         .read(authorize)
         .writes(Writes::Local)
         .survives_revocation(crate::oidc::SURVIVOR)

@@ -42,15 +42,15 @@ pub(super) struct Client {
 #[derive(Clone, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(super) struct Settings {
-    /// The addresses to which users may be sent back. The port of a loopback address is free.
+    /// Allowed redirect URIs. On loopback addresses, any port is allowed.
     redirect_uris: Vec<String>,
     /// Names of the assignments whose users may log in; "allow_all" for all.
     pub(super) assignments: Vec<String>,
     /// Name of the key that signs the ID tokens. It cannot be changed.
     pub(super) key: String,
-    /// Lifetime of the ID tokens. The default is 24 hours.
+    /// TTL of the ID tokens. The default is 24 hours.
     pub(super) id_token_ttl: Seconds,
-    /// Lifetime of the access tokens. The default is 24 hours.
+    /// TTL of the access tokens. The default is 24 hours.
     pub(super) access_token_ttl: Seconds,
     /// "confidential" (the default), or "public" for a client that uses PKCE instead of a secret.
     client_type: String,
@@ -70,7 +70,7 @@ struct Shown {
     settings: Settings,
     /// ID of the client.
     client_id: String,
-    /// Secret of a confidential client. Lists leave it out.
+    /// Secret of a confidential client. Omitted from lists.
     #[serde(skip_serializing_if = "String::is_empty")]
     client_secret: String,
 }
@@ -138,7 +138,7 @@ fn is_client_id(text: &str) -> bool {
 pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
     routes.at("oidc/client", "Lists the clients of the OIDC provider.").list(list);
     routes
-        .at("oidc/client/:name", "Manages an application to which users log in.")
+        .at("oidc/client/:name", "Manages an OIDC client application.")
         .exists(exists)
         .read(read)
         .write(write)

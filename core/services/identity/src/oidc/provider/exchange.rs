@@ -38,13 +38,13 @@ struct Request {
     grant_type: String,
     /// The authorization code.
     code: Sensitive,
-    /// The address of the request for the code.
+    /// The redirect URI used in the authorization request.
     redirect_uri: String,
-    /// The verifier of PKCE, if the request for the code had a challenge.
+    /// PKCE code verifier, if the authorization request had a code challenge.
     code_verifier: Sensitive,
-    /// ID of the client, unless the header Authorization has it.
+    /// Client ID, unless it is sent in the Authorization header.
     client_id: String,
-    /// Secret of the client, unless the header Authorization has it.
+    /// Client secret, unless it is sent in the Authorization header.
     client_secret: Sensitive,
 }
 

@@ -48,7 +48,7 @@ struct Write {
 
 #[derive(Deserialize, JsonSchema)]
 struct Filter {
-    /// ID of a client. The list then has only the providers that this client may use.
+    /// Only lists the providers that this client ID may use.
     #[serde(default)]
     allowed_client_id: String,
 }

@@ -20,7 +20,7 @@ const DESCRIPTION_BYTES_MAX: usize = 4096;
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub(super) struct Scope {
-    /// JSON object with claims and placeholders, as text or in base64.
+    /// JSON object with claims and placeholders, optionally base64-encoded.
     template: String,
     /// Description of the scope.
     description: String,
