@@ -116,7 +116,7 @@ async fn every_token_gets_help() {
         ("probe/nosuch", Some(&weak), Err(Code::UnsupportedPath)),
         ("nosuch/a", Some(&weak), Err(Code::UnsupportedPath)),
         ("probe/open", None, Ok("update (needs no token)")),
-        ("sys/health", None, Ok("Reports the state")),
+        ("sys/health", None, Ok("health status")),
         ("probe/closed", None, Err(Code::PermissionDenied)),
         ("probe", Some("wrong"), Err(Code::PermissionDenied)),
         ("nosuch/a", None, Err(Code::PermissionDenied)),
