@@ -432,8 +432,8 @@ function keepDigits(_key, value, context) {
   const source = context?.source;
   return typeof value === "number" && source !== void 0 && source !== String(value) ? JSON.rawJSON(source) : value;
 }
-function parseJson(text) {
-  return JSON.parse(text, keepDigits);
+function parseJson(text2) {
+  return JSON.parse(text2, keepDigits);
 }
 function isObject(value) {
   return typeof value === "object" && value !== null && !Array.isArray(value) && !JSON.isRawJSON(value);
@@ -489,8 +489,8 @@ function parse(hash) {
   const [target = "", ...search] = hash.replace(/^#\/?/, "").split("?");
   const [section = "", ...parts] = target.split("/");
   const query = new URLSearchParams(search.join("?"));
-  const namespace = (query.get("ns") ?? "").replace(/^\/+|\/+$/g, "");
-  return { section, path: parts.map(decode).join("/"), query, namespace };
+  const namespace2 = (query.get("ns") ?? "").replace(/^\/+|\/+$/g, "");
+  return { section, path: parts.map(decode).join("/"), query, namespace: namespace2 };
 }
 var route = new Store(parse(location.hash));
 var useRoute = () => useStore(route);
@@ -499,8 +499,8 @@ function encodePath(path) {
 }
 function encodeQuery(query) {
   const given = Object.entries(query).filter(([, value]) => value !== void 0 && value !== "");
-  const text = new URLSearchParams(given.map(([name, value]) => [name, String(value)])).toString();
-  return text && `?${text}`;
+  const text2 = new URLSearchParams(given.map(([name, value]) => [name, String(value)])).toString();
+  return text2 && `?${text2}`;
 }
 function link(path, query = {}) {
   return `#/${encodePath(path)}${encodeQuery({ ns: route.value.namespace, ...query })}`;
@@ -508,7 +508,7 @@ function link(path, query = {}) {
 var shownHash = location.hash;
 var unsaved = /* @__PURE__ */ new Set();
 function mayLeave() {
-  return unsaved.size === 0 || confirm("Your changes are not saved. Leave this page anyway?");
+  return unsaved.size === 0 || confirm("You have unsaved changes. Leave this page anyway?");
 }
 function show() {
   shownHash = location.hash;
@@ -555,14 +555,14 @@ function messageOf(error) {
   return error instanceof Error ? error.message : String(error);
 }
 function noAnswer() {
-  return new ApiError(0, "The server does not answer. Check the connection, and try again.");
+  return new ApiError(0, "The server is not responding. Check your connection and try again.");
 }
-function headerValue(text) {
-  return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join("");
+function headerValue(text2) {
+  return Array.from(new TextEncoder().encode(text2), (byte) => String.fromCharCode(byte)).join("");
 }
 async function send(method, path, options = {}) {
   if (path.split("/").some((part) => part === "." || part === "..")) {
-    throw new ApiError(400, 'A path cannot have "." or ".." as one of its parts. Choose another name.');
+    throw new ApiError(400, 'A path cannot contain a "." or ".." segment. Choose another name.');
   }
   const headers = { "X-Vault-Request": "true" };
   if (options.token) headers["X-Vault-Token"] = headerValue(options.token);
@@ -583,11 +583,11 @@ async function sendJson(method, path, options = {}) {
   return jsonOf(await send(method, path, options));
 }
 async function jsonOf(response) {
-  const text = await response.text().catch(() => Promise.reject(noAnswer()));
+  const text2 = await response.text().catch(() => Promise.reject(noAnswer()));
   try {
-    return text ? parseJson(text) : {};
+    return text2 ? parseJson(text2) : {};
   } catch {
-    throw new ApiError(502, "The answer is not JSON. Check that the proxy passes /v1/ to the server.");
+    throw new ApiError(502, "The response is not JSON. Check that the proxy forwards /v1/ to the server.");
   }
 }
 function withoutList(error) {
@@ -597,9 +597,9 @@ function withoutList(error) {
 async function errorOf(response) {
   const body = await jsonOf(response).catch(() => null);
   const errors = isObject(body) && Array.isArray(body.errors) ? body.errors.map(String) : [];
-  const fallback2 = response.status === 404 ? "Nothing is at this path." : `The server answered ${response.status}.`;
-  const text = errors.map(withoutList).join("\n");
-  return new ApiError(response.status, text || fallback2, body);
+  const fallback2 = response.status === 404 ? "Nothing was found at this path." : `The server returned status ${response.status}.`;
+  const text2 = errors.map(withoutList).join("\n");
+  return new ApiError(response.status, text2 || fallback2, body);
 }
 
 // web/lib/status.ts
@@ -687,10 +687,10 @@ function Button(props) {
   const click = (event) => busy ? event.preventDefault() : onClick?.();
   return /* @__PURE__ */ a3("button", { ...common, type: submit ? "submit" : "button", disabled, "aria-busy": busy, onClick: click, children: content });
 }
-async function copy(text) {
-  if (navigator.clipboard) return navigator.clipboard.writeText(text);
+async function copy(text2) {
+  if (navigator.clipboard) return navigator.clipboard.writeText(text2);
   const fill2 = (event) => {
-    event.clipboardData?.setData("text/plain", text);
+    event.clipboardData?.setData("text/plain", text2);
     event.preventDefault();
   };
   document.addEventListener("copy", fill2);
@@ -698,11 +698,11 @@ async function copy(text) {
   document.removeEventListener("copy", fill2);
   if (!isCopied) throw new Error("The browser refused to copy.");
 }
-function CopyButton({ text, what }) {
+function CopyButton({ text: text2, what }) {
   const [result, setResult] = s2();
   const click = async () => {
     setResult(
-      await copy(text).then(
+      await copy(text2).then(
         () => "Copied",
         () => "Not copied"
       )
@@ -733,7 +733,7 @@ function ErrorNotice({ error, retry }) {
   if (error === void 0) return null;
   const message = messageOf(error).slice(0, MESSAGE_SHOWN_MAX);
   const isDenied = hasStatus(error, 403) && message === "permission denied";
-  return /* @__PURE__ */ a3(Notice, { tone: "bad", actions: retry && !isDenied && /* @__PURE__ */ a3(Button, { onClick: retry, children: "Try again" }), children: /* @__PURE__ */ a3("span", { class: "message", children: isDenied ? "Permission denied. The policies of your token do not allow this." : message }) });
+  return /* @__PURE__ */ a3(Notice, { tone: "bad", actions: retry && !isDenied && /* @__PURE__ */ a3(Button, { onClick: retry, children: "Try again" }), children: /* @__PURE__ */ a3("span", { class: "message", children: isDenied ? "Permission denied. Your token's policies do not allow this." : message }) });
 }
 function Await({ loaded, children }) {
   const { data, error, reload } = loaded;
@@ -759,14 +759,14 @@ function Empty({ icon, title, actions, children }) {
 }
 var confirmation = new Store(void 0);
 var timer;
-function toast(text) {
+function toast(text2) {
   clearTimeout(timer);
-  confirmation.set(text);
+  confirmation.set(text2);
   timer = setTimeout(() => confirmation.set(void 0), 5e3);
 }
 function Toasts() {
-  const text = useStore(confirmation);
-  return /* @__PURE__ */ a3("div", { class: "toasts", role: "status", children: text && /* @__PURE__ */ a3("bdi", { class: "toast", children: text.slice(0, 300) }) });
+  const text2 = useStore(confirmation);
+  return /* @__PURE__ */ a3("div", { class: "toasts", role: "status", children: text2 && /* @__PURE__ */ a3("bdi", { class: "toast", children: text2.slice(0, 300) }) });
 }
 
 // web/lib/format.ts
@@ -884,6 +884,43 @@ function Moment({ at }) {
   ] });
 }
 
+// web/lib/warnings.ts
+var serverWarnings = new Store([]);
+function dismissWarnings(matches2 = () => true) {
+  if (serverWarnings.value.some(matches2)) serverWarnings.set(serverWarnings.value.filter((it) => !matches2(it)));
+}
+function reportWarnings(path, texts) {
+  const added = [...new Set(texts)].filter((text2) => !serverWarnings.value.some((it) => it.text === text2));
+  if (added.length > 0) serverWarnings.set([...serverWarnings.value, ...added.map((text2) => ({ path, text: text2 }))]);
+}
+addEventListener("hashchange", ({ newURL }) => newURL === location.href && dismissWarnings());
+session.watch(() => (!session.value || session.value.isExpired) && dismissWarnings());
+var { namespace } = route.value;
+route.watch(() => {
+  if (route.value.namespace !== namespace) dismissWarnings();
+  namespace = route.value.namespace;
+});
+
+// web/parts/warnings.tsx
+function Warnings({ warnings }) {
+  d2(() => dismissWarnings(({ text: text2 }) => !!warnings?.includes(text2)), [warnings]);
+  const notice = (text2) => /* @__PURE__ */ a3(Notice, { tone: "warning", children: /* @__PURE__ */ a3("span", { class: "message", children: text2 }) }, text2);
+  return /* @__PURE__ */ a3($, { children: warnings?.map(notice) });
+}
+function PageWarnings() {
+  const warnings = useStore(serverWarnings);
+  const element = _2(null);
+  y2(() => void element.current?.scrollIntoView({ block: "nearest" }), [warnings]);
+  if (warnings.length === 0) return null;
+  return /* @__PURE__ */ a3("section", { ref: element, "aria-label": "Server warnings", "aria-live": "polite", children: /* @__PURE__ */ a3(Notice, { tone: "warning", actions: /* @__PURE__ */ a3(Button, { onClick: () => dismissWarnings(), children: "Dismiss" }), children: warnings.map(({ path, text: text2 }) => /* @__PURE__ */ a3("p", { children: [
+    /* @__PURE__ */ a3("strong", { children: [
+      "Warning from ",
+      /* @__PURE__ */ a3(Name, { children: path })
+    ] }),
+    /* @__PURE__ */ a3("span", { class: "message", children: text2 })
+  ] }, text2)) }) });
+}
+
 // web/parts/page.tsx
 function useTitle(title) {
   y2(() => {
@@ -906,6 +943,7 @@ function Page({ title, trail = [], intro, actions, command: command2, children }
       ] }),
       actions && /* @__PURE__ */ a3("div", { class: "row", children: actions })
     ] }),
+    /* @__PURE__ */ a3(PageWarnings, {}),
     children,
     command2 && /* @__PURE__ */ a3(Command, { text: command2 })
   ] });
@@ -930,11 +968,11 @@ function Brand() {
     "Strongroom"
   ] });
 }
-function Command({ text }) {
+function Command({ text: text2 }) {
   return /* @__PURE__ */ a3("div", { class: "command", children: [
     /* @__PURE__ */ a3(Icon, { name: "terminal" }),
-    /* @__PURE__ */ a3("code", { dir: "ltr", children: text.split(/((?<= )-\S+)/).map((part, index) => index % 2 ? /* @__PURE__ */ a3("span", { children: part }, part) : part) }),
-    /* @__PURE__ */ a3(CopyButton, { text, what: "command" })
+    /* @__PURE__ */ a3("code", { dir: "ltr", children: text2.split(/((?<= )-\S+)/).map((part, index) => index % 2 ? /* @__PURE__ */ a3("span", { children: part }, part) : part) }),
+    /* @__PURE__ */ a3(CopyButton, { text: text2, what: "command" })
   ] });
 }
 function Card({ title, actions, flush, children }) {
@@ -947,7 +985,7 @@ function Card({ title, actions, flush, children }) {
   ] });
 }
 function Tabs({ tabs, current, minor }) {
-  return /* @__PURE__ */ a3("nav", { class: minor ? "tabs minor" : "tabs", "aria-label": minor ? "Further views" : "Views", children: tabs.map(
+  return /* @__PURE__ */ a3("nav", { class: minor ? "tabs minor" : "tabs", "aria-label": minor ? "More views" : "Views", children: tabs.map(
     (tab) => tab && /* @__PURE__ */ a3("a", { href: tab.href, "aria-current": tab.label === current ? "page" : void 0, children: tab.label }, tab.href)
   ) });
 }
@@ -993,22 +1031,29 @@ function useLoad(load, key, everyMs) {
   }, [id, attempt, token, isUp, everyMs]);
   return { ...state.id === id ? state : {}, reload: () => setAttempt((last) => last + 1) };
 }
-function useAction(act) {
-  const [state, setState] = s2({ isBusy: false });
+function useResult(key) {
+  const id = JSON.stringify(key);
+  const [state, setState] = s2({ id });
+  return [state.id === id ? state.result : void 0, (result) => setState({ id, result })];
+}
+function useAction(act, key = []) {
+  const [isBusy, setBusy] = s2(false);
+  const [error, setError] = useResult(key);
   const isRunning = _2(false);
   const run = async (...values) => {
     if (isRunning.current) return;
     isRunning.current = true;
-    setState({ isBusy: true });
+    setBusy(true);
+    setError(void 0);
     try {
       await act(...values);
-      setState({ isBusy: false });
-    } catch (error) {
-      setState({ isBusy: false, error });
+    } catch (error2) {
+      setError(error2);
     }
+    setBusy(false);
     isRunning.current = false;
   };
-  return { ...state, run };
+  return { isBusy, error, run };
 }
 
 // web/parts/form.tsx
@@ -1052,8 +1097,8 @@ function SuggestField({ suggestions, ...props }) {
   ] });
 }
 function SelectField({ value, onChange, options, ...labelled }) {
-  const pairs = options.map((option) => typeof option === "string" ? [option, option] : option);
-  return /* @__PURE__ */ a3(Field, { ...labelled, children: (control) => /* @__PURE__ */ a3("select", { ...control, value, onChange: (event) => onChange(event.currentTarget.value), children: pairs.map(([option, text]) => /* @__PURE__ */ a3("option", { value: option, children: text }, option)) }) });
+  const pairs = options.map((option2) => typeof option2 === "string" ? [option2, option2] : option2);
+  return /* @__PURE__ */ a3(Field, { ...labelled, children: (control) => /* @__PURE__ */ a3("select", { ...control, value, onChange: (event) => onChange(event.currentTarget.value), children: pairs.map(([option2, text2]) => /* @__PURE__ */ a3("option", { value: option2, children: text2 }, option2)) }) });
 }
 function CheckField(props) {
   const id = j2();
@@ -1089,7 +1134,7 @@ function KeyCard({ value: { url, barcode } }) {
 
 // web/mfa/challenge.tsx
 var nameOf = ({ id, name }) => visible(name || id.slice(0, 8));
-function Challenge({ requirement, namespace, onAccepted, onCancel }) {
+function Challenge({ requirement, namespace: namespace2, onAccepted, onCancel }) {
   const { mfa_request_id, mfa_constraints } = requirement;
   const [chosen, setChosen] = s2({});
   const [codes, setCodes] = s2({});
@@ -1101,7 +1146,7 @@ function Challenge({ requirement, namespace, onAccepted, onCancel }) {
   const action = useAction(async () => {
     const mfa_payload = Object.fromEntries(methods.map(({ id }) => [id, [codes[id] ?? ""]]));
     const body = { mfa_request_id, mfa_payload };
-    await onAccepted(await sendJson("POST", "sys/mfa/validate", { body, namespace }));
+    await onAccepted(await sendJson("POST", "sys/mfa/validate", { body, namespace: namespace2 }));
   });
   return /* @__PURE__ */ a3(Panel, { title: "Enter your code", intro: "This login needs a one-time code from your authenticator app.", children: /* @__PURE__ */ a3(Form, { action, submit: "Verify", actions: /* @__PURE__ */ a3(Button, { onClick: onCancel, children: "Back" }), children: [
     rules2.map(
@@ -1117,7 +1162,7 @@ function Challenge({ requirement, namespace, onAccepted, onCancel }) {
       )
     ),
     methods.map((method) => /* @__PURE__ */ a3("div", { class: "stack", ref: method === methods[0] ? focus : void 0, children: [
-      method.self_enrollment_enabled && /* @__PURE__ */ a3(Enrolment, { request: mfa_request_id, method: method.id, namespace }),
+      method.self_enrollment_enabled && /* @__PURE__ */ a3(Enrolment, { request: mfa_request_id, method: method.id, namespace: namespace2 }),
       /* @__PURE__ */ a3(
         TextField,
         {
@@ -1131,10 +1176,10 @@ function Challenge({ requirement, namespace, onAccepted, onCancel }) {
     ] }, method.id))
   ] }) });
 }
-function Enrolment({ request: request2, method, namespace }) {
+function Enrolment({ request: request2, method, namespace: namespace2 }) {
   const body = { mfa_request_id: request2, method_id: method };
   const loaded = useLoad(
-    () => sendJson("POST", "identity/mfa/method/totp/self-enroll", { body, namespace }),
+    () => sendJson("POST", "identity/mfa/method/totp/self-enroll", { body, namespace: namespace2 }),
     [request2, method]
   );
   return /* @__PURE__ */ a3(Await, { loaded, children: ({ data }) => /* @__PURE__ */ a3(KeyCard, { value: data }) });
@@ -1142,23 +1187,23 @@ function Enrolment({ request: request2, method, namespace }) {
 
 // web/start/choice.tsx
 function Choice({ label, options, value, onChange }) {
-  return /* @__PURE__ */ a3("fieldset", { class: "start-choice", "aria-label": label, children: options.map(([option, text]) => /* @__PURE__ */ a3(
+  return /* @__PURE__ */ a3("fieldset", { class: "start-choice", "aria-label": label, children: options.map(([option2, text2]) => /* @__PURE__ */ a3(
     "button",
     {
       type: "button",
       class: "button",
-      "aria-pressed": option === value,
-      onClick: () => onChange(option),
-      children: /* @__PURE__ */ a3(Name, { children: text })
+      "aria-pressed": option2 === value,
+      onClick: () => onChange(option2),
+      children: /* @__PURE__ */ a3(Name, { children: text2 })
     },
-    option
+    option2
   )) });
 }
 
 // web/lib/command.ts
 function quote(word) {
   if (/^[\w@%+=:,./-]+$/.test(word)) return word;
-  const quoted2 = (text) => `'${text.replaceAll("'", "'\\''")}'`;
+  const quoted2 = (text2) => `'${text2.replaceAll("'", "'\\''")}'`;
   if (!/[\p{Cc}\p{Cf}]/u.test(word)) return quoted2(word);
   const hex2 = (byte) => `\\x${byte.toString(16).padStart(2, "0")}`;
   const encode = (character) => Array.from(new TextEncoder().encode(character), hex2).join("");
@@ -1168,18 +1213,18 @@ function rootCommand(name, ...words) {
   return ["strongroom", name, ...words.flatMap((word) => word ? [quote(word)] : [])].join(" ");
 }
 function command(name, ...words) {
-  const { namespace } = route.value;
-  return rootCommand(name, namespace && `-namespace=${namespace}`, ...words);
+  const { namespace: namespace2 } = route.value;
+  return rootCommand(name, namespace2 && `-namespace=${namespace2}`, ...words);
 }
 
 // web/start/oidc.ts
 var CHANNEL = "strongroom.oidc";
 var bare = (state) => state.replace(/,ns=.*/s, "");
-async function askForUrl({ mount, role, namespace, signal }, nonce, callback) {
+async function askForUrl({ mount, role, namespace: namespace2, signal }, nonce, callback) {
   const { data, warnings } = await sendJson(
     "POST",
     `auth/${mount}/oidc/auth_url`,
-    { body: { role, redirect_uri: callback.href, client_nonce: nonce }, namespace, signal }
+    { body: { role, redirect_uri: callback.href, client_nonce: nonce }, namespace: namespace2, signal }
   );
   if (/^https?:\/\//.test(data.auth_url)) return new URL(data.auth_url);
   const reason = warnings?.join(" ") ?? "The server has returned no address of the provider.";
@@ -1187,12 +1232,12 @@ async function askForUrl({ mount, role, namespace, signal }, nonce, callback) {
 ${callback.origin}${callback.pathname}`);
 }
 async function providerUrl(login, nonce) {
-  const { mount, namespace } = login;
+  const { mount, namespace: namespace2 } = login;
   const path = `auth/${encodePath(mount)}/oidc/callback`;
-  let url = await askForUrl(login, nonce, new URL(`vault/${path}${encodeQuery({ namespace })}`, uiUrl));
+  let url = await askForUrl(login, nonce, new URL(`vault/${path}${encodeQuery({ namespace: namespace2 })}`, uiUrl));
   const postsForm = (it) => it instanceof URL && it.searchParams.get("response_mode") === "form_post";
-  if (namespace && (url instanceof Error || postsForm(url))) {
-    const other = await askForUrl(login, nonce, new URL(`vault/${encodePath(namespace)}/${path}`, uiUrl));
+  if (namespace2 && (url instanceof Error || postsForm(url))) {
+    const other = await askForUrl(login, nonce, new URL(`vault/${encodePath(namespace2)}/${path}`, uiUrl));
     if (other instanceof URL || postsForm(url)) url = other;
   }
   if (url instanceof Error) throw url;
@@ -1236,16 +1281,16 @@ async function logInWithBrowser(login) {
 var INVISIBLE2 = /[\s\u00ad\u200b-\u200f\u2060\ufeff]+/g;
 var LABEL = /^\W*(?:(?:Unseal|Recovery) )?Key(?: \d+)?:/i;
 var KEY2 = /^(?:[\da-f]{64}|[\da-f]{66}|[a-z\d+/]{43}[a-z\d+/=])$/i;
-function clean(text) {
-  return text.replace(INVISIBLE2, "").replace(/^["']|["'],?$/g, "");
+function clean(text2) {
+  return text2.replace(INVISIBLE2, "").replace(/^["']|["'],?$/g, "");
 }
-function keysIn(text) {
-  const whole = clean(text.replace(LABEL, ""));
-  const found = text.split(/[\s"',]+/).filter((word) => KEY2.test(word));
+function keysIn(text2) {
+  const whole = clean(text2.replace(LABEL, ""));
+  const found = text2.split(/[\s"',]+/).filter((word) => KEY2.test(word));
   return KEY2.test(whole) || found.length === 0 ? [whole] : found;
 }
-function tokenIn(text) {
-  return clean(text.replace(/^.*Root Token:/is, ""));
+function tokenIn(text2) {
+  return clean(text2.replace(/^.*Root Token:/is, ""));
 }
 
 // web/start/methods.ts
@@ -1271,21 +1316,21 @@ var CREDENTIALS = /* @__PURE__ */ new Map([
   ["cert", [{ name: "name", label: "Role", placeholder: "The first role that admits your certificate" }]]
 ]);
 var trimSlashes = (path) => path.trim().replace(/^\/+|\/+$/g, "");
-function commandOf({ type, mount, namespace, values }) {
+function commandOf({ type, mount, namespace: namespace2, values }) {
   const pairs = (CREDENTIALS.get(type) ?? []).map(({ name, type: kind, argument }) => {
     const value = kind === "password" ? argument : values[name]?.trim();
     return value && `${name}=${value}`;
   });
   const method = type === "token" ? [] : [`-method=${type}`, mount !== type && `-path=${mount}`];
   const files = type === "cert" ? ["-client-cert=cert.pem", "-client-key=key.pem"] : [];
-  return rootCommand("login", namespace && `-namespace=${namespace}`, ...method, ...files, ...pairs);
+  return rootCommand("login", namespace2 && `-namespace=${namespace2}`, ...method, ...files, ...pairs);
 }
-async function describe(token, namespace) {
+async function describe(token, namespace2) {
   try {
     const { data } = await sendJson(
       "GET",
       "auth/token/lookup-self",
-      { token, namespace }
+      { token, namespace: namespace2 }
     );
     return { name: data.display_name || "token", namespace: trimSlashes(data.namespace_path ?? "") };
   } catch (error) {
@@ -1293,27 +1338,27 @@ async function describe(token, namespace) {
     throw error;
   }
 }
-async function logInWithToken(token, namespace) {
+async function logInWithToken(token, namespace2) {
   const invalid = new Error(
     "The server does not accept this token. It may have expired, or belong to another cluster."
   );
   if (!token) throw invalid;
-  const described = await describe(token, namespace);
+  const described = await describe(token, namespace2);
   if (!described) {
-    await sendJson("GET", "sys/internal/ui/mounts", { token, namespace }).catch((error) => {
+    await sendJson("GET", "sys/internal/ui/mounts", { token, namespace: namespace2 }).catch((error) => {
       throw hasStatus(error, 403) ? invalid : error;
     });
   }
-  return { token, name: "token", namespace, ...described, isOwn: false };
+  return { token, name: "token", namespace: namespace2, ...described, isOwn: false };
 }
-async function request({ type, mount, namespace, values }, signal) {
+async function request({ type, mount, namespace: namespace2, values }, signal) {
   const typed = (name) => (name === "password" ? values[name] : values[name]?.trim()) ?? "";
   try {
-    if (type === "oidc") return await logInWithBrowser({ mount, role: typed("role"), namespace, signal });
+    if (type === "oidc") return await logInWithBrowser({ mount, role: typed("role"), namespace: namespace2, signal });
     const { username, ...body } = Object.fromEntries(
       (CREDENTIALS.get(type) ?? []).map(({ name }) => [name, typed(name)])
     );
-    return await sendJson("POST", `auth/${mount}/login${username ? `/${username}` : ""}`, { body, namespace });
+    return await sendJson("POST", `auth/${mount}/login${username ? `/${username}` : ""}`, { body, namespace: namespace2 });
   } catch (error) {
     if (!hasStatus(error, 403) || error.message !== "permission denied") throw error;
     throw new Error(
@@ -1322,16 +1367,16 @@ async function request({ type, mount, namespace, values }, signal) {
   }
 }
 async function logIn(attempt, signal) {
-  const { type, namespace, values } = attempt;
-  if (type === "token") return logInWithToken(tokenIn(values.token ?? ""), namespace);
+  const { type, namespace: namespace2, values } = attempt;
+  if (type === "token") return logInWithToken(tokenIn(values.token ?? ""), namespace2);
   const answer = await request(attempt, signal);
   return answer.auth?.mfa_requirement ?? userOf(answer, attempt);
 }
-async function userOf({ auth, warnings }, { mount, namespace }) {
+async function userOf({ auth, warnings }, { mount, namespace: namespace2 }) {
   if (!auth?.client_token) throw new Error(warnings?.join("\n") || "The server has returned no token. Check the path.");
   const token = auth.client_token;
-  const name = auth.metadata?.username ?? (await describe(token, namespace).catch(() => void 0))?.name ?? mount;
-  return { token, namespace, name, isOwn: true };
+  const name = auth.metadata?.username ?? (await describe(token, namespace2).catch(() => void 0))?.name ?? mount;
+  return { token, namespace: namespace2, name, isOwn: true };
 }
 
 // web/start/token.ts
@@ -1346,10 +1391,10 @@ function nextActivity() {
     }
   }).finally(() => control.abort());
 }
-async function leaseOf({ token, namespace }, method, path) {
+async function leaseOf({ token, namespace: namespace2 }, method, path) {
   while (session.value?.token === token && !session.value.isExpired) {
     try {
-      const answer = await sendJson(method, path, { token, namespace });
+      const answer = await sendJson(method, path, { token, namespace: namespace2 });
       return answer.auth ?? answer.data;
     } catch (error) {
       if (error instanceof ApiError && error.status >= 400 && error.status < 429) return void 0;
@@ -1390,15 +1435,15 @@ async function logOut() {
 // web/start/login.tsx
 var TYPING_PAUSE_MS = 250;
 var RETRY_MS2 = 2e3;
-function useMounts(namespace) {
+function useMounts(namespace2) {
   const last = _2(void 0);
   const { data, error, reload } = useLoad(
     async (signal) => {
       if (last.current) await new Promise((resolve) => setTimeout(resolve, TYPING_PAUSE_MS));
-      const options = { namespace, signal };
+      const options = { namespace: namespace2, signal };
       return (await sendJson("GET", "sys/internal/ui/mounts", options)).data.auth;
     },
-    [namespace]
+    [namespace2]
   );
   y2(() => {
     const timer2 = error !== void 0 && !hasStatus(error, 404) ? setTimeout(reload, RETRY_MS2) : void 0;
@@ -1409,29 +1454,29 @@ function useMounts(namespace) {
 }
 function enter(user, wanted) {
   const isWithin = (path2, parent) => !parent || `${path2}/`.startsWith(`${parent}/`);
-  const { section, path, query, namespace } = route.value;
-  const ns = [namespace, wanted].find((it) => isWithin(it, wanted) && isWithin(it, user.namespace)) ?? user.namespace;
-  if (!session.value && ns !== namespace) {
+  const { section, path, query, namespace: namespace2 } = route.value;
+  const ns = [namespace2, wanted].find((it) => isWithin(it, wanted) && isWithin(it, user.namespace)) ?? user.namespace;
+  if (!session.value && ns !== namespace2) {
     go(link(path ? `${section}/${path}` : section, { ...Object.fromEntries(query), ns }), { replace: true });
   }
   session.set(user);
 }
 function Login() {
   const [typed, setTyped] = s2(session.value?.namespace ?? route.value.namespace);
-  const namespace = trimSlashes(typed).replace(/^root$/, "");
-  const { mounts, error } = useMounts(namespace);
+  const namespace2 = trimSlashes(typed).replace(/^root$/, "");
+  const { mounts, error } = useMounts(namespace2);
   const [isOpen, setOpen] = s2(false);
   if (hasStatus(error, 400) && error.message.includes("DR secondary")) return /* @__PURE__ */ a3(Secondary, {});
   if (!mounts) return /* @__PURE__ */ a3(Loading, {});
   const chooser = /* @__PURE__ */ a3("details", { open: isOpen, onToggle: (event) => setOpen(event.currentTarget.open), children: [
     /* @__PURE__ */ a3("summary", { children: [
       "Namespace: ",
-      /* @__PURE__ */ a3(Name, { children: namespace || "root" })
+      /* @__PURE__ */ a3(Name, { children: namespace2 || "root" })
     ] }),
     /* @__PURE__ */ a3(TextField, { label: "Path of the namespace", placeholder: "root", value: typed, onChange: setTyped })
   ] });
   const problem = error !== void 0 && /* @__PURE__ */ a3(Notice, { tone: "warning", children: /* @__PURE__ */ a3("span", { class: "message", children: messageOf(error) }) });
-  return /* @__PURE__ */ a3(LoginForm, { namespace, mounts, children: [
+  return /* @__PURE__ */ a3(LoginForm, { namespace: namespace2, mounts, children: [
     chooser,
     problem
   ] });
@@ -1444,16 +1489,16 @@ function choicesOf(mounts) {
     ["other", "Other method"]
   ];
 }
-function LoginForm({ namespace, mounts, children }) {
+function LoginForm({ namespace: namespace2, mounts, children }) {
   const options = choicesOf(mounts);
   const [wanted, setWanted] = s2({});
-  const choice = (options.find(([option]) => option === wanted.choice) ?? options[0])?.[0] ?? "token";
+  const choice = (options.find(([option2]) => option2 === wanted.choice) ?? options[0])?.[0] ?? "token";
   const [other, setOther] = s2({ type: "userpass", path: "" });
   const [values, setValues] = s2({});
   const [isKept, setKept] = s2(session.value?.isKept ?? false);
   const type = choice === "other" ? other.type : mounts[choice]?.type ?? "token";
   const mount = trimSlashes(choice === "other" ? other.path.replace(/^\/?auth\//, "") : choice) || type;
-  const attempt = { type, mount, namespace, values };
+  const attempt = { type, mount, namespace: namespace2, values };
   const { action, cancel, secondStep } = useLogin(attempt, isKept);
   const fields = CREDENTIALS.get(type);
   const isAgain = session.value !== void 0;
@@ -1557,15 +1602,15 @@ function Secondary() {
 // web/start/authorize.tsx
 function authorizeTarget() {
   const pattern = /^vault\/(?:(.+)\/)?identity\/oidc\/provider\/([^/]+)\/authorize\/?$/;
-  const [, namespace = "", provider] = pattern.exec(location.pathname.slice(uiUrl.pathname.length)) ?? [];
-  const decode3 = (text) => new URLSearchParams(`x=${text.replaceAll("+", "%2B")}`).get("x") ?? "";
-  return provider ? { namespace: decode3(namespace), provider: decode3(provider) } : void 0;
+  const [, namespace2 = "", provider] = pattern.exec(location.pathname.slice(uiUrl.pathname.length)) ?? [];
+  const decode3 = (text2) => new URLSearchParams(`x=${text2.replaceAll("+", "%2B")}`).get("x") ?? "";
+  return provider ? { namespace: decode3(namespace2), provider: decode3(provider) } : void 0;
 }
-async function decide({ namespace, provider }, { token }, isNewLogin) {
+async function decide({ namespace: namespace2, provider }, { token }, isNewLogin) {
   const query = Object.fromEntries(new URLSearchParams(location.search));
   if (isNewLogin && query.max_age === "0") query.max_age = "30";
   try {
-    return await sendJson("GET", `identity/oidc/provider/${provider}/authorize`, { query, token, namespace });
+    return await sendJson("GET", `identity/oidc/provider/${provider}/authorize`, { query, token, namespace: namespace2 });
   } catch (error) {
     if (error instanceof ApiError && isObject(error.body) && error.body.error) return error.body;
     if (hasStatus(error, 403)) return { error: "permission_denied", error_description: messageOf(error) };
@@ -1695,8 +1740,8 @@ function SaveKeys({ created }) {
 }
 
 // web/lib/api.ts
-async function checkToken({ token, namespace }) {
-  await send("GET", "sys/internal/ui/mounts", { token, namespace }).catch((error) => {
+async function checkToken({ token, namespace: namespace2 }) {
+  await send("GET", "sys/internal/ui/mounts", { token, namespace: namespace2 }).catch((error) => {
     if (hasStatus(error, 403)) expire(token);
   });
 }
@@ -1713,11 +1758,32 @@ async function raw(method, path, options = {}) {
     throw error;
   }
 }
-async function call(method, path, options) {
-  const response = await raw(method, path, options);
-  const warning = response.status === 204 && response.headers.get("X-Strongroom-Warning");
+function warningsOf(body, headers) {
+  const ignored = headers?.get("X-Strongroom-Ignored-Parameters");
+  return [
+    ...isObject(body) && Array.isArray(body.warnings) ? body.warnings : [],
+    headers?.get("X-Strongroom-Warning"),
+    ignored && `The server ignored these unrecognized parameters: ${ignored}`
+  ].filter((it) => typeof it === "string");
+}
+async function call(method, path, options = {}) {
+  const page = route.value;
+  const source = [options.namespace ?? page.namespace, path].filter(Boolean).join("/");
+  const settle = (warnings2) => {
+    const isRelevant = method !== "GET" || route.value === page;
+    if (isRelevant && session.value && !options.isQuiet) reportWarnings(source, warnings2);
+    if (options.namespace === void 0 && route.value.namespace !== page.namespace)
+      throw new Error("The namespace changed during the request.");
+  };
+  const response = await raw(method, path, options).catch((error) => {
+    settle(warningsOf(error instanceof ApiError && error.body));
+    throw error;
+  });
   const answer = await jsonOf(response);
-  return warning ? { ...answer, warnings: [warning] } : answer;
+  const warnings = warningsOf(answer, response.headers);
+  if (method !== "GET" && !options.isQuiet) dismissWarnings((it) => it.path === source);
+  settle(warnings);
+  return warnings.length > 0 ? { ...answer, warnings } : answer;
 }
 async function read(path, options) {
   return (await call("GET", path, options)).data;
@@ -1735,15 +1801,15 @@ function write(path, body = {}, options) {
   return call("POST", path, { ...options, body });
 }
 async function remove(path, options) {
-  await raw("DELETE", path, options);
+  await call("DELETE", path, options);
 }
 var api = { raw, call, read, list, write, remove };
 
 // web/lib/capabilities.ts
-async function loadCapabilities(paths, namespace) {
+async function loadCapabilities(paths, namespace2) {
   if (paths.length === 0) return () => false;
   try {
-    const options = namespace === void 0 ? {} : { namespace };
+    const options = namespace2 === void 0 ? {} : { namespace: namespace2 };
     const { data } = await api.write("sys/capabilities-self", { paths }, options);
     const granted = new Map(Object.entries(data));
     return (path, ...needed) => {
@@ -1755,8 +1821,8 @@ async function loadCapabilities(paths, namespace) {
     throw error;
   }
 }
-function useCan(paths, namespace) {
-  const { data, error } = useLoad(() => loadCapabilities(paths, namespace), [paths, namespace]);
+function useCan(paths, namespace2) {
+  const { data, error } = useLoad(() => loadCapabilities(paths, namespace2), [paths, namespace2]);
   const can = (path, ...needed) => data?.(path, ...needed) ?? error !== void 0;
   return Object.assign(can, { isKnown: data !== void 0 || error !== void 0 });
 }
@@ -1809,7 +1875,7 @@ function ConfirmButton({ verb, label, icon, kind, ...question }) {
 }
 function ConfirmDialog(props) {
   const [typed, setTyped] = s2("");
-  const bare2 = (text) => visible(text).replace(/[/…]$/, "").trim();
+  const bare2 = (text2) => visible(text2).replace(/[/…]$/, "").trim();
   const { name } = props;
   const isConfirmed = name === void 0 || bare2(typed) === bare2(name);
   const action = useAction(async () => {
@@ -1877,16 +1943,16 @@ async function loadChildren(parent, signal) {
   }
   return [...children.values()].sort((a4, b2) => a4.name.localeCompare(b2.name));
 }
-function ancestorsOf(namespace) {
-  const parts = namespace ? namespace.split("/") : [];
+function ancestorsOf(namespace2) {
+  const parts = namespace2 ? namespace2.split("/") : [];
   return parts.map((_3, depth) => ({ label: parts[depth - 1] ?? "root", ns: parts.slice(0, depth).join("/") })).filter(({ ns }) => ns.length >= (session.value?.namespace.length ?? 0)).map(({ label, ns }) => ({ label, href: link("namespaces", { ns }) }));
 }
 function Namespaces() {
-  const { namespace } = useRoute();
-  const loaded = useLoad((signal) => loadChildren(namespace, signal), [namespace]);
+  const { namespace: namespace2 } = useRoute();
+  const loaded = useLoad((signal) => loadChildren(namespace2, signal), [namespace2]);
   const [isCreating, setCreating] = s2(false);
-  const mayCreate = useCan(["sys/namespaces/new"], namespace)("sys/namespaces/new", "update");
-  const trail = ancestorsOf(namespace);
+  const mayCreate = useCan(["sys/namespaces/new"], namespace2)("sys/namespaces/new", "update");
+  const trail = ancestorsOf(namespace2);
   const parent = trail.at(-1);
   const actions = /* @__PURE__ */ a3($, { children: [
     parent && /* @__PURE__ */ a3(Button, { icon: "back", href: parent.href, children: [
@@ -1898,7 +1964,7 @@ function Namespaces() {
   return /* @__PURE__ */ a3(
     Page,
     {
-      title: namespace ? `Namespaces in ${namespace.split("/").at(-1)}` : "Namespaces",
+      title: namespace2 ? `Namespaces in ${namespace2.split("/").at(-1)}` : "Namespaces",
       trail,
       intro: "Each namespace has its own secrets, policies and logins.",
       actions,
@@ -2104,7 +2170,7 @@ function Join({ children }) {
   const leader = address.trim().replace(/\/ui(\/.*)?$|\/$/, "");
   const action = useAction(async () => {
     setResult(void 0);
-    const given = Object.fromEntries(Object.entries(tls).filter(([, text]) => text.trim()));
+    const given = Object.fromEntries(Object.entries(tls).filter(([, text2]) => text2.trim()));
     const body = { ...given, leader_api_addr: leader, non_voter: isNonVoter, retry: retries };
     setResult(await sendJson("POST", "sys/storage/raft/join", { body }));
     await refreshStatus();
@@ -2165,7 +2231,7 @@ function introOf(seal) {
   return `The seal ${seal.type} unseals this node after a start. If an operator has sealed it, enter recovery keys.`;
 }
 function Unseal({ seal }) {
-  const [text, setText] = s2("");
+  const [text2, setText] = s2("");
   const [name, setName] = s2("");
   const [note, setNote] = s2();
   const [named, setNamed] = s2();
@@ -2177,7 +2243,7 @@ function Unseal({ seal }) {
     setNote(void 0);
     setText("");
     setNamed(void 0);
-    const answer = await sendKeys(keysIn(text), name, migrates).finally(refreshStatus);
+    const answer = await sendKeys(keysIn(text2), name, migrates).finally(refreshStatus);
     if (name) setNamed(answer);
     if (answer.sealed && answer.progress === 0) setNote("The node has enough keys, and waits for its cluster.");
     else if (answer.sealed && answer.progress === attempt?.progress) setNote("The node already has this key.");
@@ -2199,7 +2265,7 @@ function Unseal({ seal }) {
     backends.map((backend) => !backend.healthy && /* @__PURE__ */ a3(FailingSeal, { backend }, backend.name)),
     attempt && attempt.t > 0 && /* @__PURE__ */ a3(Progress, { attempt }),
     /* @__PURE__ */ a3("div", { ref: useFocus(seal.progress === 0), children: /* @__PURE__ */ a3(Form, { action, submit: migrates ? "Unseal and migrate" : "Unseal", actions: startAgain, children: [
-      /* @__PURE__ */ a3(TextField, { label: keyLabel, type: "password", required: true, value: text, onChange: setText }),
+      /* @__PURE__ */ a3(TextField, { label: keyLabel, type: "password", required: true, value: text2, onChange: setText }),
       backends.length > 1 && /* @__PURE__ */ a3(
         SelectField,
         {
@@ -2395,14 +2461,14 @@ function AddAlias(props) {
 }
 
 // web/access/list.tsx
-function List({ what, rows, rowKey, text = rowKey, filter, empty, ...table }) {
+function List({ what, rows, rowKey, text: text2 = rowKey, filter, empty, ...table }) {
   const { section, path, query } = useRoute();
   const toUrl = (q) => go(link(path ? `${section}/${path}` : section, { ...Object.fromEntries(query), q }), { replace: true });
   const [wanted, setWanted] = filter ?? [query.get("q") ?? "", toUrl];
   const found = A2(() => {
     const part = wanted.trim().toLowerCase();
-    return part ? rows.filter((row) => text(row).toLowerCase().includes(part)) : rows;
-  }, [rows, wanted, text]);
+    return part ? rows.filter((row) => text2(row).toLowerCase().includes(part)) : rows;
+  }, [rows, wanted, text2]);
   if (rows.length === 0) return /* @__PURE__ */ a3($, { children: empty });
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3("div", { class: "access-filter", children: /* @__PURE__ */ a3(SearchField, { label: `Filter ${what}`, value: wanted, onChange: setWanted }) }),
@@ -2417,8 +2483,8 @@ function Item({ icon, name, href, children }) {
   ] });
 }
 function NameLink({ name, href }) {
-  const text = /* @__PURE__ */ a3(Name, { children: name });
-  return href ? /* @__PURE__ */ a3("a", { href, children: text }) : text;
+  const text2 = /* @__PURE__ */ a3(Name, { children: name });
+  return href ? /* @__PURE__ */ a3("a", { href, children: text2 }) : text2;
 }
 function commas(items) {
   return items.length > 0 ? items.flatMap((item, at) => at ? [", ", item] : [item]) : /* @__PURE__ */ a3("span", { class: "muted", children: "None" });
@@ -2436,9 +2502,9 @@ async function readPolicy(name) {
     throw error;
   }
 }
-async function writePolicy(name, text, base) {
+async function writePolicy(name, text2, base) {
   await api.write(policyPath(name), {
-    policy: text,
+    policy: text2,
     cas: base ? base.version : -1,
     // The server resets these settings if a write omits them.
     expiration: base?.expiration,
@@ -2453,11 +2519,11 @@ async function mayWriteSomePolicy() {
     ([path, rule]) => path.includes(policyPath("")) && rule.capabilities?.includes("update")
   );
 }
-function locateFault(error, text) {
+function locateFault(error, text2) {
   const prefix = /^failed to parse policy: (\d+ errors? occurred:\s*\* )?/;
   if (!hasStatus(error, 400) || !prefix.test(error.message)) return void 0;
   const message = error.message.replace(prefix, "").replace(/\s*\n\s*\* /g, "; ");
-  const lines = text.split("\n");
+  const lines = text2.split("\n");
   const position = /\b[Aa]t (\d+):\d+|\bon line (\d+)/.exec(message.replace(/"(?:[^"\\]|\\.)*"/g, ""));
   const line = position ? Number(position[1] ?? position[2]) : searchFault(message, lines);
   return line > 0 ? { line: Math.min(line, lines.length), message: message.replace(/^At \d+:\d+: /, "") } : void 0;
@@ -2520,8 +2586,8 @@ function PoliciesField({
   const part = typed.trim().toLowerCase();
   const offered = (known ?? []).filter((name) => name !== "root" && !value.includes(name) && name.includes(part));
   d2(() => element.current?.setCustomValidity(part && "Add this policy, or clear the field."));
-  const add = (text) => {
-    const names2 = known?.includes(text) ? [text] : text.split(",").flatMap((it) => it.trim() || []);
+  const add = (text2) => {
+    const names2 = known?.includes(text2) ? [text2] : text2.split(",").flatMap((it) => it.trim() || []);
     onChange([.../* @__PURE__ */ new Set([...value, ...names2])]);
     setTyped("");
     element.current?.focus();
@@ -2768,7 +2834,7 @@ function useFinish(values) {
   latest2.current = values;
   return (message, next) => {
     const isCurrent = JSON.stringify(latest2.current) === JSON.stringify(values);
-    toast(isCurrent ? message : `${message}. What you have typed since then is not saved yet.`);
+    toast(isCurrent ? message : `${message}. Your latest edit is not saved yet.`);
     if (isCurrent && next && route.value === page) go(next);
     return isCurrent;
   };
@@ -2911,11 +2977,11 @@ function IdentityList({ kind }) {
 }
 
 // web/access/renew.tsx
-function RenewButton({ what, path, namespace = route.value.namespace, body, onRenewed }) {
+function RenewButton({ what, path, namespace: namespace2 = route.value.namespace, body, onRenewed }) {
   const [isOpen, setOpen] = s2(false);
   const [increment, setIncrement] = s2("");
   const renew = async () => {
-    const answer = await api.write(path, { ...body, increment: increment.trim() || void 0 }, { namespace });
+    const answer = await api.write(path, { ...body, increment: increment.trim() || void 0 }, { namespace: namespace2 });
     const seconds = toNumber(answer.auth?.lease_duration ?? answer.lease_duration);
     toast([`Renewed for ${duration(seconds)}.`, ...answer.warnings ?? []].join(" "));
     onRenewed();
@@ -3173,16 +3239,16 @@ function describe2(rule) {
 }
 function origins({ origins: origins2 = [] }) {
   const texts = origins2.map(({ type, name }) => name ? `${type} ${name}` : type);
-  return texts.length > 0 && commas(texts.map((text) => /* @__PURE__ */ a3(Name, { children: text }, text)));
+  return texts.length > 0 && commas(texts.map((text2) => /* @__PURE__ */ a3(Name, { children: text2 }, text2)));
 }
 function effect(rule) {
-  const [text, tone] = EFFECTS[rule.effect] ?? [rule.effect];
-  return /* @__PURE__ */ a3(Badge, { tone, children: text });
+  const [text2, tone] = EFFECTS[rule.effect] ?? [rule.effect];
+  return /* @__PURE__ */ a3(Badge, { tone, children: text2 });
 }
 function Explanation({ decision }) {
-  const { allowed, operation, path, message, rules: rules2 } = decision;
+  const { allowed: allowed2, operation, path, message, rules: rules2 } = decision;
   const title = /* @__PURE__ */ a3($, { children: [
-    allowed ? "Allowed" : "Denied",
+    allowed2 ? "Allowed" : "Denied",
     ": ",
     operation,
     " on ",
@@ -3195,7 +3261,7 @@ function Explanation({ decision }) {
     { title: "Effect", cell: effect }
   ];
   return /* @__PURE__ */ a3("div", { class: "stack", "aria-live": "polite", children: [
-    /* @__PURE__ */ a3(Notice, { tone: allowed ? "good" : "bad", title, children: /* @__PURE__ */ a3("span", { class: "message", children: [
+    /* @__PURE__ */ a3(Notice, { tone: allowed2 ? "good" : "bad", title, children: /* @__PURE__ */ a3("span", { class: "message", children: [
       message,
       "."
     ] }) }),
@@ -3226,15 +3292,15 @@ var OPERATIONS = ["read", "list", "scan", "create", "update", "patch", "delete"]
 var FOR_ACCESSOR = ["sys/capabilities-accessor", "auth/token/lookup-accessor"];
 var PATH_HELP = "An API path. For KV version 2, it has data/ or metadata/ after the mount.";
 function fromQuery(query) {
-  const text = (name) => query.get(name) ?? "";
-  const [operation, subject] = [text("operation") || "read", text("for") || "me"];
+  const text2 = (name) => query.get(name) ?? "";
+  const [operation, subject] = [text2("operation") || "read", text2("for") || "me"];
   return {
-    path: text("path"),
+    path: text2("path"),
     operation,
     subject,
-    name: text("name"),
+    name: text2("name"),
     policies: query.getAll("policy"),
-    wrap: text("wrap")
+    wrap: text2("wrap")
   };
 }
 var takesName = ({ subject }) => subject === "token" || subject === "entity";
@@ -3268,9 +3334,9 @@ async function ask(question, parameters) {
   });
   return data;
 }
-function parseParameters(text) {
-  if (!text.trim()) return void 0;
-  const value = parseJson(text);
+function parseParameters(text2) {
+  if (!text2.trim()) return void 0;
+  const value = parseJson(text2);
   if (!isObject(value)) throw new Error("The parameters must be a JSON object.");
   return value;
 }
@@ -3381,19 +3447,19 @@ var TOKEN = /(#.*|\/\/.*|\/\*[\s\S]*?(?:\*\/|$))|("(?:[^"\\\n]|\\.)*"?)|([\w.-]+
 var CAPABILITY = /^"(create|read|update|patch|delete|list|scan|sudo|deny|subscribe|recover)"$/;
 var RULE_KEY = /^((allowed|denied|required)_parameters|capabilities|comment|expiration|list_scan_response_keys_filter_path|(max|min)_wrapping_ttl|mfa_methods|pagination_limit|policy|subscribe_event_types)$/;
 var KV_ENDPOINTS = "config data/ delete/ destroy/ detailed-metadata/ metadata/ subkeys/ undelete/".split(" ");
-function tokensOf(text) {
+function tokensOf(text2) {
   let line = 1;
-  return Array.from(text.matchAll(TOKEN), (match) => {
+  return Array.from(text2.matchAll(TOKEN), (match) => {
     const kind = KINDS2.find((_3, at) => match[at + 1] !== void 0) ?? "sign";
     const token = { kind, text: match[0], line, offset: match.index };
     line += match[0].split("\n").length - 1;
     return token;
   });
 }
-var codeOf = (text) => tokensOf(text).filter(({ kind }) => kind !== "space" && kind !== "comment");
-function findFault(text) {
-  const code = codeOf(text);
-  if (code[0]?.text === "{" || /<<|\$\{/.test(text)) return void 0;
+var codeOf = (text2) => tokensOf(text2).filter(({ kind }) => kind !== "space" && kind !== "comment");
+function findFault(text2) {
+  const code = codeOf(text2);
+  if (code[0]?.text === "{" || /<<|\$\{/.test(text2)) return void 0;
   const open2 = [];
   for (const [at, token] of code.entries()) {
     const message = mistakeAt(code, at, open2);
@@ -3406,27 +3472,27 @@ function findFault(text) {
 }
 function mistakeAt(code, at, open2) {
   const textAt = (position) => code[position]?.text ?? "";
-  const [text, kind, inner] = [textAt(at), code[at]?.kind, open2.at(-1) ?? -1];
+  const [text2, kind, inner] = [textAt(at), code[at]?.kind, open2.at(-1) ?? -1];
   const closer = { "{": "}", "[": "]" }[textAt(inner)];
-  if (kind === "text" && !/^"(?:[^"\\]|\\.)*"$/.test(text)) return "The closing quote is missing.";
-  if ((text === "}" || text === "]") && text !== closer) {
-    return closer ? `A ${closer} is missing before this ${text}.` : `This ${text} closes nothing.`;
+  if (kind === "text" && !/^"(?:[^"\\]|\\.)*"$/.test(text2)) return "The closing quote is missing.";
+  if ((text2 === "}" || text2 === "]") && text2 !== closer) {
+    return closer ? `A ${closer} is missing before this ${text2}.` : `This ${text2} closes nothing.`;
   }
   if (kind === "text" && closer === "]") {
-    if (code[at - 1]?.kind === "text") return `A comma is missing before ${text}.`;
+    if (code[at - 1]?.kind === "text") return `A comma is missing before ${text2}.`;
     const isCapability = open2.length === 2 && textAt(inner - 2) === "capabilities";
-    if (isCapability && !CAPABILITY.test(text)) return `${text} is no capability.`;
+    if (isCapability && !CAPABILITY.test(text2)) return `${text2} is no capability.`;
   }
   if (kind !== "word" || !/^[={"]/.test(textAt(at + 1)) || textAt(at - 1) === "=") return void 0;
-  if (open2.length === 0 && !/^(path|name)$/.test(text) && textAt(at - 1) !== "path") {
-    return `A rule begins with path, not with ${text}.`;
+  if (open2.length === 0 && !/^(path|name)$/.test(text2) && textAt(at - 1) !== "path") {
+    return `A rule begins with path, not with ${text2}.`;
   }
   const isInRule = open2.length === 1 && textAt(inner - 2) === "path" && textAt(inner - 1) !== "=";
-  if (isInRule && text === "path") return "A } is missing before this rule.";
-  return isInRule && !RULE_KEY.test(text) ? `A rule has no setting ${text}.` : void 0;
+  if (isInRule && text2 === "path") return "A } is missing before this rule.";
+  return isInRule && !RULE_KEY.test(text2) ? `A rule has no setting ${text2}.` : void 0;
 }
-function deadRules(text, mounts) {
-  const code = codeOf(text);
+function deadRules(text2, mounts) {
+  const code = codeOf(text2);
   return code.flatMap((token, at) => {
     if (token.kind !== "text" || code[at - 1]?.text !== "path" || !/.+"$/.test(token.text)) return [];
     const path = token.text.slice(1, -1).replace(/^\//, "");
@@ -3442,7 +3508,7 @@ function deadRules(text, mounts) {
 var ROWS_MIN = 16;
 var SPARE_ROWS = 4;
 var COLOURED_MAX = 5e4;
-var countLines = (text) => text.split("\n").length;
+var countLines = (text2) => text2.split("\n").length;
 function Lines({ count: count2, marked: marked2, tone, children }) {
   const numbers = A2(() => Array.from({ length: count2 }, (_3, at) => at + 1).join("\n"), [count2]);
   const mark = _2(null);
@@ -3453,15 +3519,15 @@ function Lines({ count: count2, marked: marked2, tone, children }) {
     children
   ] }) });
 }
-function Coloured({ text }) {
-  if (text.length > COLOURED_MAX) return /* @__PURE__ */ a3($, { children: text });
-  const parts = tokensOf(text).map(
-    ({ kind, text: text2, offset }) => kind === "space" || kind === "sign" ? text2 : /* @__PURE__ */ a3("span", { class: `policy-${/^"(deny|sudo)"$/.test(text2) ? "power" : kind}`, children: text2 }, offset)
+function Coloured({ text: text2 }) {
+  if (text2.length > COLOURED_MAX) return /* @__PURE__ */ a3($, { children: text2 });
+  const parts = tokensOf(text2).map(
+    ({ kind, text: text3, offset }) => kind === "space" || kind === "sign" ? text3 : /* @__PURE__ */ a3("span", { class: `policy-${/^"(deny|sudo)"$/.test(text3) ? "power" : kind}`, children: text3 }, offset)
   );
   return /* @__PURE__ */ a3($, { children: parts });
 }
-function PolicyText({ text, line }) {
-  const shown = text.trimEnd();
+function PolicyText({ text: text2, line }) {
+  const shown = text2.trimEnd();
   const count2 = countLines(shown);
   return /* @__PURE__ */ a3(Lines, { count: count2, marked: line >= 1 && line <= count2 ? line : void 0, tone: "info", children: /* @__PURE__ */ a3("pre", { tabIndex: 0, children: /* @__PURE__ */ a3(Coloured, { text: shown }) }) });
 }
@@ -3568,8 +3634,8 @@ function MissingPolicy() {
 // web/engines/mounts.ts
 var ENGINES = {
   section: "engines",
-  title: "Engines",
-  noun: "engine",
+  title: "Secrets engines",
+  noun: "secrets engine",
   member: "secret",
   prefix: "",
   table: "sys/mounts",
@@ -3611,7 +3677,7 @@ function typeText({ type, options }) {
 // web/lib/diff.ts
 var CELLS_MAX = 4e6;
 function marked(kind, lines) {
-  return lines.map((text) => ({ kind, text }));
+  return lines.map((text2) => ({ kind, text: text2 }));
 }
 function align(before, after) {
   if (before.length * after.length > CELLS_MAX) return [...marked("removed", before), ...marked("added", after)];
@@ -3662,14 +3728,14 @@ function fold(lines) {
   }
   return rows;
 }
-function Line({ kind, text }) {
+function Line({ kind, text: text2 }) {
   return /* @__PURE__ */ a3("div", { class: `diff-line ${kind}`, children: [
     /* @__PURE__ */ a3("span", { "aria-hidden": "true", children: SIGNS[kind] }),
     kind !== "same" && /* @__PURE__ */ a3("span", { class: "visually-hidden", children: [
       kind,
       ": "
     ] }),
-    /* @__PURE__ */ a3(Value, { children: kind === "same" ? text : text.replaceAll("\r", "␍") })
+    /* @__PURE__ */ a3(Value, { children: kind === "same" ? text2 : text2.replaceAll("\r", "␍") })
   ] });
 }
 function Diff({ before, after }) {
@@ -3697,31 +3763,31 @@ path "secret/metadata/app/*" {
 var WARNINGS_MAX = 5;
 var writeCommand = (name) => command("policy write", ...operand(name), "policy.hcl");
 function useDraft(initial) {
-  const [text, setText] = s2(initial);
+  const [text2, setText] = s2(initial);
   const [refusal, setRefusal] = s2();
-  const fault = refusal?.text === text ? refusal.fault : void 0;
+  const fault = refusal?.text === text2 ? refusal.fault : void 0;
   return {
-    text,
+    text: text2,
     input: /* @__PURE__ */ a3($, { children: [
-      /* @__PURE__ */ a3(PolicyInput, { value: text, onChange: setText, fault }),
-      /* @__PURE__ */ a3(DeadRules, { text, onChange: setText })
+      /* @__PURE__ */ a3(PolicyInput, { value: text2, onChange: setText, fault }),
+      /* @__PURE__ */ a3(DeadRules, { text: text2, onChange: setText })
     ] }),
     /** The error for the end of the form, if it is not shown at its line. */
     error: fault ? void 0 : refusal?.error,
     /** Marks the first mistake, and reports whether there is none. */
     check: () => {
-      const found = findFault(text);
-      setRefusal({ text, fault: found });
+      const found = findFault(text2);
+      setRefusal({ text: text2, fault: found });
       return !found;
     },
-    refuse: (error) => setRefusal({ error, text, fault: locateFault(error, text) })
+    refuse: (error) => setRefusal({ error, text: text2, fault: locateFault(error, text2) })
   };
 }
-function DeadRules({ text, onChange }) {
+function DeadRules({ text: text2, onChange }) {
   const mounts = useLoad(() => loadMounts(ENGINES), []).data ?? [];
   const versioned = mounts.filter((it) => typeText(it) === "kv 2").map(({ name }) => name);
-  const notices = deadRules(text, versioned).map(({ token: { line, offset, text: old }, path, meant }) => {
-    const correct = () => onChange(`${text.slice(0, offset)}"${meant}"${text.slice(offset + old.length)}`);
+  const notices = deadRules(text2, versioned).map(({ token: { line, offset, text: old }, path, meant }) => {
+    const correct = () => onChange(`${text2.slice(0, offset)}"${meant}"${text2.slice(offset + old.length)}`);
     const action = /* @__PURE__ */ a3(Button, { label: `Insert data/ in line ${line}`, onClick: correct, children: "Insert data/" });
     return /* @__PURE__ */ a3(Notice, { tone: "warning", title: `Line ${line} matches no secret`, actions: action, children: [
       "In KV version 2, the API path of ",
@@ -3998,16 +4064,16 @@ function Actions4({ token, name, onRenewed, onRevoked }) {
   const [renew, revoke] = [endpoint("renew", name), endpoint("revoke", name)];
   const isOwn = revoke.endsWith("-self");
   const explain2 = isOwn ? "sys/capabilities-self" : "sys/capabilities-accessor";
-  const namespace = isOwn ? session.value?.namespace ?? "" : route.value.namespace;
-  const can = useCan([renew, revoke, explain2], namespace);
+  const namespace2 = isOwn ? session.value?.namespace ?? "" : route.value.namespace;
+  const can = useCan([renew, revoke, explain2], namespace2);
   const end = async () => {
-    const { warnings } = await api.write(revoke, name, { namespace });
+    const { warnings } = await api.write(revoke, name, { namespace: namespace2 });
     toast(warnings?.join(" ") || "Revoked the token");
     onRevoked();
   };
   return /* @__PURE__ */ a3($, { children: [
     (isOwn || token.accessor) && can(explain2, "update") && /* @__PURE__ */ a3(Button, { href: link("policies/explain", isOwn ? {} : { for: "token", name: token.accessor }), children: "Explain a request" }),
-    token.renewable && can(renew, "update") && /* @__PURE__ */ a3(RenewButton, { what: "token", path: renew, namespace, body: name, onRenewed }),
+    token.renewable && can(renew, "update") && /* @__PURE__ */ a3(RenewButton, { what: "token", path: renew, namespace: namespace2, body: name, onRenewed }),
     token.type !== "batch" && can(revoke, "update") && /* @__PURE__ */ a3(
       ConfirmButton,
       {
@@ -4062,7 +4128,7 @@ function toCommand3(settings) {
   );
 }
 function create(settings) {
-  const given = (text) => text.trim() || void 0;
+  const given = (text2) => text2.trim() || void 0;
   const path = settings.role ? `${CREATE}/${settings.role}` : settings.isOrphan ? CREATE_ORPHAN : CREATE;
   return api.write(path, {
     display_name: given(settings.name),
@@ -4236,10 +4302,10 @@ function Lookup2({ can }) {
   const kind = chosen ?? kinds[0] ?? "Accessor";
   const isToken = kind === "Token";
   const action = useAction(async () => {
-    const text = typed.trim();
+    const text2 = typed.trim();
     setToken(void 0);
-    const found = await readToken(isToken ? { token: text } : { accessor: text });
-    if (isToken) setToken(text);
+    const found = await readToken(isToken ? { token: text2 } : { accessor: text2 });
+    if (isToken) setToken(text2);
     else go(link(`tokens/accessor/${found.accessor}`));
   });
   return /* @__PURE__ */ a3(Overview, { can, tab: "Look up", command: command("token lookup", !isToken && "-accessor", kind.toUpperCase()), children: [
@@ -4264,7 +4330,7 @@ function isSilent(node) {
   return mayBeSilent && node.round_trip_ms === null && node.connection_error !== null;
 }
 function roleOf(node) {
-  if (isSilent(node)) return "no answer";
+  if (isSilent(node)) return "unreachable";
   return node.role === "standby" && node.voter === false ? "non-voter" : node.role;
 }
 function releaseOf(version) {
@@ -4275,8 +4341,8 @@ function latency(microseconds) {
   const [number, unit] = value < 1e3 ? [value, "µs"] : value < 1e6 ? [value / 1e3, "ms"] : [value / 1e6, "s"];
   return `${number < 10 ? number.toFixed(1) : Math.round(number)} ${unit}`;
 }
-function capitalized(text) {
-  return text.charAt(0).toUpperCase() + text.slice(1);
+function capitalized(text2) {
+  return text2.charAt(0).toUpperCase() + text2.slice(1);
 }
 
 // web/cluster/readings.ts
@@ -4371,13 +4437,13 @@ function PeerDialog(props) {
   const create2 = useAction(
     async () => setCredential((await api.write(CREDENTIALS2, { addresses }, ROOT)).data)
   );
-  return /* @__PURE__ */ a3(Dialog, { title: "Add a node", onClose: props.onClose, children: credential ? /* @__PURE__ */ a3(Created, { credential, ...props }) : /* @__PURE__ */ a3(Form, { action: create2, submit: "Create credential", actions: /* @__PURE__ */ a3(Button, { onClick: props.onClose, children: "Cancel" }), children: [
-    /* @__PURE__ */ a3("p", { children: "A peer credential lets one machine join this cluster, within 15 minutes." }),
+  return /* @__PURE__ */ a3(Dialog, { title: "Add a node", onClose: props.onClose, children: credential ? /* @__PURE__ */ a3(Created, { credential, ...props }) : /* @__PURE__ */ a3(Form, { action: create2, submit: "Create join token", actions: /* @__PURE__ */ a3(Button, { onClick: props.onClose, children: "Cancel" }), children: [
+    /* @__PURE__ */ a3("p", { children: "A join token lets one node join this cluster. It expires after 15 minutes." }),
     /* @__PURE__ */ a3(
       TextField,
       {
-        label: "Address of the cluster (optional)",
-        help: "Set it if the new machine must use a load balancer. The default is the addresses of the nodes.",
+        label: "Join address (optional)",
+        help: "Set this if the new node connects through a load balancer. Defaults to the nodes' addresses.",
         placeholder: "https://strongroom.example.com:8200",
         value: typed,
         onChange: setTyped
@@ -4389,23 +4455,23 @@ function PeerDialog(props) {
 function Created({ credential, mayRevoke, onClose }) {
   const revoke = useAction(async () => {
     await api.remove(`${CREDENTIALS2}/${credential.id}`, ROOT);
-    toast("Revoked the credential");
+    toast("Revoked the join token");
     onClose();
   });
   return /* @__PURE__ */ a3($, { children: [
-    /* @__PURE__ */ a3("p", { children: "Copy the credential now. It is not shown again, and whoever has it can add a node." }),
+    /* @__PURE__ */ a3("p", { children: "Copy the join token now. It is shown only once, and anyone who has it can add a node." }),
     /* @__PURE__ */ a3(
       Facts,
       {
         facts: [
-          ["Credential", /* @__PURE__ */ a3(Masked, { value: credential.peer_credential, what: "credential" }, "value")],
+          ["Join token", /* @__PURE__ */ a3(Masked, { value: credential.peer_credential, what: "join token" }, "value")],
           ["Expires", /* @__PURE__ */ a3(Time, { at: credential.expire_time }, "time")],
           ["Addresses", credential.addresses.join(", ")]
         ]
       }
     ),
-    /* @__PURE__ */ a3("p", { children: "Run this on the new machine:" }),
-    /* @__PURE__ */ a3(Command, { text: rootCommand("operator setup -join=CREDENTIAL") }),
+    /* @__PURE__ */ a3("p", { children: "Run this on the new node:" }),
+    /* @__PURE__ */ a3(Command, { text: rootCommand("operator setup -join=JOIN_TOKEN") }),
     /* @__PURE__ */ a3(ErrorNotice, { error: revoke.error }),
     /* @__PURE__ */ a3("div", { class: "row", children: [
       /* @__PURE__ */ a3(Button, { kind: "primary", onClick: onClose, children: "Done" }),
@@ -4419,10 +4485,10 @@ var SNAPSHOT = "sys/storage/raft/snapshot";
 var ANY_CREDENTIAL = `${CREDENTIALS2}/id`;
 async function downloadSnapshot() {
   const response = await api.raw("GET", SNAPSHOT, { ...ROOT, signal: new AbortController().signal });
-  const broken = new Error("The download of the snapshot was interrupted, and nothing was saved. Try again.");
+  const broken = new Error("The snapshot download was interrupted, and nothing was saved. Try again.");
   const file = await response.blob().catch(() => Promise.reject(broken));
   download(`strongroom-${(/* @__PURE__ */ new Date()).toISOString().replace(/[-:]|\.\d+/g, "")}.snap`, file);
-  toast(`Downloaded a snapshot of ${size(file.size)}`);
+  toast(`Downloaded a snapshot (${size(file.size)})`);
 }
 async function saveSnapshot({ snapshots }) {
   await downloadSnapshot();
@@ -4451,7 +4517,7 @@ function NoSuccessor({ cluster: { report, leader } }) {
     (it) => it.role === "standby" && it.voter !== false && !it.connection_error
   );
   if (hasStandby !== false && leader.data?.ha_enabled) return null;
-  return /* @__PURE__ */ a3(Notice, { tone: "warning", children: "No standby can take over. No request is served until this node is active again." });
+  return /* @__PURE__ */ a3(Notice, { tone: "warning", children: "No standby can take over. No requests are served until this node is active again." });
 }
 function Differences({ cluster: { report } }) {
   const nodes = report.data?.nodes ?? [];
@@ -4463,25 +4529,15 @@ function Differences({ cluster: { report } }) {
 function StepDownDialog({ cluster, onClose }) {
   const stepDown = async () => {
     await api.write("sys/step-down", {}, ROOT);
-    toast("The active node steps down");
+    toast("The active node is stepping down");
     cluster.leader.reload();
   };
-  return /* @__PURE__ */ a3(
-    ConfirmDialog,
-    {
-      verb: "Step down",
-      title: "Let another node become active?",
-      harmless: true,
-      onConfirm: stepDown,
-      onClose,
-      children: /* @__PURE__ */ a3("div", { class: "stack", children: [
-        /* @__PURE__ */ a3("p", { children: "The active node becomes a standby, and does not try to become active for 10 seconds." }),
-        /* @__PURE__ */ a3(NoSuccessor, { cluster }),
-        /* @__PURE__ */ a3(Differences, { cluster }),
-        /* @__PURE__ */ a3(Command, { text: rootCommand("operator step-down") })
-      ] })
-    }
-  );
+  return /* @__PURE__ */ a3(ConfirmDialog, { verb: "Step down", title: "Step down the active node?", harmless: true, onConfirm: stepDown, onClose, children: /* @__PURE__ */ a3("div", { class: "stack", children: [
+    /* @__PURE__ */ a3("p", { children: "The active node becomes a standby, and does not try to become active for 10 seconds." }),
+    /* @__PURE__ */ a3(NoSuccessor, { cluster }),
+    /* @__PURE__ */ a3(Differences, { cluster }),
+    /* @__PURE__ */ a3(Command, { text: rootCommand("operator step-down") })
+  ] }) });
 }
 function SealDialog({ cluster, onClose }) {
   const seal = async () => {
@@ -4491,7 +4547,7 @@ function SealDialog({ cluster, onClose }) {
   const remedy = cluster.seal?.recovery_seal ? "restart it, or enter the recovery keys" : "enter the unseal keys";
   return /* @__PURE__ */ a3(ConfirmDialog, { verb: "Seal", title: "Seal this node?", onConfirm: seal, onClose, children: /* @__PURE__ */ a3("div", { class: "stack", children: [
     /* @__PURE__ */ a3("p", { children: [
-      "The node forgets its keys, and refuses requests until you ",
+      "The node removes its keys from memory and rejects requests until you ",
       remedy,
       ".",
       cluster.leader.data?.ha_enabled && " The other nodes stay unsealed."
@@ -4505,9 +4561,9 @@ function SealDialog({ cluster, onClose }) {
 // web/cluster/changes.tsx
 var CHANGES_MAX = 8;
 var TEXTS3 = /* @__PURE__ */ new Map([
-  ["no answer", "does not answer"],
+  ["unreachable", "is unreachable"],
   ["standby", "is a standby"],
-  ["non-voter", "is a standby without a vote"],
+  ["non-voter", "is a non-voting standby"],
   ["witness", "is a witness"],
   ["outside", "is not a member"],
   ["unknown", "has an unknown role"],
@@ -4578,9 +4634,9 @@ function linksOf(kind, status) {
 // web/cluster/findings.ts
 var OVERDUE_INTERVALS = 1.5;
 function merged(conditions, problems, tone, node) {
-  const isRepeated = (text) => conditions.some(({ message }) => text.endsWith(message));
+  const isRepeated = (text2) => conditions.some(({ message }) => text2.endsWith(message));
   return [
-    ...problems.filter((text) => !isRepeated(text)).map((text) => ({ tone, subject: node, text })),
+    ...problems.filter((text2) => !isRepeated(text2)).map((text2) => ({ tone, subject: node, text: text2 })),
     ...conditions.map(
       ({ severity, subject, message }) => ({
         tone: severity === "warning" ? "warning" : "bad",
@@ -4601,32 +4657,32 @@ function ofReport({ report, leader }) {
   return [
     ...merged(conditions, problems, "bad"),
     ...nodes.flatMap(ofNode),
-    ...notes.map((text) => ({ tone: "info", text }))
+    ...notes.map((text2) => ({ tone: "info", text: text2 }))
   ];
 }
 function ofStatus({ report, seal, sealHealth, replication }) {
   if (report.data?.conditions && !report.data.isLocal && !report.isOld) return [];
   const failing = (sealHealth.data?.backends ?? []).filter(({ healthy }) => !healthy && seal?.sealed);
-  const text = "the seal does not work; the node's log names the cause";
+  const text2 = "the seal does not work; check the node's log for the cause";
   return [
-    ...(seal?.warnings ?? []).map((text2) => ({ tone: "bad", text: text2 })),
-    ...failing.map(({ name }) => ({ tone: "bad", subject: `Seal ${name}`, text })),
+    ...(seal?.warnings ?? []).map((text3) => ({ tone: "bad", text: text3 })),
+    ...failing.map(({ name }) => ({ tone: "bad", subject: `Seal ${name}`, text: text2 })),
     ...(replication.data ? rolesOf(replication.data) : []).flatMap(([kind, status]) => ofReplication(kind, status))
   ];
 }
 function ofSeals({ sealHealth, seal }) {
-  const text = "the seal has no copy of the root key yet; give all nodes this seal, and check the log of the active node";
-  const found = (sealHealth.data?.backends ?? []).filter(({ healthy, configured }) => healthy && !configured).map(({ name }) => ({ tone: "warning", subject: `Seal ${name}`, text }));
+  const text2 = "the seal has no copy of the root key yet; configure this seal on all nodes, and check the active node's log";
+  const found = (sealHealth.data?.backends ?? []).filter(({ healthy, configured }) => healthy && !configured).map(({ name }) => ({ tone: "warning", subject: `Seal ${name}`, text: text2 }));
   const migration = 'a seal migration is not complete; run "strongroom operator unseal -migrate" on each node';
   return seal?.migration ? [...found, { tone: "warning", text: migration }] : found;
 }
 function ofPlugins({ plugins, seal }) {
   const failed = (plugins.data?.plugins ?? []).filter(({ reload_error }) => reload_error);
   const found = failed.map(({ name, reload_error }) => {
-    const text = `the reload failed, so the old version still runs; ${reload_error}. Correct this, and send SIGHUP`;
-    return { tone: "warning", subject: `Plugin ${name}`, text };
+    const text2 = `the reload failed, so the old version still runs; ${reload_error}. Correct this, and send SIGHUP`;
+    return { tone: "warning", subject: `Plugin ${name}`, text: text2 };
   });
-  const inMemory = "the data is only in memory, and ends with the server; use the storage raft for real secrets";
+  const inMemory = "the data is only in memory and is lost when the server stops; use the Raft storage backend in production";
   return seal?.storage_placement === "memory" ? [...found, { tone: "info", text: inMemory }] : found;
 }
 function problemOf({
@@ -4649,7 +4705,7 @@ function ofReplication(kind, status) {
     ({ code, secondary_id, message }) => ({
       tone: code !== "link" && problems.has(`${code} ${secondary_id}`) ? "bad" : "warning",
       subject: capitalized(secondary_id ? `${kind} secondary ${secondary_id}` : `${kind} replication`),
-      text: message ?? "there is a problem; log in with a token of the root namespace to see it"
+      text: message ?? "there is a problem; log in with a root namespace token for details"
     })
   );
 }
@@ -4658,24 +4714,26 @@ function findingsOf(cluster) {
   return ["bad", "warning", "info"].flatMap((tone) => all.filter((finding) => finding.tone === tone));
 }
 function withoutReport({ isReachable, isFailingOver, leader, report }) {
-  const unknown = (text) => ({ tone: "warning", title: "State unknown", text });
+  const unknown = (text2) => ({ tone: "warning", title: "State unknown", text: text2 });
   if (!isReachable || hasStatus(leader.error, 0)) {
-    return unknown("The node that serves this page does not answer. Open the page on another node, or start this one.");
+    return unknown(
+      "The node that serves this page is not responding. Open the page on another node, or start this one."
+    );
   }
   if (report.data?.isLocal && !report.isOld) {
     const seesActive = report.data.nodes.some(({ role }) => role === "active");
     const title = seesActive ? "This node cannot use the active node" : "No node is active";
-    return { tone: "bad", title, text: "Requests to this node fail. The picture shows what it finds by itself." };
+    return { tone: "bad", title, text: "Requests to this node fail. The diagram shows its own view of the cluster." };
   }
   if (leader.data?.ha_enabled && !leader.data.leader_address) {
     return {
       tone: "warning",
       title: "Waiting for an active node",
-      text: "This node knows no active node. Requests wait."
+      text: "Requests are held until this node finds an active node."
     };
   }
   if (isFailingOver) {
-    return { tone: "warning", title: "Failover", text: "Another node is active now. Its first report is on the way." };
+    return { tone: "warning", title: "Failover", text: "Another node is active now. Waiting for its first report." };
   }
   if (report.error !== void 0 && !report.isDenied) return unknown(capitalized(messageOf(report.error)));
   return void 0;
@@ -4688,22 +4746,22 @@ function verdictOf(cluster, findings) {
   const isSingle = leader.data?.ha_enabled === false;
   const role = leader.data?.is_self ? "This node is active." : "This node is a standby, and another node is active.";
   const single = "This is a single server without an HA lock, so no other node can take over.";
-  const text = isSingle ? single : !report.isOld && report.data?.survives || (leader.data && !leader.isOld ? role : "");
-  if (problems[0]) return { tone: problems[0].tone, title: count(problems.length, "problem"), text };
-  if (report.isDenied) return { tone: "info", title: "Unsealed", text };
+  const text2 = isSingle ? single : !report.isOld && report.data?.survives || (leader.data && !leader.isOld ? role : "");
+  if (problems[0]) return { tone: problems[0].tone, title: count(problems.length, "problem"), text: text2 };
+  if (report.isDenied) return { tone: "info", title: "Unsealed", text: text2 };
   if (!report.data || !leader.data || report.isOld || leader.isOld)
-    return { tone: "info", title: "Testing the nodes…", text };
+    return { tone: "info", title: "Checking the nodes…", text: text2 };
   if (report.data.nodes.some(({ readiness }) => readiness?.state === "not-checked"))
-    return { tone: "info", title: "Not all standbys are checked", text };
+    return { tone: "info", title: "Not all standbys have been checked", text: text2 };
   const isComplete = report.data.conditions && [sealHealth, plugins].every(({ data, isOld }) => data && !isOld);
-  return { tone: "good", title: isComplete ? "Healthy" : "The nodes are healthy", text };
+  return { tone: "good", title: isComplete ? "Healthy" : "The nodes are healthy", text: text2 };
 }
 
 // web/cluster/readiness.tsx
 var TONES = { ready: "good", differs: "warning", "not-ready": "bad", "not-checked": "info" };
 function ReadinessBadge({ readiness }) {
   if (!readiness) return null;
-  return /* @__PURE__ */ a3("span", { title: readiness.reason ?? "Whether it can take over without a change for clients", children: /* @__PURE__ */ a3(Badge, { tone: TONES[readiness.state], children: capitalized(readiness.state.replace("-", " ")) }) });
+  return /* @__PURE__ */ a3("span", { title: readiness.reason ?? "Whether it can take over without affecting clients", children: /* @__PURE__ */ a3(Badge, { tone: TONES[readiness.state], children: capitalized(readiness.state.replace("-", " ")) }) });
 }
 
 // web/cluster/section.tsx
@@ -4719,7 +4777,7 @@ function Denied({ what, path, sudo }) {
   return /* @__PURE__ */ a3("p", { class: "cluster-remark", children: [
     /* @__PURE__ */ a3(Icon, { name: "lock" }),
     /* @__PURE__ */ a3("span", { children: [
-      "Your token may not read ",
+      "Your token cannot read ",
       what,
       ". It needs ",
       sudo ? "read and sudo" : "read",
@@ -4760,7 +4818,7 @@ function Item2({ name, detail, children }) {
 function SealState({ health }) {
   if (!health) return /* @__PURE__ */ a3(Badge, { children: "Not tested" });
   if (health.healthy)
-    return health.configured ? /* @__PURE__ */ a3(Badge, { tone: "good", children: "Works" }) : /* @__PURE__ */ a3(Badge, { tone: "warning", children: "Not ready" });
+    return health.configured ? /* @__PURE__ */ a3(Badge, { tone: "good", children: "Healthy" }) : /* @__PURE__ */ a3(Badge, { tone: "warning", children: "Not ready" });
   return /* @__PURE__ */ a3(Badge, { tone: "bad", children: [
     "Failed ",
     /* @__PURE__ */ a3(Time, { at: health.unhealthy_since })
@@ -4773,24 +4831,24 @@ function SealsCard({ cluster: { sealHealth, seals } }) {
     if (type === "shamir") return `Needs ${secret_threshold} of ${count(secret_shares ?? 0, "unseal key")}`;
     return type ? `Auto-unseal with ${type}` : "";
   };
-  return /* @__PURE__ */ a3(Section2, { title: "Seals", what: "the seals", hint: "As this node sees them", reading: sealHealth, children: ({ backends }) => /* @__PURE__ */ a3($, { children: [
+  return /* @__PURE__ */ a3(Section2, { title: "Seals", what: "the seals", hint: "Reported by this node", reading: sealHealth, children: ({ backends }) => /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3("ul", { class: "cluster-items", "aria-label": "Seals", children: [.../* @__PURE__ */ new Set([...backends.map(({ name }) => name), ...stored.keys()])].map((name) => /* @__PURE__ */ a3(Item2, { name, detail: describe3(name), children: /* @__PURE__ */ a3(SealState, { health: backends.find((backend) => backend.name === name) }) }, name)) }),
-    seals.isDenied && /* @__PURE__ */ a3(Denied, { what: "the types of the seals", path: seals.path, sudo: true })
+    seals.isDenied && /* @__PURE__ */ a3(Denied, { what: "the seal types", path: seals.path, sudo: true })
   ] }) });
 }
 var NEW_SCHEDULE = rootCommand(
-  "write sys/storage/raft/snapshot-auto/config/daily interval=24h retain=7 path_prefix=FOLDER"
+  "write sys/storage/raft/snapshot-auto/config/daily interval=24h retain=7 path_prefix=DIRECTORY"
 );
 function SnapshotsCard({ cluster: { snapshots } }) {
   return /* @__PURE__ */ a3(Section2, { title: "Snapshots", what: "the snapshots", sudo: true, reading: snapshots, children: ({ schedules, last_download }) => /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3("ul", { class: "cluster-items", "aria-label": "Snapshots", children: [
       Object.entries(schedules).map(([name, schedule]) => /* @__PURE__ */ a3(Item2, { name, detail: `Automatic, every ${duration(schedule.interval)}`, children: [
-        !snapshots.isOld && problemOf(schedule) && /* @__PURE__ */ a3(Badge, { tone: "warning", children: schedule.consecutive_errors > 0 ? "Fails" : "Overdue" }),
+        !snapshots.isOld && problemOf(schedule) && /* @__PURE__ */ a3(Badge, { tone: "warning", children: schedule.consecutive_errors > 0 ? "Failing" : "Overdue" }),
         schedule.last_snapshot_start ? /* @__PURE__ */ a3(Time, { at: schedule.last_snapshot_start }) : "None yet"
       ] }, name)),
       /* @__PURE__ */ a3(Item2, { name: "Last download", detail: "Since the last failover or restart", children: last_download ? /* @__PURE__ */ a3(Time, { at: last_download }) : /* @__PURE__ */ a3("span", { class: "muted", children: "None" }) })
     ] }),
-    Object.keys(schedules).length === 0 && /* @__PURE__ */ a3(Advice, { command: NEW_SCHEDULE, children: "No schedule saves snapshots. Create one:" })
+    Object.keys(schedules).length === 0 && /* @__PURE__ */ a3(Advice, { command: NEW_SCHEDULE, children: "Automatic snapshots are not configured. Create a schedule:" })
   ] }) });
 }
 function Advice({ command: command2, children }) {
@@ -4820,7 +4878,7 @@ var LINK_COLUMNS = [
       /* @__PURE__ */ a3("span", { class: "cluster-small", children: capitalized(role) })
     ] })
   },
-  { title: "Link", cell: ({ state }) => /* @__PURE__ */ a3(Badge, { tone: LINK_TONES[state], children: capitalized(state) }) },
+  { title: "Status", cell: ({ state }) => /* @__PURE__ */ a3(Badge, { tone: LINK_TONES[state], children: capitalized(state) }) },
   { title: "Readiness", kind: "optional", cell: ({ readiness }) => /* @__PURE__ */ a3(ReadinessBadge, { readiness }) },
   { title: "Lag", cell: lagText },
   { title: "Last contact", kind: "optional", cell: ({ lastContact }) => /* @__PURE__ */ a3(Time, { at: lastContact }) }
@@ -4829,7 +4887,16 @@ function ReplicationCard({ cluster: { replication } }) {
   const roles = replication.data ? rolesOf(replication.data) : [];
   const links = roles.flatMap(([kind, status]) => linksOf(kind, status));
   const own = roles.map(([kind, { mode }]) => `a ${kind} ${mode}`).join(" and ");
-  return /* @__PURE__ */ a3(Section2, { title: "Replication", what: "the links", hint: own && `This cluster is ${own}`, reading: replication, children: () => links.length > 0 ? /* @__PURE__ */ a3(Table, { label: "Replication", columns: LINK_COLUMNS, rows: links, rowKey: ({ role, name }) => role + name }) : /* @__PURE__ */ a3(Advice, { command: rootCommand("operator replication add NAME"), children: "This cluster has no links to other clusters. Add a secondary for disaster recovery:" }) });
+  return /* @__PURE__ */ a3(
+    Section2,
+    {
+      title: "Replication",
+      what: "the replication status",
+      hint: own && `This cluster is ${own}`,
+      reading: replication,
+      children: () => links.length > 0 ? /* @__PURE__ */ a3(Table, { label: "Replication", columns: LINK_COLUMNS, rows: links, rowKey: ({ role, name }) => role + name }) : /* @__PURE__ */ a3(Advice, { command: rootCommand("operator replication add NAME"), children: "This cluster is not replicated. Add a disaster recovery (DR) secondary:" })
+    }
+  );
 }
 
 // web/cluster/picture.tsx
@@ -4875,7 +4942,7 @@ function NodeBox({ node, name, isWell }) {
   const address = hostOf(node.api_address || node.cluster_address);
   return /* @__PURE__ */ a3("article", { class: `cluster-node ${tone} ${isActive ? "active" : ""}`, "aria-label": name, children: [
     /* @__PURE__ */ a3("header", { children: [
-      /* @__PURE__ */ a3("span", { class: "cluster-dot", role: "img", "aria-label": isWell ? "works" : "has a problem" }),
+      /* @__PURE__ */ a3("span", { class: "cluster-dot", role: "img", "aria-label": isWell ? "healthy" : "unhealthy" }),
       /* @__PURE__ */ a3("strong", { children: /* @__PURE__ */ a3(Name, { children: name }) }),
       /* @__PURE__ */ a3(Badge, { tone: isActive || !isWell ? tone : void 0, children: capitalized(roleOf(node)) })
     ] }),
@@ -4890,14 +4957,14 @@ var ICONS2 = { good: "check", info: "info", warning: "alert", bad: "alert" };
 function Overview2({ cluster }) {
   const { report, leader } = cluster;
   const findings = findingsOf(cluster);
-  const { tone, title, text } = verdictOf(cluster, findings);
+  const { tone, title, text: text2 } = verdictOf(cluster, findings);
   const isSingle = leader.data?.ha_enabled === false;
   return /* @__PURE__ */ a3("section", { class: "card", "aria-label": "State", children: [
     /* @__PURE__ */ a3("header", { class: `cluster-verdict ${tone}`, children: [
       /* @__PURE__ */ a3(Icon, { name: ICONS2[tone] }),
       /* @__PURE__ */ a3("div", { "aria-live": "polite", children: [
         /* @__PURE__ */ a3("h2", { children: title }),
-        /* @__PURE__ */ a3("p", { class: "muted", children: /* @__PURE__ */ a3(Sentence, { children: text }) })
+        /* @__PURE__ */ a3("p", { class: "muted", children: /* @__PURE__ */ a3(Sentence, { children: text2 }) })
       ] }),
       /* @__PURE__ */ a3(Age, { reading: report }),
       report.data && !report.isOld && /* @__PURE__ */ a3("span", { class: "cluster-live good", children: [
@@ -4911,8 +4978,8 @@ function Overview2({ cluster }) {
     findings.length > 0 && /* @__PURE__ */ a3("ul", { class: "cluster-findings", "aria-label": "Problems and notes", children: findings.map((finding) => /* @__PURE__ */ a3(FindingItem, { ...finding }, `${finding.subject} ${finding.text}`)) })
   ] });
 }
-function FindingItem({ tone, subject, text }) {
-  const [problem = "", ...rest] = text.split(/; |: (?=check )/);
+function FindingItem({ tone, subject, text: text2 }) {
+  const [problem = "", ...rest] = text2.split(/; |: (?=check )/);
   const remedy = capitalized(rest.join("; "));
   const title = /* @__PURE__ */ a3($, { children: [
     subject && [/* @__PURE__ */ a3(Name, { children: subject }, "subject"), ": "],
@@ -4930,9 +4997,9 @@ function Figures({ report, cluster }) {
   const { nodes, isLocal, failure_tolerance } = report;
   const lags = nodes.flatMap(({ lag }) => lag ?? []);
   const figures = [
-    ["Nodes that answer", `${nodes.filter((node) => !isSilent(node)).length} of ${nodes.length}`],
+    ["Reachable nodes", `${nodes.filter((node) => !isSilent(node)).length} of ${nodes.length}`],
     ["Failure tolerance", !isLocal && count(failure_tolerance, "node")],
-    ["Largest lag", lags.length > 1 && count(Math.max(...lags), "write")],
+    ["Max lag", lags.length > 1 && count(Math.max(...lags), "write")],
     ["Last snapshot", lastSnapshot(cluster)]
   ];
   return /* @__PURE__ */ a3("dl", { class: `cluster-figures ${cluster.report.isOld ? "muted" : ""}`, children: figures.map(
@@ -5001,7 +5068,7 @@ function ProvidersCard({ cluster: { plugins, report, seal } }) {
         /* @__PURE__ */ a3("span", { class: "cluster-small", children: KINDS3[kind] ?? kind })
       ] })
     },
-    { title: "Form", cell: ({ loader }) => FORMS[loader] ?? loader },
+    { title: "Runtime", cell: ({ loader }) => FORMS[loader] ?? loader },
     {
       title: "Version",
       kind: "optional",
@@ -5010,15 +5077,25 @@ function ProvidersCard({ cluster: { plugins, report, seal } }) {
     { title: "Latency (median / p99)", cell: (plugin) => /* @__PURE__ */ a3(Latencies, { plugin }) },
     { title: "Errors", kind: "optional", cell: (plugin) => /* @__PURE__ */ a3(Errors, { plugin }) }
   ];
-  return /* @__PURE__ */ a3(Section2, { title: "Storage, lock and plugins", what: "the plugins", sudo: true, hint: "On the active node", reading: plugins, children: (data) => /* @__PURE__ */ a3(
-    Table,
+  return /* @__PURE__ */ a3(
+    Section2,
     {
-      label: "Providers",
-      columns,
-      rows: data.plugins.flatMap(rowsOf),
-      rowKey: (it) => it.kind + it.name
+      title: "Storage backend, HA lock and plugins",
+      what: "the plugins",
+      sudo: true,
+      hint: "On the active node",
+      reading: plugins,
+      children: (data) => /* @__PURE__ */ a3(
+        Table,
+        {
+          label: "Providers",
+          columns,
+          rows: data.plugins.flatMap(rowsOf),
+          rowKey: (it) => it.kind + it.name
+        }
+      )
     }
-  ) });
+  );
 }
 
 // web/cluster/index.tsx
@@ -5056,7 +5133,7 @@ var UNITS = [
   ["m", 60]
 ];
 function kindOf({ name, schema }, value) {
-  const text = schema.description ?? "";
+  const text2 = schema.description ?? "";
   if (schema.format === "duration") return "duration";
   switch (schema.type) {
     case "boolean":
@@ -5066,13 +5143,13 @@ function kindOf({ name, schema }, value) {
       return "number";
     case "array":
       if (schema.items?.type === "object") return "json";
-      return /PEM|statements/.test(name + text) ? "blocks" : "list";
+      return /PEM|statements/.test(name + text2) ? "blocks" : "list";
     case "object":
       return isTextMap(schema, value) ? "map" : "json";
     case "string":
-      if (/^(plaintext|input|context|associated_data)$/.test(name) && text.includes("base64")) return "data";
+      if (/^(plaintext|input|context|associated_data)$/.test(name) && text2.includes("base64")) return "data";
       if (/_ldif$|_pem$|^(certificate|client_tls_(cert|key))$|_ca_cert$/.test(name)) return "pem";
-      return /\b(in|as) PEM/.test(text) || typeof value === "string" && value.includes("\n") ? "pem" : "text";
+      return /\b(in|as) PEM/.test(text2) || typeof value === "string" && value.includes("\n") ? "pem" : "text";
     default:
       return "json";
   }
@@ -5113,22 +5190,22 @@ function draftOf(kind, value) {
 }
 function valueOfDraft(kind, schema, draft) {
   if (typeof draft !== "string") return kind === "map" ? mapOf(draft) : draft.flat().filter((it) => it.trim());
-  const text = draft.trim();
+  const text2 = draft.trim();
   switch (kind) {
     case "flag":
-      return text === "true";
+      return text2 === "true";
     case "list":
-      return text.split("\n").flatMap((line) => line.trim() || []);
+      return text2.split("\n").flatMap((line) => line.trim() || []);
     case "data":
       return btoa(Array.from(new TextEncoder().encode(draft), (byte) => String.fromCharCode(byte)).join(""));
     case "duration":
-      if (/^(|system|-?\d+|-?(\d+(\.\d+)?(ns|us|ms|s|m|h|d))+)$/.test(text)) return text || fallback(schema, "0");
+      if (/^(|system|-?\d+|-?(\d+(\.\d+)?(ns|us|ms|s|m|h|d))+)$/.test(text2)) return text2 || fallback(schema, "0");
       throw new Error("Enter a duration such as 90s, 15m, 12h or 30d.");
     case "number":
-      if (/^(|-?(0|[1-9]\d*)(\.\d+)?)$/.test(text)) return text ? parseJson(text) : fallback(schema, 0);
+      if (/^(|-?(0|[1-9]\d*)(\.\d+)?)$/.test(text2)) return text2 ? parseJson(text2) : fallback(schema, 0);
       throw new Error("Enter a number.");
     case "json":
-      return text ? jsonOf2(text) : schema.type === "array" ? [] : {};
+      return text2 ? jsonOf2(text2) : schema.type === "array" ? [] : {};
     default:
       return draft;
   }
@@ -5142,9 +5219,9 @@ function mapOf(rows) {
   if (new Map(pairs).size < pairs.length) throw new Error("Use each key only once.");
   return Object.fromEntries(pairs);
 }
-function jsonOf2(text) {
+function jsonOf2(text2) {
   try {
-    return parseJson(text);
+    return parseJson(text2);
   } catch {
     throw new Error("Enter valid JSON.");
   }
@@ -5152,8 +5229,8 @@ function jsonOf2(text) {
 function decodedText(base642) {
   try {
     const bytes = Uint8Array.from(atob(base642), (character) => character.charCodeAt(0));
-    const text = new TextDecoder("utf-8", { fatal: true }).decode(bytes);
-    return /[^\P{Cc}\t\r\n]/u.test(text) ? void 0 : text;
+    const text2 = new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+    return /[^\P{Cc}\t\r\n]/u.test(text2) ? void 0 : text2;
   } catch {
     return void 0;
   }
@@ -5214,7 +5291,7 @@ function fill(template, value) {
 }
 
 // web/forms/words.ts
-var ACRONYMS = /\b(acme|aia|ami|api|arn|aws|byok|ca|cidr|cn|crl|json|kms|csr|dn|dns|eab|ec2|hmac|iam|id|ip|jwks|jwt|ldap|ocsp|oid|oidc|otp|ou|pem|pss|qr|san|sts|tls|ttl|upn|uri|url)(s?)\b/g;
+var ACRONYMS = /\b(acme|aia|ami|api|arn|aws|byok|ca|cidr|cn|crl|json|kms|csr|dn|dns|eab|ec2|hmac|iam|id|ip|jwks|jwt|ldap|ocsp|oid|oidc|otp|ou|pem|pss|qr|rsa|s3|gcs|san|sts|tls|ttl|upn|uri|url)(s?)\b/g;
 var COMMON = `common_name alt_names type key_type plugin_name role_type db_name issuer_name key_name
   plaintext ciphertext input signature hmac csr pem_bundle serial_number certificate public_key
   connection_url url kubernetes_host oidc_discovery_url oidc_client_id oidc_client_secret default_role
@@ -5231,8 +5308,8 @@ var CREDENTIAL_IN_TEXT = /PRIVATE KEY|:\/\/[^/\s]*:[^@{]+@|^[^/\s:]+:[^@{/]+@|pa
 function titleOf(name) {
   const segments = name.split("/").filter((segment) => !isParameter(segment));
   const words = segments.join(" ").replace(/[-_]/g, " ");
-  const text = words.replace(ACRONYMS, (_3, word, end) => word.toUpperCase() + end);
-  return text.charAt(0).toUpperCase() + text.slice(1);
+  const text2 = words.replace(ACRONYMS, (_3, word, end) => word.toUpperCase() + end);
+  return text2.charAt(0).toUpperCase() + text2.slice(1);
 }
 function lowered(title) {
   return /^.[A-Z]/.test(title) ? title : title.charAt(0).toLowerCase() + title.slice(1);
@@ -5244,8 +5321,8 @@ function isCommon(name, description = "") {
   return COMMON.includes(name) && !/if this request|counts only|(is|This is) not the/.test(description);
 }
 function isObsolete({ name, schema }) {
-  const text = schema.description ?? "";
-  return schema.deprecated === true || name.startsWith("managed_key_") || /has no effect(?! on updates)|^Older name|as part of the path/i.test(text);
+  const text2 = schema.description ?? "";
+  return schema.deprecated === true || name.startsWith("managed_key_") || /has no effect(?! on updates)|^Older name|as part of the path/i.test(text2);
 }
 function isSecret(name, value) {
   if (typeof value === "boolean") return false;
@@ -5290,12 +5367,12 @@ function holdsSecret(name, value) {
 }
 function fileOf2(name, value, property) {
   const kind = property && kindOf(property, value);
-  const text = [value].flat().map((it) => typeof it === "string" ? it : JSON.stringify(it));
+  const text2 = [value].flat().map((it) => typeof it === "string" ? it : JSON.stringify(it));
   if (kind === "data") return `${name}.base64`;
   if (kind === "json" || kind === "map") return void 0;
-  const isLong = text.join().length > VALUE_SHOWN_MAX2 || text.join().includes("\n");
+  const isLong = text2.join().length > VALUE_SHOWN_MAX2 || text2.join().includes("\n");
   if (!isLong && !property?.schema.writeOnly && !holdsSecret(name, value)) return void 0;
-  return text.join().includes("-----BEGIN") ? `${name}.pem` : `${name}.txt`;
+  return text2.join().includes("-----BEGIN") ? `${name}.pem` : `${name}.txt`;
 }
 function isPlain(value) {
   const entries = [value].flat();
@@ -5323,9 +5400,9 @@ function requestCommand(verb, path, body = {}, input = []) {
 }
 
 // web/forms/inputs.tsx
-var NOTES2 = { list: "One per line.", json: "As JSON." };
-function Description({ text = "" }) {
-  return /* @__PURE__ */ a3($, { children: text.split("`").map((part, index) => index % 2 ? /* @__PURE__ */ a3("code", { children: part }, part) : part) });
+var NOTES2 = { list: "One per line.", json: "In JSON format." };
+function Description({ text: text2 = "" }) {
+  return /* @__PURE__ */ a3($, { children: text2.split("`").map((part, index) => index % 2 ? /* @__PURE__ */ a3("code", { children: part }, part) : part) });
 }
 function Input(props) {
   const { property, kind, draft, error, onChange } = props;
@@ -5366,7 +5443,7 @@ function OptionalFlag({ property, draft, isUnknown, onChange }) {
 function placeholderOf({ property: { schema }, kind, isUnknown }) {
   const value = schema.default;
   if (isUnknown) return "Not shown";
-  if (kind === "duration" && (value ?? "0") === "0") return "Such as 90s, 12h or 30d";
+  if (kind === "duration" && (value ?? "0") === "0") return "e.g. 90s, 12h or 30d";
   if (isEmpty(value) || kind === "json") return void 0;
   return `Default: ${kind === "duration" ? durationText(value) : [value].flat().map(toText).join(", ")}`;
 }
@@ -5469,7 +5546,7 @@ function useFields(properties, stored) {
           onChange: (next) => setTyped((last) => new Map(last).set(name, next))
         }
       ),
-      kind === "data" && /* @__PURE__ */ a3(CheckField, { label: "Already in base64", value: encoded.includes(name), onChange: mark })
+      kind === "data" && /* @__PURE__ */ a3(CheckField, { label: "Already base64-encoded", value: encoded.includes(name), onChange: mark })
     ] }, name);
   };
   const isMain = ({ property: { name, schema, isRequired, isMain: isMain2 } }) => isRequired || isMain2 || isCommon(name, schema.description) || !isDefault(schema, stored?.[name]);
@@ -5487,6 +5564,132 @@ function useFields(properties, stored) {
     if (wrong.length > 0) throw new Error(`Correct these fields: ${wrong.join(", ")}.`);
   };
   return { changes: changes2, typed: [...typed], isChanged: wrong.length > 0 || Object.keys(changes2).length > 0, check: check4, view };
+}
+
+// web/kv/mount.ts
+function apiPath(mount, endpoint2, path) {
+  return mount.version === 2 ? `${mount.path}${endpoint2}/${path}` : mount.path + path;
+}
+function isFolder(path) {
+  return path === "" || path.endsWith("/");
+}
+function folderOf(path) {
+  return path.slice(0, path.lastIndexOf("/", path.length - 2) + 1);
+}
+function nameOf3(path) {
+  return path.slice(folderOf(path).length).replace(/\/$/, "");
+}
+function pathProblem(path) {
+  if (path === "") return "Enter a name.";
+  if (path.endsWith("/")) return "The name of a secret cannot end in a slash.";
+  if (path.split("/").some((part) => part === "" || part === "." || part === "..")) {
+    return 'A part between slashes cannot be empty, "." or "..".';
+  }
+  return void 0;
+}
+
+// web/secrets/rules.ts
+function parsePattern(text2) {
+  const isGlob = text2.endsWith("*");
+  return { parts: (isGlob ? text2.slice(0, -1) : text2).split("/"), isGlob };
+}
+function below(patterns, folder) {
+  const names2 = folder.split("/").slice(0, -1);
+  return patterns.flatMap((pattern) => {
+    const { parts, isGlob } = pattern;
+    for (const [at, name] of names2.entries()) {
+      const part = parts[at];
+      if (part === void 0) return [];
+      if (isGlob && at === parts.length - 1) {
+        return part === "+" || name.startsWith(part) ? [{ ...pattern, parts: [""] }] : [];
+      }
+      if (part !== "+" && part !== name) return [];
+    }
+    return [{ ...pattern, parts: parts.slice(names2.length) }];
+  });
+}
+function rulesOfListing({ mount, rules: rules2 = [] }, folder) {
+  const path = apiPath(mount, "metadata", folder).slice(mount.path.length);
+  return below(rules2, path).filter(({ parts }) => ["", "+"].includes(parts.join("/")));
+}
+function mayTry(reach, capability, folder) {
+  if (capability === "scan" && reach.mount.isCubbyhole) return false;
+  if (!reach.rules) return true;
+  return rulesOfListing(reach, folder).some((rule) => rule.capabilities.includes(capability));
+}
+function pageLimit(reach, folder) {
+  return Math.min(...rulesOfListing(reach, folder).map((rule) => rule.pageLimit ?? Infinity));
+}
+function patternsIn({ mount, rules: rules2 = [] }, folder) {
+  const endpoints = mount.version === 2 ? ["data/", "metadata/"] : [""];
+  const found = endpoints.flatMap((endpoint2) => below(rules2, endpoint2 + folder));
+  return found.flatMap(({ parts, isGlob, capabilities }) => {
+    const lists = (name) => name === "list" || name === "scan";
+    const namesFolder = !isGlob && parts.at(-1) !== "" && capabilities.every(lists);
+    return parts.length === 0 ? [] : [{ parts: namesFolder ? [...parts, ""] : parts, isGlob }];
+  });
+}
+function hintsIn(reach, folder) {
+  const [names2, patterns] = [/* @__PURE__ */ new Set(), /* @__PURE__ */ new Set()];
+  for (const { parts, isGlob } of patternsIn(reach, folder)) {
+    const [first = "", ...rest] = parts;
+    if (first === "+" || isGlob && rest.length === 0) {
+      patterns.add(parts.join("/") + (isGlob ? "*" : ""));
+    } else if (first !== "") {
+      names2.add(rest.length > 0 ? `${first}/` : first);
+    }
+  }
+  return { names: [...names2].sort(), patterns: [...patterns].sort() };
+}
+function startingPoints(reach, folder = "") {
+  const { names: names2, patterns } = hintsIn(reach, folder);
+  if (mayTry(reach, "list", folder) || patterns.length > 0 || names2.length === 0) return [folder];
+  return names2.flatMap((name) => isFolder(name) ? startingPoints(reach, folder + name) : [folder + name]);
+}
+function mayCreateSome({ mount, rules: rules2 = [] }, folder) {
+  return below(rules2, (mount.version === 2 ? "data/" : "") + folder).some(
+    ({ parts, capabilities }) => parts.length === 1 && !["", "+"].includes(parts.join()) && capabilities.includes("create")
+  );
+}
+
+// web/secrets/reach.ts
+function unlessDenied(error) {
+  if (!hasStatus(error, 403)) throw error;
+  return void 0;
+}
+async function tokenNamespace() {
+  if (route.value.namespace === "") return "";
+  const token = await api.read("auth/token/lookup-self").catch(unlessDenied);
+  return (token ? token.namespace_path ?? "" : session.value?.namespace ?? "").replace(/\/$/, "");
+}
+function rulesOf(acl) {
+  const read2 = (paths = {}, end = "") => Object.entries(paths).map(([path, { capabilities, pagination_limit }]) => ({
+    ...parsePattern(path + end),
+    capabilities,
+    pageLimit: pagination_limit
+  }));
+  const all = [...read2(acl.exact_paths), ...read2(acl.glob_paths, "*"), ...read2(acl.wildcard_paths)];
+  return all.filter(({ capabilities }) => capabilities.length > 0 && !capabilities.includes("deny"));
+}
+function kvMounts(mounts) {
+  return Object.entries(mounts).flatMap(([path, { type, description = "", options }]) => {
+    const isCubbyhole = type.endsWith("cubbyhole");
+    if (!isCubbyhole && type !== "kv" && type !== "generic") return [];
+    return [{ path, version: options?.version === "2" ? 2 : 1, isCubbyhole, description }];
+  });
+}
+async function loadRules() {
+  const namespace2 = await tokenNamespace();
+  const prefix = `${route.value.namespace}/`.slice(namespace2.length).replace(/^\//, "");
+  const acl = await api.read("sys/internal/ui/resultant-acl", { namespace: namespace2 }).catch(unlessDenied);
+  return { rules: acl && !acl.root ? below(rulesOf(acl), prefix) : void 0, isRoot: acl?.root === true };
+}
+async function loadReach() {
+  const [{ secret }, { rules: rules2, isRoot }] = await Promise.all([
+    api.read("sys/internal/ui/mounts"),
+    loadRules()
+  ]);
+  return kvMounts(secret).sort((one, other) => Number(one.isCubbyhole) - Number(other.isCubbyhole)).map((mount) => ({ mount, rules: rules2 && below(rules2, mount.path), isRoot }));
 }
 
 // web/forms/model.ts
@@ -5581,12 +5784,12 @@ function sourcesOf(endpoints, collections) {
 function sourceOf(endpoint2, parameter, all) {
   const before = endpoint2.template.split(`{${parameter.name}}`)[0];
   const parent = all.find((it) => it.item.template.split("{")[0] === before);
-  const text = parameter.schema.description?.split(".")[0] ?? "";
-  if (parent || !/^(Name|ID)\b/.test(text)) return parent;
+  const text2 = parameter.schema.description?.split(".")[0] ?? "";
+  if (parent || !/^(Name|ID)\b/.test(text2)) return parent;
   const mentioned = (sentence) => all.filter((it) => sentence.includes(` ${it.noun}`)).sort((a4, b2) => b2.noun.length - a4.noun.length);
-  const candidates = mentioned(text);
+  const candidates = mentioned(text2);
   if (candidates.length < 2) return candidates[0];
-  return mentioned(endpoint2.description)[0] ?? candidates.find((it) => text.endsWith(it.noun));
+  return mentioned(endpoint2.description)[0] ?? candidates.find((it) => text2.endsWith(it.noun));
 }
 function attach(collection, actions, sources) {
   for (const { endpoint: endpoint2, title } of actions) {
@@ -5619,36 +5822,74 @@ function pageLink(path, query) {
 async function loadPlace(path, trail) {
   const [{ help, openapi }, acl] = await Promise.all([
     api.call("GET", path, { query: { help: 1 } }),
-    api.read("sys/internal/ui/resultant-acl").catch(() => void 0)
+    loadRules().catch(() => void 0)
   ]);
   const probe = ({ template }, verb) => `${path}${fill(template, () => "-")}${verb === "list" ? "/" : ""}`;
   const guarded = endpointsOf(openapi).filter((it) => !it.needsNoToken);
   const can = await loadCapabilities(
     guarded.flatMap((it) => [probe(it, "read"), ...it.list ? [probe(it, "list")] : []])
   );
-  const rules2 = [
-    ...Object.entries({ ...acl?.exact_paths, ...acl?.wildcard_paths }),
-    ...Object.entries(acl?.glob_paths ?? {}).map(([prefix, rule]) => [`${prefix}*`, rule])
-  ];
+  const rules2 = acl?.rules && below(acl.rules, path);
   const allows2 = (endpoint2, verb, needed) => {
     if (can(probe(endpoint2, verb), needed, ...endpoint2.needsSudo ? ["sudo"] : [])) return true;
-    const granting = rules2.filter(([, { capabilities }]) => capabilities.includes(needed));
-    return endpoint2.parameters.length > 0 && granting.some(([rule]) => fits(rule, path + endpoint2.template));
+    const granting = (rules2 ?? []).filter(({ capabilities }) => capabilities.includes(needed));
+    return endpoint2.parameters.length > 0 && granting.some((rule) => fits(rule, endpoint2.template));
   };
   const may = (endpoint2, ...verbs) => verbs.some(
     (verb) => endpoint2[verb] && (endpoint2.needsNoToken || NEEDED[verb].some((it) => allows2(endpoint2, verb, it)))
   );
-  return { path, model: modelOf(help, openapi), trail, may };
+  return { path, model: modelOf(help, openapi), trail, rules: rules2, may };
 }
-function fits(rule, template) {
-  const isPrefix = rule.endsWith("*");
-  const [given, wanted] = [rule.replace(/\*$/, "").split("/"), template.split("/")];
+function mayIssue({ model, may }) {
+  return model.actions.some(
+    ({ endpoint: endpoint2 }) => /^(issue|sign)\/\{role\}$/.test(endpoint2.template) && may(endpoint2, "write")
+  );
+}
+function fits({ parts: given, isGlob: isPrefix }, template) {
+  const wanted = template.split("/");
   if (isPrefix ? given.length > wanted.length : given.length !== wanted.length) return false;
   return given.every((segment, index) => {
     const other = wanted[index] ?? "";
     if (segment === "+" || isParameter(other)) return true;
     return isPrefix && index === given.length - 1 ? other.startsWith(segment) : other === segment;
   });
+}
+
+// web/forms/usable.ts
+var NAMES_PER_CHECK = 500;
+var ANY = "-";
+function namesInRules({ rules: rules2 }, uses) {
+  if (!rules2) return [ANY];
+  return Object.entries(uses).flatMap(([template, verbs]) => {
+    const at = template.split("/").findIndex(isParameter);
+    const needed = verbs.flatMap((verb) => NEEDED[verb]);
+    return rules2.filter((rule) => fits(rule, template) && needed.some((it) => rule.capabilities.includes(it))).flatMap(
+      ({ parts, isGlob }) => parts[at] === "+" || isGlob && at >= parts.length - 1 ? ANY : parts[at] || []
+    );
+  });
+}
+async function allowed({ path }, names2, uses) {
+  const checks = (name) => Object.entries(uses).flatMap(
+    ([template, verbs]) => verbs.map((verb) => ({ verb, path: path + fill(template, () => name) + (verb === "list" ? "/" : "") }))
+  );
+  const found = [];
+  for (let at = 0; at < names2.length; at += NAMES_PER_CHECK) {
+    const batch = names2.slice(at, at + NAMES_PER_CHECK);
+    const can = await loadCapabilities(batch.flatMap(checks).map((it) => it.path));
+    found.push(
+      ...batch.filter((name) => checks(name).some(({ verb, path: path2 }) => NEEDED[verb].some((it) => can(path2, it))))
+    );
+  }
+  return found;
+}
+async function loadUsable(place, list2, uses) {
+  const listed = await api.list(place.path + list2).catch((error) => hasStatus(error, 403) ? void 0 : Promise.reject(error));
+  const isEmpty2 = listed?.keys.length === 0;
+  if (!uses) return { names: listed?.keys ?? [], isPartial: !listed, isEmpty: isEmpty2 };
+  if (listed) return { names: await allowed(place, listed.keys, uses), isPartial: false, isEmpty: isEmpty2 };
+  const named = namesInRules(place, uses);
+  const names2 = await allowed(place, [...new Set(named)].filter((it) => it !== ANY).sort(), uses);
+  return { names: names2, isPartial: named.includes(ANY), isEmpty: isEmpty2 };
 }
 
 // web/forms/values.tsx
@@ -5673,10 +5914,11 @@ function Shown({ name, value, schema, isResult }) {
   if (Array.isArray(value)) return /* @__PURE__ */ a3(List2, { ...{ name, value, isResult } });
   if (schema?.format === "duration") return /* @__PURE__ */ a3($, { children: durationText(value) });
   const isSeconds = typeof value === "number" && value > 1e9 && /^(\d+|expiration|not_before|.*_time)$/.test(name);
-  if (isSeconds || typeof value === "string" && /^2\d{3}-\d\d-\d\dT[\d:.]+Z$/.test(value)) return /* @__PURE__ */ a3(Time, { at: value });
-  const text = toText(value);
-  const isLong = text.length > 60 || text.includes("\n");
-  return isLong || isResult && typeof value === "string" ? /* @__PURE__ */ a3(Copyable, { value: text, what }) : /* @__PURE__ */ a3(Name, { children: text });
+  if (isSeconds || typeof value === "string" && /^2\d{3}-\d\d-\d\dT[\d:.]+Z$/.test(value))
+    return /* @__PURE__ */ a3(Moment, { at: value });
+  const text2 = toText(value);
+  const isLong = text2.length > 60 || text2.includes("\n");
+  return isLong || isResult && typeof value === "string" ? /* @__PURE__ */ a3(Copyable, { value: text2, what }) : /* @__PURE__ */ a3(Name, { children: text2 });
 }
 function List2({ name, value, isResult }) {
   const texts = value.map(toText);
@@ -5722,14 +5964,14 @@ function Result3({ answer, properties = [] }) {
   const data = Object.entries({ ...answer.data, ...answer.auth }).filter(([, value]) => !isEmpty(value));
   const ordered = byRank(data, ([name, value]) => isSecretResult(name, value) ? 0 : commonRank(name));
   const facts = factsOf2(ordered, schemaOf(properties), true);
-  const text = typeof answer.data?.plaintext === "string" ? decodedText(answer.data.plaintext) : void 0;
-  if (text) facts.push(["As text", /* @__PURE__ */ a3(Masked, { value: text, what: "text" }, "text")]);
+  const text2 = typeof answer.data?.plaintext === "string" ? decodedText(answer.data.plaintext) : void 0;
+  if (text2) facts.push(["As text", /* @__PURE__ */ a3(Masked, { value: text2, what: "text" }, "text")]);
   if (answer.lease_id) {
     facts.push(["Lease ID", /* @__PURE__ */ a3(Copyable, { value: answer.lease_id, what: "lease ID" }, "lease")]);
     facts.push(["Lease duration", /* @__PURE__ */ a3("span", { children: duration(answer.lease_duration ?? 0) }, "time")]);
   }
   return /* @__PURE__ */ a3($, { children: [
-    answer.warnings?.map((warning) => /* @__PURE__ */ a3(Notice, { tone: "warning", children: /* @__PURE__ */ a3("span", { class: "message", children: warning }) }, warning)),
+    /* @__PURE__ */ a3(Warnings, { warnings: answer.warnings }),
     facts.length === 0 ? /* @__PURE__ */ a3(Notice, { tone: "good", children: "Done." }) : /* @__PURE__ */ a3(Card, { title: "Result", children: /* @__PURE__ */ a3(Facts, { facts }) })
   ] });
 }
@@ -5764,7 +6006,7 @@ function ActionList({ actions, href }) {
   return /* @__PURE__ */ a3("ul", { class: "action-list", children: actions.toSorted((a4, b2) => Number(isRisky(a4)) - Number(isRisky(b2))).map((it) => /* @__PURE__ */ a3("li", { children: [
     /* @__PURE__ */ a3("a", { href: href(it), class: isRisky(it) ? "risky" : void 0, children: titled(it) }),
     /* @__PURE__ */ a3("span", { class: "muted", children: [
-      isRisky(it) && /* @__PURE__ */ a3(Badge, { tone: "bad", children: "Destroys" }),
+      isRisky(it) && /* @__PURE__ */ a3(Badge, { tone: "bad", children: "Destructive" }),
       " ",
       /* @__PURE__ */ a3(Description, { text: it.endpoint.description })
     ] })
@@ -5782,7 +6024,6 @@ function verbsOf(endpoint2) {
 }
 function ActionPage({ place, action: { endpoint: endpoint2, title, subject }, trail, item }) {
   const [names2, setNames] = s2(subject && item ? { [subject]: item } : {});
-  const [result, setResult] = s2();
   const [asked, setAsked] = s2();
   const path = place.path + fill(endpoint2.template, (name) => names2[name] || name.toUpperCase());
   const open2 = endpoint2.parameters.filter((it) => it.name !== subject);
@@ -5791,21 +6032,25 @@ function ActionPage({ place, action: { endpoint: endpoint2, title, subject }, tr
   const [main, ...others] = verbsOf(endpoint2).filter(isOffered);
   const input = main && main !== "list" ? endpoint2[main]?.input ?? [] : [];
   const fields = useFields(input);
+  const [result, setResult] = useResult([path, fields.typed, fields.changes]);
   const execute = async (verb) => {
     setResult(void 0);
     setResult({ verb, answer: await send2(verb, path, verb === main ? fields.changes : {}) });
   };
-  const start = useAction(async (verb) => {
-    if (verb === main) fields.check();
-    if (open2.some((it) => !names2[it.name])) throw new Error("Fill in the required fields first.");
-    if (destroys(endpoint2, verb) || replaces(endpoint2, verb)) setAsked(verb);
-    else await execute(verb);
-  });
+  const start = useAction(
+    async (verb) => {
+      if (verb === main) fields.check();
+      if (open2.some((it) => !names2[it.name])) throw new Error("Fill in the required fields first.");
+      if (destroys(endpoint2, verb) || replaces(endpoint2, verb)) setAsked(verb);
+      else await execute(verb);
+    },
+    [path]
+  );
   const label = (verb) => LABELS[verb] ?? (others.length > 0 ? "Submit" : title);
   const buttons = others.map((verb) => /* @__PURE__ */ a3(Button, { risky: destroys(endpoint2, verb), onClick: () => start.run(verb), children: label(verb) }, verb));
   const intro = /* @__PURE__ */ a3(Description, { text: endpoint2.description });
   return /* @__PURE__ */ a3(Page, { ...{ title, trail, intro }, command: requestCommand(main ?? "read", path, fields.changes, input), children: [
-    !main && /* @__PURE__ */ a3(Notice, { children: "The policies of your token do not allow this action." }),
+    !main && /* @__PURE__ */ a3(Notice, { children: "Your token's policies do not allow this action." }),
     main && /* @__PURE__ */ a3("div", { class: "generated", children: /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
       Form,
       {
@@ -5814,7 +6059,7 @@ function ActionPage({ place, action: { endpoint: endpoint2, title, subject }, tr
         danger: destroys(endpoint2, main),
         actions: buttons,
         children: [
-          open2.map((it) => /* @__PURE__ */ a3(PathInput, { ...{ place, names: names2, setNames }, property: it }, it.name)),
+          open2.map((it) => /* @__PURE__ */ a3(PathInput, { ...{ place, endpoint: endpoint2, names: names2, setNames }, property: it }, it.name)),
           fields.view
         ]
       }
@@ -5846,22 +6091,26 @@ function Question({ place, endpoint: endpoint2, title, path, verb, item, ...hand
       name: isLoss ? name : void 0,
       children: [
         /* @__PURE__ */ a3(Description, { text: endpoint2.description }),
-        " This acts on ",
+        " This applies to ",
         /* @__PURE__ */ a3(Name, { children: path }),
         "."
       ]
     }
   );
 }
+var announced = /* @__PURE__ */ new WeakSet();
 function Outcome(props) {
   const element = _2(null);
-  y2(() => element.current?.focus(), []);
+  y2(() => {
+    if (!announced.has(props.answer)) element.current?.focus();
+    announced.add(props.answer);
+  }, []);
   return /* @__PURE__ */ a3("section", { ref: element, class: "stack outcome", tabIndex: -1, "aria-label": "Result", children: /* @__PURE__ */ a3(Result3, { ...props }) });
 }
-function PathInput({ place, property, names: names2, setNames }) {
+function PathInput({ place, endpoint: endpoint2, property, names: names2, setNames }) {
   const source = place.model.sources.get(property);
-  const list2 = source && place.may(source.list, "list") ? place.path + source.list.template : void 0;
-  const items = useLoad(async () => list2 && api.list(list2, { query: { limit: SUGGESTIONS_MAX2 } }), [list2]);
+  const uses = endpoint2.parameters.length > 1 ? void 0 : { [endpoint2.template]: verbsOf(endpoint2) };
+  const items = useLoad(async () => source && loadUsable(place, source.list.template, uses), [uses, place.rules]);
   const title = source && property.name === "name" ? titleOf(source.noun) : void 0;
   return /* @__PURE__ */ a3(
     Input,
@@ -5869,7 +6118,7 @@ function PathInput({ place, property, names: names2, setNames }) {
       property: { ...property, schema: { ...property.schema, title } },
       kind: "text",
       draft: names2[property.name] ?? "",
-      suggestions: items.data ? items.data.keys : void 0,
+      suggestions: items.data?.names.slice(0, SUGGESTIONS_MAX2),
       onChange: (draft) => setNames({ ...names2, [property.name]: String(draft) })
     }
   );
@@ -5897,8 +6146,8 @@ function Items({ place, collection, keys, details, create: create2 }) {
   const filter = useRoute().query.get("q") ?? "";
   const names2 = Object.keys(Object.values(details)[0] ?? {}).filter((name) => COLUMN.test(name));
   const rows = A2(() => {
-    const text = (key) => [key, ...names2.map((name) => details[key]?.[name])].join(" ").toLowerCase();
-    return keys.filter((key) => text(key).includes(filter.toLowerCase()));
+    const text2 = (key) => [key, ...names2.map((name) => details[key]?.[name])].join(" ").toLowerCase();
+    return keys.filter((key) => text2(key).includes(filter.toLowerCase()));
   }, [keys, filter]);
   const itemLink = (key) => /* @__PURE__ */ a3("a", { href: pageLink(place.path + fill(collection.item.template, () => key)), children: /* @__PURE__ */ a3(Name, { children: key }) });
   const columns = names2.slice(0, COLUMNS_MAX).map(
@@ -5915,7 +6164,7 @@ function Items({ place, collection, keys, details, create: create2 }) {
       /* @__PURE__ */ a3(SearchField, { label: `Filter ${lowered(collection.title)}`, value: filter, onChange: search }),
       create2
     ] }),
-    rows.length === 0 ? /* @__PURE__ */ a3(Empty, { icon: "search", title: "Nothing matches", children: "Shorten the filter." }) : /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(
+    rows.length === 0 ? /* @__PURE__ */ a3(Empty, { icon: "search", title: "Nothing matches", children: "Change or clear the filter." }) : /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(
       Table,
       {
         label: collection.title,
@@ -5933,9 +6182,9 @@ function methodOf(editor, mayPatch) {
   if (editor.patch && mayPatch) return "patch";
   return editor.distinguishesCreate || !editor.read ? "merge" : "resend";
 }
-async function readRecord(path) {
+async function readRecord(path, options) {
   try {
-    return await api.read(path) ?? null;
+    return await api.read(path, options) ?? null;
   } catch (error) {
     if (hasStatus(error, 400, 404)) return null;
     throw error;
@@ -5943,7 +6192,7 @@ async function readRecord(path) {
 }
 async function exists(path, list2, name) {
   const unlessDenied2 = (error) => hasStatus(error, 403) ? void 0 : Promise.reject(error);
-  const record = await readRecord(path).catch(unlessDenied2);
+  const record = await readRecord(path, { isQuiet: true }).catch(unlessDenied2);
   if (record !== void 0) return record !== null;
   return (await api.list(list2).catch(unlessDenied2))?.keys.some((key) => key === name || key === name.toLowerCase());
 }
@@ -6016,7 +6265,7 @@ function CreatePage({ place, collection }) {
     fields.check();
     if (name.includes("/")) throw new Error("The name cannot contain a slash.");
     const found = created !== name && await exists(path, place.path + list2.template, name);
-    if (found) throw new Error(`This ${noun} exists already. Choose another name, or edit it.`);
+    if (found) throw new Error(`This ${noun} already exists. Choose another name, or edit it.`);
     if (found === void 0) setAsking(true);
     else await write3();
   });
@@ -6062,7 +6311,7 @@ function EditPage({ title, trail, editor, method, path, target, ...props }) {
   useUnsaved(!ending.isOver && fields.isChanged);
   const atRisk = method === "resend" ? unreadable(editor).filter((it) => !(it.name in fields.changes)) : [];
   const save3 = async (isConfirmed) => {
-    const latest2 = await readRecord(path);
+    const latest2 = await readRecord(path, { isQuiet: true });
     if (record && !latest2) throw new Error("This entry was deleted while you edited it. Nothing was saved.");
     if (latest2 && !isConfirmed && (replaces2 || atRisk.length > 0)) return setAsking(true);
     const base = method === "resend" && latest2 && !replaces2 ? storedValues(input, latest2) : stored ?? {};
@@ -6089,7 +6338,7 @@ function EditPage({ title, trail, editor, method, path, target, ...props }) {
         name: replaces2 ? path.split("/").pop() : void 0,
         onConfirm: () => save3(true),
         onClose: () => setAsking(false),
-        children: replaces2 ? "This replaces all that is stored here. It cannot be undone." : `The server never returns these fields, so saving can erase them: ${atRisk.map((it) => lowered(titleOf(it.name))).join(", ")}. If you use one, cancel and enter it again.`
+        children: replaces2 ? "This replaces everything stored here. This cannot be undone." : `The server never returns these fields, so saving can erase them: ${atRisk.map((it) => lowered(titleOf(it.name))).join(", ")}. If you use one, cancel and enter it again.`
       }
     )
   ] });
@@ -6139,7 +6388,7 @@ function Details2(props) {
   return /* @__PURE__ */ a3(Page, { title: name, trail: trail.slice(0, -1), intro, actions: buttons, command: line, children: [
     record && props.card,
     /* @__PURE__ */ a3(Await, { loaded, children: (data) => {
-      if (!endpoint2.read) return /* @__PURE__ */ a3(Notice, { children: "The server shows no details of this entry." });
+      if (!endpoint2.read) return /* @__PURE__ */ a3(Notice, { children: "The server returns no details for this entry." });
       if (data) return /* @__PURE__ */ a3(Stored, { data, properties });
       return collection ? /* @__PURE__ */ a3(Empty, { icon: "search", title: `This ${collection.noun} does not exist`, children: [
         "Choose another one from ",
@@ -6154,16 +6403,16 @@ function deletionOf({ place, endpoint: endpoint2, name, collection }) {
   const mount = place.path.slice(0, -1);
   if (collection) {
     const { noun } = collection;
-    const data = noun === "key" ? " If it has encrypted data, that data is lost." : "";
-    const loss = `Whatever uses this ${noun} stops working.${data}`;
+    const data = noun === "key" ? " Data encrypted with it can no longer be decrypted." : "";
+    const loss = `Anything that uses this ${noun} will stop working.${data}`;
     return { title: `Delete the ${noun} ${name}?`, name, loss };
   }
   const what = wholeLoss(endpoint2) ?? `the setting "${name}"`;
-  return { title: `Delete ${what} in ${mount}?`, name: mount, loss: `This deletes ${what} of the mount.` };
+  return { title: `Delete ${what} in ${mount}?`, name: mount, loss: `This deletes ${what} in this mount.` };
 }
 function ItemActions(props) {
-  const allowed = useAllowed(props.place, props.actions, props.name);
-  const actions = byRank(allowed, (it) => dailyRank(it.endpoint.template));
+  const allowed2 = useAllowed(props.place, props.actions, props.name);
+  const actions = byRank(allowed2, (it) => dailyRank(it.endpoint.template));
   if (actions.length === 0) return null;
   return /* @__PURE__ */ a3(Card, { title: "Actions", flush: true, children: /* @__PURE__ */ a3(ActionList, { actions, href: (it) => actionLink(props.path, it) }) });
 }
@@ -6173,7 +6422,7 @@ function MountPages(props) {
   const { place, rest, tasks } = props;
   const { query } = useRoute();
   const Task = tasks.pages?.get(query.get("task") ?? "");
-  if (Task) return /* @__PURE__ */ a3(Task, { place });
+  if (Task) return /* @__PURE__ */ a3(Task, { place }, query.toString());
   const { collections, settings, actions } = place.model;
   const listed = collections.find((it) => it.list.template === rest);
   const action = (listed?.actions ?? (rest ? [] : actions)).find((it) => it.endpoint.template === query.get("action"));
@@ -6223,7 +6472,7 @@ function listLink({ place, tasks }, collection) {
 }
 function listTabs(props) {
   const { place, rest, tasks } = props;
-  const mayList = (it) => place.may(it.list, "list") || it.list.template === "certs" && place.model.actions.some((action) => action.endpoint.template === "issue/{role}" && mayRun(place, action));
+  const mayList = (it) => place.may(it.list, "list") || it.list.template === "certs" && mayIssue(place);
   const lists = place.model.collections.filter((it) => mayList(it) || it.list.template === rest);
   const rank = (it) => tasks.daily?.indexOf(it.list.template) ?? -1;
   return byRank(lists, rank).map((collection) => {
@@ -6289,7 +6538,7 @@ function Overview3(props) {
       children: [
         current && daily.length > 0 && /* @__PURE__ */ a3(Tabs, { tabs: [...daily, advanced], current: current.isDaily ? current.label : "Advanced" }),
         current && !current.isDaily && /* @__PURE__ */ a3(Tabs, { tabs: others, current: current.label, minor: daily.length > 0 }),
-        current?.view ?? /* @__PURE__ */ a3(Empty, { icon: "lock", title: "Nothing to show", children: "Your policies allow nothing that has a page here. Ask an administrator for access." })
+        current?.view ?? /* @__PURE__ */ a3(Empty, { icon: "lock", title: "Nothing to show", children: "Your policies do not grant access to any page in this mount. Ask an administrator." })
       ]
     }
   );
@@ -6297,21 +6546,21 @@ function Overview3(props) {
 
 // web/engines/enable.tsx
 var PURPOSES = /* @__PURE__ */ new Map([
-  ["kv", "Passwords and other secrets that you store"],
-  ["database", "Short-lived users of databases"],
+  ["kv", "Static secrets, such as passwords and API keys"],
+  ["database", "Dynamic database credentials"],
   ["pki", "X.509 certificates"],
   ["ssh", "SSH certificates and one-time passwords"],
-  ["totp", "Time-based one-time codes"],
+  ["totp", "Time-based one-time passwords"],
   ["transit", "Encryption and signatures as a service"],
-  ["approle", "Programs, with a role ID and a secret ID"],
+  ["approle", "Applications, with a role ID and secret ID"],
   ["aws", "IAM users and roles"],
   ["azure", "Managed identities and service principals"],
   ["cert", "Clients with a TLS certificate"],
-  ["jwt", "Programs with a JSON web token"],
+  ["jwt", "Applications and CI jobs, with a JWT"],
   ["kubernetes", "Pods, with their service account"],
-  ["ldap", "People in a directory"],
-  ["oidc", "People, with single sign-on"],
-  ["userpass", "People, with a name and a password"]
+  ["ldap", "Users in LDAP or Active Directory"],
+  ["oidc", "Users, with single sign-on (SSO)"],
+  ["userpass", "Users, with a username and password"]
 ]);
 var FOR_PEOPLE = ["ldap", "oidc", "userpass"];
 function EnablePage({ kind }) {
@@ -6354,7 +6603,7 @@ function EnablePage({ kind }) {
         placeholder: type,
         value: form.path,
         onChange: (path2) => set({ path: path2 }),
-        help: "Policies and clients use it. The default is the type."
+        help: "The mount path, used by policies and clients. Defaults to the type."
       }
     ),
     /* @__PURE__ */ a3(TextField, { label: "Description", value: description, onChange: (description2) => set({ description: description2 }) }),
@@ -6362,16 +6611,16 @@ function EnablePage({ kind }) {
       TextField,
       {
         label: "Max lease TTL",
-        placeholder: "Such as 12h or 365d",
+        placeholder: "e.g. 12h or 365d",
         value: maxTtl,
         onChange: (maxTtl2) => set({ maxTtl: maxTtl2 }),
-        help: "The longest lifetime of what it issues. The default is the server's maximum."
+        help: "The maximum TTL for leases and tokens from this mount. Defaults to the server's maximum."
       }
     ),
     version && /* @__PURE__ */ a3(
       CheckField,
       {
-        label: "Keep earlier versions",
+        label: "Keep version history (KV v2)",
         value: form.hasVersions,
         onChange: (hasVersions) => set({ hasVersions })
       }
@@ -6424,11 +6673,7 @@ async function loadCertificates(mount, signal, progress) {
     if (found.all.length >= PAGE_SIZE2) progress(found);
   }
 }
-async function loadDetails(mount, serial) {
-  const query = { after: serial.slice(0, -1), limit: 16 };
-  return (await api.list(`${mount}certs/detailed`, { query }).catch(() => void 0))?.key_info?.[serial];
-}
-function nameOf3(certificate) {
+function nameOf4(certificate) {
   return certificate.common_name || certificate.dns_names[0] || certificate.serial;
 }
 function stateOf2({ isRevoked, not_before, not_after }) {
@@ -6441,7 +6686,7 @@ function stateOf2({ isRevoked, not_before, not_after }) {
 }
 function sorted(certificates, order) {
   const collator = new Intl.Collator("en", { numeric: true });
-  if (order === "name") return certificates.toSorted((a4, b2) => collator.compare(nameOf3(a4), nameOf3(b2)));
+  if (order === "name") return certificates.toSorted((a4, b2) => collator.compare(nameOf4(a4), nameOf4(b2)));
   const key = (it) => {
     if (order === "newest") return -Date.parse(it.not_before);
     const end = Date.parse(it.not_after);
@@ -6451,10 +6696,23 @@ function sorted(certificates, order) {
   return keyed.sort((a4, b2) => a4[0] - b2[0]).map(([, it]) => it);
 }
 function matching(certificates, filter, state) {
-  const text = filter.trim().toLowerCase();
-  const hasText = (it) => `${it.common_name} ${it.dns_names} ${it.serial}`.toLowerCase().includes(text);
+  const text2 = filter.trim().toLowerCase();
+  const hasText = (it) => `${it.common_name} ${it.dns_names} ${it.serial}`.toLowerCase().includes(text2);
   const hasState = (it) => state === "valid" ? !/expired|revoked/.test(stateOf2(it)) : stateOf2(it) === state;
   return certificates.filter((it) => hasText(it) && (!state || hasState(it)));
+}
+
+// web/pki/facts.tsx
+function certificateFacts(facts) {
+  return [
+    !!facts.subject && ["Subject", /* @__PURE__ */ a3(Name, { children: facts.subject }, "subject")],
+    facts.sans.length > 0 && ["SANs", /* @__PURE__ */ a3(Value, { children: facts.sans.join(", ") }, "sans")],
+    ["Signed by", /* @__PURE__ */ a3(Name, { children: facts.issuer }, "issuer")],
+    ["Valid from", /* @__PURE__ */ a3(Moment, { at: facts.notBefore / 1e3 }, "start")],
+    ["Valid until", /* @__PURE__ */ a3(Moment, { at: facts.notAfter / 1e3 }, "end")],
+    ["Key", facts.key],
+    ["Serial number", /* @__PURE__ */ a3(Copyable, { value: facts.serial, what: "serial number" }, "serial")]
+  ];
 }
 
 // web/tasks/parts.tsx
@@ -6468,20 +6726,32 @@ function useValues(initial) {
 }
 function checkedName(what, name) {
   if (/^\w([\w.-]*\w)?$/.test(name)) return name;
-  throw new Error(`The ${what} may have letters, digits and _, and also - and . in its middle.`);
+  throw new Error(
+    `The ${what} can contain only letters, digits, "_", "-" and ".", and cannot start or end with "-" or ".".`
+  );
 }
-function useChoice(list2, preset = "") {
+function useChoice(place, list2, uses, preset) {
   const [chosen, choose] = s2(preset);
-  const unlessDenied2 = (error2) => hasStatus(error2, 403) ? null : Promise.reject(error2);
-  const { data: names2, error, reload } = useLoad(() => api.list(list2).then(({ keys }) => keys, unlessDenied2), [list2]);
-  return { name: !names2 || names2.includes(chosen) ? chosen : names2[0] ?? "", names: names2, error, choose, reload };
+  const { data, error, reload } = useLoad(() => loadUsable(place, list2, uses), [place.path, list2, place.rules]);
+  const { names: names2 = [], isPartial = false } = data ?? {};
+  const name = chosen !== void 0 && (isPartial || names2.includes(chosen)) ? chosen : names2[0] ?? "";
+  return { ...data, name, isOffered: isPartial || names2.length > 0, error, choose, reload };
 }
-function ChoiceField({ label, choice: { name, names: names2, choose } }) {
-  if (names2) return /* @__PURE__ */ a3(SelectField, { label, value: name, options: names2, onChange: choose });
-  return /* @__PURE__ */ a3(TextField, { label, required: true, value: name, onChange: choose });
+function ChoiceField({ label, choice }) {
+  const { name, names: names2 = [], choose } = choice;
+  if (!choice.isPartial) return /* @__PURE__ */ a3(SelectField, { label, value: name, options: names2, onChange: choose });
+  return /* @__PURE__ */ a3(SuggestField, { label, required: true, value: name, suggestions: names2, onChange: choose });
 }
-function DownloadButton({ file, text, children }) {
-  return /* @__PURE__ */ a3(Button, { icon: "download", onClick: () => download(file, `${text.trimEnd()}
+function NoChoice({ choice, what, actions, children }) {
+  if (!choice.names) return choice.error ? /* @__PURE__ */ a3(ErrorNotice, { error: choice.error, retry: choice.reload }) : /* @__PURE__ */ a3(Loading, {});
+  return choice.isEmpty ? /* @__PURE__ */ a3(Empty, { icon: "layers", title: `No ${what} yet`, actions, children }) : /* @__PURE__ */ a3(Empty, { icon: "lock", title: `No ${what} available`, actions, children: [
+    "Your policies do not allow you to use any ",
+    what,
+    " in this mount. Ask an administrator for access."
+  ] });
+}
+function DownloadButton({ file, text: text2, children }) {
+  return /* @__PURE__ */ a3(Button, { icon: "download", onClick: () => download(file, `${text2.trimEnd()}
 `), children });
 }
 
@@ -6499,7 +6769,8 @@ var NAMES = {
   "2b81040023": "ECDSA P-521",
   "2b6570": "Ed25519"
 };
-var [SUBJECT_KEY_ID, AUTHORITY_KEY_ID] = ["551d0e", "551d23"];
+var [SUBJECT_KEY_ID, AUTHORITY_KEY_ID, SANS] = ["551d0e", "551d23", "551d11"];
+var [OTHER_NAME, EMAIL, DNS, URI, IP] = [160, 129, 130, 134, 135];
 var [VERSION, EXTENSIONS, KEY_ID, UTC_TIME, BMP_STRING] = [160, 163, 128, 23, 30];
 var hex = (element, separator = "") => Array.from(element?.content ?? [], (byte) => byte.toString(16).padStart(2, "0")).join(separator);
 var textOf = (element) => new TextDecoder(element?.tag === BMP_STRING ? "utf-16be" : "utf-8").decode(element?.content);
@@ -6519,9 +6790,9 @@ function attributesOf(name) {
   return pairs.flatMap(([type, value]) => NAMES[hex(type)] ? `${NAMES[hex(type)]}=${textOf(value)}` : []).reverse();
 }
 function timeOf(element) {
-  const text = textOf(element);
-  const century = element?.tag !== UTC_TIME ? "" : text < "50" ? "20" : "19";
-  return Date.parse((century + text).replace(/^(.{4})(..)(..)(..)(..)(..)/, "$1-$2-$3T$4:$5:$6"));
+  const text2 = textOf(element);
+  const century = element?.tag !== UTC_TIME ? "" : text2 < "50" ? "20" : "19";
+  return Date.parse((century + text2).replace(/^(.{4})(..)(..)(..)(..)(..)/, "$1-$2-$3T$4:$5:$6"));
 }
 function keyOf(info) {
   const [algorithm, bits] = childrenOf(info);
@@ -6530,11 +6801,19 @@ function keyOf(info) {
   const [modulus] = childrenOf(childrenOf({ content: bits.content.subarray(1) })[0]);
   return `RSA ${((modulus?.content.length ?? 1) - 1) * 8}`;
 }
-function namesOtherKey(fields) {
+function extensionOf(fields, id) {
   const extensions = childrenOf(childrenOf(fields.find(({ tag }) => tag === EXTENSIONS))[0]).map(childrenOf);
-  const extension = (id) => childrenOf(extensions.find(([type]) => hex(type) === id)?.at(-1))[0];
-  const authority = childrenOf(extension(AUTHORITY_KEY_ID)).find(({ tag }) => tag === KEY_ID);
-  return !!authority && hex(authority) !== hex(extension(SUBJECT_KEY_ID));
+  return childrenOf(extensions.find(([type]) => hex(type) === id)?.at(-1))[0];
+}
+function namesOtherKey(fields) {
+  const authority = childrenOf(extensionOf(fields, AUTHORITY_KEY_ID)).find(({ tag }) => tag === KEY_ID);
+  return !!authority && hex(authority) !== hex(extensionOf(fields, SUBJECT_KEY_ID));
+}
+function sanOf(name) {
+  if ([EMAIL, DNS, URI].includes(name.tag)) return textOf(name);
+  if (name.tag === OTHER_NAME) return `otherName:${textOf(childrenOf(childrenOf(name)[1])[0])}`;
+  if (name.tag !== IP) return "(unsupported type)";
+  return name.content.length === 4 ? name.content.join(".") : hex(name).replace(/(.{4})(?!$)/g, "$1:");
 }
 function parseCertificate(pem) {
   const content = Uint8Array.from(atob(pem.split("-----")[2] ?? ""), (character) => character.charCodeAt(0));
@@ -6542,10 +6821,12 @@ function parseCertificate(pem) {
   const [serial, , issuer, validity, subject, key] = fields.filter(({ tag }) => tag !== VERSION);
   const [start, end] = childrenOf(validity);
   const names2 = attributesOf(subject);
+  const sans = childrenOf(extensionOf(fields, SANS)).map(sanOf);
   return {
     subject: names2.join(", "),
     issuer: attributesOf(issuer).join(", "),
-    commonName: names2.find((it) => it.startsWith("CN="))?.slice(3) ?? names2.join(", "),
+    commonName: names2.find((it) => it.startsWith("CN="))?.slice(3) ?? sans[0] ?? names2.join(", "),
+    sans,
     isRoot: hex(subject) === hex(issuer) && !namesOtherKey(fields),
     notBefore: timeOf(start),
     notAfter: timeOf(end),
@@ -6575,7 +6856,7 @@ function Marks({ issuer }) {
   return /* @__PURE__ */ a3($, { children: [
     issuer?.is_default && /* @__PURE__ */ a3(Badge, { tone: "good", children: "Default" }),
     " ",
-    issuer?.key_id === "" && /* @__PURE__ */ a3(Badge, { children: "Key is elsewhere" }),
+    issuer?.key_id === "" && /* @__PURE__ */ a3(Badge, { children: "No private key" }),
     " ",
     issuer && Date.parse(issuer.not_after) < Date.now() && /* @__PURE__ */ a3(Badge, { tone: "bad", children: "Expired" })
   ] });
@@ -6597,7 +6878,7 @@ function IssuerList({ place }) {
       columns: [
         { title: "Subject", cell: name },
         { title: "Name", kind: "optional", cell: (it) => /* @__PURE__ */ a3(Name, { children: it.issuer_name || "–" }) },
-        { title: "Expiry", cell: (it) => /* @__PURE__ */ a3(Time, { at: it.not_after }) }
+        { title: "Expires", cell: (it) => /* @__PURE__ */ a3(Time, { at: it.not_after }) }
       ]
     }
   ) }) });
@@ -6625,7 +6906,7 @@ function IssuerPage({ place, name, parent }) {
     loaded.reload();
   };
   const actions = issuer && /* @__PURE__ */ a3($, { children: [
-    summary?.key_id && !summary.is_default && can(config, "read", "update") && /* @__PURE__ */ a3(ConfirmButton, { harmless: true, verb: "Make default", title: `Make ${title} the default?`, onConfirm: makeDefault, children: "It then signs the certificates of all roles that name no issuer." }),
+    summary?.key_id && !summary.is_default && can(config, "read", "update") && /* @__PURE__ */ a3(ConfirmButton, { harmless: true, verb: "Make default", title: `Make ${title} the default?`, onConfirm: makeDefault, children: "It will sign certificates for all roles that use the default issuer." }),
     /* @__PURE__ */ a3(DownloadButton, { file: `${title}.pem`, text: issuer.certificate, children: "Download" }),
     /* @__PURE__ */ a3(Button, { href: pageLink(path, { advanced: 1 }), children: "Advanced" })
   ] });
@@ -6652,13 +6933,8 @@ function IssuerFacts({ issuer, facts }) {
           "State",
           /* @__PURE__ */ a3(Badge, { tone: "bad", children: "Revoked" }, "state")
         ],
-        ["Kind", facts.isRoot ? "Root CA" : "Intermediate CA"],
-        ["Subject", /* @__PURE__ */ a3(Name, { children: facts.subject }, "subject")],
-        ["Signed by", /* @__PURE__ */ a3(Name, { children: facts.issuer }, "issuer")],
-        ["Valid from", /* @__PURE__ */ a3(Moment, { at: facts.notBefore / 1e3 }, "start")],
-        ["Valid until", /* @__PURE__ */ a3(Moment, { at: facts.notAfter / 1e3 }, "end")],
-        ["Key", facts.key],
-        ["Serial number", /* @__PURE__ */ a3(Copyable, { value: facts.serial, what: "serial number" }, "serial")],
+        ["Type", facts.isRoot ? "Root CA" : "Intermediate CA"],
+        ...certificateFacts(facts),
         ["Issuer ID", /* @__PURE__ */ a3(Copyable, { value: issuer.issuer_id, what: "issuer ID" }, "id")]
       ]
     }
@@ -6675,8 +6951,8 @@ function Chain({ name, pems }) {
       rowKey: (it) => it.pem,
       columns: [
         { title: "Certificate", cell: (it) => /* @__PURE__ */ a3(Name, { children: it.commonName }) },
-        { title: "Signed by", cell: (it) => /* @__PURE__ */ a3(Name, { children: it.isRoot ? "Itself" : it.issuer }) },
-        { title: "Expiry", cell: (it) => /* @__PURE__ */ a3(Time, { at: it.notAfter / 1e3 }) }
+        { title: "Signed by", cell: (it) => /* @__PURE__ */ a3(Name, { children: it.isRoot ? "Self-signed" : it.issuer }) },
+        { title: "Expires", cell: (it) => /* @__PURE__ */ a3(Time, { at: it.notAfter / 1e3 }) }
       ]
     }
   ) });
@@ -6700,17 +6976,16 @@ var STATES = {
 var FILTERS = { "": "All states", valid: "Valid", expiring: "Expires soon", expired: "Expired", revoked: "Revoked" };
 var ORDERS = { "": "Next to expire", name: "By name", newest: "Newest first" };
 function StateBadge({ certificate }) {
-  const [text, tone] = STATES[stateOf2(certificate)];
-  return /* @__PURE__ */ a3(Badge, { tone, children: text });
+  const [text2, tone] = STATES[stateOf2(certificate)];
+  return /* @__PURE__ */ a3(Badge, { tone, children: text2 });
 }
 function CertificateList({ place }) {
   const [partial, setPartial] = s2();
   const loaded = useLoad((signal) => loadCertificates(place.path, signal, setPartial), [place.path]);
   const hasIssuer = useLoad(() => listIssuers(place.path), [place.path]).data?.some((it) => it.key_id);
-  const mayIssue = place.model.actions.some((it) => it.endpoint.template === "issue/{role}" && mayRun(place, it));
-  const issue = mayIssue && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "plus", href: pageLink(place.path, { task: "issue" }), children: "Issue" });
+  const issue = mayIssue(place) && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "plus", href: pageLink(place.path, { task: "issue" }), children: "Issue" });
   if (issue && hasStatus(loaded.error, 403)) {
-    return /* @__PURE__ */ a3(Empty, { icon: "policy", title: "Issue a certificate", actions: issue, children: "Your token may not list the existing ones." });
+    return /* @__PURE__ */ a3(Empty, { icon: "policy", title: "Issue a certificate", actions: issue, children: "You do not have permission to list existing certificates." });
   }
   return /* @__PURE__ */ a3(Await, { loaded: { ...loaded, data: loaded.data ?? partial }, children: ({ all, denied }) => all.length + denied === 0 ? /* @__PURE__ */ a3(
     Empty,
@@ -6722,9 +6997,9 @@ function CertificateList({ place }) {
     }
   ) : /* @__PURE__ */ a3($, { children: [
     denied > 0 && /* @__PURE__ */ a3(Notice, { tone: "info", children: [
-      "The list leaves out ",
+      "The list omits ",
       count(denied, "certificate"),
-      " that your token may not read."
+      " that your token cannot read."
     ] }),
     /* @__PURE__ */ a3(Certificates, { ...{ place, all }, isWhole: all === loaded.data?.all, issue })
   ] }) });
@@ -6736,8 +7011,8 @@ function Certificates(props) {
   const ordered = A2(() => sorted(all, view.order), [all, view.order]);
   const rows = A2(() => matching(ordered, view.q, view.state), [ordered, view.q, view.state]);
   const show2 = (change) => go(pageLink(`${place.path}certs`, { ...view, ...change }), { replace: true });
-  const select = (label, name2, options) => /* @__PURE__ */ a3("select", { "aria-label": label, value: view[name2], onChange: (event) => show2({ [name2]: event.currentTarget.value }), children: Object.entries(options).map(([value, text]) => /* @__PURE__ */ a3("option", { value, children: text }, value)) });
-  const name = (it) => /* @__PURE__ */ a3("a", { href: pageLink(`${place.path}cert/${it.serial}`), children: /* @__PURE__ */ a3(Name, { children: nameOf3(it) }) });
+  const select = (label, name2, options) => /* @__PURE__ */ a3("select", { "aria-label": label, value: view[name2], onChange: (event) => show2({ [name2]: event.currentTarget.value }), children: Object.entries(options).map(([value, text2]) => /* @__PURE__ */ a3("option", { value, children: text2 }, value)) });
+  const name = (it) => /* @__PURE__ */ a3("a", { href: pageLink(`${place.path}cert/${it.serial}`), children: /* @__PURE__ */ a3(Name, { children: nameOf4(it) }) });
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3("div", { class: "list-bar", children: [
       /* @__PURE__ */ a3(SearchField, { label: "Filter by name or serial number", value: view.q, onChange: (q) => show2({ q }) }),
@@ -6746,12 +7021,12 @@ function Certificates(props) {
       props.issue
     ] }),
     !props.isWhole && /* @__PURE__ */ a3(Notice, { children: [
-      "The list is not complete yet: ",
+      "Still loading: ",
       count(all.length, "certificate"),
       " so far."
     ] }),
-    all[0]?.isRevoked === void 0 && /* @__PURE__ */ a3(Notice, { children: "Your token may not list revocations, so they are not marked." }),
-    rows.length === 0 ? /* @__PURE__ */ a3(Empty, { icon: "search", title: "No certificate matches", children: "Shorten the filter, or choose all states." }) : /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(
+    all[0]?.isRevoked === void 0 && /* @__PURE__ */ a3(Notice, { children: "Your token cannot list revoked certificates, so they are not marked." }),
+    rows.length === 0 ? /* @__PURE__ */ a3(Empty, { icon: "search", title: "No certificates match", children: "Change the filter, or choose all states." }) : /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(
       Table,
       {
         label: "Certificates",
@@ -6759,7 +7034,7 @@ function Certificates(props) {
         rowKey: (it) => it.serial,
         columns: [
           { title: "Name", cell: name },
-          { title: "Expiry", cell: (it) => /* @__PURE__ */ a3(Time, { at: it.not_after }) },
+          { title: "Expires", cell: (it) => /* @__PURE__ */ a3(Time, { at: it.not_after }) },
           { title: "State", cell: (it) => /* @__PURE__ */ a3(StateBadge, { certificate: it }) },
           { title: "Issuer", kind: "optional", cell: (it) => /* @__PURE__ */ a3(Name, { children: it.issuer }) },
           {
@@ -6779,102 +7054,53 @@ function Certificates(props) {
 function CertificatePage({ place, name: serial, parent }) {
   const [path, revokePath] = [`${place.path}cert/${serial}`, `${place.path}revoke`];
   const loaded = useLoad(async () => {
-    const read2 = api.read(path);
-    const [stored, details] = await Promise.all([read2, loadDetails(place.path, serial)]);
-    return { ...stored, details: details && { ...details, serial, isRevoked: Boolean(stored.revocation_time) } };
+    const stored = await api.read(path);
+    const facts = parseCertificate(stored.certificate);
+    const [not_before, not_after] = [new Date(facts.notBefore).toJSON(), new Date(facts.notAfter).toJSON()];
+    return { ...stored, facts, validity: { not_before, not_after, isRevoked: Boolean(stored.revocation_time) } };
   }, [path]);
   const can = useCan([revokePath]);
   const { data } = loaded;
-  const title = data?.details ? nameOf3(data.details) : serial;
+  const title = data?.facts.commonName || serial;
   const revoke = async () => {
-    const { warnings } = await api.write(revokePath, { serial_number: serial });
-    toast(warnings?.join(" ") || `Revoked ${title}`);
+    const answer = await api.write(revokePath, { serial_number: serial });
+    if (answer.data?.revocation_time) toast(`Revoked ${title}`);
     loaded.reload();
   };
   const actions = data && /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Button, { icon: "download", onClick: () => download(`${title}.pem`, `${data.certificate}
 `), children: "Download" }),
-    !data.revocation_time && can(revokePath, "update") && /* @__PURE__ */ a3(ConfirmButton, { verb: "Revoke", name: title, title: `Revoke ${title}?`, onConfirm: revoke, children: "Clients that check revocations will refuse this certificate. This cannot be undone." })
+    !data.revocation_time && can(revokePath, "update") && /* @__PURE__ */ a3(ConfirmButton, { verb: "Revoke", name: title, title: `Revoke ${title}?`, onConfirm: revoke, children: "Clients that check revocation will reject this certificate. This cannot be undone." })
   ] });
-  return /* @__PURE__ */ a3(Page, { ...{ title, actions }, trail: [...place.trail, parent], command: command("read", path), children: /* @__PURE__ */ a3(Await, { loaded, children: ({ details, certificate, revocation_time }) => /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
+  return /* @__PURE__ */ a3(Page, { ...{ title, actions }, trail: [...place.trail, parent], command: command("read", path), children: /* @__PURE__ */ a3(Await, { loaded, children: ({ facts, validity, certificate, revocation_time }) => /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
     Facts,
     {
       facts: [
-        !!details && ["State", /* @__PURE__ */ a3(StateBadge, { certificate: details }, "state")],
+        ["State", /* @__PURE__ */ a3(StateBadge, { certificate: validity }, "state")],
         !!revocation_time && ["Revoked at", /* @__PURE__ */ a3(Moment, { at: revocation_time }, "revoked")],
-        !!details && ["Valid from", /* @__PURE__ */ a3(Moment, { at: details.not_before }, "start")],
-        !!details && ["Valid until", /* @__PURE__ */ a3(Moment, { at: details.not_after }, "end")],
-        !!details?.dns_names.length && ["First DNS names", details.dns_names.join(", ")],
-        !!details && ["Issuer", /* @__PURE__ */ a3(Name, { children: details.issuer }, "issuer")],
-        !!details && ["Key", `${details.key_type} ${details.key_bits || ""}`],
-        ["Serial number", /* @__PURE__ */ a3(Copyable, { value: serial, what: "serial number" }, "serial")],
+        ...certificateFacts(facts),
         ["Certificate", /* @__PURE__ */ a3(Copyable, { value: certificate, what: "certificate" }, "pem")]
       ]
     }
   ) }) }) });
 }
 
-// web/tasks/flow.tsx
-async function checkUnused(what, list2, name, advice = "Choose another name.") {
-  const found = await exists(`${list2}/${name}`, list2, name);
-  if (found) throw new Error(`The ${what} ${name} exists already. ${advice}`);
-  if (found === void 0)
-    throw new Error(`Your token may not check whether the ${what} ${name} exists. It needs read on ${list2}/${name}.`);
-}
-async function checkItem({ what, list: list2, name, isMountNew }, hasBegun) {
-  const advice = "The failed request may have created it. Keep it, or delete it in another tab and continue.";
-  if (hasBegun) await checkUnused(what, list2, name, advice);
-  else if (!isMountNew) await checkUnused(what, list2, name);
-}
-async function checkRights(paths) {
-  const can = await loadCapabilities(paths);
-  const denied = paths.filter((path) => !can(path, "update") && !can(path, "create"));
-  if (denied.length > 0) throw new Error(`Nothing was changed. Your token may not write to ${denied.join(", ")}.`);
-}
-function Flow({ submit, check: check4, onDone, actions, children, ...props }) {
-  const [progress, setProgress] = s2();
-  const { current: found } = _2({ results: {}, warnings: [] });
-  const { steps, done } = progress ?? { steps: props.steps.filter((it) => it !== false), done: 0 };
-  useUnsaved(done > 0 && done < steps.length);
-  const action = useAction(async () => {
-    const { namespace } = route.value;
-    if (done === 0) await check4();
-    for (const { creates } of steps.slice(done)) if (creates) await checkItem(creates, done > 0);
-    if (done === 0) await checkRights(steps.flatMap(({ paths }) => paths));
-    for (const [at, step] of steps.entries()) {
-      if (at < done) continue;
-      if (route.value.namespace !== namespace) return;
-      found.warnings.push(...(await step.run(found.results))?.warnings ?? []);
-      setProgress({ steps, done: at + 1 });
-    }
-    onDone(found.results, [...new Set(found.warnings)]);
-  });
-  return /* @__PURE__ */ a3("div", { class: "flow", children: [
-    /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action, submit: done > 0 && !action.isBusy ? "Continue" : submit, actions, children: /* @__PURE__ */ a3("fieldset", { class: "stack", disabled: done > 0 || action.isBusy, children }) }) }),
-    /* @__PURE__ */ a3(Card, { title: "Steps", children: /* @__PURE__ */ a3("ol", { class: "flow-steps", children: steps.map(({ title }, at) => /* @__PURE__ */ a3("li", { children: [
-      /* @__PURE__ */ a3("span", { class: `badge ${at < done ? "good" : ""}`, children: at < done ? [
-        /* @__PURE__ */ a3(Icon, { name: "check" }, "icon"),
-        /* @__PURE__ */ a3("span", { class: "visually-hidden", children: "Done:" }, "text")
-      ] : at + 1 }),
-      /* @__PURE__ */ a3(Name, { children: title })
-    ] }, at)) }) })
-  ] });
-}
-function Warnings({ warnings }) {
-  const notice = (text) => /* @__PURE__ */ a3(Notice, { tone: "warning", children: /* @__PURE__ */ a3("span", { class: "message", children: text }) }, text);
-  return /* @__PURE__ */ a3($, { children: warnings?.map(notice) });
-}
-
 // web/pki/issue.tsx
+var USES = { "issue/{role}": ["write"], "sign/{role}": ["write"] };
 function IssuePage({ place }) {
-  const role = useChoice(`${place.path}roles`, useRoute().query.get("role") ?? "");
+  const role = useChoice(place, "roles", USES, useRoute().query.get("role") ?? void 0);
   const { values, bind } = useValues({ name: "", others: "", ttl: "", csr: "" });
   const [issued, setIssued] = s2();
+  const [isExpanded, setExpanded] = s2(false);
   const rules2 = useLoad(
-    async () => role.names?.length ? api.read(`${place.path}roles/${role.name}`) : void 0,
+    async () => role.names?.includes(role.name) ? api.read(`${place.path}roles/${role.name}`, { isQuiet: true }) : void 0,
     [role.name, role.names]
   ).data;
-  const path = `${place.path}${values.csr.trim() ? "sign" : "issue"}/${role.name || "ROLE"}`;
+  const pathOf = (verb) => `${place.path}${verb}/${role.name || "ROLE"}`;
+  const can = useCan(["issue", "sign"].map(pathOf));
+  const needsCsr = can(pathOf("sign"), "update") && !can(pathOf("issue"), "update");
+  const hasCsr = needsCsr || values.csr.trim() !== "";
+  const path = pathOf(hasCsr ? "sign" : "issue");
   const given = {
     common_name: values.name,
     alt_names: values.others.trim().split(/[\s,]+/).join(),
@@ -6884,64 +7110,69 @@ function IssuePage({ place }) {
   const body = Object.fromEntries(
     Object.entries(given).flatMap(([name, it]) => it.trim() ? [[name, it.trim()]] : [])
   );
-  const issue = useAction(
-    async () => setIssued({ name: values.name.trim(), answer: await api.write(path, body) })
-  );
+  const issue = useAction(async () => setIssued(await api.write(path, body)), [path]);
   const domains = rules2?.allow_any_name ? "any name" : rules2?.allowed_domains.join(", ");
-  return /* @__PURE__ */ a3(Page, { title: "Issue a certificate", trail: place.trail, command: requestCommand("write", path, body), children: [
-    /* @__PURE__ */ a3(ErrorNotice, { error: role.error, retry: role.reload }),
-    issued ? /* @__PURE__ */ a3(Files, { ...issued, place, onNext: () => setIssued(void 0) }) : role.names?.length === 0 ? /* @__PURE__ */ a3(Empty, { icon: "policy", title: "No roles yet", actions: /* @__PURE__ */ a3(SetupButton, { place }), children: 'A role says which names a certificate may have. Create a CA with its first role, or add one under "Roles".' }) : /* @__PURE__ */ a3("div", { class: "generated", children: /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
-      Form,
-      {
-        action: issue,
-        submit: "Issue",
-        disabled: !role.name,
-        actions: /* @__PURE__ */ a3(Button, { href: pageLink(place.path), children: "Cancel" }),
-        children: [
-          /* @__PURE__ */ a3(ChoiceField, { label: "Role", choice: role }),
+  return /* @__PURE__ */ a3(Page, { title: "Issue a certificate", trail: place.trail, command: requestCommand("write", path, body), children: issued ? /* @__PURE__ */ a3(Files, { answer: issued, place, onNext: () => setIssued(void 0) }) : !role.isOffered ? /* @__PURE__ */ a3(NoChoice, { choice: role, what: "roles", actions: /* @__PURE__ */ a3(SetupButton, { place }), children: 'A role defines which names a certificate can contain. Create a CA with its first role, or add one under "Roles".' }) : /* @__PURE__ */ a3("div", { class: "generated", children: /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
+    Form,
+    {
+      action: issue,
+      submit: "Issue",
+      disabled: !role.name,
+      actions: /* @__PURE__ */ a3(Button, { href: pageLink(place.path), children: "Cancel" }),
+      children: [
+        /* @__PURE__ */ a3(ChoiceField, { label: "Role", choice: role }),
+        /* @__PURE__ */ a3(
+          TextField,
+          {
+            label: "Common name",
+            required: !hasCsr && !values.others.trim(),
+            help: hasCsr ? "Optional. By default, a role uses the names in the CSR and ignores those entered here." : domains && `This role allows ${domains}.`,
+            ...bind("name")
+          }
+        ),
+        /* @__PURE__ */ a3(
+          TextField,
+          {
+            label: "SANs",
+            help: "Subject alternative names: additional DNS names, separated by commas.",
+            ...bind("others")
+          }
+        ),
+        /* @__PURE__ */ a3(
+          TextField,
+          {
+            label: "TTL",
+            placeholder: rules2?.ttl ? `Default: ${duration(rules2.ttl)}` : "e.g. 12h or 30d",
+            ...bind("ttl")
+          }
+        ),
+        /* @__PURE__ */ a3("details", { open: hasCsr || isExpanded, onToggle: (event) => setExpanded(event.currentTarget.open), children: [
+          /* @__PURE__ */ a3("summary", { children: "Use my own key (CSR)" }),
           /* @__PURE__ */ a3(
             TextField,
             {
-              label: "Common name",
-              required: true,
-              help: domains && `The role is for ${domains}.`,
-              ...bind("name")
+              label: "Signing request",
+              rows: 6,
+              required: needsCsr,
+              help: `A PEM-encoded CSR. ${needsCsr ? "Your policies require one for this role." : "Leave it empty to generate a key on the server."}`,
+              ...bind("csr")
             }
-          ),
-          /* @__PURE__ */ a3(TextField, { label: "Other names", help: "Further DNS names, separated by commas.", ...bind("others") }),
-          /* @__PURE__ */ a3(
-            TextField,
-            {
-              label: "Lifetime",
-              placeholder: rules2?.ttl ? `Default: ${duration(rules2.ttl)}` : "Such as 12h or 30d",
-              ...bind("ttl")
-            }
-          ),
-          /* @__PURE__ */ a3("details", { children: [
-            /* @__PURE__ */ a3("summary", { children: "Use my own key" }),
-            /* @__PURE__ */ a3(
-              TextField,
-              {
-                label: "Signing request",
-                rows: 6,
-                help: "A CSR in PEM. Without one, the server generates a key.",
-                ...bind("csr")
-              }
-            )
-          ] })
-        ]
-      }
-    ) }) })
-  ] });
+          )
+        ] })
+      ]
+    }
+  ) }) }) });
 }
 function Files(props) {
-  const { certificate, ca_chain, private_key, serial_number, expiration } = props.answer.data;
-  const file = props.name.replace("*", "wildcard");
+  const { certificate, ca_chain, private_key } = props.answer.data;
+  const facts = parseCertificate(certificate);
+  const name = facts.commonName || facts.serial;
+  const file = name.replace("*", "wildcard");
   const chain = ca_chain.map((it) => it.trim()).join("\n");
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Warnings, { warnings: props.answer.warnings }),
-    private_key && /* @__PURE__ */ a3(Notice, { title: "Save the private key now", children: "The server does not keep it." }),
-    /* @__PURE__ */ a3(Card, { title: props.name, children: [
+    private_key && /* @__PURE__ */ a3(Notice, { title: "Save the private key now", children: "The server does not store it." }),
+    /* @__PURE__ */ a3(Card, { title: /* @__PURE__ */ a3(Name, { children: name }), children: [
       /* @__PURE__ */ a3("div", { class: "row", children: [
         private_key && /* @__PURE__ */ a3(DownloadButton, { file: `${file}.key`, text: private_key, children: "Private key" }),
         /* @__PURE__ */ a3(DownloadButton, { file: `${file}.pem`, text: certificate, children: "Certificate" }),
@@ -6952,8 +7183,7 @@ ${chain}`, children: "Certificate with chain" })
         Facts,
         {
           facts: [
-            ["Valid until", /* @__PURE__ */ a3(Moment, { at: expiration }, "end")],
-            ["Serial number", /* @__PURE__ */ a3(Copyable, { value: serial_number, what: "serial number" }, "serial")],
+            ...certificateFacts(facts),
             !!private_key && ["Private key", /* @__PURE__ */ a3(Masked, { value: private_key, what: "private key" }, "key")]
           ]
         }
@@ -6966,11 +7196,58 @@ ${chain}`, children: "Certificate with chain" })
   ] });
 }
 
+// web/tasks/flow.tsx
+async function checkUnused(what, list2, name, advice = "Choose another name.") {
+  const found = await exists(`${list2}/${name}`, list2, name);
+  if (found) throw new Error(`The ${what} ${name} already exists. ${advice}`);
+  if (found === void 0)
+    throw new Error(`Your token cannot check whether the ${what} ${name} exists. It needs read on ${list2}/${name}.`);
+}
+async function checkItem({ what, list: list2, name, isMountNew }, hasBegun) {
+  const advice = "The failed request may have created it. Keep it, or delete it in another tab and continue.";
+  if (hasBegun) await checkUnused(what, list2, name, advice);
+  else if (!isMountNew) await checkUnused(what, list2, name);
+}
+async function checkRights(paths) {
+  const can = await loadCapabilities(paths);
+  const denied = paths.filter((path) => !can(path, "update") && !can(path, "create"));
+  if (denied.length > 0) throw new Error(`Nothing was changed. Your token cannot write to ${denied.join(", ")}.`);
+}
+function Flow({ submit, check: check4, onDone, actions, children, ...props }) {
+  const [progress, setProgress] = s2();
+  const { current: results } = _2({});
+  const { steps, done } = progress ?? { steps: props.steps.filter((it) => it !== false), done: 0 };
+  useUnsaved(done > 0 && done < steps.length);
+  const action = useAction(async () => {
+    const { namespace: namespace2 } = route.value;
+    if (done === 0) await check4();
+    for (const { creates } of steps.slice(done)) if (creates) await checkItem(creates, done > 0);
+    if (done === 0) await checkRights(steps.flatMap(({ paths }) => paths));
+    for (const [at, step] of steps.entries()) {
+      if (at < done) continue;
+      if (route.value.namespace !== namespace2) return;
+      await step.run(results);
+      setProgress({ steps, done: at + 1 });
+    }
+    onDone(results);
+  });
+  return /* @__PURE__ */ a3("div", { class: "flow", children: [
+    /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action, submit: done > 0 && !action.isBusy ? "Continue" : submit, actions, children: /* @__PURE__ */ a3("fieldset", { class: "stack", disabled: done > 0 || action.isBusy, children }) }) }),
+    /* @__PURE__ */ a3(Card, { title: "Steps", children: /* @__PURE__ */ a3("ol", { class: "flow-steps", children: steps.map(({ title }, at) => /* @__PURE__ */ a3("li", { children: [
+      /* @__PURE__ */ a3("span", { class: `badge ${at < done ? "good" : ""}`, children: at < done ? [
+        /* @__PURE__ */ a3(Icon, { name: "check" }, "icon"),
+        /* @__PURE__ */ a3("span", { class: "visually-hidden", children: "Done:" }, "text")
+      ] : at + 1 }),
+      /* @__PURE__ */ a3(Name, { children: title })
+    ] }, at)) }) })
+  ] });
+}
+
 // web/pki/setup.tsx
 var YEAR = 365 * 86400;
 var KEYS = [
   ["ec", "ECDSA P-256"],
-  ["rsa", "RSA, for old clients"]
+  ["rsa", "RSA, for legacy clients"]
 ];
 var DEFAULTS = {
   domain: "",
@@ -7003,12 +7280,12 @@ function rootSteps({ root, rootName, rootYears, key, address }) {
   ];
   return [
     {
-      title: `Enable the mount ${root} for lifetimes of up to ${rootYears} years`,
+      title: `Enable a PKI secrets engine at ${root} with a max TTL of ${rootYears} years`,
       paths: [entry],
       run: () => api.write(entry, { type: "pki", description: "Root CA", config: { max_lease_ttl: `${ttl}s` } })
     },
     {
-      title: `Create the root "${rootName}" there`,
+      title: `Generate the root CA "${rootName}"`,
       paths: [generate, `${root}config/urls`],
       run: async () => {
         await setUrls(root, address);
@@ -7032,7 +7309,7 @@ function intermediateSteps({ mount, root, name, years, key, address }) {
   ];
   return [
     {
-      title: `Create the key of the intermediate "${name}" in ${mount}, and set the mount's URLs for CRLs and OCSP if it has none`,
+      title: `Generate a key and CSR for "${name}" in ${mount}, and set the CRL and OCSP URLs if they are missing`,
       paths: [generate, `${mount}config/urls`],
       run: async (results) => {
         await setUrls(mount, address);
@@ -7040,11 +7317,10 @@ function intermediateSteps({ mount, root, name, years, key, address }) {
         const { data } = await api.write(generate, body);
         results.csr = data.csr;
         results.keyId = data.key_id;
-        return void 0;
       }
     },
     {
-      title: `Let ${root} sign the intermediate for ${years} years`,
+      title: `Sign the intermediate CA with ${root}, valid for ${years} years`,
       paths: [sign],
       run: async (results) => {
         const body = { csr: results.csr, common_name: name, ttl: Number(years) * YEAR, max_path_length: 0 };
@@ -7052,16 +7328,15 @@ function intermediateSteps({ mount, root, name, years, key, address }) {
         const chain = [...new Set([answer.data.certificate, ...answer.data.ca_chain].map((it) => it.trim()))];
         results.signed = chain.join("\n");
         results.root = chain.find((it) => parseCertificate(it).isRoot);
-        return { warnings: answer.warnings?.filter((it) => !it.includes("path length is zero")) };
+        dismissWarnings(({ text: text2 }) => text2.includes("path length is zero"));
       }
     },
     {
-      title: `Store the intermediate and its chain in ${mount}`,
+      title: `Import the intermediate CA and its chain into ${mount}`,
       paths: [store],
       run: async (results) => {
         const answer = await api.write(store, { certificate: results.signed });
         results.issuer = Object.entries(answer.data.mapping).find(([, id]) => id === results.keyId)?.[0];
-        return answer;
       }
     }
   ];
@@ -7076,7 +7351,7 @@ function roleStep({ mount, role, domain, key }) {
     allow_ip_sans: false
   };
   return {
-    title: `Create the role ${role}, which issues for ${domain || "the domain"} and its subdomains for 30 days`,
+    title: `Create the role ${role}, which issues 30-day certificates for ${domain || "the domain"} and its subdomains`,
     paths: [path],
     creates: { what: "role", list: `${mount}roles`, name: role },
     run: async ({ issuer }) => {
@@ -7097,7 +7372,7 @@ async function checkSigner({ root, years }) {
     throw new Error(`${root} has no default issuer. Choose another root.`);
   });
   if (parseCertificate(certificate).notAfter < Date.now() + Number(years) * YEAR * 1e3) {
-    throw new Error(`The issuer of ${root} expires within ${years} years. Choose fewer years, or a new root.`);
+    throw new Error(`The issuer in ${root} expires within ${years} years. Choose a shorter validity or a new root.`);
   }
   const tuning = await api.read(`sys/mounts/${root}tune`).catch(() => void 0);
   if (tuning && tuning.max_lease_ttl < Number(years) * YEAR) {
@@ -7108,12 +7383,12 @@ async function check(plan) {
   if (!/^[a-z\d-]+(\.[a-z\d-]+)*$/.test(plan.domain))
     throw new Error("Enter a domain such as example.com, without a * or a scheme.");
   if (![plan.years, plan.rootYears].every((it) => /^[1-9]\d?$/.test(it)))
-    throw new Error("Enter the years as a whole number from 1 to 99.");
+    throw new Error("Enter the validity as a whole number of years from 1 to 99.");
   if (!/^https?:\/\/[^/\s]/.test(plan.address)) throw new Error("The address must begin with http:// or https://.");
   if (plan.signer) await checkSigner(plan);
   else if (Number(plan.years) >= Number(plan.rootYears))
-    throw new Error("Give the root more years than the intermediate.");
-  checkedName("name of the role", plan.role);
+    throw new Error("The root CA must be valid for longer than the intermediate CA.");
+  checkedName("role name", plan.role);
 }
 function SetupPage({ place }) {
   const mounts = useLoad(() => loadMounts(ENGINES), []);
@@ -7127,11 +7402,11 @@ function SetupPage({ place }) {
     {
       title: "Create a CA",
       trail: place.trail,
-      intro: "A root signs an intermediate, which issues the certificates. Their keys never leave the server.",
+      intro: "A root CA signs an intermediate CA, which issues your certificates. The CA keys never leave the server.",
       children: outcome ? /* @__PURE__ */ a3($, { children: [
-        /* @__PURE__ */ a3(Notice, { tone: "good", title: "The CA is ready", children: "Clients trust its certificates once they have the certificate of the root." }),
-        !outcome.root && /* @__PURE__ */ a3(Notice, { tone: "warning", children: "The chain of the signer has no root. Get the root from the CA that signed it." }),
-        /* @__PURE__ */ a3(Warnings, { warnings: outcome.warnings }),
+        /* @__PURE__ */ a3(Notice, { tone: "good", title: "The CA is ready", children: "Add the root certificate to each client's trust store." }),
+        !outcome.root && /* @__PURE__ */ a3(Notice, { tone: "warning", children: "The signing CA's chain has no root certificate. Get it from the parent CA." }),
+        /* @__PURE__ */ a3(Card, { title: "Intermediate CA", children: /* @__PURE__ */ a3(Facts, { facts: certificateFacts(parseCertificate(outcome.signed)) }) }),
         /* @__PURE__ */ a3("div", { class: "row", children: issue })
       ] }) : /* @__PURE__ */ a3(Await, { loaded: mounts, children: (all) => /* @__PURE__ */ a3(SetupForm, { mount: place.path, all, onDone: setOutcome }) })
     }
@@ -7155,7 +7430,7 @@ function SetupForm({ mount, all, onDone }) {
   const others = all.filter(({ name, type }) => type === "pki" && name !== mount);
   const signers = [
     ["", `A new root in ${fresh}`],
-    ...others.map(({ name }) => [name, `The default issuer of ${name}`])
+    ...others.map(({ name }) => [name, `The default issuer in ${name}`])
   ];
   return /* @__PURE__ */ a3(
     Flow,
@@ -7163,7 +7438,7 @@ function SetupForm({ mount, all, onDone }) {
       submit: "Create CA",
       steps: [...values.signer ? [] : rootSteps(plan), ...intermediateSteps(plan), roleStep(plan)],
       check: () => check(plan),
-      onDone: ({ root }, warnings) => onDone({ root, role: plan.role, warnings }),
+      onDone: (results) => onDone({ ...results, role: plan.role }),
       actions: /* @__PURE__ */ a3(Button, { href: pageLink(mount), children: "Cancel" }),
       children: [
         /* @__PURE__ */ a3(
@@ -7171,29 +7446,29 @@ function SetupForm({ mount, all, onDone }) {
           {
             label: "Domain",
             required: true,
-            placeholder: "Such as example.com",
-            help: "The first role issues certificates for it and its subdomains.",
+            placeholder: "e.g. example.com",
+            help: "The first role issues certificates for this domain and its subdomains.",
             ...bind("domain")
           }
         ),
-        /* @__PURE__ */ a3(SelectField, { label: "Root", options: signers, ...bind("signer") }),
+        /* @__PURE__ */ a3(SelectField, { label: "Root CA", options: signers, ...bind("signer") }),
         !values.signer && /* @__PURE__ */ a3("div", { class: "field-pair", children: [
-          /* @__PURE__ */ a3(TextField, { label: "Name of the root", placeholder: plan.rootName, ...bind("rootName") }),
-          /* @__PURE__ */ a3(TextField, { label: "Years of the root", ...bind("rootYears") })
+          /* @__PURE__ */ a3(TextField, { label: "Root common name", placeholder: plan.rootName, ...bind("rootName") }),
+          /* @__PURE__ */ a3(TextField, { label: "Root validity (years)", ...bind("rootYears") })
         ] }),
         /* @__PURE__ */ a3("div", { class: "field-pair", children: [
-          /* @__PURE__ */ a3(TextField, { label: "Name of the intermediate", placeholder: plan.name, ...bind("name") }),
-          /* @__PURE__ */ a3(TextField, { label: "Years of the intermediate", ...bind("years") })
+          /* @__PURE__ */ a3(TextField, { label: "Intermediate common name", placeholder: plan.name, ...bind("name") }),
+          /* @__PURE__ */ a3(TextField, { label: "Intermediate validity (years)", ...bind("years") })
         ] }),
         /* @__PURE__ */ a3("div", { class: "field-pair", children: [
-          /* @__PURE__ */ a3(SelectField, { label: "Type of the keys", options: KEYS, ...bind("key") }),
-          /* @__PURE__ */ a3(TextField, { label: "Name of the role", ...bind("role") })
+          /* @__PURE__ */ a3(SelectField, { label: "Key type", options: KEYS, ...bind("key") }),
+          /* @__PURE__ */ a3(TextField, { label: "Role name", ...bind("role") })
         ] }),
         /* @__PURE__ */ a3(
           TextField,
           {
-            label: "Address of the server",
-            help: "Certificates contain it, and clients check revocations there.",
+            label: "Server address",
+            help: "Used for the CRL, OCSP and issuer URLs in certificates.",
             ...bind("address")
           }
         )
@@ -7205,26 +7480,19 @@ function SetupForm({ mount, all, onDone }) {
 // web/tasks/roles.tsx
 function RoleTask({ place, role, verb, intro, Setup: Setup2, children }) {
   const [isAdding, setAdding] = s2(false);
-  const [warnings, setWarnings] = s2();
   const anyRole = `${place.path}roles/-`;
   const can = useCan([anyRole]);
-  const done = (name, found) => {
+  const done = (name) => {
     toast(`Created the role ${name}`);
-    setWarnings(found);
     setAdding(false);
     role.choose(name);
     role.reload();
   };
   if (isAdding)
     return /* @__PURE__ */ a3(Setup2, { mount: place.path, onDone: done, actions: /* @__PURE__ */ a3(Button, { onClick: () => setAdding(false), children: "Cancel" }) });
-  if (role.names === void 0)
-    return role.error ? /* @__PURE__ */ a3(ErrorNotice, { error: role.error, retry: role.reload }) : /* @__PURE__ */ a3(Loading, {});
-  const isEmpty2 = role.names?.length === 0;
-  const button = (can(anyRole, "update") || can(anyRole, "create")) && /* @__PURE__ */ a3(Button, { kind: isEmpty2 ? "primary" : void 0, icon: "plus", onClick: () => setAdding(true), children: verb });
-  return /* @__PURE__ */ a3($, { children: [
-    /* @__PURE__ */ a3(Warnings, { warnings }),
-    isEmpty2 ? /* @__PURE__ */ a3(Empty, { icon: "layers", title: "No roles yet", actions: button, children: intro }) : children(button)
-  ] });
+  const button = (can(anyRole, "update") || can(anyRole, "create")) && /* @__PURE__ */ a3(Button, { kind: role.isEmpty ? "primary" : void 0, icon: "plus", onClick: () => setAdding(true), children: verb });
+  if (role.isOffered) return children(button);
+  return /* @__PURE__ */ a3(NoChoice, { choice: role, what: "roles", actions: button, children: intro });
 }
 
 // web/tasks/database.tsx
@@ -7234,11 +7502,11 @@ var SYSTEMS = [
 ];
 var RIGHTS = [
   ["read", "Read all tables"],
-  ["write", "Read and change the rows of all tables"]
+  ["write", "Read and write all tables"]
 ];
 var KINDS4 = [
-  ["creds", "A new user for a limited time"],
-  ["static-creds", "The password of an existing user"]
+  ["creds", "Dynamic (a new, temporary user)"],
+  ["static-creds", "Static (an existing user)"]
 ];
 var DEFAULTS2 = {
   system: "postgresql",
@@ -7253,9 +7521,10 @@ var DEFAULTS2 = {
 };
 var REVOKE = "sys/leases/revoke";
 function DatabaseView({ place }) {
-  const [dynamic, fixed] = [useChoice(`${place.path}roles`), useChoice(`${place.path}static-roles`)];
+  const dynamic = useChoice(place, "roles", { "creds/{name}": ["read"] });
+  const fixed = useChoice(place, "static-roles", { "static-creds/{name}": ["read"] });
   const [wanted, setKind] = s2("creds");
-  const kind = dynamic.names?.length === 0 && fixed.names?.length ? "static-creds" : wanted;
+  const kind = !fixed.isOffered ? "creds" : dynamic.names && !dynamic.isOffered ? "static-creds" : wanted;
   const role = kind === "creds" ? dynamic : fixed;
   const choose = (name) => {
     setKind("creds");
@@ -7265,17 +7534,24 @@ function DatabaseView({ place }) {
     dynamic.reload();
     fixed.reload();
   };
-  const hasBoth = dynamic.names?.length !== 0 && fixed.names?.length !== 0 && fixed.names !== void 0;
-  const intro = "The server creates a database user for each request, and drops it when its time is over.";
-  return /* @__PURE__ */ a3(RoleTask, { ...{ place, intro }, role: { ...role, choose, reload }, verb: "Connect a database", Setup: Connect, children: (button) => /* @__PURE__ */ a3(Request, { path: `${place.path}${kind}/${role.name || "ROLE"}`, role, actions: button, children: hasBoth && /* @__PURE__ */ a3(SelectField, { label: "Kind", options: KINDS4, value: kind, onChange: setKind }) }) });
+  const hasBoth = dynamic.isOffered && fixed.isOffered;
+  const intro = "The server creates a database user for each request and drops it when the lease expires.";
+  return /* @__PURE__ */ a3(RoleTask, { ...{ place, intro }, role: { ...role, choose, reload }, verb: "Connect a database", Setup: Connect, children: (button) => /* @__PURE__ */ a3(Request, { path: `${place.path}${kind}/${role.name || "ROLE"}`, role, actions: button, children: hasBoth && /* @__PURE__ */ a3(SelectField, { label: "Credential type", options: KINDS4, value: kind, onChange: setKind }) }) });
+}
+function otherFacts(data) {
+  return Object.entries(data).filter(([name]) => /(private_key|certificate)$/.test(name)).map(([name, value]) => [titleOf(name), /* @__PURE__ */ a3(Shown, { name, value, isResult: true }, name)]);
 }
 function Request(props) {
   const { path, role, actions, children } = props;
-  const [given, setGiven] = s2();
-  const get = useAction(async () => setGiven({ ...await api.call("GET", path), at: Date.now() / 1e3 }));
+  const [given, setGiven] = useResult([path]);
+  const get = useAction(async () => {
+    setGiven(void 0);
+    setGiven({ ...await api.call("GET", path), at: Date.now() / 1e3 });
+  }, [path]);
+  const ttl = given?.lease_duration || given?.data.ttl || 0;
   const revoke = async () => {
     await api.write(REVOKE, { lease_id: given?.lease_id, sync: true });
-    toast(`Dropped the user ${given?.data.username}`);
+    toast(`Revoked the credentials for ${given?.data.username}`);
     setGiven(void 0);
   };
   const can = useCan([REVOKE]);
@@ -7294,9 +7570,14 @@ function Request(props) {
       Facts,
       {
         facts: [
-          ["User name", /* @__PURE__ */ a3(Copyable, { value: given.data.username, what: "user name" }, "user")],
-          ["Password", /* @__PURE__ */ a3(Masked, { value: given.data.password, what: "password" }, given.at)],
-          ["Valid until", /* @__PURE__ */ a3(Moment, { at: given.at + (given.lease_duration || given.data.ttl || 0) }, "end")],
+          ["Username", /* @__PURE__ */ a3(Copyable, { value: given.data.username, what: "username" }, "user")],
+          !!given.data.password && [
+            "Password",
+            /* @__PURE__ */ a3(Masked, { value: given.data.password, what: "password" }, given.at)
+          ],
+          ...otherFacts(given.data),
+          !!given.lease_id && ["TTL", duration(ttl)],
+          ttl > 0 && [given.lease_id ? "Valid until" : "Next rotation", /* @__PURE__ */ a3(Moment, { at: given.at + ttl }, "end")],
           !!given.lease_id && ["Lease ID", /* @__PURE__ */ a3(Copyable, { value: given.lease_id, what: "lease ID" }, "lease")]
         ]
       }
@@ -7337,13 +7618,13 @@ function Connect({ mount, actions, onDone }) {
   const [config, rolePath] = [`${mount}config/${name}`, `${mount}roles/${role}`];
   const steps = [
     {
-      title: `Log in to the database, and store the connection ${name}`,
+      title: `Verify and save the connection ${name}`,
       paths: [config],
       creates: { what: "connection", list: `${mount}config`, name },
       run: () => api.write(config, { ...connectionOf(values), allowed_roles: [role] })
     },
     {
-      title: `Create the role ${role}, whose users last for an hour, or up to a day if renewed`,
+      title: `Create the role ${role} (TTL 1h, max TTL 24h)`,
       paths: [rolePath],
       creates: { what: "role", list: `${mount}roles`, name: role },
       run: () => api.write(rolePath, {
@@ -7356,13 +7637,13 @@ function Connect({ mount, actions, onDone }) {
   ];
   const check4 = () => {
     if (!/^([\w.-]+|\[[\da-f:]+\])(:\d+)?$/i.test(values.host))
-      throw new Error("Enter the host as a name or an address, with an optional port.");
-    checkedName("name of the database", values.database);
-    checkedName("name of the connection", name);
+      throw new Error("Enter a hostname or IP address, with an optional port.");
+    checkedName("database name", values.database);
+    checkedName("connection name", name);
   };
-  return /* @__PURE__ */ a3(Flow, { ...{ steps, check: check4, actions }, submit: "Connect", onDone: (_3, warnings) => onDone(role, warnings), children: [
+  return /* @__PURE__ */ a3(Flow, { ...{ steps, check: check4, actions }, submit: "Connect", onDone: () => onDone(role), children: [
     /* @__PURE__ */ a3("div", { class: "field-pair", children: [
-      /* @__PURE__ */ a3(SelectField, { label: "System", options: SYSTEMS, ...bind("system") }),
+      /* @__PURE__ */ a3(SelectField, { label: "Database type", options: SYSTEMS, ...bind("system") }),
       /* @__PURE__ */ a3(
         TextField,
         {
@@ -7375,15 +7656,15 @@ function Connect({ mount, actions, onDone }) {
     ] }),
     /* @__PURE__ */ a3("div", { class: "field-pair", children: [
       /* @__PURE__ */ a3(TextField, { label: "Database", required: true, ...bind("database") }),
-      /* @__PURE__ */ a3(TextField, { label: "Name of the connection", placeholder: values.database, ...bind("name") })
+      /* @__PURE__ */ a3(TextField, { label: "Connection name", placeholder: values.database, ...bind("name") })
     ] }),
     /* @__PURE__ */ a3("div", { class: "field-pair", children: [
       /* @__PURE__ */ a3(
         TextField,
         {
-          label: "User",
+          label: "Username",
           required: true,
-          help: "It must be allowed to create users, and to grant their rights.",
+          help: "This user must be able to create users and grant them privileges (WITH GRANT OPTION).",
           ...bind("username")
         }
       ),
@@ -7392,19 +7673,19 @@ function Connect({ mount, actions, onDone }) {
     /* @__PURE__ */ a3(
       SelectField,
       {
-        label: "New users may",
+        label: "Privileges for new users",
         options: RIGHTS,
-        help: values.system !== "mysql" && "This applies to the schema public.",
+        help: values.system !== "mysql" && "Applies to the public schema.",
         ...bind("rights")
       }
     ),
-    /* @__PURE__ */ a3(CheckField, { label: "Use TLS, and verify the certificate", ...bind("hasTls") }),
+    /* @__PURE__ */ a3(CheckField, { label: "Use TLS and verify the certificate", ...bind("hasTls") }),
     values.hasTls && /* @__PURE__ */ a3(
       TextField,
       {
         label: "CA certificate",
         rows: 3,
-        help: "In PEM. Without one, the server uses the CAs of its system.",
+        help: "PEM-encoded. Defaults to the server's trust store.",
         ...bind("ca")
       }
     )
@@ -7422,8 +7703,9 @@ function AppRoleLogin({ mount, name }) {
     async () => mayRead ? (await api.read(idPath)).role_id : "",
     [idPath, mayRead]
   );
-  const [secret, setSecret] = s2();
-  const create2 = useAction(async () => setSecret((await api.write(secretPath)).data.secret_id));
+  const [issued, setIssued] = useResult([secretPath]);
+  const create2 = useAction(async () => setIssued((await api.write(secretPath)).data));
+  const { secret_id: secret, secret_id_ttl: ttl, secret_id_num_uses: uses } = issued ?? {};
   const id = loaded.data;
   const button = can(secretPath, "update") && /* @__PURE__ */ a3(Button, { kind: secret ? void 0 : "primary", icon: "plus", busy: create2.isBusy, onClick: create2.run, children: "New secret ID" });
   return /* @__PURE__ */ a3(Card, { title: "Log in", actions: button, children: [
@@ -7433,7 +7715,11 @@ function AppRoleLogin({ mount, name }) {
       {
         facts: [
           !!id && ["Role ID", /* @__PURE__ */ a3(Copyable, { value: id, what: "role ID" }, "id")],
-          !!secret && ["Secret ID", /* @__PURE__ */ a3(Masked, { value: secret, what: "secret ID" }, secret)]
+          !!secret && ["Secret ID", /* @__PURE__ */ a3(Masked, { value: secret, what: "secret ID" }, secret)],
+          !!secret && [
+            "Valid for",
+            `${ttl ? duration(ttl) : "Unlimited time"}, ${uses ? count(uses, "login") : "unlimited logins"}`
+          ]
         ]
       }
     ),
@@ -7442,16 +7728,52 @@ function AppRoleLogin({ mount, name }) {
         "Download ",
         SECRET_FILE
       ] }),
-      /* @__PURE__ */ a3("span", { class: "muted", children: "The secret ID is shown only now." })
+      /* @__PURE__ */ a3("span", { class: "muted", children: "The secret ID is shown only once." })
     ] }) : /* @__PURE__ */ a3("p", { class: "muted", children: "The application also needs a secret ID, which is its password." }),
     /* @__PURE__ */ a3(Command, { text: command("write", `${mount}login`, `role_id=${id || "ROLE_ID"}`, `secret_id=@${SECRET_FILE}`) })
   ] });
 }
 function KubernetesLogin({ mount, name }) {
   return /* @__PURE__ */ a3(Card, { title: "Log in", children: [
-    /* @__PURE__ */ a3("p", { class: "muted", children: "A pod logs in with the token of its service account." }),
+    /* @__PURE__ */ a3("p", { class: "muted", children: "A pod logs in with its service account token." }),
     /* @__PURE__ */ a3(Command, { text: command("write", `${mount}login`, `role=${name}`, `jwt=@${POD_TOKEN}`) })
   ] });
+}
+
+// web/tasks/ssh-certificate.ts
+var Reader = class _Reader {
+  constructor(rest) {
+    this.rest = rest;
+  }
+  rest;
+  take(length) {
+    const taken = this.rest.subarray(0, length);
+    this.rest = this.rest.subarray(length);
+    return taken;
+  }
+  number(length) {
+    return this.take(length).reduce((sum, byte) => sum * 256 + byte, 0);
+  }
+  text() {
+    return new TextDecoder().decode(this.take(this.number(4)));
+  }
+  list(read2) {
+    const entries = new _Reader(this.take(this.number(4)));
+    const found = [];
+    while (entries.rest.length > 0) found.push(read2(entries));
+    return found;
+  }
+};
+var text = (reader) => reader.text();
+var option = (reader) => [reader.text(), ...reader.list(text)].join("=");
+function parseSshCertificate(line) {
+  const reader = new Reader(Uint8Array.from(atob(line.split(" ")[1] ?? ""), (character) => character.charCodeAt(0)));
+  const type = reader.text();
+  const keyFields = (type.includes("ed25519") ? 1 : type.includes("dss") ? 4 : 2) + Number(type.startsWith("sk-"));
+  for (let field2 = 0; field2 <= keyFields; field2++) reader.text();
+  reader.take(12);
+  const [keyId, principals, , validBefore] = [reader.text(), reader.list(text), reader.number(8), reader.number(8)];
+  return { keyId, principals, validBefore, criticalOptions: reader.list(option), extensions: reader.list(option) };
 }
 
 // web/tasks/ssh.tsx
@@ -7464,8 +7786,8 @@ async function readAuthority(mount) {
   }
 }
 function SshView({ place }) {
-  const role = useChoice(`${place.path}roles`);
-  const intro = "Hosts trust one key of the server, which signs the keys of users for a short time.";
+  const role = useChoice(place, "roles", { "sign/{role}": ["write"] });
+  const intro = "Your hosts trust one CA, which issues short-lived SSH certificates to users.";
   return /* @__PURE__ */ a3(RoleTask, { ...{ place, role, intro }, verb: "New signing role", Setup: NewRole, children: (button) => /* @__PURE__ */ a3("div", { class: "flow", children: [
     /* @__PURE__ */ a3(Sign, { mount: place.path, role, actions: button }),
     /* @__PURE__ */ a3(Trust, { mount: place.path })
@@ -7473,13 +7795,13 @@ function SshView({ place }) {
 }
 function Trust({ mount }) {
   const loaded = useLoad(() => readAuthority(mount), [mount]);
-  return /* @__PURE__ */ a3(Card, { title: "Let hosts trust the CA", children: /* @__PURE__ */ a3(Await, { loaded, children: (key) => key ? /* @__PURE__ */ a3($, { children: [
+  return /* @__PURE__ */ a3(Card, { title: "Trust the CA on your hosts", children: /* @__PURE__ */ a3(Await, { loaded, children: (key) => key ? /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3("p", { children: [
       "Save this key on each host as ",
       /* @__PURE__ */ a3("code", { children: "/etc/ssh/ca.pub" }),
       "."
     ] }),
-    /* @__PURE__ */ a3(Copyable, { value: key, what: "key of the CA" }),
+    /* @__PURE__ */ a3(Copyable, { value: key, what: "CA public key" }),
     /* @__PURE__ */ a3("div", { class: "row", children: /* @__PURE__ */ a3(DownloadButton, { file: "ca.pub", text: key, children: "Download ca.pub" }) }),
     /* @__PURE__ */ a3("p", { children: [
       "Add this line to ",
@@ -7493,11 +7815,15 @@ function Trust({ mount }) {
 }
 function Sign({ mount, role, actions }) {
   const { values, bind } = useValues({ key: "", user: "" });
-  const [signed, setSigned] = s2();
-  const rules2 = useLoad(async () => role.names ? readRecord(`${mount}roles/${role.name}`) : null, [role.name]).data;
-  const usual = typeof rules2?.default_user === "string" ? rules2.default_user : "";
+  const [signed, setSigned] = useResult([role.name, values]);
+  const rules2 = useLoad(
+    async () => role.names?.includes(role.name) ? readRecord(`${mount}roles/${role.name}`, { isQuiet: true }) : null,
+    [role.name]
+  ).data;
+  const usual = typeof rules2?.default_user === "string" && !rules2.default_user_template ? rules2.default_user : "";
   const path = `${mount}sign/${role.name || "ROLE"}`;
-  const file = `id_${/rsa|ecdsa/.exec(values.key.trim().split(" ")[0] ?? "")?.[0] ?? "ed25519"}`;
+  const [type = ""] = values.key.trim().split(" ");
+  const file = `id_${/rsa|ecdsa/.exec(type)?.[0] ?? "ed25519"}${type.startsWith("sk-") ? "_sk" : ""}`;
   const user = values.user.trim();
   const sign = useAction(async () => {
     setSigned(void 0);
@@ -7507,38 +7833,35 @@ function Sign({ mount, role, actions }) {
       public_key: values.key.trim(),
       valid_principals: user || void 0
     });
-    setSigned({ answer, file, user: user || usual || "USER" });
-  });
+    setSigned(answer);
+  }, [role.name]);
   return /* @__PURE__ */ a3(Card, { title: "Sign a key", actions, children: [
     /* @__PURE__ */ a3(Form, { action: sign, submit: "Sign", children: [
       /* @__PURE__ */ a3("div", { class: "field-pair", children: [
         /* @__PURE__ */ a3(ChoiceField, { label: "Role", choice: role }),
-        /* @__PURE__ */ a3(TextField, { label: "Log in as", placeholder: usual || "The role's default user", ...bind("user") })
+        /* @__PURE__ */ a3(
+          TextField,
+          {
+            label: "Principals",
+            help: "Usernames on the host, separated by commas.",
+            placeholder: usual || "The role's default user",
+            ...bind("user")
+          }
+        )
       ] }),
+      rules2?.key_type === "otp" && /* @__PURE__ */ a3(Notice, { children: "This role issues one-time passwords and cannot sign keys." }),
       /* @__PURE__ */ a3(
         TextField,
         {
           label: "Public key",
           required: true,
           rows: 4,
-          help: "The content of a file such as ~/.ssh/id_ed25519.pub.",
+          help: "The contents of a file such as ~/.ssh/id_ed25519.pub.",
           ...bind("key")
         }
       )
     ] }),
-    signed ? /* @__PURE__ */ a3("section", { class: "stack", "aria-label": "Result", "aria-live": "polite", children: [
-      /* @__PURE__ */ a3(Warnings, { warnings: signed.answer.warnings }),
-      /* @__PURE__ */ a3("p", { children: [
-        "Save the certificate beside your key as ",
-        /* @__PURE__ */ a3("code", { children: [
-          signed.file,
-          "-cert.pub"
-        ] }),
-        ", and connect."
-      ] }),
-      /* @__PURE__ */ a3("div", { class: "row", children: /* @__PURE__ */ a3(DownloadButton, { file: `${signed.file}-cert.pub`, text: signed.answer.data.signed_key, children: "Download certificate" }) }),
-      /* @__PURE__ */ a3(Command, { text: `ssh -i ~/.ssh/${signed.file} -l ${quote(signed.user)} HOST` })
-    ] }) : /* @__PURE__ */ a3(
+    signed ? /* @__PURE__ */ a3(Certificate, { signed, file }) : /* @__PURE__ */ a3(
       Command,
       {
         text: command(
@@ -7552,6 +7875,34 @@ function Sign({ mount, role, actions }) {
     )
   ] });
 }
+function Certificate({ signed: { data, warnings }, file }) {
+  const { keyId, principals, validBefore, criticalOptions, extensions } = parseSshCertificate(data.signed_key);
+  return /* @__PURE__ */ a3("section", { class: "stack", "aria-label": "Result", "aria-live": "polite", children: [
+    /* @__PURE__ */ a3(Warnings, { warnings }),
+    /* @__PURE__ */ a3(
+      Facts,
+      {
+        facts: [
+          ["Principals", principals.length > 0 ? /* @__PURE__ */ a3(Value, { children: principals.join(", ") }, "users") : "Any"],
+          ["Valid until", /* @__PURE__ */ a3(Moment, { at: validBefore }, "end")],
+          ["Key ID", /* @__PURE__ */ a3(Value, { children: keyId }, "id")],
+          ["Extensions", extensions.join(", ") || "None"],
+          criticalOptions.length > 0 && ["Critical options", /* @__PURE__ */ a3(Value, { children: criticalOptions.join("\n") }, "options")]
+        ]
+      }
+    ),
+    /* @__PURE__ */ a3("p", { children: [
+      "Save the certificate next to your key as ",
+      /* @__PURE__ */ a3("code", { children: [
+        file,
+        "-cert.pub"
+      ] }),
+      ", then connect."
+    ] }),
+    /* @__PURE__ */ a3("div", { class: "row", children: /* @__PURE__ */ a3(DownloadButton, { file: `${file}-cert.pub`, text: data.signed_key, children: "Download certificate" }) }),
+    /* @__PURE__ */ a3(Command, { text: `ssh -i ~/.ssh/${file} -l ${quote(principals[0] ?? "USER")} HOST` })
+  ] });
+}
 function NewRole({ mount, actions, onDone }) {
   const { values, bind } = useValues({ users: "", name: "", ttl: "30m" });
   const authority = useLoad(() => readAuthority(mount), [mount]);
@@ -7561,7 +7912,7 @@ function NewRole({ mount, actions, onDone }) {
   const rules2 = { key_type: "ca", allow_user_certificates: true, allowed_users: users.join(), default_user: users[0] };
   const steps = [
     authority.data === "" && {
-      title: "Create the key of the CA (Ed25519)",
+      title: "Generate the CA key (Ed25519)",
       paths: [ca],
       run: () => api.write(ca, { key_type: "ed25519" })
     },
@@ -7573,24 +7924,24 @@ function NewRole({ mount, actions, onDone }) {
     }
   ];
   const check4 = () => {
-    if (!/^([1-9]\d*[smhd])+$/.test(values.ttl)) throw new Error("Enter a lifetime such as 30m or 8h.");
-    if (users.length === 0 || users.includes("*")) throw new Error("Enter the name of each user.");
-    checkedName("name of the role", name);
+    if (!/^([1-9]\d*[smhd])+$/.test(values.ttl)) throw new Error("Enter a TTL such as 30m or 8h.");
+    if (users.length === 0 || users.includes("*")) throw new Error("Enter one or more usernames, without a wildcard.");
+    checkedName("role name", name);
   };
-  return /* @__PURE__ */ a3(Await, { loaded: authority, children: () => /* @__PURE__ */ a3(Flow, { ...{ steps, check: check4, actions }, submit: "Create role", onDone: (_3, warnings) => onDone(name, warnings), children: [
+  return /* @__PURE__ */ a3(Await, { loaded: authority, children: () => /* @__PURE__ */ a3(Flow, { ...{ steps, check: check4, actions }, submit: "Create role", onDone: () => onDone(name), children: [
     /* @__PURE__ */ a3(
       TextField,
       {
-        label: "Users on the hosts",
+        label: "Allowed users",
         required: true,
-        placeholder: "Such as deploy, ubuntu",
-        help: "A certificate can log in as these users. The first one is the default.",
+        placeholder: "e.g. deploy, ubuntu",
+        help: "The usernames that certificates can be issued for. The first one is the default.",
         ...bind("users")
       }
     ),
     /* @__PURE__ */ a3("div", { class: "field-pair", children: [
-      /* @__PURE__ */ a3(TextField, { label: "Name of the role", placeholder: users[0], ...bind("name") }),
-      /* @__PURE__ */ a3(TextField, { label: "Lifetime of a certificate", ...bind("ttl") })
+      /* @__PURE__ */ a3(TextField, { label: "Role name", placeholder: users[0], ...bind("name") }),
+      /* @__PURE__ */ a3(TextField, { label: "Certificate TTL", ...bind("ttl") })
     ] })
   ] }) });
 }
@@ -7608,12 +7959,17 @@ var OPERATIONS2 = {
   sign: ["supports_signing", "Sign", "input"],
   verify: ["supports_signing", "Verify", "input"]
 };
-var base64 = (text) => valueOfDraft("data", {}, text);
+var ALL2 = Object.keys(OPERATIONS2);
+var USES2 = Object.fromEntries(
+  [...ALL2.map((it) => `${it}/{name}`), "keys/{name}/rotate"].map((it) => [it, ["write"]])
+);
+var base64 = (text2) => valueOfDraft("data", {}, text2);
 function TransitView({ place }) {
   const list2 = `${place.path}keys`;
-  const choice = useChoice(list2);
+  const choice = useChoice(place, "keys", USES2);
   const path = `${list2}/${choice.name}`;
-  const loaded = useLoad(async () => choice.names?.length ? api.read(path) : void 0, [path, choice.names]);
+  const isKnown = choice.names?.includes(choice.name);
+  const loaded = useLoad(async () => isKnown ? api.read(path) : void 0, [path, isKnown]);
   const can = useCan([`${list2}/-`, `${path}/rotate`]);
   const [isCreating, setCreating] = s2(false);
   const create2 = can(`${list2}/-`, "update") && /* @__PURE__ */ a3(Button, { kind: choice.name ? void 0 : "primary", icon: "plus", onClick: () => setCreating(true), children: "New key" });
@@ -7628,10 +7984,9 @@ function TransitView({ place }) {
     choice.reload();
   };
   return /* @__PURE__ */ a3($, { children: [
-    /* @__PURE__ */ a3(ErrorNotice, { error: choice.error, retry: choice.reload }),
-    choice.names === void 0 ? !choice.error && /* @__PURE__ */ a3(Loading, {}) : choice.names?.length === 0 ? /* @__PURE__ */ a3(Empty, { icon: "key", title: "No keys yet", actions: create2, children: "A key encrypts or signs your data, and never leaves the server." }) : /* @__PURE__ */ a3("div", { class: "flow", children: [
+    !choice.isOffered ? /* @__PURE__ */ a3(NoChoice, { choice, what: "keys", actions: create2, children: "A key encrypts or signs your data and never leaves the server." }) : /* @__PURE__ */ a3("div", { class: "flow", children: [
       /* @__PURE__ */ a3(Use, { mount: place.path, name: choice.name, facts: key, field: /* @__PURE__ */ a3(ChoiceField, { label: "Key", choice }) }),
-      choice.names && /* @__PURE__ */ a3(Card, { title: "This key", actions: create2, children: [
+      isKnown && (key || create2 || can(`${path}/rotate`, "update")) && /* @__PURE__ */ a3(Card, { title: "Selected key", actions: create2, children: [
         key && /* @__PURE__ */ a3(
           Facts,
           {
@@ -7642,7 +7997,7 @@ function TransitView({ place }) {
           }
         ),
         /* @__PURE__ */ a3("div", { class: "row", children: [
-          can(`${path}/rotate`, "update") && /* @__PURE__ */ a3(ConfirmButton, { harmless: true, verb: "Rotate", title: `Rotate ${choice.name}?`, onConfirm: rotate, children: "New data gets a new version of the key. Older versions still decrypt and verify." }),
+          can(`${path}/rotate`, "update") && /* @__PURE__ */ a3(ConfirmButton, { harmless: true, verb: "Rotate", title: `Rotate ${choice.name}?`, onConfirm: rotate, children: "This creates a new key version for encrypting and signing. Older versions can still decrypt and verify." }),
           key && /* @__PURE__ */ a3(Button, { href: pageLink(path), children: "Details" })
         ] })
       ] })
@@ -7674,21 +8029,24 @@ function Use({ mount, name, facts, field: field2 }) {
     signature: "",
     context: ""
   });
-  const [result, setResult] = s2();
-  const offered = Object.keys(OPERATIONS2).filter((it) => facts?.[OPERATIONS2[it][0]] ?? true);
+  const can = useCan(ALL2.map((it) => `${mount}${it}/${name}`));
+  const supported = ALL2.filter((it) => facts?.[OPERATIONS2[it][0]] ?? true);
+  const allowed2 = supported.filter((it) => can(`${mount}${it}/${name}`, "update"));
+  const offered = allowed2.length > 0 ? allowed2 : supported;
+  const hasContext = facts?.derived ?? true;
   const operation = offered.includes(values.operation) ? values.operation : offered[0] ?? "encrypt";
   const [, verb, parameter] = OPERATIONS2[operation];
   const path = `${mount}${operation}/${name || "KEY"}`;
   const body = {
     [parameter]: operation === "decrypt" ? values.ciphertext.trim() : base64(values.text),
     signature: operation === "verify" ? values.signature.trim() : void 0,
-    context: facts?.derived ? base64(values.context) : void 0
+    context: hasContext && values.context ? base64(values.context) : void 0
   };
-  const request2 = JSON.stringify([path, body]);
+  const [result, setResult] = useResult([path, body]);
   const run = useAction(async () => {
     setResult(void 0);
-    setResult({ request: request2, output: (await api.write(path, body)).data });
-  });
+    setResult(await api.write(path, body));
+  }, [path, body]);
   const files = Object.keys(body).filter((it) => body[it] !== void 0).map((it) => `${it}=@${it}.${/^(ciphertext|signature)$/.test(it) ? "txt" : "base64"}`);
   return /* @__PURE__ */ a3(Card, { children: [
     /* @__PURE__ */ a3(Form, { action: run, submit: verb, children: [
@@ -7706,14 +8064,23 @@ function Use({ mount, name, facts, field: field2 }) {
       ] }),
       operation === "decrypt" ? /* @__PURE__ */ a3(TextField, { label: "Ciphertext", required: true, rows: 4, ...bind("ciphertext") }) : /* @__PURE__ */ a3(TextField, { label: "Text", required: true, rows: 4, ...bind("text") }),
       operation === "verify" && /* @__PURE__ */ a3(TextField, { label: "Signature", required: true, ...bind("signature") }),
-      facts?.derived && /* @__PURE__ */ a3(TextField, { label: "Context", required: true, help: "The key is derived from this text.", ...bind("context") })
+      hasContext && /* @__PURE__ */ a3(
+        TextField,
+        {
+          label: "Context",
+          required: facts?.derived,
+          help: "Required if the key uses key derivation.",
+          ...bind("context")
+        }
+      )
     ] }),
-    result?.request === request2 && /* @__PURE__ */ a3(Shown2, { ...result.output }),
+    /* @__PURE__ */ a3(Warnings, { warnings: result?.warnings }),
+    result && /* @__PURE__ */ a3(Shown2, { ...result.data }),
     /* @__PURE__ */ a3(Command, { text: command("write", path, ...files) })
   ] });
 }
 function Shown2({ ciphertext, plaintext, signature, valid }) {
-  const text = plaintext === void 0 ? void 0 : decodedText(plaintext);
+  const text2 = plaintext === void 0 ? void 0 : decodedText(plaintext);
   return /* @__PURE__ */ a3("section", { "aria-label": "Result", "aria-live": "polite", children: [
     valid !== void 0 && /* @__PURE__ */ a3(Notice, { tone: valid ? "good" : "bad", children: valid ? "The signature is valid." : "The signature does not match this text and key." }),
     /* @__PURE__ */ a3(
@@ -7723,8 +8090,8 @@ function Shown2({ ciphertext, plaintext, signature, valid }) {
           !!ciphertext && ["Ciphertext", /* @__PURE__ */ a3(Copyable, { value: ciphertext, what: "ciphertext" }, "ciphertext")],
           !!signature && ["Signature", /* @__PURE__ */ a3(Copyable, { value: signature, what: "signature" }, "signature")],
           plaintext !== void 0 && [
-            text === void 0 ? "Bytes in base64" : "Text",
-            /* @__PURE__ */ a3(Masked, { value: text ?? plaintext, what: "text" }, "text")
+            text2 === void 0 ? "Binary data (base64)" : "Text",
+            /* @__PURE__ */ a3(Masked, { value: text2 ?? plaintext, what: "text" }, "text")
           ]
         ]
       }
@@ -7758,10 +8125,10 @@ var time = (name, description) => field(name, { format: "duration", description 
 var names = (name, description) => field(name, { type: "array", description });
 var FIELDS = [
   field("description", { type: "string" }),
-  time("default_lease_ttl", "0 selects the server's default."),
-  time("max_lease_ttl", "0 selects the server's maximum."),
-  names("audit_non_hmac_request_keys", "Request fields that audit entries contain in clear text."),
-  names("audit_non_hmac_response_keys", "Response fields that audit entries contain in clear text."),
+  time("default_lease_ttl", "Use 0 for the server's default."),
+  time("max_lease_ttl", "Use 0 for the server's maximum."),
+  names("audit_non_hmac_request_keys", "Request fields that the audit log records in plaintext."),
+  names("audit_non_hmac_response_keys", "Response fields that the audit log records in plaintext."),
   names("passthrough_request_headers", "Request headers that the mount receives."),
   names("allowed_response_headers", "Response headers that the mount may set.")
 ];
@@ -7769,15 +8136,18 @@ var LOGIN_FIELDS = [
   field("listing_visibility", {
     type: "boolean",
     title: "Show on the login page",
-    description: "Everybody can then see its path and description."
+    description: "Its path and description become visible without authentication."
   }),
   field("token_type", { type: "string", enum: ["default-service", "default-batch", "service", "batch"] })
 ];
 var LOCKOUT_FIELDS = [
-  field("user_lockout_threshold", { type: "integer", description: "Failed logins after which a user is locked out." }),
-  time("user_lockout_duration", "Time for which a user is locked out."),
-  time("user_lockout_counter_reset_duration", "Time after which failed logins no longer count."),
-  field("user_lockout_disable", { type: "boolean", description: "Never locks users out." })
+  field("user_lockout_threshold", {
+    type: "integer",
+    description: "Number of failed logins before a user is locked out."
+  }),
+  time("user_lockout_duration", "How long a user stays locked out."),
+  time("user_lockout_counter_reset_duration", "How long until the failed login counter resets."),
+  field("user_lockout_disable", { type: "boolean", description: "Disables user lockout." })
 ];
 function fieldsOf({ kind, mount }) {
   if (kind.member !== "auth" || isBuiltIn(mount)) return FIELDS;
@@ -7825,9 +8195,8 @@ function TunePage({ trail, ...props }) {
   if ("listing_visibility" in flags) flags.listing_visibility = flags.listing_visibility ? "unauth" : "hidden";
   const save3 = useAction(async () => {
     fields.check();
-    const { warnings } = await api.write(target || "", bodyOf2(flags));
-    if (!finish(["Saved", ...warnings ?? []].join(". "), link(kind.section)))
-      setSaved({ ...saved2, ...fields.changes });
+    await api.write(target || "", bodyOf2(flags));
+    if (!finish("Saved", link(kind.section))) setSaved({ ...saved2, ...fields.changes });
   });
   const words = Object.entries(flags).map(([name, it]) => {
     const value = `${[it].flat().map(toText)}`;
@@ -7870,7 +8239,7 @@ function DisableDialog({ kind, mount, onClose }) {
       onClose,
       children: [
         kind.loss,
-        " It cannot be undone."
+        " This cannot be undone."
       ]
     }
   );
@@ -7886,7 +8255,7 @@ function MountList({ kind }) {
     "Enable ",
     kind.noun
   ] });
-  return /* @__PURE__ */ a3(Page, { title: kind.title, actions: enable, command: command(`${kind.program} list`), children: /* @__PURE__ */ a3(Await, { loaded, children: (mounts) => mounts.length > 0 ? /* @__PURE__ */ a3(Mounts, { kind, mounts }) : /* @__PURE__ */ a3(Empty, { icon: "lock", title: `No ${kind.title.toLowerCase()} to show`, children: "Your policies give no access to any. Ask an administrator for access." }) }) });
+  return /* @__PURE__ */ a3(Page, { title: kind.title, actions: enable, command: command(`${kind.program} list`), children: /* @__PURE__ */ a3(Await, { loaded, children: (mounts) => mounts.length > 0 ? /* @__PURE__ */ a3(Mounts, { kind, mounts }) : /* @__PURE__ */ a3(Empty, { icon: "lock", title: `No ${kind.title.toLowerCase()} to show`, children: "Your policies do not grant access to any. Ask an administrator." }) }) });
 }
 function Mounts({ kind, mounts }) {
   const filter = useRoute().query.get("q") ?? "";
@@ -7908,7 +8277,7 @@ function Mounts({ kind, mounts }) {
           { title: "Path", cell: name },
           { title: "Type", cell: (it) => /* @__PURE__ */ a3(Badge, { children: typeText(it) }) },
           { title: "Description", kind: "optional", cell: (it) => /* @__PURE__ */ a3(Name, { children: it.description }) },
-          kind.member === "auth" && { title: "At login", kind: "optional", cell: visibility },
+          kind.member === "auth" && { title: "Login page", kind: "optional", cell: visibility },
           { title: "Actions", kind: "actions", cell: (it) => /* @__PURE__ */ a3(TuneButton, { kind, mount: it, quiet: true }) }
         ]
       }
@@ -7920,9 +8289,9 @@ function Mounts({ kind, mounts }) {
 var EnginesPage = () => /* @__PURE__ */ a3(Section3, { kind: ENGINES });
 var AuthPage = () => /* @__PURE__ */ a3(Section3, { kind: AUTH_METHODS });
 function Section3({ kind }) {
-  const { path, query, namespace } = useRoute();
-  if (path) return /* @__PURE__ */ a3(MountPage, { kind, path }, `${namespace} ${path.split("/")[0]}`);
-  return query.has("new") ? /* @__PURE__ */ a3(EnablePage, { kind }, namespace) : /* @__PURE__ */ a3(MountList, { kind }, namespace);
+  const { path, query, namespace: namespace2 } = useRoute();
+  if (path) return /* @__PURE__ */ a3(MountPage, { kind, path }, `${namespace2} ${path.split("/")[0]}`);
+  return query.has("new") ? /* @__PURE__ */ a3(EnablePage, { kind }, namespace2) : /* @__PURE__ */ a3(MountList, { kind }, namespace2);
 }
 function MountPage({ kind, path }) {
   const { query } = useRoute();
@@ -7930,8 +8299,9 @@ function MountPage({ kind, path }) {
   const mount = loaded.data?.find((it) => `${path}/`.startsWith(it.name));
   const top = { label: kind.title, href: link(kind.section) };
   if (!mount) {
-    return /* @__PURE__ */ a3(Page, { title: path, trail: [top], command: command(`${kind.program} list`), children: /* @__PURE__ */ a3(Await, { loaded, children: () => /* @__PURE__ */ a3(Empty, { icon: "search", title: `No ${kind.noun} is at this path`, children: [
-      "It does not exist, or your policies give no access to it. Choose one from ",
+    return /* @__PURE__ */ a3(Page, { title: path, trail: [top], command: command(`${kind.program} list`), children: /* @__PURE__ */ a3(Await, { loaded, children: () => /* @__PURE__ */ a3(Empty, { icon: "search", title: `No ${kind.noun} at this path`, children: [
+      "It does not exist, or your policies do not grant access to it. Choose one from",
+      " ",
       /* @__PURE__ */ a3("a", { href: top.href, children: "the list" }),
       "."
     ] }) }) });
@@ -8174,11 +8544,11 @@ function AuditPage() {
     Page,
     {
       title: "Audit devices",
-      intro: "If devices exist, the server handles a request only after one of them has logged it.",
+      intro: "Once auditing is enabled, the server handles a request only after at least one device has logged it.",
       actions: add,
       command: command("audit list", "-detailed"),
       children: [
-        /* @__PURE__ */ a3(Await, { loaded, children: (devices) => devices.length > 0 ? /* @__PURE__ */ a3(Devices, { devices, mayDisable: can("sys/audit/-", "delete", "sudo"), onChange: loaded.reload }) : /* @__PURE__ */ a3(Empty, { icon: "alert", title: "No request is logged", children: "Enable a device to record who has used which secret." }) }),
+        /* @__PURE__ */ a3(Await, { loaded, children: (devices) => devices.length > 0 ? /* @__PURE__ */ a3(Devices, { devices, mayDisable: can("sys/audit/-", "delete", "sudo"), onChange: loaded.reload }) : /* @__PURE__ */ a3(Empty, { icon: "alert", title: "Audit logging is off", children: "Enable a device to record who accesses each secret." }) }),
         isAdding && /* @__PURE__ */ a3(NewDevice, { onEnabled: loaded.reload, onClose: () => setAdding(false) })
       ]
     }
@@ -8205,8 +8575,8 @@ function Devices({
         title: `Disable the audit device ${name}?`,
         onConfirm: remove2,
         children: [
-          devices.length === 1 && "This is the last device, so no request is logged afterwards. ",
-          "You can then no longer compare a value with the hashes in its log."
+          devices.length === 1 && "This is the last device, so requests will no longer be logged. ",
+          "You will no longer be able to compare values with the hashes in its log."
         ]
       }
     );
@@ -8214,7 +8584,7 @@ function Devices({
   const destination = ({ type, options }) => /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Name, { children: options?.[TYPES3[type]?.[0]] ?? options?.path ?? "–" }),
     " ",
-    options?.log_raw === "true" && /* @__PURE__ */ a3(Badge, { tone: "bad", children: "Logs secrets in clear text" })
+    options?.log_raw === "true" && /* @__PURE__ */ a3(Badge, { tone: "bad", children: "Logs secrets in plaintext" })
   ] });
   return /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(
     Table,
@@ -8235,20 +8605,20 @@ function Devices({
 function NewDevice({ onEnabled, onClose }) {
   const { values, bind } = useValues({ type: "file", name: "", destination: "" });
   const { type } = values;
-  const [option, label, usual, example] = TYPES3[type];
+  const [option2, label, usual, example] = TYPES3[type];
   const [name, destination] = [values.name || type, values.destination.trim() || usual];
   const enable = async () => {
-    await api.write(`sys/audit/${checkedName("name", name)}`, { type, options: { [option]: destination } });
+    await api.write(`sys/audit/${checkedName("name", name)}`, { type, options: { [option2]: destination } });
     toast(`Enabled the audit device ${name}`);
     onEnabled();
   };
   const declared = type === "file" && !values.destination ? "/var/log/strongroom/audit.log" : destination || example;
   const stanza = `audit "${type}" ${JSON.stringify(name)} {
   options {
-    ${option} = ${JSON.stringify(declared)}
+    ${option2} = ${JSON.stringify(declared)}
   }
 }`;
-  const help = type === "file" ? "A relative path starts in the server's audit_directory." : "The server's audit_destinations must have it.";
+  const help = type === "file" ? "Relative paths are resolved against the server's audit_directory." : "Must be listed in the server's audit_destinations.";
   return /* @__PURE__ */ a3(ConfirmDialog, { harmless: true, verb: "Enable", title: "Enable an audit device", onConfirm: enable, onClose, children: /* @__PURE__ */ a3("div", { class: "stack", children: [
     /* @__PURE__ */ a3("div", { class: "field-pair", children: [
       /* @__PURE__ */ a3(SelectField, { label: "Type", options: Object.keys(TYPES3), ...bind("type") }),
@@ -8259,13 +8629,13 @@ function NewDevice({ onEnabled, onClose }) {
       {
         label,
         required: !usual,
-        placeholder: usual || `Such as ${example}`,
+        placeholder: usual || `e.g. ${example}`,
         help,
         ...bind("destination")
       }
     ),
     /* @__PURE__ */ a3("p", { class: "muted", children: [
-      "This needs ",
+      "This requires ",
       /* @__PURE__ */ a3("code", { children: "unsafe_allow_api_audit_creation" }),
       ". Without it, add this to the configuration of each node, and send SIGHUP:"
     ] }),
@@ -8357,11 +8727,8 @@ function Editor2({ kind, entry, onSaved, onClose }) {
     fields.check();
     if (!entry) await checkUnused(noun, list2, checkedName("name", name));
     const latest2 = entry && storedValues(all, await api.read(`${list2}/${name}`));
-    const { warnings } = await api.write(
-      `${list2}/${name}`,
-      latest2 ? bodyOf(method, all, latest2, fields.changes) : body
-    );
-    onSaved([`Saved the ${noun} ${name}`, ...warnings ?? []].join(". "));
+    await api.write(`${list2}/${name}`, latest2 ? bodyOf(method, all, latest2, fields.changes) : body);
+    onSaved(`Saved the ${noun} ${name}`);
     onClose();
   });
   return /* @__PURE__ */ a3(Dialog, { wide: true, title: entry ? `Edit the ${noun} ${name}` : `New ${noun}`, onClose, children: /* @__PURE__ */ a3(Form, { action: save3, submit: "Save", disabled: !loaded.data, actions: /* @__PURE__ */ a3(Button, { onClick: onClose, children: "Cancel" }), children: [
@@ -8400,15 +8767,15 @@ var SCHEDULES = {
   list: `${SNAPSHOT}-auto/config`,
   needs: ["sudo"],
   method: "merge",
-  purpose: "The active node can save snapshots at regular times, into a folder or a bucket.",
-  loss: "The server no longer saves these snapshots.",
+  purpose: "The active node can save snapshots to a directory or bucket on a schedule.",
+  loss: "The server will stop taking these snapshots.",
   defaults: { interval: "24h", retain: 7, storage_type: "local" },
   fields: fieldsOf2
 };
 function LastRun({ state }) {
   if (!state?.consecutive_errors) return /* @__PURE__ */ a3(Time, { at: state?.last_snapshot_start });
   return /* @__PURE__ */ a3($, { children: [
-    /* @__PURE__ */ a3(Badge, { tone: "bad", children: "Fails" }),
+    /* @__PURE__ */ a3(Badge, { tone: "bad", children: "Failing" }),
     " ",
     /* @__PURE__ */ a3(Name, { children: state.last_snapshot_error })
   ] });
@@ -8420,9 +8787,13 @@ function BackupsPage() {
   const status = useLoad(async () => mayWatch ? api.read(statusPath) : void 0, [mayWatch], STATUS_MS);
   const save3 = useAction(downloadSnapshot);
   const columns = [
-    { title: "Plan", kind: "optional", cell: ({ data }) => `Every ${duration(data.interval)}, keeps ${data.retain}` },
     {
-      title: "Place",
+      title: "Schedule",
+      kind: "optional",
+      cell: ({ data }) => `Every ${duration(data.interval)}, keeps ${data.retain}`
+    },
+    {
+      title: "Destination",
       kind: "optional",
       cell: ({ data }) => /* @__PURE__ */ a3(Name, { children: `${data.storage_type}: ${data.path_prefix}` })
     },
@@ -8433,13 +8804,13 @@ function BackupsPage() {
     Page,
     {
       title: "Backups",
-      intro: "A snapshot is encrypted. Keep the unseal keys or the KMS key, too, and store them elsewhere.",
+      intro: "Snapshots are encrypted. To restore one, you also need the unseal keys or KMS key. Store them separately.",
       actions: download2,
       children: [
         /* @__PURE__ */ a3(ErrorNotice, { error: save3.error ?? status.error }),
         /* @__PURE__ */ a3(Records, { kind: { ...SCHEDULES, columns }, onChange: status.reload }),
         /* @__PURE__ */ a3(Card, { title: "Restore", children: [
-          /* @__PURE__ */ a3("p", { class: "muted", children: "A restore replaces all data, including the token of this page. Check the file, and restore it from a terminal." }),
+          /* @__PURE__ */ a3("p", { class: "muted", children: "A restore replaces all data, including your current token. Inspect the snapshot, then restore it with the CLI." }),
           /* @__PURE__ */ a3(Command, { text: rootCommand("operator snapshot inspect", "backup.snap") }),
           /* @__PURE__ */ a3(Command, { text: rootCommand("operator snapshot restore", "backup.snap") })
         ] })
@@ -8465,26 +8836,26 @@ var RATES = {
   title: "Rate limits",
   noun: "rate limit",
   list: "sys/quotas/rate-limit",
-  purpose: "A rate limit keeps one client from using up the server.",
-  loss: "Its requests then have the next more general limit, or none.",
-  note: "A rate limit without a path also applies to you, and ends reads on standbys.",
+  purpose: "A rate limit keeps one client from overloading the server.",
+  loss: "Matching requests fall back to a broader quota, if there is one.",
+  note: "A rate limit without a path also applies to you, and stops standbys from serving reads.",
   defaults: { rate: 1e3, interval: "1s" },
   columns: [
     SCOPE,
     {
       title: "Limit",
-      cell: ({ data: { rate, interval, group_by } }) => `${count(toNumber(rate), "request")} in ${duration(toNumber(interval))}, ${group_by === "none" ? "in all" : "for each address"}`
+      cell: ({ data: { rate, interval, group_by } }) => `${count(toNumber(rate), "request")} in ${duration(toNumber(interval))}, ${group_by === "none" ? "across all clients" : "per IP address"}`
     }
   ]
 };
 var LEASES = {
   ...COMMON2,
-  title: "Lease limits",
-  noun: "lease limit",
+  title: "Lease count quotas",
+  noun: "lease count quota",
   list: "sys/quotas/lease-count",
-  purpose: "A lease limit keeps a faulty client from filling the storage with tokens and leases.",
-  loss: "Its leases then have the next more general limit, or none.",
-  note: "At the limit, the server refuses new leases and logins.",
+  purpose: "A lease count quota keeps a faulty client from filling the storage backend with tokens and leases.",
+  loss: "Matching leases fall back to a broader quota, if there is one.",
+  note: "At the limit, the server rejects new leases and logins.",
   defaults: { max_leases: 1e5 },
   columns: [
     SCOPE,
@@ -8501,32 +8872,18 @@ var LEASES = {
   ]
 };
 function QuotasPage() {
-  return /* @__PURE__ */ a3(Page, { title: "Quotas", intro: "A request over a quota gets the status 429.", command: command("list", RATES.list), children: [
-    /* @__PURE__ */ a3(Records, { kind: RATES }),
-    /* @__PURE__ */ a3(Records, { kind: LEASES })
-  ] });
-}
-
-// web/kv/mount.ts
-function apiPath(mount, endpoint2, path) {
-  return mount.version === 2 ? `${mount.path}${endpoint2}/${path}` : mount.path + path;
-}
-function isFolder(path) {
-  return path === "" || path.endsWith("/");
-}
-function folderOf(path) {
-  return path.slice(0, path.lastIndexOf("/", path.length - 2) + 1);
-}
-function nameOf4(path) {
-  return path.slice(folderOf(path).length).replace(/\/$/, "");
-}
-function pathProblem(path) {
-  if (path === "") return "Enter a name.";
-  if (path.endsWith("/")) return "The name of a secret cannot end in a slash.";
-  if (path.split("/").some((part) => part === "" || part === "." || part === "..")) {
-    return 'A part between slashes cannot be empty, "." or "..".';
-  }
-  return void 0;
+  return /* @__PURE__ */ a3(
+    Page,
+    {
+      title: "Quotas",
+      intro: "Requests that exceed a quota are rejected with status 429.",
+      command: command("list", RATES.list),
+      children: [
+        /* @__PURE__ */ a3(Records, { kind: RATES }),
+        /* @__PURE__ */ a3(Records, { kind: LEASES })
+      ]
+    }
+  );
 }
 
 // web/kv/link.tsx
@@ -8593,8 +8950,8 @@ var KEYS_PER_STEP = 50;
 function textsOf({ before, after }) {
   const isPlain2 = (value) => value === void 0 || typeof value === "string" && (value.includes("\n") || /^\S(.*\S)?$/.test(value));
   const asJson2 = !isPlain2(before) || !isPlain2(after);
-  const text = (value) => value === void 0 ? "" : asJson2 ? JSON.stringify(value, null, 2) : String(value);
-  return { before: text(before), after: text(after) };
+  const text2 = (value) => value === void 0 ? "" : asJson2 ? JSON.stringify(value, null, 2) : String(value);
+  return { before: text2(before), after: text2(after) };
 }
 function Kind({ before, after }) {
   if (before === void 0) return /* @__PURE__ */ a3(Badge, { tone: "good", children: "added" });
@@ -8728,8 +9085,8 @@ var LITERAL = /true|false|null|-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?/y;
 var PLAIN_CHARACTERS = /[ !#-[\]-\uffff]*/y;
 var ESCAPE = /\\(["\\/bfnrt]|u[0-9a-fA-F]{4})/y;
 var Scanner = class {
-  constructor(text) {
-    this.text = text;
+  constructor(text2) {
+    this.text = text2;
   }
   text;
   offset = 0;
@@ -8785,16 +9142,16 @@ var Scanner = class {
     this.offset++;
   }
 };
-function findMistake(text) {
-  const scanner = new Scanner(text);
+function findMistake(text2) {
+  const scanner = new Scanner(text2);
   try {
     scanner.value(0);
     scanner.skip(SPACE);
-    if (scanner.offset < text.length) throw new SyntaxError("Expected the end of the text.");
+    if (scanner.offset < text2.length) throw new SyntaxError("Expected the end of the text.");
     return void 0;
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
-    const lines = text.slice(0, scanner.offset).split("\n");
+    const lines = text2.slice(0, scanner.offset).split("\n");
     const position = `Line ${lines.length}, column ${(lines.at(-1)?.length ?? 0) + 1}`;
     return { message: `${position}: ${error.message}`, offset: scanner.offset };
   }
@@ -8821,9 +9178,9 @@ function rowsOf2(data, isMasked = true) {
 function jsonOf3(data) {
   return { json: JSON.stringify(data, null, 2) };
 }
-function rowValue({ type, text }) {
-  if (type === "json") return parseJson(text);
-  return type === "crlf" ? text.replaceAll("\n", "\r\n") : text;
+function rowValue({ type, text: text2 }) {
+  if (type === "json") return parseJson(text2);
+  return type === "crlf" ? text2.replaceAll("\n", "\r\n") : text2;
 }
 function checkRows(rows) {
   const problems = /* @__PURE__ */ new Map();
@@ -8881,7 +9238,7 @@ function TypeAndMask({ row, name, onChange }) {
 function RowFields({ row, position, problem, isPlain: isPlain2, onChange, onRemove }) {
   const note = j2();
   const name = visible(row.key) || `key ${position}`;
-  const text = row.isMasked ? "" : row.text;
+  const text2 = row.isMasked ? "" : row.text;
   const common = { ...PRIVATE_INPUT, "aria-describedby": note, dir: "auto" };
   return /* @__PURE__ */ a3("div", { class: "pair", "data-row": row.id, children: [
     /* @__PURE__ */ a3(
@@ -8902,8 +9259,8 @@ function RowFields({ row, position, problem, isPlain: isPlain2, onChange, onRemo
         "aria-label": `Value of ${name}`,
         "aria-invalid": Boolean(problem?.value),
         placeholder: row.isMasked ? "••••••••  Type to replace" : "Value",
-        rows: Math.max(text.split("\n", LINES_MAX).length, text.length > 50 ? 3 : 1),
-        value: text,
+        rows: Math.max(text2.split("\n", LINES_MAX).length, text2.length > 50 ? 3 : 1),
+        value: text2,
         onInput: (event) => onChange({ text: event.currentTarget.value, isMasked: false })
       }
     ),
@@ -9080,9 +9437,9 @@ ${reason}`);
 }
 async function save2(secret, write3) {
   const { base, data } = write3;
-  const { namespace } = route.value;
+  const { namespace: namespace2 } = route.value;
   const current = base.state === "unreadable" ? base : await readSecret(secret);
-  if (route.value.namespace !== namespace) throw new Error("The secret was not saved, because you left its namespace.");
+  if (route.value.namespace !== namespace2) throw new Error("The secret was not saved, because you left its namespace.");
   if (isSame(current.data, data)) return { saved: "The secret has these values now" };
   const isCompared = current.state !== "unreadable";
   if (isCompared && !isSame(current.data, base.data)) return { theirs: current };
@@ -9296,10 +9653,10 @@ function MetadataForm({ secret, first }) {
   ] });
 }
 function MetadataConflict({ before, after }) {
-  const text = (metadata) => [...Object.entries(customOf(metadata)), ...Object.entries(settingsOf(metadata))].map(([key, value]) => `${key}: ${value === "" ? AS_MOUNT : value}`).join("\n");
+  const text2 = (metadata) => [...Object.entries(customOf(metadata)), ...Object.entries(settingsOf(metadata))].map(([key, value]) => `${key}: ${value === "" ? AS_MOUNT : value}`).join("\n");
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Notice, { tone: "bad", title: "The metadata has changed meanwhile", children: "The form now has the changes below, together with yours. Where both differ, it has yours. Check it, and save again." }),
-    /* @__PURE__ */ a3(Diff, { before: text(before), after: text(after) })
+    /* @__PURE__ */ a3(Diff, { before: text2(before), after: text2(after) })
   ] });
 }
 function SettingsFields(props) {
@@ -9335,10 +9692,10 @@ function SettingsFields(props) {
 
 // web/kv/move.tsx
 var WORDS = { move: ["Move", "Moved"], copy: ["Copy", "Copied"] };
-function send4(transfer, rest, namespace = route.value.namespace) {
+function send4(transfer, rest, namespace2 = route.value.namespace) {
   const { verb, source, destination, overwrite, onlyNewest, inSteps } = transfer;
   const body = { source, destination, overwrite, newest: onlyNewest ? 1 : 0, in_steps: inSteps, ...rest };
-  return api.write(`sys/kv/${verb}`, body, { namespace });
+  return api.write(`sys/kv/${verb}`, body, { namespace: namespace2 });
 }
 function commandOf3({ verb, source, destination, overwrite, onlyNewest, inSteps }) {
   const flags = [overwrite && "-overwrite", onlyNewest && "-newest=1", inSteps && "-in-steps"];
@@ -9502,7 +9859,7 @@ function VersionButton(props) {
     {
       ...{ verb, kind, label: `${verb} version ${version}`, title: `${verb} version ${version}?` },
       harmless: action === "undelete",
-      name: action === "destroy" ? nameOf4(context.secret.path) : void 0,
+      name: action === "destroy" ? nameOf3(context.secret.path) : void 0,
       onConfirm: () => changeVersion(context, action, version),
       children: /* @__PURE__ */ a3("div", { class: "stack", children: [
         /* @__PURE__ */ a3("p", { children: effect2 }),
@@ -9532,7 +9889,7 @@ function DeleteButton({ context }) {
     ConfirmButton,
     {
       verb: "Delete",
-      name: isPermanent ? nameOf4(path) : void 0,
+      name: isPermanent ? nameOf3(path) : void 0,
       title: `Delete ${fullPath(secret)}?`,
       onConfirm: remove2,
       children: /* @__PURE__ */ a3("div", { class: "stack", children: [
@@ -9782,11 +10139,11 @@ function NoValues({ context, shown: { state, version } }) {
 // web/secret/view.tsx
 var TABS = ["Values", "Versions", "Compare", "Metadata"];
 function viewOf({ mount }, query, newest = 1) {
-  const text = (name) => mount.version === 2 && query.get(name) || "";
-  const number = (name) => /^[1-9]\d{0,14}$/.test(text(name)) ? +text(name) : void 0;
+  const text2 = (name) => mount.version === 2 && query.get(name) || "";
+  const number = (name) => /^[1-9]\d{0,14}$/.test(text2(name)) ? +text2(name) : void 0;
   const to = number("to") ?? Math.max(newest, 1);
   return {
-    tab: TABS.find((tab) => tab.toLowerCase() === text("tab")) ?? "Values",
+    tab: TABS.find((tab) => tab.toLowerCase() === text2("tab")) ?? "Values",
     version: number("version"),
     pair: { from: number("from") ?? Math.max(to - 1, 1), to }
   };
@@ -9907,70 +10264,6 @@ function SecretPage({ mount, path }) {
   return isMetadata ? /* @__PURE__ */ a3(MetadataEditPage, { secret }) : /* @__PURE__ */ a3(EditPage2, { secret });
 }
 
-// web/secrets/rules.ts
-function parsePattern(text) {
-  const isGlob = text.endsWith("*");
-  return { parts: (isGlob ? text.slice(0, -1) : text).split("/"), isGlob };
-}
-function below(patterns, folder) {
-  const names2 = folder.split("/").slice(0, -1);
-  return patterns.flatMap((pattern) => {
-    const { parts, isGlob } = pattern;
-    for (const [at, name] of names2.entries()) {
-      const part = parts[at];
-      if (part === void 0) return [];
-      if (isGlob && at === parts.length - 1) {
-        return part === "+" || name.startsWith(part) ? [{ ...pattern, parts: [""] }] : [];
-      }
-      if (part !== "+" && part !== name) return [];
-    }
-    return [{ ...pattern, parts: parts.slice(names2.length) }];
-  });
-}
-function rulesOfListing({ mount, rules: rules2 = [] }, folder) {
-  const path = apiPath(mount, "metadata", folder).slice(mount.path.length);
-  return below(rules2, path).filter(({ parts }) => ["", "+"].includes(parts.join("/")));
-}
-function mayTry(reach, capability, folder) {
-  if (capability === "scan" && reach.mount.isCubbyhole) return false;
-  if (!reach.rules) return true;
-  return rulesOfListing(reach, folder).some((rule) => rule.capabilities.includes(capability));
-}
-function pageLimit(reach, folder) {
-  return Math.min(...rulesOfListing(reach, folder).map((rule) => rule.pageLimit ?? Infinity));
-}
-function patternsIn({ mount, rules: rules2 = [] }, folder) {
-  const endpoints = mount.version === 2 ? ["data/", "metadata/"] : [""];
-  const found = endpoints.flatMap((endpoint2) => below(rules2, endpoint2 + folder));
-  return found.flatMap(({ parts, isGlob, capabilities }) => {
-    const lists = (name) => name === "list" || name === "scan";
-    const namesFolder = !isGlob && parts.at(-1) !== "" && capabilities.every(lists);
-    return parts.length === 0 ? [] : [{ parts: namesFolder ? [...parts, ""] : parts, isGlob }];
-  });
-}
-function hintsIn(reach, folder) {
-  const [names2, patterns] = [/* @__PURE__ */ new Set(), /* @__PURE__ */ new Set()];
-  for (const { parts, isGlob } of patternsIn(reach, folder)) {
-    const [first = "", ...rest] = parts;
-    if (first === "+" || isGlob && rest.length === 0) {
-      patterns.add(parts.join("/") + (isGlob ? "*" : ""));
-    } else if (first !== "") {
-      names2.add(rest.length > 0 ? `${first}/` : first);
-    }
-  }
-  return { names: [...names2].sort(), patterns: [...patterns].sort() };
-}
-function startingPoints(reach, folder = "") {
-  const { names: names2, patterns } = hintsIn(reach, folder);
-  if (mayTry(reach, "list", folder) || patterns.length > 0 || names2.length === 0) return [folder];
-  return names2.flatMap((name) => isFolder(name) ? startingPoints(reach, folder + name) : [folder + name]);
-}
-function mayCreateSome({ mount, rules: rules2 = [] }, folder) {
-  return below(rules2, (mount.version === 2 ? "data/" : "") + folder).some(
-    ({ parts, capabilities }) => parts.length === 1 && !["", "+"].includes(parts.join()) && capabilities.includes("create")
-  );
-}
-
 // web/secrets/listing.ts
 async function nextNames({ reach, path }, { kind, after, size: size2, signal }) {
   const request2 = async (paging) => {
@@ -9982,12 +10275,12 @@ async function nextNames({ reach, path }, { kind, after, size: size2, signal }) 
     const at = all.indexOf(after);
     return { names: at < 0 ? all.filter((name) => name > after) : all.slice(at + 1), mayContinue: false };
   }
-  const allowed = pageLimit(reach, path);
-  const names2 = await request2({ after, limit: Math.min(size2, allowed) });
-  if (names2.length >= Math.min(size2, allowed)) return { names: names2, mayContinue: true };
+  const allowed2 = pageLimit(reach, path);
+  const names2 = await request2({ after, limit: Math.min(size2, allowed2) });
+  if (names2.length >= Math.min(size2, allowed2)) return { names: names2, mayContinue: true };
   if (reach.isRoot) return { names: names2, mayContinue: false };
   const rest = await request2({ after: names2.at(-1) ?? after, limit: "max" });
-  return { names: names2.concat(rest), mayContinue: rest.length > 0 && allowed < Infinity };
+  return { names: names2.concat(rest), mayContinue: rest.length > 0 && allowed2 < Infinity };
 }
 async function loadFolder(place, after, size2, signal) {
   const hinted = () => ({ ...hintsIn(place.reach, place.path), hasMore: false });
@@ -10078,18 +10371,18 @@ function SearchResults({ folders }) {
   const loaded = useLoad((signal) => collect(folders, signal), [folders]);
   return /* @__PURE__ */ a3(Await, { loaded, children: (collection) => /* @__PURE__ */ a3(Matches, { collection }) });
 }
-function fold2(text) {
-  return text.normalize().toLowerCase();
+function fold2(text2) {
+  return text2.normalize().toLowerCase();
 }
 function Matches({ collection }) {
-  const text = useSearchText();
+  const text2 = useSearchText();
   const { paths } = collection;
   const folded = A2(() => paths.map(fold2), [paths]);
   const matches2 = A2(() => {
-    const words = fold2(text).split(/\s+/);
+    const words = fold2(text2).split(/\s+/);
     return paths.filter((_3, at) => words.every((word) => folded[at]?.includes(word)));
-  }, [paths, folded, text]);
-  const widen = useRoute().path !== "" && /* @__PURE__ */ a3(Button, { href: link("secrets", { q: text }), children: "Search all mounts" });
+  }, [paths, folded, text2]);
+  const widen = useRoute().path !== "" && /* @__PURE__ */ a3(Button, { href: link("secrets", { q: text2 }), children: "Search all mounts" });
   const title = /* @__PURE__ */ a3("span", { role: "status", children: `${matches2.length.toLocaleString("en")} of ${count(paths.length, "secret")}` });
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Gaps, { collection }),
@@ -10106,7 +10399,7 @@ function Matches({ collection }) {
           }
         ]
       },
-      text
+      text2
     ) })
   ] });
 }
@@ -10162,8 +10455,8 @@ function Branch({ place }) {
   ] }) }) });
 }
 function BranchNote({ place, page: { names: names2, hasMore, patterns } }) {
-  const note = (text, action) => /* @__PURE__ */ a3("p", { class: "tree-note", children: [
-    text,
+  const note = (text2, action) => /* @__PURE__ */ a3("p", { class: "tree-note", children: [
+    text2,
     " ",
     /* @__PURE__ */ a3("a", { href: secretLink(place.reach.mount, place.path), children: action })
   ] });
@@ -10285,8 +10578,8 @@ function OpenByName({ place, patterns }) {
     setProblem(found);
     if (!found) openSecret(place.reach.mount, place.path + name);
   };
-  const allowed = patterns.map(visible).join(", ");
-  const help = allowed && `Your policies allow ${allowed} here.${allowed.includes("+") ? " A + stands for any one name." : ""}`;
+  const allowed2 = patterns.map(visible).join(", ");
+  const help = allowed2 && `Your policies allow ${allowed2} here.${allowed2.includes("+") ? " A + stands for any one name." : ""}`;
   return /* @__PURE__ */ a3(Card, { title: "You may not list this folder", children: /* @__PURE__ */ a3("form", { class: "stack", onSubmit: open2, children: [
     /* @__PURE__ */ a3(TextField, { label: "Name of a secret", help, error: problem, value: name, onChange: setName }),
     /* @__PURE__ */ a3("div", { class: "row", children: /* @__PURE__ */ a3(Button, { submit: true, children: "Open" }) })
@@ -10365,8 +10658,8 @@ function parseDotenv(file) {
   }
   return variables;
 }
-function readEntry({ data, warnings }, text, line) {
-  const [first, after] = firstLine(text);
+function readEntry({ data, warnings }, text2, line) {
+  const [first, after] = firstLine(text2);
   const start = trim(first);
   if (start === "" || start.startsWith("#") || data.has(withoutPrefix(start))) return after;
   const equals = first.indexOf("=");
@@ -10375,7 +10668,7 @@ function readEntry({ data, warnings }, text, line) {
   if (!NAME.test(name)) {
     throw new Error('a name before "=" may have only letters, digits, "_", "." and "-"');
   }
-  const right = text.slice(equals + 1);
+  const right = text2.slice(equals + 1);
   const opening = trimStart(right).charAt(0);
   const found = QUOTES.includes(opening) ? quoted(trimStart(right)) : unquoted(right);
   const warn = (note) => warnings.push(`Line ${line}: ${name} ${note}.`);
@@ -10404,52 +10697,52 @@ function hasExpansion(written) {
   }
   return false;
 }
-function asJson(name, text) {
+function asJson(name, text2) {
   try {
-    return parseJson(text);
+    return parseJson(text2);
   } catch {
     throw new Error(`${name} is not JSON; remove the comment "${JSON_COMMENT}"`);
   }
 }
-function trimStart(text) {
+function trimStart(text2) {
   let start = 0;
-  while (BLANK.test(text.charAt(start))) start += 1;
-  return text.slice(start);
+  while (BLANK.test(text2.charAt(start))) start += 1;
+  return text2.slice(start);
 }
-function trim(text) {
-  let end = text.length;
-  while (BLANK.test(text.charAt(end - 1))) end -= 1;
-  return trimStart(text.slice(0, end));
+function trim(text2) {
+  let end = text2.length;
+  while (BLANK.test(text2.charAt(end - 1))) end -= 1;
+  return trimStart(text2.slice(0, end));
 }
-function firstLine(text) {
-  const end = text.indexOf("\n");
-  return end < 0 ? [text, ""] : [text.slice(0, end), text.slice(end + 1)];
+function firstLine(text2) {
+  const end = text2.indexOf("\n");
+  return end < 0 ? [text2, ""] : [text2.slice(0, end), text2.slice(end + 1)];
 }
 function withoutPrefix(name) {
   const word = ["export", "declare -x"].find((it) => name.startsWith(it) && BLANK.test(name.charAt(it.length)));
   return word ? trimStart(name.slice(word.length)) : name;
 }
-function unquoted(text) {
-  const [line, rest] = firstLine(text);
+function unquoted(text2) {
+  const [line, rest] = firstLine(text2);
   const blank = line.search(/[ \t]#/);
   const end = blank < 0 ? line.length : blank;
   return { text: trim(line.slice(0, end)), comment: trim(line.slice(end)), rest };
 }
-function quoted(text) {
+function quoted(text2) {
   let [value, at] = ["", 0];
-  while (QUOTES.includes(text.charAt(at)) || text.startsWith("\\'", at)) {
-    const quote2 = text.charAt(at++);
+  while (QUOTES.includes(text2.charAt(at)) || text2.startsWith("\\'", at)) {
+    const quote2 = text2.charAt(at++);
     if (quote2 === "\\") {
-      value += text.charAt(at++);
+      value += text2.charAt(at++);
       continue;
     }
-    for (let next = text.charAt(at++); next !== quote2; next = text.charAt(at++)) {
+    for (let next = text2.charAt(at++); next !== quote2; next = text2.charAt(at++)) {
       if (next === "") throw new Error(`the quote ${quote2} is not closed`);
-      const escaped = next === "\\" && quote2 === '"' ? text.charAt(at++) : void 0;
+      const escaped = next === "\\" && quote2 === '"' ? text2.charAt(at++) : void 0;
       value += escaped === void 0 ? next : ESCAPES.get(escaped) ?? next + escaped;
     }
   }
-  const [line, rest] = firstLine(text.slice(at));
+  const [line, rest] = firstLine(text2.slice(at));
   const comment = trim(line);
   if (comment !== "" && comment !== ";" && !comment.startsWith("#")) {
     throw new Error("text follows the closing quote; put the value in the other kind of quotes");
@@ -10458,11 +10751,11 @@ function quoted(text) {
 }
 
 // web/secrets/stored.ts
-async function readStored(mount, path, namespace) {
+async function readStored(mount, path, namespace2) {
   try {
     const target = apiPath(mount, "data", path);
-    if (mount.version === 1) return { data: await api.read(target, { namespace }), version: 0, isReadable: true };
-    const { data, metadata } = await api.read(target, { namespace });
+    if (mount.version === 1) return { data: await api.read(target, { namespace: namespace2 }), version: 0, isReadable: true };
+    const { data, metadata } = await api.read(target, { namespace: namespace2 });
     return { data: data ?? void 0, version: metadata.version, isReadable: true };
   } catch (error) {
     if (isForbidden(error)) return { version: 0, isReadable: false };
@@ -10484,17 +10777,17 @@ function changesOf2(stored, variables, replaces2) {
   const removed = replaces2 ? [...before].filter(([key]) => !variables.has(key)) : [];
   return [...removed.map(([key, value]) => ({ key, value, kind: "Removed" })), ...given];
 }
-async function writeVariables({ mount, path, namespace, stored }, variables, replaces2) {
+async function writeVariables({ mount, path, namespace: namespace2, stored }, variables, replaces2) {
   const data = Object.fromEntries([...Object.entries(!replaces2 && stored.data || {}), ...variables]);
   const target = apiPath(mount, "data", path);
-  const latest2 = await readStored(mount, path, namespace);
+  const latest2 = await readStored(mount, path, namespace2);
   if (!isSame2(latest2, stored)) return latest2;
-  if (mount.version === 1) return void await api.write(target, data, { namespace });
+  if (mount.version === 1) return void await api.write(target, data, { namespace: namespace2 });
   try {
     const options = stored.isReadable || !replaces2 ? { cas: stored.version } : {};
-    return void await api.write(target, { data, options }, { namespace });
+    return void await api.write(target, { data, options }, { namespace: namespace2 });
   } catch (error) {
-    const current = hasStatus(error, 400) ? await readStored(mount, path, namespace) : stored;
+    const current = hasStatus(error, 400) ? await readStored(mount, path, namespace2) : stored;
     if (current.version === stored.version) throw error;
     return current;
   }
@@ -10519,9 +10812,9 @@ var WARNINGS_SHOWN_MAX = 10;
 var TONES2 = { Added: "good", Changed: "warning", Removed: "bad", Unchanged: void 0 };
 async function readVariables(source) {
   if (source instanceof File && source.size > FILE_BYTES_MAX2) throw new Error("The file is larger than 32 MiB.");
-  const text = source instanceof File ? decodeText(new Uint8Array(await source.arrayBuffer())) : source;
-  if (text.trimStart().startsWith("{")) throw new Error("This is JSON. Paste it into the JSON editor of the secret.");
-  const variables = parseDotenv(text);
+  const text2 = source instanceof File ? decodeText(new Uint8Array(await source.arrayBuffer())) : source;
+  if (text2.trimStart().startsWith("{")) throw new Error("This is JSON. Paste it into the JSON editor of the secret.");
+  const variables = parseDotenv(text2);
   if (variables.data.size === 0)
     throw new Error("There are no variables. Choose a file, or paste lines such as NAME=value.");
   return variables;
@@ -10529,18 +10822,18 @@ async function readVariables(source) {
 function ImportPage({ mount, path }) {
   const [name, setName] = s2("");
   const [file, setFile] = s2();
-  const [text, setText] = s2("");
+  const [text2, setText] = s2("");
   const [replaces2, setReplaces] = s2(false);
   const [plan, setPlan] = s2();
-  useUnsaved(text !== "");
+  useUnsaved(text2 !== "");
   const target = path + name;
   const preview = useAction(async () => {
     const problem = pathProblem(isFolder(path) ? name : path);
     if (problem) throw new Error(problem);
-    const { namespace } = route.value;
-    const variables = await readVariables(file ?? text);
+    const { namespace: namespace2 } = route.value;
+    const variables = await readVariables(file ?? text2);
     setReplaces(false);
-    setPlan({ mount, path: target, namespace, variables, stored: await readStored(mount, target, namespace) });
+    setPlan({ mount, path: target, namespace: namespace2, variables, stored: await readStored(mount, target, namespace2) });
   });
   const flag = replaces2 ? "-overwrite" : plan?.stored.data && "-merge";
   const shown = mount.path + (isFolder(target) ? `${target}NAME` : target);
@@ -10548,7 +10841,7 @@ function ImportPage({ mount, path }) {
     Page,
     {
       title: "Import a .env file",
-      trail: [...crumbsOf(mount, path), { label: nameOf4(mount.path + path), href: secretLink(mount, path) }],
+      trail: [...crumbsOf(mount, path), { label: nameOf3(mount.path + path), href: secretLink(mount, path) }],
       command: command("kv import", "-type=env", flag, shown, file?.name ?? ".env"),
       children: plan ? /* @__PURE__ */ a3(Preview, { plan, setPlan, replaces: replaces2, setReplaces }) : /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action: preview, submit: "Preview", actions: /* @__PURE__ */ a3(Button, { href: secretLink(mount, path), children: "Cancel" }), children: [
         isFolder(path) && /* @__PURE__ */ a3(
@@ -10562,7 +10855,7 @@ function ImportPage({ mount, path }) {
           }
         ),
         /* @__PURE__ */ a3(FileField2, { file, onChange: setFile }),
-        !file && /* @__PURE__ */ a3(TextField, { label: "Or paste its text", rows: 8, placeholder: "NAME=value", value: text, onChange: setText })
+        !file && /* @__PURE__ */ a3(TextField, { label: "Or paste its text", rows: 8, placeholder: "NAME=value", value: text2, onChange: setText })
       ] }) })
     }
   );
@@ -10640,43 +10933,6 @@ function ChangeTable({ changes: changes2 }) {
   ) });
 }
 
-// web/secrets/reach.ts
-function unlessDenied(error) {
-  if (!hasStatus(error, 403)) throw error;
-  return void 0;
-}
-async function tokenNamespace() {
-  if (route.value.namespace === "") return "";
-  const token = await api.read("auth/token/lookup-self").catch(unlessDenied);
-  return (token ? token.namespace_path ?? "" : session.value?.namespace ?? "").replace(/\/$/, "");
-}
-function rulesOf(acl) {
-  const read2 = (paths = {}, end = "") => Object.entries(paths).map(([path, { capabilities, pagination_limit }]) => ({
-    ...parsePattern(path + end),
-    capabilities,
-    pageLimit: pagination_limit
-  }));
-  const all = [...read2(acl.exact_paths), ...read2(acl.glob_paths, "*"), ...read2(acl.wildcard_paths)];
-  return all.filter(({ capabilities }) => capabilities.length > 0 && !capabilities.includes("deny"));
-}
-function kvMounts(mounts) {
-  return Object.entries(mounts).flatMap(([path, { type, description = "", options }]) => {
-    const isCubbyhole = type.endsWith("cubbyhole");
-    if (!isCubbyhole && type !== "kv" && type !== "generic") return [];
-    return [{ path, version: options?.version === "2" ? 2 : 1, isCubbyhole, description }];
-  });
-}
-async function loadReach() {
-  const namespace = await tokenNamespace();
-  const prefix = `${route.value.namespace}/`.slice(namespace.length).replace(/^\//, "");
-  const [{ secret }, acl] = await Promise.all([
-    api.read("sys/internal/ui/mounts"),
-    api.read("sys/internal/ui/resultant-acl", { namespace }).catch(unlessDenied)
-  ]);
-  const rules2 = acl && !acl.root ? rulesOf(acl) : void 0;
-  return kvMounts(secret).sort((one, other) => Number(one.isCubbyhole) - Number(other.isCubbyhole)).map((mount) => ({ mount, rules: rules2 && below(rules2, prefix + mount.path), isRoot: acl?.root === true }));
-}
-
 // web/secrets/side-by-side.tsx
 var SECRETS_MAX = 500;
 var CONCURRENT_READS2 = 4;
@@ -10688,7 +10944,7 @@ var TONES3 = {
 };
 var addressOf = ({ reach, path }) => reach.mount.path + path;
 async function loadSide(place, signal) {
-  const { namespace } = route.value;
+  const { namespace: namespace2 } = route.value;
   const { paths, denied, failed, isCut } = await collect([place], signal);
   if (failed[0]) throw new Error(failed[0]);
   if (isCut || paths.length > SECRETS_MAX) {
@@ -10697,7 +10953,7 @@ async function loadSide(place, signal) {
   const secrets = /* @__PURE__ */ new Map();
   const read2 = async (path) => {
     const name = path.slice(addressOf(place).length);
-    const { data, isReadable } = await readStored(place.reach.mount, place.path + name, namespace);
+    const { data, isReadable } = await readStored(place.reach.mount, place.path + name, namespace2);
     if (data || !isReadable) secrets.set(name, data ?? null);
   };
   while (paths.length > 0 && !signal.aborted) await Promise.all(paths.splice(0, CONCURRENT_READS2).map(read2));
@@ -10821,9 +11077,9 @@ function Rows3({ places, rows }) {
 // web/secrets/unwrap.tsx
 var received = new Store(void 0);
 function takeToken() {
-  const { section, path, namespace } = route.value;
+  const { section, path, namespace: namespace2 } = route.value;
   if (section !== "unwrap" || path === "") return;
-  received.set({ token: path, namespace });
+  received.set({ token: path, namespace: namespace2 });
   go(link("unwrap"), { replace: true });
 }
 takeToken();
@@ -10833,8 +11089,8 @@ function UnwrapPage() {
   if (wrapping) return /* @__PURE__ */ a3(SharedSecret, { ...wrapping }, wrapping.token);
   return /* @__PURE__ */ a3(Panel, { title: "Open the link again", command: command("unwrap", "TOKEN"), children: /* @__PURE__ */ a3("p", { children: "This page forgets the link when you reload it. If you have not opened the secret yet, the link still works." }) });
 }
-async function lookUp({ token, namespace }) {
-  const { data } = await sendJson("POST", "sys/wrapping/lookup", { namespace, body: { token } });
+async function lookUp({ token, namespace: namespace2 }) {
+  const { data } = await sendJson("POST", "sys/wrapping/lookup", { namespace: namespace2, body: { token } });
   return Date.parse(data.creation_time) / 1e3 + data.creation_ttl;
 }
 function SharedSecret(wrapping) {
@@ -10899,10 +11155,65 @@ function NoMount({ address }) {
   );
 }
 
+// web/tasks/application-list.tsx
+var FOR_MACHINES = /^(approle|aws|azure|cert|gcp|jwt|kubernetes)$/;
+async function loadRoles({ name: mount, type }) {
+  const list2 = `auth/${mount}${type === "cert" ? "certs" : "role"}`;
+  try {
+    return (await api.list(list2)).keys.map((name) => ({ name, mount, path: `${list2}/${name}` }));
+  } catch (error) {
+    return `Cannot list ${list2}: ${messageOf(error)}`;
+  }
+}
+async function loadApplications() {
+  const methods = (await loadMounts(AUTH_METHODS)).filter(({ type }) => FOR_MACHINES.test(type));
+  const found = (await Promise.all(methods.map(loadRoles))).flat();
+  return {
+    rows: found.filter((it) => typeof it !== "string").sort((a4, b2) => a4.name.localeCompare(b2.name)),
+    gaps: found.filter((it) => typeof it === "string")
+  };
+}
+function Policies({ path }) {
+  const { data, error } = useLoad(
+    (signal) => api.read(path, { signal, isQuiet: true }),
+    [path]
+  );
+  if (!data)
+    return /* @__PURE__ */ a3("span", { class: "muted", children: hasStatus(error, 403) ? "No permission" : error ? messageOf(error) : "…" });
+  return /* @__PURE__ */ a3($, { children: commas(
+    (data.token_policies ?? []).map((it) => /* @__PURE__ */ a3(NameLink, { name: it, href: link(`policies/acl/${it}`) }, it))
+  ) });
+}
+function ApplicationList() {
+  const loaded = useLoad(loadApplications, []);
+  const anyPolicy = policyPath("-");
+  const create2 = useCan([anyPolicy])(anyPolicy, "update") && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "plus", href: link("applications/new"), children: "New application" });
+  const empty = /* @__PURE__ */ a3(Empty, { icon: "terminal", title: "No applications yet", children: "Add one to give it access to its own folder of secrets." });
+  return /* @__PURE__ */ a3(Page, { title: "Applications", intro: "Each application logs in with a role, which sets its policies.", actions: create2, children: /* @__PURE__ */ a3(Await, { loaded, children: ({ rows, gaps }) => /* @__PURE__ */ a3($, { children: [
+    gaps.length > 0 && /* @__PURE__ */ a3(Notice, { title: "This list is incomplete", children: /* @__PURE__ */ a3("span", { class: "message", children: gaps.join("\n") }) }),
+    /* @__PURE__ */ a3(
+      List,
+      {
+        what: "applications",
+        rows,
+        rowKey: (it) => it.path,
+        text: (it) => it.mount + it.name,
+        pageSize: 25,
+        empty: gaps.length === 0 && empty,
+        columns: [
+          { title: "Name", cell: (it) => /* @__PURE__ */ a3(Item, { icon: "terminal", name: it.name, href: link(it.path) }) },
+          { title: "Auth method", cell: (it) => /* @__PURE__ */ a3(Name, { children: it.mount }) },
+          { title: "Policies", kind: "optional", cell: (it) => /* @__PURE__ */ a3(Policies, { ...it }) }
+        ]
+      }
+    )
+  ] }) }) });
+}
+
 // web/tasks/application.tsx
 var RIGHTS2 = [
-  ["read", "Read the secrets"],
-  ["write", "Read, write and delete them"]
+  ["read", "Read secrets"],
+  ["write", "Read, write and delete secrets"]
 ];
 var DEFAULTS3 = {
   name: "",
@@ -10925,12 +11236,12 @@ function policyOf({ store, folder, rights }) {
 ${rule("metadata/", ["read", "list"])}`;
 }
 function stepsOf(plan) {
-  const { name, login, store, folder, account, namespace, audience } = plan;
+  const { name, login, store, folder, account, namespace: namespace2, audience } = plan;
   const [entry, role] = [`sys/auth/${login.name.slice(0, -1)}`, `auth/${login.name}role/${name}`];
   const isPod = login.type === "kubernetes";
   const bounds = isPod && {
     bound_service_account_names: [account],
-    bound_service_account_namespaces: [namespace],
+    bound_service_account_namespaces: [namespace2],
     audience: audience || void 0
   };
   return [
@@ -10943,47 +11254,54 @@ function stepsOf(plan) {
       title: `Create the policy ${name} for ${store.name}${folder}`,
       paths: [policyPath(name)],
       creates: { what: "policy", list: policyPath("").slice(0, -1), name },
-      run: () => writePolicy(name, policyOf(plan), null).then(() => void 0)
+      run: () => writePolicy(name, policyOf(plan), null)
     },
     {
-      title: `Create the role ${name} in auth/${login.name}, whose tokens have this policy and last for an hour, or up to a day if renewed`,
+      title: `Create the role ${name} in auth/${login.name} with this policy (token TTL 1h, max TTL 24h)`,
       paths: [role],
       creates: { what: "role", list: `auth/${login.name}role`, name, isMountNew: !login.accessor },
       run: () => api.write(role, { ...bounds, token_policies: [name], token_ttl: "1h", token_max_ttl: "24h" })
     }
   ];
 }
-function check3({ name, store, folder, login, account, namespace }) {
+async function check3({ name, store, folder, login, account, namespace: namespace2 }) {
   checkedName("name", name);
   if (/[*+]|\{\{|\$\{|\p{C}/u.test(store.name + folder))
     throw new Error("The folder cannot contain *, + or a template.");
   if (/(^|\/)\.{0,2}\//.test(folder))
-    throw new Error('Enter a folder such as apps/shop. A part cannot be empty, "." or "..".');
+    throw new Error('Enter a folder such as apps/shop. A path segment cannot be empty, "." or "..".');
   if (login.type === "kubernetes")
-    for (const it of [account, namespace]) checkedName("service account or its namespace", it);
+    for (const it of [account, namespace2]) checkedName("service account or its namespace", it);
+  const role = `auth/${login.name}role/${name}`;
+  if (login.accessor && !(await loadCapabilities([role]))(role, "read"))
+    throw new Error(`Your token cannot check whether the role ${name} exists. It needs read on ${role}.`);
 }
 function ApplicationPage() {
+  return useRoute().path === "new" ? /* @__PURE__ */ a3(NewApplication, {}) : /* @__PURE__ */ a3(ApplicationList, {});
+}
+function NewApplication() {
   const loaded = useLoad(() => Promise.all([loadMounts(ENGINES), loadMounts(AUTH_METHODS)]), []);
   const [outcome, setOutcome] = s2();
-  const again = () => {
-    setOutcome(void 0);
+  const done = (plan) => {
+    setOutcome(plan);
     loaded.reload();
   };
   return /* @__PURE__ */ a3(
     Page,
     {
-      title: "Give an application access",
+      title: "New application",
+      trail: [{ label: "Applications", href: link("applications") }],
       intro: "The application gets a folder of secrets, a policy for it, and a role to log in with.",
-      children: outcome ? /* @__PURE__ */ a3(Summary2, { ...outcome, onNext: again }) : /* @__PURE__ */ a3(Await, { loaded, children: ([engines, methods]) => {
+      children: outcome ? /* @__PURE__ */ a3(Summary2, { plan: outcome, onNext: () => setOutcome(void 0) }) : /* @__PURE__ */ a3(Await, { loaded, children: ([engines, methods]) => {
         const [first, ...others] = engines.filter(({ type }) => type === "kv");
-        if (first) return /* @__PURE__ */ a3(AccessForm, { stores: [first, ...others], methods, onDone: setOutcome });
+        if (first) return /* @__PURE__ */ a3(AccessForm, { stores: [first, ...others], methods, onDone: done });
         return /* @__PURE__ */ a3(
           Empty,
           {
             icon: "key",
-            title: "No engine for secrets",
-            actions: /* @__PURE__ */ a3(Button, { href: link("engines"), children: "Open engines" }),
-            children: "Enable an engine of the type kv first."
+            title: "No KV secrets engine",
+            actions: /* @__PURE__ */ a3(Button, { href: link("engines"), children: "Open secrets engines" }),
+            children: "Enable the KV secrets engine first."
           }
         );
       } })
@@ -11010,21 +11328,22 @@ function AccessForm({ stores, methods, onDone }) {
   const options = logins.map(
     (it) => [it.name, `${it.type === "approle" ? "AppRole" : "Kubernetes"} (auth/${it.name})`]
   );
-  const hint = !logins.some(({ type }) => type === "kubernetes") && "For pods, first enable and configure the auth method kubernetes.";
+  const hint = !logins.some(({ type }) => type === "kubernetes") && "For pods, first enable and configure the Kubernetes auth method.";
   return /* @__PURE__ */ a3(
     Flow,
     {
-      submit: "Give access",
+      submit: "Create application",
       steps: stepsOf(plan),
       check: () => check3(plan),
-      onDone: (_3, warnings) => onDone({ plan, warnings }),
+      onDone: () => onDone(plan),
+      actions: /* @__PURE__ */ a3(Button, { href: link("applications"), children: "Cancel" }),
       children: [
-        /* @__PURE__ */ a3(TextField, { label: "Application", required: true, help: "The policy and the role get this name.", ...bind("name") }),
+        /* @__PURE__ */ a3(TextField, { label: "Application", required: true, help: "Also used as the policy name and role name.", ...bind("name") }),
         /* @__PURE__ */ a3("div", { class: "field-pair", children: [
           /* @__PURE__ */ a3(
             SelectField,
             {
-              label: "Engine",
+              label: "Secrets engine",
               options: stores.map((it) => it.name),
               ...bind("store"),
               value: plan.store.name
@@ -11032,11 +11351,11 @@ function AccessForm({ stores, methods, onDone }) {
           ),
           /* @__PURE__ */ a3(TextField, { label: "Folder", placeholder: `apps/${name}`, ...bind("folder") })
         ] }),
-        /* @__PURE__ */ a3(SelectField, { label: "It may", options: RIGHTS2, ...bind("rights") }),
+        /* @__PURE__ */ a3(SelectField, { label: "Permissions", options: RIGHTS2, ...bind("rights") }),
         /* @__PURE__ */ a3(
           SelectField,
           {
-            label: "It logs in with",
+            label: "Auth method",
             options,
             help: hint,
             ...bind("login"),
@@ -11045,12 +11364,12 @@ function AccessForm({ stores, methods, onDone }) {
         ),
         plan.login.type === "kubernetes" && /* @__PURE__ */ a3("div", { class: "field-pair", children: [
           /* @__PURE__ */ a3(TextField, { label: "Service account", placeholder: name, ...bind("account") }),
-          /* @__PURE__ */ a3(TextField, { label: "Namespace in Kubernetes", placeholder: name, ...bind("namespace") }),
+          /* @__PURE__ */ a3(TextField, { label: "Kubernetes namespace", placeholder: name, ...bind("namespace") }),
           /* @__PURE__ */ a3(
             TextField,
             {
               label: "Audience",
-              help: "Optional. The token of the pod must be for this audience.",
+              help: "Optional. The pod's service account token must have this audience.",
               ...bind("audience")
             }
           )
@@ -11060,7 +11379,7 @@ function AccessForm({ stores, methods, onDone }) {
     }
   );
 }
-function Summary2({ plan, warnings, onNext }) {
+function Summary2({ plan, onNext }) {
   const { name, store, folder, login } = plan;
   const Login2 = login.type === "kubernetes" ? KubernetesLogin : AppRoleLogin;
   return /* @__PURE__ */ a3($, { children: [
@@ -11072,11 +11391,10 @@ function Summary2({ plan, warnings, onNext }) {
       /* @__PURE__ */ a3("a", { href: link(`auth/${login.name}role/${name}`), children: "the role" }),
       " later."
     ] }),
-    /* @__PURE__ */ a3(Warnings, { warnings }),
     /* @__PURE__ */ a3(Login2, { mount: `auth/${login.name}`, name }),
     /* @__PURE__ */ a3("div", { class: "row", children: [
       /* @__PURE__ */ a3(Button, { href: link(`secrets/${store.name}${folder}`), children: "Open the folder" }),
-      /* @__PURE__ */ a3(Button, { onClick: onNext, children: "Next application" })
+      /* @__PURE__ */ a3(Button, { onClick: onNext, children: "Add another" })
     ] })
   ] });
 }
@@ -11176,7 +11494,7 @@ function Navigation({ user, current }) {
 
 // web/frame/frame.tsx
 function Frame({ user }) {
-  const { section, path, namespace } = useRoute();
+  const { section, path, namespace: namespace2 } = useRoute();
   const { isReachable } = useStore(nodeStatus);
   const current = section || "secrets";
   const Content3 = current === "namespaces" ? Namespaces : SECTIONS.find(({ id }) => id === current)?.page ?? NotFound;
@@ -11190,7 +11508,7 @@ function Frame({ user }) {
     /* @__PURE__ */ a3(Navigation, { user, current }),
     /* @__PURE__ */ a3("main", { ref: main, tabIndex: -1, children: [
       !isReachable && /* @__PURE__ */ a3(Notice, { tone: "warning", title: "This node does not answer", children: "What you see may be old. Your text stays here, and the page continues when the node is back." }),
-      /* @__PURE__ */ a3(Boundary, { children: /* @__PURE__ */ a3(Content3, {}) }, `${namespace} ${current}`)
+      /* @__PURE__ */ a3(Boundary, { children: /* @__PURE__ */ a3(Content3, {}) }, `${namespace2} ${current}`)
     ] })
   ] });
 }

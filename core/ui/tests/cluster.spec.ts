@@ -47,7 +47,7 @@ test("three nodes: a step-down, a failover, and a node that does not answer", as
   const active = await activeOf(page, nodes);
   const lost = active === own ? others[0] : active;
   await lost.kill();
-  await expect(box(page, lost)).toContainText("No answer");
+  await expect(box(page, lost)).toContainText("Unreachable");
   const survivors = nodes.filter((node) => node !== lost);
   await expect(changes).toContainText(`${(await activeOf(page, survivors)).name} is active`);
   await expect(verdict(page)).toHaveText("1 problem");
@@ -70,8 +70,10 @@ test("a node without a majority shows its own report @slow", async ({ page, serv
   await Promise.all([nodes[0].kill(), nodes[1].kill()]);
   await expect(verdict(page)).toHaveText("No node is active");
   await expect(findings(page)).toContainText("Start the other nodes or repair the network");
-  await expect(figure(page, "Nodes that answer")).toHaveText("1 of 3");
-  await expect(page.locator(".card", { hasText: "Storage, lock and plugins" })).toContainText(/As of \d+ (s|min) ago/);
+  await expect(figure(page, "Reachable nodes")).toHaveText("1 of 3");
+  await expect(page.locator(".card", { hasText: "Storage backend, HA lock and plugins" })).toContainText(
+    /As of \d+ (s|min) ago/,
+  );
   await inspect(page, "cluster-no-majority");
 });
 
@@ -120,12 +122,12 @@ test("a peer credential is created and revoked, and a failing schedule has a rem
   await open(page, node, "cluster");
 
   await button(page, "Add a node").click();
-  await page.getByLabel("Address of the cluster").fill("ftp://127.0.0.1:1");
-  await button(page, "Create credential").click();
+  await page.getByLabel("Join address").fill("ftp://127.0.0.1:1");
+  await button(page, "Create join token").click();
   await expect(page.getByRole("dialog").getByRole("alert")).toContainText("ftp://127.0.0.1:1");
-  await page.getByLabel("Address of the cluster").fill("");
-  await button(page, "Create credential").click();
-  await button(page, "Copy credential").click();
+  await page.getByLabel("Join address").fill("");
+  await button(page, "Create join token").click();
+  await button(page, "Copy join token").click();
   await expect.poll(() => page.evaluate(() => navigator.clipboard.readText())).toMatch(/^srpeer1_/);
   await expect(page.getByRole("dialog")).not.toContainText("srpeer1_");
   await inspect(page, "cluster-peer");
@@ -240,7 +242,7 @@ test("two nodes on etcd: a step-down, and a seal that fails @slow", async ({ pag
   await open(page, first, "cluster");
   await expect(page.getByText("any one node, as long as its storage works")).toBeVisible();
   await expect(page.getByRole("row", { name: /etcd HA lock/ })).toBeVisible();
-  await expect(page.getByRole("list", { name: "Seals" })).toContainText("Auto-unseal with transitWorks");
+  await expect(page.getByRole("list", { name: "Seals" })).toContainText("Auto-unseal with transitHealthy");
 
   await button(page, "Step down").click();
   await button(page.getByRole("dialog"), "Step down").click();

@@ -87,32 +87,32 @@ for (const [name, system] of Object.entries(SYSTEMS)) {
       await server.write("sys/mounts/database", { type: "database" });
       await openAsAdmin(page, server, "engines/database/");
       await press("Connect a database");
-      await field("System").selectOption(name);
-      const values = { Host: `127.0.0.1:${port}`, Database: "my_shop", User: "admin", Password: "secret" };
+      await field("Database type").selectOption(name);
+      const values = { Host: `127.0.0.1:${port}`, Database: "my_shop", Username: "admin", Password: "secret" };
       for (const [label, value] of Object.entries(values)) await field(label).fill(value);
       await shoot(page, "database-connect");
       // These databases have no TLS, so the default must refuse them.
       await press("Connect");
       await expect(main.getByRole("alert")).toContainText(/TLS|SSL/i);
-      await field("Use TLS, and verify the certificate").uncheck();
+      await field("Use TLS and verify the certificate").uncheck();
       await press("Connect");
       await press("Get credentials");
       await inspect(page, "database");
       await press("Show password");
-      const login = await Promise.all(["User name", "Password"].map((it) => fact(it).locator("bdi").textContent()));
+      const login = await Promise.all(["Username", "Password"].map((it) => fact(it).locator("bdi").textContent()));
       expect(system.query(port, ...login, "SELECT id FROM items")).toBe("7");
       expect(() => system.query(port, ...login, "DELETE FROM items")).toThrow("denied");
       await press("Revoke");
       await confirm("Revoke");
-      await expect(fact("User name")).toHaveCount(0);
+      await expect(fact("Username")).toHaveCount(0);
       expect(() => system.query(port, ...login, "SELECT 1")).toThrow();
 
       await press("Connect a database");
-      await field("System").selectOption(name);
-      for (const [label, value] of Object.entries({ ...values, "Name of the connection": "second" }))
+      await field("Database type").selectOption(name);
+      for (const [label, value] of Object.entries({ ...values, "Connection name": "second" }))
         await field(label).fill(value);
-      await field("New users may").selectOption("write");
-      await field("Use TLS, and verify the certificate").uncheck();
+      await field("Privileges for new users").selectOption("write");
+      await field("Use TLS and verify the certificate").uncheck();
       await press("Connect");
       await expect(field("Role")).toHaveValue("second-write");
       const { username, password } = await server.read("database/creds/second-write");
@@ -121,9 +121,12 @@ for (const [name, system] of Object.entries(SYSTEMS)) {
       await server.write("database/config/second", { allowed_roles: "*" });
       await server.write("database/static-roles/fixed", { db_name: "second", username, rotation_period: "1h" });
       await page.reload();
-      await field("Kind").selectOption("static-creds");
       await press("Get credentials");
-      await expect(fact("User name")).toContainText(username);
+      await expect(fact("TTL")).toHaveText("1 h");
+      await field("Credential type").selectOption("static-creds");
+      await expect(fact("Username")).toHaveCount(0);
+      await press("Get credentials");
+      await expect(fact("Username")).toContainText(username);
     } finally {
       await server.kill();
       child.kill();

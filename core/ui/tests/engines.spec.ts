@@ -14,7 +14,7 @@ test("transit: enable, create a key, encrypt and decrypt with few rights, disabl
   const { main, follow, press, field, heading, command, result } = controls(page);
   await open(page, server, "engines");
   await expect(main.getByRole("link", { name: "secret/", exact: true })).toHaveAttribute("href", "#/secrets/secret/");
-  await follow("Enable engine");
+  await follow("Enable secrets engine");
   await main.getByRole("radio", { name: "transit" }).check();
   await field("Path").fill("team/keys");
   await expect(command).toHaveText("strongroom secrets enable -path=team/keys transit");
@@ -50,6 +50,9 @@ test("transit: enable, create a key, encrypt and decrypt with few rights, disabl
   await press("Encrypt");
   const ciphertext = await result.getByText(/^vault:v1:/).textContent();
   await inspect(page, "engines-action");
+  await expect(main.locator("datalist option[value=orders]")).toHaveCount(1);
+  await field("Key").fill("other");
+  await expect(result).toHaveCount(0);
   await follow("Actions");
   await follow("Decrypt");
   await field("Key").fill("orders");
@@ -68,7 +71,7 @@ test("transit: enable, create a key, encrypt and decrypt with few rights, disabl
   await press("Disable");
   await field("Type the name to confirm").fill("team/keys");
   await press("Disable");
-  await heading("Engines");
+  await heading("Secrets engines");
   expect(await server.read("sys/mounts")).not.toHaveProperty("team/keys/");
 });
 
@@ -128,7 +131,7 @@ test("userpass: tune, and create, edit and delete a user", { tag: "@slow" }, asy
   await follow("New user");
   await field("Name").fill("ann");
   await press("Create");
-  await expect(main.getByRole("alert")).toContainText("exists already");
+  await expect(main.getByRole("alert")).toContainText("already exists");
   page.once("dialog", (dialog) => dialog.accept());
   await follow("Cancel");
   await expect(main.getByRole("link", { name: "ann" })).toBeVisible();
@@ -197,11 +200,11 @@ test("PKI: generate a root, issue, find and revoke a certificate", async ({ page
   await page.reload();
   await expect(names).toHaveText(["www.example.com"]);
   await field("Filter by name or serial number").fill("api");
-  await heading("No certificate matches");
+  await heading("No certificates match");
 
   const rules = 'path "pki/*" { capabilities = ["list", "read"] } path "pki/cert/*" { capabilities = ["deny"] }';
   await open(page, server, "engines/pki/", await server.tokenWith(rules));
-  await expect(main.getByText("The list leaves out 4 certificates")).toBeVisible();
+  await expect(main.getByText("The list omits 4 certificates")).toBeVisible();
 });
 
 test("saving keeps other fields where a write resets them, and warns about write-only ones", async ({

@@ -28,12 +28,12 @@ test("audit devices, quotas and backups are set up with their defaults", async (
   await expect(page.getByRole("dialog")).toContainText("This is the last device");
   await typeName(page, "file");
   await confirm("Disable");
-  await heading("No request is logged");
+  await heading("Audit logging is off");
 
   await section("Quotas");
   for (const [noun, name] of [
     ["rate limit", "all"],
-    ["lease limit", "leases"],
+    ["lease count quota", "leases"],
   ]) {
     await press(`New ${noun}`);
     await field("Name").fill(name);
@@ -45,12 +45,17 @@ test("audit devices, quotas and backups are set up with their defaults", async (
   await expect(row("leases All")).toContainText("1 of 100,000");
   await expect(row("1,000 requests in 1 s")).toBeVisible();
   await inspect(page, "quotas");
-  await server.write("sys/quotas/rate-limit/all", { rate: 900, block_interval: "5s", group_by: "none" });
+  await server.write("sys/quotas/rate-limit/all", {
+    rate: 900,
+    interval: "90s",
+    block_interval: "5s",
+    group_by: "none",
+  });
   const before = await server.read("sys/quotas/rate-limit/all");
   await press("Edit all");
   await field("Rate").fill("2000");
   await confirm("Save");
-  await expect(row("2,000 requests")).toBeVisible();
+  await expect(row("2,000 requests in 1 min 30 s")).toBeVisible();
   expect(await server.read("sys/quotas/rate-limit/all")).toEqual({ ...before, rate: 2000 });
   await press("Delete all");
   await typeName(page, "all");
@@ -61,7 +66,7 @@ test("audit devices, quotas and backups are set up with their defaults", async (
   await press("New schedule");
   await field("Name").fill("daily");
   await field("Storage type").selectOption("aws-s3");
-  await expect(field("AWS s3 bucket")).toBeVisible();
+  await expect(field("AWS S3 bucket")).toBeVisible();
   await field("Storage type").selectOption("local");
   await field("Path prefix").fill(snapshots);
   await shoot(page, "backups-new");

@@ -179,7 +179,7 @@ test("a large folder has pages, also where policies limit or filter lists, and m
   let steps = 0;
   await page.route("**/v1/sys/kv/move", (route) => (++steps === 2 ? route.abort() : route.continue()));
   await button(page, "Move").click();
-  await expect(page.getByRole("dialog").getByRole("alert")).toContainText("does not answer");
+  await expect(page.getByRole("dialog").getByRole("alert")).toContainText("is not responding");
   await button(page, "Continue").click();
   await expect(page.getByRole("heading", { level: 1 })).toHaveText("moved/");
   expect((await server.read("secret/metadata?list=true")).keys).toEqual(["moved/"]);

@@ -21,11 +21,11 @@ test("PKI: create a CA, issue, read the chain, revoke, and delete all issuers", 
   await inspect(page, "pki-setup");
   await page.route("**/set-signed", (route) => route.abort(), { times: 1 });
   await press("Create CA");
-  await expect(main.getByRole("alert")).toContainText("does not answer");
+  await expect(main.getByRole("alert")).toContainText("is not responding");
   await shoot(page, "pki-setup-failed");
   await server.write("pki/roles/server", { allowed_domains: "other.example" });
   await press("Continue");
-  await expect(main.getByRole("alert")).toContainText("The role server exists already");
+  await expect(main.getByRole("alert")).toContainText("The role server already exists");
   expect((await server.read("pki/roles/server")).allowed_domains).toEqual(["other.example"]);
   await server.call("DELETE", "pki/roles/server");
   await press("Continue");
@@ -36,7 +36,7 @@ test("PKI: create a CA, issue, read the chain, revoke, and delete all issuers", 
 
   await follow("Issue a certificate");
   await field("Common name").fill("www.example.com");
-  await field("Other names").fill("a.example.com, b.example.com");
+  await field("SANs").fill("a.example.com, b.example.com");
   await shoot(page, "pki-issue");
   await press("Issue");
   const pems = (await download("Certificate with chain")).match(/-----BEGIN[^-]+-----[^-]+-----END[^-]+-----/g);
@@ -81,14 +81,16 @@ test("PKI: create a CA, issue, read the chain, revoke, and delete all issuers", 
   await expect(main.getByRole("table", { name: "Chain" }).getByRole("row")).toContainText([
     "Certificate",
     "Issuing CA",
-    "Itself",
+    "Self-signed",
   ]);
   await inspect(page, "pki-issuer");
 
   await follow("pki");
   await follow("Advanced");
   await follow("Actions");
-  await expect(main.getByRole("listitem").filter({ hasText: "Delete all issuers and keys" })).toContainText("Destroys");
+  await expect(main.getByRole("listitem").filter({ hasText: "Delete all issuers and keys" })).toContainText(
+    "Destructive",
+  );
   await shoot(page, "pki-actions");
   await follow("Delete all issuers and keys");
   await press("Delete");
@@ -129,15 +131,15 @@ test("PKI: an existing root signs a further intermediate, and missing rights sto
   await field("Domain").fill("example.com");
   await press("Create CA");
   await expect(main.getByRole("alert")).toContainText(
-    "Nothing was changed. Your token may not write to sys/mounts/pki-root",
+    "Nothing was changed. Your token cannot write to sys/mounts/pki-root",
   );
 
   await openAsAdmin(page, server, "engines/pki/?task=setup");
   await field("Domain").fill("example.com");
-  await field("Root").selectOption("pki-top/");
+  await field("Root CA").selectOption("pki-top/");
   await press("Create CA");
   await expect(main.getByRole("alert")).toContainText("expires within 5 years");
-  await field("Years of the intermediate").fill("2");
+  await field("Intermediate validity (years)").fill("2");
   await press("Create CA");
   await expect(main.getByText("The CA is ready")).toBeVisible();
   const { data } = await server.write("pki/issue/server", { common_name: "example.com" });
@@ -166,9 +168,9 @@ test("PKI: a signer whose chain has no root offers none @slow", async ({ page, s
   await server.write("pki-middle/intermediate/set-signed", { certificate });
   await openAsAdmin(page, server, "engines/pki/?task=setup");
   await field("Domain").fill("example.com");
-  await field("Root").selectOption("pki-middle/");
+  await field("Root CA").selectOption("pki-middle/");
   await press("Create CA");
-  await expect(main.getByText("The chain of the signer has no root")).toBeVisible();
+  await expect(main.getByText("The signing CA's chain has no root")).toBeVisible();
   await expect(main.getByRole("button", { name: "Download root" })).toHaveCount(0);
 });
 
@@ -178,23 +180,26 @@ test("an application gets access, and its login command works", async ({ page, s
   for (const name of ["shop", "shop2"]) await server.write(`secret/data/apps/${name}/db`, { data: { password: name } });
   await openAsAdmin(page, server, "secrets");
   await page.getByRole("link", { name: "Applications" }).click();
+  await expect(main.getByText("No applications yet")).toBeVisible();
+  await follow("New application");
   await field("Application").fill("default");
-  await press("Give access");
-  await expect(main.getByRole("alert")).toContainText("The policy default exists already");
+  await press("Create application");
+  await expect(main.getByRole("alert")).toContainText("The policy default already exists");
   await field("Application").fill("shop");
   await field("Folder").fill("apps/+");
-  await press("Give access");
+  await press("Create application");
   await expect(main.getByRole("alert")).toContainText("cannot contain *, +");
   await field("Folder").fill("");
   await page.route("**/auth/approle/role/shop", (route) => route.abort(), { times: 1 });
-  await press("Give access");
-  await expect(main.getByRole("alert")).toContainText("does not answer");
+  await press("Create application");
+  await expect(main.getByRole("alert")).toContainText("is not responding");
   await server.write("auth/approle/role/shop", { token_policies: "other" });
   await press("Continue");
-  await expect(main.getByRole("alert")).toContainText("The role shop exists already");
+  await expect(main.getByRole("alert")).toContainText("The role shop already exists");
   await server.call("DELETE", "auth/approle/role/shop");
   await press("Continue");
   await press("New secret ID");
+  await expect(fact("Valid for")).toHaveText("Unlimited time, unlimited logins");
   writeFileSync(join(servers.folder, "secret-id.txt"), await download("Download secret-id.txt"));
   const { role_id } = await server.read("auth/approle/role/shop/role-id");
   await expect(command).toContainText(role_id);
@@ -214,13 +219,33 @@ test("an application gets access, and its login command works", async ({ page, s
 
   await server.write("sys/auth/kubernetes", { type: "kubernetes" });
   await page.getByRole("link", { name: "Applications" }).click();
+  await expect(main.getByRole("cell")).toHaveText(["shop", "approle/", "shop"]);
+  await inspect(page, "applications");
+  await follow("New application");
+  await server.write("auth/approle/role/legacy", { token_policies: "other" });
+  await field("Application").fill("Legacy");
+  await press("Create application");
+  await expect(main.getByRole("alert")).toContainText("The role legacy already exists");
+  await expect(server.read("sys/policies/acl/legacy")).rejects.toThrow("404");
   await field("Application").fill("billing");
-  await field("It logs in with").selectOption("kubernetes/");
+  await field("Auth method").selectOption("kubernetes/");
   await inspect(page, "application-form");
-  await press("Give access");
+  await press("Create application");
   await expect(command).toContainText("auth/kubernetes/login role=billing jwt=@/var/run/");
   const bound = { bound_service_account_names: ["billing"], bound_service_account_namespaces: ["billing"] };
   expect(await server.read("auth/kubernetes/role/billing")).toMatchObject({ ...bound, token_policies: ["billing"] });
+
+  const rules = `path "auth/kubernetes/role/" { capabilities = ["list"] }
+    path "auth/approle/role/+" { capabilities = ["create", "update"] }
+    path "secret/*" { capabilities = ["read"] }
+    path "sys/policies/*" { capabilities = ["read", "update"] }`;
+  await open(page, server, "applications", await server.tokenWith(rules));
+  await expect(main.getByRole("cell")).toHaveText(["billing", "kubernetes/", "No permission"]);
+  await expect(main.getByText("Cannot list auth/approle/role")).toBeVisible();
+  await follow("New application");
+  await field("Application").fill("legacy");
+  await press("Create application");
+  await expect(main.getByRole("alert")).toContainText("It needs read on auth/approle/role/legacy");
 });
 
 test("transit: create keys, encrypt, rotate, decrypt, sign and verify", async ({ page, servers }) => {
@@ -261,7 +286,8 @@ test("transit: create keys, encrypt, rotate, decrypt, sign and verify", async ({
 
   const user = await server.tokenWith('path "transit/encrypt/orders" { capabilities = ["update"] }');
   await open(page, server, "engines/transit/", user);
-  await field("Key").fill("orders");
+  await expect(field("Key").getByRole("option")).toHaveText(["orders"]);
+  await expect(field("Operation").getByRole("option")).toHaveText(["Encrypt"]);
   await field("Text").fill("more");
   await press("Encrypt");
   await expect(result).toContainText("vault:v2:");
@@ -269,14 +295,14 @@ test("transit: create keys, encrypt, rotate, decrypt, sign and verify", async ({
 
 test("SSH: create the CA and a role, and sign a key", async ({ page, servers }) => {
   const server = await servers.dev();
-  const { main, press, field, download } = controls(page);
+  const { main, press, field, download, fact, result } = controls(page);
   const keygen = (args, input) => execFileSync("ssh-keygen", args, { input, encoding: "utf8" });
   const file = join(servers.folder, "id");
   keygen(["-q", "-t", "ed25519", "-N", "", "-f", file]);
   await server.write("sys/mounts/ssh", { type: "ssh" });
   await openAsAdmin(page, server, "engines/ssh/");
   await press("New signing role");
-  await field("Users on the hosts").fill("deploy, ubuntu");
+  await field("Allowed users").fill("deploy, ubuntu");
   await shoot(page, "ssh-setup");
   await press("Create role");
   await field("Public key").fill(readFileSync(file, "utf8"));
@@ -287,7 +313,18 @@ test("SSH: create the CA and a role, and sign a key", async ({ page, servers }) 
   const facts = keygen(["-L", "-f", "-"], await download("Download certificate"));
   expect(facts).toMatch(/Principals:\s+deploy\s+Critical.*\s+Extensions:\s+permit-pty\s*$/);
   expect(facts).toContain(keygen(["-l", "-f", "-"], await download("Download ca.pub")).split(" ")[1]);
+  await expect(fact("Principals")).toHaveText("deploy");
+  await expect(fact("Valid until")).toContainText(/in (2\d|30) min/);
   await inspect(page, "ssh");
+
+  keygen(["-q", "-t", "ecdsa", "-N", "", "-f", `${file}2`]);
+  await field("Public key").fill(readFileSync(`${file}2.pub`, "utf8"));
+  await expect(result).toHaveCount(0);
+  await field("Principals").fill("deploy,ubuntu");
+  await press("Sign");
+  await expect(fact("Principals")).toHaveText("deploy, ubuntu");
+  await expect(fact("Extensions")).toHaveText("permit-pty");
+  await expect(result).toContainText("id_ecdsa -l deploy HOST");
 });
 
 test("the guided flows work in a namespace @slow", async ({ page, servers }) => {
@@ -309,9 +346,9 @@ test("the guided flows work in a namespace @slow", async ({ page, servers }) => 
   const crl = await fetch(/http:[!-~]+\/issuer\/[\da-f-]{36}\/crl\/der/.exec(der)[0]);
   expect(await crl.text()).toContain("example.com Issuing CA");
 
-  await visit("applications?ns=team");
+  await visit("applications/new?ns=team");
   await field("Application").fill("shop");
-  await press("Give access");
+  await press("Create application");
   await expect(command).toContainText("-namespace=team auth/approle/login");
   expect((await server.read("team/sys/policies/acl/shop")).policy).toContain('path "old/apps/shop/*"');
   await expect(page.getByRole("link", { name: "Quotas" })).toHaveCount(0);

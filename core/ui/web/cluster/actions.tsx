@@ -24,10 +24,10 @@ const ANY_CREDENTIAL = `${CREDENTIALS}/id`;
 export async function downloadSnapshot(): Promise<void> {
   // A snapshot can take any time, so this signal replaces the usual timeout.
   const response = await api.raw("GET", SNAPSHOT, { ...ROOT, signal: new AbortController().signal });
-  const broken = new Error("The download of the snapshot was interrupted, and nothing was saved. Try again.");
+  const broken = new Error("The snapshot download was interrupted, and nothing was saved. Try again.");
   const file = await response.blob().catch(() => Promise.reject(broken));
   download(`strongroom-${new Date().toISOString().replace(/[-:]|\.\d+/g, "")}.snap`, file);
-  toast(`Downloaded a snapshot of ${size(file.size)}`);
+  toast(`Downloaded a snapshot (${size(file.size)})`);
 }
 
 export async function saveSnapshot({ snapshots }: Cluster): Promise<void> {
@@ -78,7 +78,7 @@ function NoSuccessor({ cluster: { report, leader } }: { cluster: Cluster }): VNo
   );
   if (hasStandby !== false && leader.data?.ha_enabled) return null;
   return (
-    <Notice tone="warning">No standby can take over. No request is served until this node is active again.</Notice>
+    <Notice tone="warning">No standby can take over. No requests are served until this node is active again.</Notice>
   );
 }
 
@@ -102,17 +102,11 @@ function Differences({ cluster: { report } }: { cluster: Cluster }): VNode {
 function StepDownDialog({ cluster, onClose }: DialogProps): VNode {
   const stepDown = async (): Promise<void> => {
     await api.write("sys/step-down", {}, ROOT);
-    toast("The active node steps down");
+    toast("The active node is stepping down");
     cluster.leader.reload();
   };
   return (
-    <ConfirmDialog
-      verb="Step down"
-      title="Let another node become active?"
-      harmless
-      onConfirm={stepDown}
-      onClose={onClose}
-    >
+    <ConfirmDialog verb="Step down" title="Step down the active node?" harmless onConfirm={stepDown} onClose={onClose}>
       <div class="stack">
         <p>The active node becomes a standby, and does not try to become active for 10 seconds.</p>
         <NoSuccessor cluster={cluster} />
@@ -133,7 +127,7 @@ function SealDialog({ cluster, onClose }: DialogProps): VNode {
     <ConfirmDialog verb="Seal" title="Seal this node?" onConfirm={seal} onClose={onClose}>
       <div class="stack">
         <p>
-          The node forgets its keys, and refuses requests until you {remedy}.
+          The node removes its keys from memory and rejects requests until you {remedy}.
           {cluster.leader.data?.ha_enabled && " The other nodes stay unsealed."}
         </p>
         <NoSuccessor cluster={cluster} />

@@ -8,9 +8,9 @@ import { nameOf, type Report, roleOf } from "./model";
 
 const CHANGES_MAX = 8;
 const TEXTS = new Map([
-  ["no answer", "does not answer"],
+  ["unreachable", "is unreachable"],
   ["standby", "is a standby"],
-  ["non-voter", "is a standby without a vote"],
+  ["non-voter", "is a non-voting standby"],
   ["witness", "is a witness"],
   ["outside", "is not a member"],
   ["unknown", "has an unknown role"],

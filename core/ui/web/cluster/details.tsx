@@ -29,7 +29,7 @@ function Item({ name, detail, children }: { name: string; detail: string; childr
 function SealState({ health }: { health?: SealHealth["backends"][number] }): VNode {
   if (!health) return <Badge>Not tested</Badge>;
   if (health.healthy)
-    return health.configured ? <Badge tone="good">Works</Badge> : <Badge tone="warning">Not ready</Badge>;
+    return health.configured ? <Badge tone="good">Healthy</Badge> : <Badge tone="warning">Not ready</Badge>;
   return (
     <Badge tone="bad">
       Failed <Time at={health.unhealthy_since} />
@@ -45,7 +45,7 @@ export function SealsCard({ cluster: { sealHealth, seals } }: { cluster: Cluster
     return type ? `Auto-unseal with ${type}` : "";
   };
   return (
-    <Section title="Seals" what="the seals" hint="As this node sees them" reading={sealHealth}>
+    <Section title="Seals" what="the seals" hint="Reported by this node" reading={sealHealth}>
       {({ backends }) => (
         <>
           <ul class="cluster-items" aria-label="Seals">
@@ -55,7 +55,7 @@ export function SealsCard({ cluster: { sealHealth, seals } }: { cluster: Cluster
               </Item>
             ))}
           </ul>
-          {seals.isDenied && <Denied what="the types of the seals" path={seals.path} sudo />}
+          {seals.isDenied && <Denied what="the seal types" path={seals.path} sudo />}
         </>
       )}
     </Section>
@@ -63,7 +63,7 @@ export function SealsCard({ cluster: { sealHealth, seals } }: { cluster: Cluster
 }
 
 const NEW_SCHEDULE = rootCommand(
-  "write sys/storage/raft/snapshot-auto/config/daily interval=24h retain=7 path_prefix=FOLDER",
+  "write sys/storage/raft/snapshot-auto/config/daily interval=24h retain=7 path_prefix=DIRECTORY",
 );
 
 export function SnapshotsCard({ cluster: { snapshots } }: { cluster: Cluster }): VNode {
@@ -75,7 +75,7 @@ export function SnapshotsCard({ cluster: { snapshots } }: { cluster: Cluster }):
             {Object.entries(schedules).map(([name, schedule]) => (
               <Item key={name} name={name} detail={`Automatic, every ${duration(schedule.interval)}`}>
                 {!snapshots.isOld && problemOf(schedule) && (
-                  <Badge tone="warning">{schedule.consecutive_errors > 0 ? "Fails" : "Overdue"}</Badge>
+                  <Badge tone="warning">{schedule.consecutive_errors > 0 ? "Failing" : "Overdue"}</Badge>
                 )}
                 {schedule.last_snapshot_start ? <Time at={schedule.last_snapshot_start} /> : "None yet"}
               </Item>
@@ -85,7 +85,7 @@ export function SnapshotsCard({ cluster: { snapshots } }: { cluster: Cluster }):
             </Item>
           </ul>
           {Object.keys(schedules).length === 0 && (
-            <Advice command={NEW_SCHEDULE}>No schedule saves snapshots. Create one:</Advice>
+            <Advice command={NEW_SCHEDULE}>Automatic snapshots are not configured. Create a schedule:</Advice>
           )}
         </>
       )}
@@ -126,7 +126,7 @@ const LINK_COLUMNS: Column<ReplicationLink>[] = [
       </>
     ),
   },
-  { title: "Link", cell: ({ state }) => <Badge tone={LINK_TONES[state]}>{capitalized(state)}</Badge> },
+  { title: "Status", cell: ({ state }) => <Badge tone={LINK_TONES[state]}>{capitalized(state)}</Badge> },
   { title: "Readiness", kind: "optional", cell: ({ readiness }) => <ReadinessBadge readiness={readiness} /> },
   { title: "Lag", cell: lagText },
   { title: "Last contact", kind: "optional", cell: ({ lastContact }) => <Time at={lastContact} /> },
@@ -137,13 +137,18 @@ export function ReplicationCard({ cluster: { replication } }: { cluster: Cluster
   const links = roles.flatMap(([kind, status]) => linksOf(kind, status));
   const own = roles.map(([kind, { mode }]) => `a ${kind} ${mode}`).join(" and ");
   return (
-    <Section title="Replication" what="the links" hint={own && `This cluster is ${own}`} reading={replication}>
+    <Section
+      title="Replication"
+      what="the replication status"
+      hint={own && `This cluster is ${own}`}
+      reading={replication}
+    >
       {() =>
         links.length > 0 ? (
           <Table label="Replication" columns={LINK_COLUMNS} rows={links} rowKey={({ role, name }) => role + name} />
         ) : (
           <Advice command={rootCommand("operator replication add NAME")}>
-            This cluster has no links to other clusters. Add a secondary for disaster recovery:
+            This cluster is not replicated. Add a disaster recovery (DR) secondary:
           </Advice>
         )
       }

@@ -68,7 +68,7 @@ function ofStatus({ report, seal, sealHealth, replication }: Cluster): Finding[]
   if (report.data?.conditions && !report.data.isLocal && !report.isOld) return [];
   // An unsealed node has a warning for its seals.
   const failing = (sealHealth.data?.backends ?? []).filter(({ healthy }) => !healthy && seal?.sealed);
-  const text = "the seal does not work; the node's log names the cause";
+  const text = "the seal does not work; check the node's log for the cause";
   return [
     ...(seal?.warnings ?? []).map((text): Finding => ({ tone: "bad", text })),
     ...failing.map(({ name }): Finding => ({ tone: "bad", subject: `Seal ${name}`, text })),
@@ -78,7 +78,7 @@ function ofStatus({ report, seal, sealHealth, replication }: Cluster): Finding[]
 
 function ofSeals({ sealHealth, seal }: Cluster): Finding[] {
   const text =
-    "the seal has no copy of the root key yet; give all nodes this seal, and check the log of the active node";
+    "the seal has no copy of the root key yet; configure this seal on all nodes, and check the active node's log";
   const found = (sealHealth.data?.backends ?? [])
     .filter(({ healthy, configured }) => healthy && !configured)
     .map(({ name }): Finding => ({ tone: "warning", subject: `Seal ${name}`, text }));
@@ -92,7 +92,8 @@ function ofPlugins({ plugins, seal }: Cluster): Finding[] {
     const text = `the reload failed, so the old version still runs; ${reload_error}. Correct this, and send SIGHUP`;
     return { tone: "warning", subject: `Plugin ${name}`, text };
   });
-  const inMemory = "the data is only in memory, and ends with the server; use the storage raft for real secrets";
+  const inMemory =
+    "the data is only in memory and is lost when the server stops; use the Raft storage backend in production";
   return seal?.storage_placement === "memory" ? [...found, { tone: "info", text: inMemory }] : found;
 }
 
@@ -119,7 +120,7 @@ function ofReplication(kind: string, status: ReplicationRole): Finding[] {
     ({ code, secondary_id, message }): Finding => ({
       tone: code !== "link" && problems.has(`${code} ${secondary_id}`) ? "bad" : "warning",
       subject: capitalized(secondary_id ? `${kind} secondary ${secondary_id}` : `${kind} replication`),
-      text: message ?? "there is a problem; log in with a token of the root namespace to see it",
+      text: message ?? "there is a problem; log in with a root namespace token for details",
     }),
   );
 }
@@ -134,22 +135,24 @@ export function findingsOf(cluster: Cluster): Finding[] {
 function withoutReport({ isReachable, isFailingOver, leader, report }: Cluster): Verdict | undefined {
   const unknown = (text: string): Verdict => ({ tone: "warning", title: "State unknown", text });
   if (!isReachable || hasStatus(leader.error, 0)) {
-    return unknown("The node that serves this page does not answer. Open the page on another node, or start this one.");
+    return unknown(
+      "The node that serves this page is not responding. Open the page on another node, or start this one.",
+    );
   }
   if (report.data?.isLocal && !report.isOld) {
     const seesActive = report.data.nodes.some(({ role }) => role === "active");
     const title = seesActive ? "This node cannot use the active node" : "No node is active";
-    return { tone: "bad", title, text: "Requests to this node fail. The picture shows what it finds by itself." };
+    return { tone: "bad", title, text: "Requests to this node fail. The diagram shows its own view of the cluster." };
   }
   if (leader.data?.ha_enabled && !leader.data.leader_address) {
     return {
       tone: "warning",
       title: "Waiting for an active node",
-      text: "This node knows no active node. Requests wait.",
+      text: "Requests are held until this node finds an active node.",
     };
   }
   if (isFailingOver) {
-    return { tone: "warning", title: "Failover", text: "Another node is active now. Its first report is on the way." };
+    return { tone: "warning", title: "Failover", text: "Another node is active now. Waiting for its first report." };
   }
   if (report.error !== undefined && !report.isDenied) return unknown(capitalized(messageOf(report.error)));
   return undefined;
@@ -170,9 +173,9 @@ export function verdictOf(cluster: Cluster, findings: Finding[]): Verdict {
   if (problems[0]) return { tone: problems[0].tone, title: count(problems.length, "problem"), text };
   if (report.isDenied) return { tone: "info", title: "Unsealed", text };
   if (!report.data || !leader.data || report.isOld || leader.isOld)
-    return { tone: "info", title: "Testing the nodes…", text };
+    return { tone: "info", title: "Checking the nodes…", text };
   if (report.data.nodes.some(({ readiness }) => readiness?.state === "not-checked"))
-    return { tone: "info", title: "Not all standbys are checked", text };
+    return { tone: "info", title: "Not all standbys have been checked", text };
   const isComplete = report.data.conditions && [sealHealth, plugins].every(({ data, isOld }) => data && !isOld);
   return { tone: "good", title: isComplete ? "Healthy" : "The nodes are healthy", text };
 }

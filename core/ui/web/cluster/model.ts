@@ -143,9 +143,9 @@ export function isSilent(node: ClusterNode): boolean {
   return mayBeSilent && node.round_trip_ms === null && node.connection_error !== null;
 }
 
-/** Returns the role as `operator connectivity` names it, or "no answer". */
+/** Returns the role as `operator connectivity` names it, or "unreachable". */
 export function roleOf(node: ClusterNode): string {
-  if (isSilent(node)) return "no answer";
+  if (isSilent(node)) return "unreachable";
   return node.role === "standby" && node.voter === false ? "non-voter" : node.role;
 }
 

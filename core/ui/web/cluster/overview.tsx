@@ -82,9 +82,9 @@ function Figures({ report, cluster }: { report: Report; cluster: Cluster }): VNo
   const { nodes, isLocal, failure_tolerance } = report;
   const lags = nodes.flatMap(({ lag }) => lag ?? []);
   const figures: [string, ComponentChildren][] = [
-    ["Nodes that answer", `${nodes.filter((node) => !isSilent(node)).length} of ${nodes.length}`],
+    ["Reachable nodes", `${nodes.filter((node) => !isSilent(node)).length} of ${nodes.length}`],
     ["Failure tolerance", !isLocal && count(failure_tolerance, "node")],
-    ["Largest lag", lags.length > 1 && count(Math.max(...lags), "write")],
+    ["Max lag", lags.length > 1 && count(Math.max(...lags), "write")],
     ["Last snapshot", lastSnapshot(cluster)],
   ];
   return (

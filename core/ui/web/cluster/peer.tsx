@@ -39,11 +39,11 @@ export function PeerDialog(props: PeerProps): VNode {
       {credential ? (
         <Created credential={credential} {...props} />
       ) : (
-        <Form action={create} submit="Create credential" actions={<Button onClick={props.onClose}>Cancel</Button>}>
-          <p>A peer credential lets one machine join this cluster, within 15 minutes.</p>
+        <Form action={create} submit="Create join token" actions={<Button onClick={props.onClose}>Cancel</Button>}>
+          <p>A join token lets one node join this cluster. It expires after 15 minutes.</p>
           <TextField
-            label="Address of the cluster (optional)"
-            help="Set it if the new machine must use a load balancer. The default is the addresses of the nodes."
+            label="Join address (optional)"
+            help="Set this if the new node connects through a load balancer. Defaults to the nodes' addresses."
             placeholder="https://strongroom.example.com:8200"
             value={typed}
             onChange={setTyped}
@@ -58,21 +58,21 @@ export function PeerDialog(props: PeerProps): VNode {
 function Created({ credential, mayRevoke, onClose }: PeerProps & { credential: Credential }): VNode {
   const revoke = useAction(async () => {
     await api.remove(`${CREDENTIALS}/${credential.id}`, ROOT);
-    toast("Revoked the credential");
+    toast("Revoked the join token");
     onClose();
   });
   return (
     <>
-      <p>Copy the credential now. It is not shown again, and whoever has it can add a node.</p>
+      <p>Copy the join token now. It is shown only once, and anyone who has it can add a node.</p>
       <Facts
         facts={[
-          ["Credential", <Masked key="value" value={credential.peer_credential} what="credential" />],
+          ["Join token", <Masked key="value" value={credential.peer_credential} what="join token" />],
           ["Expires", <Time key="time" at={credential.expire_time} />],
           ["Addresses", credential.addresses.join(", ")],
         ]}
       />
-      <p>Run this on the new machine:</p>
-      <Command text={rootCommand("operator setup -join=CREDENTIAL")} />
+      <p>Run this on the new node:</p>
+      <Command text={rootCommand("operator setup -join=JOIN_TOKEN")} />
       <ErrorNotice error={revoke.error} />
       <div class="row">
         <Button kind="primary" onClick={onClose}>

@@ -70,7 +70,7 @@ function NodeBox({ node, name, isWell }: { node: ClusterNode; name: string; isWe
   return (
     <article class={`cluster-node ${tone} ${isActive ? "active" : ""}`} aria-label={name}>
       <header>
-        <span class="cluster-dot" role="img" aria-label={isWell ? "works" : "has a problem"} />
+        <span class="cluster-dot" role="img" aria-label={isWell ? "healthy" : "unhealthy"} />
         <strong>
           <Name>{name}</Name>
         </strong>

@@ -73,7 +73,7 @@ export function ProvidersCard({ cluster: { plugins, report, seal } }: { cluster:
         </>
       ),
     },
-    { title: "Form", cell: ({ loader }) => FORMS[loader] ?? loader },
+    { title: "Runtime", cell: ({ loader }) => FORMS[loader] ?? loader },
     {
       title: "Version",
       kind: "optional",
@@ -83,7 +83,13 @@ export function ProvidersCard({ cluster: { plugins, report, seal } }: { cluster:
     { title: "Errors", kind: "optional", cell: (plugin) => <Errors plugin={plugin} /> },
   ];
   return (
-    <Section title="Storage, lock and plugins" what="the plugins" sudo hint="On the active node" reading={plugins}>
+    <Section
+      title="Storage backend, HA lock and plugins"
+      what="the plugins"
+      sudo
+      hint="On the active node"
+      reading={plugins}
+    >
       {(data) => (
         <Table
           label="Providers"

@@ -9,7 +9,7 @@ const TONES = { ready: "good", differs: "warning", "not-ready": "bad", "not-chec
 export function ReadinessBadge({ readiness }: { readiness?: Readiness | null }): VNode | null {
   if (!readiness) return null;
   return (
-    <span title={readiness.reason ?? "Whether it can take over without a change for clients"}>
+    <span title={readiness.reason ?? "Whether it can take over without affecting clients"}>
       <Badge tone={TONES[readiness.state]}>{capitalized(readiness.state.replace("-", " "))}</Badge>
     </span>
   );

@@ -20,7 +20,7 @@ export function Denied({ what, path, sudo }: { what: string; path: string; sudo?
     <p class="cluster-remark">
       <Icon name="lock" />
       <span>
-        Your token may not read {what}. It needs {sudo ? "read and sudo" : "read"} on <code>{path}</code> in the root
+        Your token cannot read {what}. It needs {sudo ? "read and sudo" : "read"} on <code>{path}</code> in the root
         namespace.
       </span>
     </p>

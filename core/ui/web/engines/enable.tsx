@@ -15,21 +15,21 @@ import type { MountClass } from "./mounts";
 
 /** What the known types are for. Other types of the server appear with their name only. */
 const PURPOSES = new Map([
-  ["kv", "Passwords and other secrets that you store"],
-  ["database", "Short-lived users of databases"],
+  ["kv", "Static secrets, such as passwords and API keys"],
+  ["database", "Dynamic database credentials"],
   ["pki", "X.509 certificates"],
   ["ssh", "SSH certificates and one-time passwords"],
-  ["totp", "Time-based one-time codes"],
+  ["totp", "Time-based one-time passwords"],
   ["transit", "Encryption and signatures as a service"],
-  ["approle", "Programs, with a role ID and a secret ID"],
+  ["approle", "Applications, with a role ID and secret ID"],
   ["aws", "IAM users and roles"],
   ["azure", "Managed identities and service principals"],
   ["cert", "Clients with a TLS certificate"],
-  ["jwt", "Programs with a JSON web token"],
+  ["jwt", "Applications and CI jobs, with a JWT"],
   ["kubernetes", "Pods, with their service account"],
-  ["ldap", "People in a directory"],
-  ["oidc", "People, with single sign-on"],
-  ["userpass", "People, with a name and a password"],
+  ["ldap", "Users in LDAP or Active Directory"],
+  ["oidc", "Users, with single sign-on (SSO)"],
+  ["userpass", "Users, with a username and password"],
 ]);
 
 /** The auth methods with which people log in to this UI. */
@@ -79,19 +79,19 @@ export function EnablePage({ kind }: { kind: MountClass }): VNode {
                   placeholder={type}
                   value={form.path}
                   onChange={(path) => set({ path })}
-                  help="Policies and clients use it. The default is the type."
+                  help="The mount path, used by policies and clients. Defaults to the type."
                 />
                 <TextField label="Description" value={description} onChange={(description) => set({ description })} />
                 <TextField
                   label="Max lease TTL"
-                  placeholder="Such as 12h or 365d"
+                  placeholder="e.g. 12h or 365d"
                   value={maxTtl}
                   onChange={(maxTtl) => set({ maxTtl })}
-                  help="The longest lifetime of what it issues. The default is the server's maximum."
+                  help="The maximum TTL for leases and tokens from this mount. Defaults to the server's maximum."
                 />
                 {version && (
                   <CheckField
-                    label="Keep earlier versions"
+                    label="Keep version history (KV v2)"
                     value={form.hasVersions}
                     onChange={(hasVersions) => set({ hasVersions })}
                   />

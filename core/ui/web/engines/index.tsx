@@ -35,8 +35,9 @@ function MountPage({ kind, path }: { kind: MountClass; path: string }): VNode {
       <Page title={path} trail={[top]} command={command(`${kind.program} list`)}>
         <Await loaded={loaded}>
           {() => (
-            <Empty icon="search" title={`No ${kind.noun} is at this path`}>
-              It does not exist, or your policies give no access to it. Choose one from <a href={top.href}>the list</a>.
+            <Empty icon="search" title={`No ${kind.noun} at this path`}>
+              It does not exist, or your policies do not grant access to it. Choose one from{" "}
+              <a href={top.href}>the list</a>.
             </Empty>
           )}
         </Await>

@@ -35,7 +35,7 @@ export function MountList({ kind }: { kind: MountClass }): VNode {
             <Mounts kind={kind} mounts={mounts} />
           ) : (
             <Empty icon="lock" title={`No ${kind.title.toLowerCase()} to show`}>
-              Your policies give no access to any. Ask an administrator for access.
+              Your policies do not grant access to any. Ask an administrator.
             </Empty>
           )
         }
@@ -69,7 +69,7 @@ function Mounts({ kind, mounts }: { kind: MountClass; mounts: Mount[] }): VNode 
             { title: "Path", cell: name },
             { title: "Type", cell: (it) => <Badge>{typeText(it)}</Badge> },
             { title: "Description", kind: "optional", cell: (it) => <Name>{it.description}</Name> },
-            kind.member === "auth" && { title: "At login", kind: "optional", cell: visibility },
+            kind.member === "auth" && { title: "Login page", kind: "optional", cell: visibility },
             { title: "Actions", kind: "actions", cell: (it) => <TuneButton kind={kind} mount={it} quiet /> },
           ]}
         />

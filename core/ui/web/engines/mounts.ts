@@ -35,8 +35,8 @@ export interface MountClass {
 
 export const ENGINES: MountClass = {
   section: "engines",
-  title: "Engines",
-  noun: "engine",
+  title: "Secrets engines",
+  noun: "secrets engine",
   member: "secret",
   prefix: "",
   table: "sys/mounts",

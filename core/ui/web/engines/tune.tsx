@@ -31,10 +31,10 @@ const names = (name: string, description: string) => field(name, { type: "array"
 /** The names of the fields are the flags of the `tune` commands. */
 const FIELDS = [
   field("description", { type: "string" }),
-  time("default_lease_ttl", "0 selects the server's default."),
-  time("max_lease_ttl", "0 selects the server's maximum."),
-  names("audit_non_hmac_request_keys", "Request fields that audit entries contain in clear text."),
-  names("audit_non_hmac_response_keys", "Response fields that audit entries contain in clear text."),
+  time("default_lease_ttl", "Use 0 for the server's default."),
+  time("max_lease_ttl", "Use 0 for the server's maximum."),
+  names("audit_non_hmac_request_keys", "Request fields that the audit log records in plaintext."),
+  names("audit_non_hmac_response_keys", "Response fields that the audit log records in plaintext."),
   names("passthrough_request_headers", "Request headers that the mount receives."),
   names("allowed_response_headers", "Response headers that the mount may set."),
 ];
@@ -42,15 +42,18 @@ const LOGIN_FIELDS = [
   field("listing_visibility", {
     type: "boolean",
     title: "Show on the login page",
-    description: "Everybody can then see its path and description.",
+    description: "Its path and description become visible without authentication.",
   }),
   field("token_type", { type: "string", enum: ["default-service", "default-batch", "service", "batch"] }),
 ];
 const LOCKOUT_FIELDS = [
-  field("user_lockout_threshold", { type: "integer", description: "Failed logins after which a user is locked out." }),
-  time("user_lockout_duration", "Time for which a user is locked out."),
-  time("user_lockout_counter_reset_duration", "Time after which failed logins no longer count."),
-  field("user_lockout_disable", { type: "boolean", description: "Never locks users out." }),
+  field("user_lockout_threshold", {
+    type: "integer",
+    description: "Number of failed logins before a user is locked out.",
+  }),
+  time("user_lockout_duration", "How long a user stays locked out."),
+  time("user_lockout_counter_reset_duration", "How long until the failed login counter resets."),
+  field("user_lockout_disable", { type: "boolean", description: "Disables user lockout." }),
 ];
 
 function fieldsOf({ kind, mount }: MountProps): Property[] {
@@ -109,9 +112,8 @@ export function TunePage({ trail, ...props }: MountProps & { trail: Link[] }): V
   if ("listing_visibility" in flags) flags.listing_visibility = flags.listing_visibility ? "unauth" : "hidden";
   const save = useAction(async () => {
     fields.check();
-    const { warnings } = await api.write(target || "", bodyOf(flags));
-    if (!finish(["Saved", ...(warnings ?? [])].join(". "), link(kind.section)))
-      setSaved({ ...saved, ...fields.changes });
+    await api.write(target || "", bodyOf(flags));
+    if (!finish("Saved", link(kind.section))) setSaved({ ...saved, ...fields.changes });
   });
   const words = Object.entries(flags).map(([name, it]) => {
     const value = `${[it].flat().map(toText)}`;
@@ -162,7 +164,7 @@ function DisableDialog({ kind, mount, onClose }: MountProps & { onClose(): void 
       onConfirm={disable}
       onClose={onClose}
     >
-      {kind.loss} It cannot be undone.
+      {kind.loss} This cannot be undone.
     </ConfirmDialog>
   );
 }

@@ -5,7 +5,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { type Answer, api } from "../lib/api";
 import { type Can, useCan } from "../lib/capabilities";
 import { type JsonObject, toText } from "../lib/json";
-import { useAction, useLoad } from "../lib/load";
+import { useAction, useLoad, useResult } from "../lib/load";
 import { Button } from "../parts/button";
 import { ConfirmDialog } from "../parts/dialog";
 import { Form } from "../parts/form";
@@ -18,6 +18,7 @@ import { Description, Input } from "./inputs";
 import type { Action } from "./model";
 import { type Endpoint, fill, type Property, type Verb } from "./openapi";
 import { type Place, pageLink } from "./place";
+import { loadUsable } from "./usable";
 import { Result } from "./values";
 import { destroys, lowered, replaces, titleOf, wholeLoss } from "./words";
 
@@ -66,7 +67,7 @@ export function ActionList({ actions, href }: { actions: Action[]; href(action: 
               {titled(it)}
             </a>
             <span class="muted">
-              {isRisky(it) && <Badge tone="bad">Destroys</Badge>} <Description text={it.endpoint.description} />
+              {isRisky(it) && <Badge tone="bad">Destructive</Badge>} <Description text={it.endpoint.description} />
             </span>
           </li>
         ))}
@@ -98,7 +99,6 @@ interface ActionProps {
 
 export function ActionPage({ place, action: { endpoint, title, subject }, trail, item }: ActionProps): VNode {
   const [names, setNames] = useState<Record<string, string>>(subject && item ? { [subject]: item } : {});
-  const [result, setResult] = useState<{ answer: Partial<Answer>; verb: Verb }>();
   const [asked, setAsked] = useState<Verb>();
   const path = place.path + fill(endpoint.template, (name) => names[name] || name.toUpperCase());
   const open = endpoint.parameters.filter((it) => it.name !== subject);
@@ -108,16 +108,20 @@ export function ActionPage({ place, action: { endpoint, title, subject }, trail,
   const [main, ...others] = verbsOf(endpoint).filter(isOffered);
   const input = main && main !== "list" ? (endpoint[main]?.input ?? []) : [];
   const fields = useFields(input);
+  const [result, setResult] = useResult<{ answer: Partial<Answer>; verb: Verb }>([path, fields.typed, fields.changes]);
   const execute = async (verb: Verb): Promise<void> => {
     setResult(undefined);
     setResult({ verb, answer: await send(verb, path, verb === main ? fields.changes : {}) });
   };
-  const start = useAction(async (verb: Verb) => {
-    if (verb === main) fields.check();
-    if (open.some((it) => !names[it.name])) throw new Error("Fill in the required fields first.");
-    if (destroys(endpoint, verb) || replaces(endpoint, verb)) setAsked(verb);
-    else await execute(verb);
-  });
+  const start = useAction(
+    async (verb: Verb) => {
+      if (verb === main) fields.check();
+      if (open.some((it) => !names[it.name])) throw new Error("Fill in the required fields first.");
+      if (destroys(endpoint, verb) || replaces(endpoint, verb)) setAsked(verb);
+      else await execute(verb);
+    },
+    [path],
+  );
   const label = (verb: Verb): string => LABELS[verb] ?? (others.length > 0 ? "Submit" : title);
   const buttons = others.map((verb) => (
     <Button key={verb} risky={destroys(endpoint, verb)} onClick={() => start.run(verb)}>
@@ -127,7 +131,7 @@ export function ActionPage({ place, action: { endpoint, title, subject }, trail,
   const intro = <Description text={endpoint.description} />;
   return (
     <Page {...{ title, trail, intro }} command={requestCommand(main ?? "read", path, fields.changes, input)}>
-      {!main && <Notice>The policies of your token do not allow this action.</Notice>}
+      {!main && <Notice>Your token's policies do not allow this action.</Notice>}
       {main && (
         <div class="generated">
           <Card>
@@ -138,7 +142,7 @@ export function ActionPage({ place, action: { endpoint, title, subject }, trail,
               actions={buttons}
             >
               {open.map((it) => (
-                <PathInput key={it.name} {...{ place, names, setNames }} property={it} />
+                <PathInput key={it.name} {...{ place, endpoint, names, setNames }} property={it} />
               ))}
               {fields.view}
             </Form>
@@ -183,15 +187,21 @@ function Question({ place, endpoint, title, path, verb, item, ...handlers }: Que
       verb={verb === "delete" ? "Delete" : "Confirm"}
       name={isLoss ? name : undefined}
     >
-      <Description text={endpoint.description} /> This acts on <Name>{path}</Name>.
+      <Description text={endpoint.description} /> This applies to <Name>{path}</Name>.
     </ConfirmDialog>
   );
 }
 
+const announced = new WeakSet<object>();
+
 /** A result takes the focus, because it can appear below the end of the screen. */
 function Outcome(props: { answer: Partial<Answer>; properties?: Property[] }): VNode {
   const element = useRef<HTMLElement>(null);
-  useEffect(() => element.current?.focus(), []);
+  useEffect(() => {
+    // A result returns when the user undoes an edit. The focus then stays in the field.
+    if (!announced.has(props.answer)) element.current?.focus();
+    announced.add(props.answer);
+  }, []);
   return (
     <section ref={element} class="stack outcome" tabIndex={-1} aria-label="Result">
       <Result {...props} />
@@ -201,23 +211,24 @@ function Outcome(props: { answer: Partial<Answer>; properties?: Property[] }): V
 
 interface PathInputProps {
   place: Place;
+  endpoint: Endpoint;
   property: Property;
   names: Record<string, string>;
   setNames(names: Record<string, string>): void;
 }
 
-/** A parameter of the path. It suggests the items of its collection, if the token may list them. */
-function PathInput({ place, property, names, setNames }: PathInputProps): VNode {
+/** A parameter of the path. It suggests the items of its collection that the token may use. */
+function PathInput({ place, endpoint, property, names, setNames }: PathInputProps): VNode {
   const source = place.model.sources.get(property);
-  const list = source && place.may(source.list, "list") ? place.path + source.list.template : undefined;
-  const items = useLoad(async () => list && api.list(list, { query: { limit: SUGGESTIONS_MAX } }), [list]);
+  const uses = endpoint.parameters.length > 1 ? undefined : { [endpoint.template]: verbsOf(endpoint) };
+  const items = useLoad(async () => source && loadUsable(place, source.list.template, uses), [uses, place.rules]);
   const title = source && property.name === "name" ? titleOf(source.noun) : undefined;
   return (
     <Input
       property={{ ...property, schema: { ...property.schema, title } }}
       kind="text"
       draft={names[property.name] ?? ""}
-      suggestions={items.data ? items.data.keys : undefined}
+      suggestions={items.data?.names.slice(0, SUGGESTIONS_MAX)}
       onChange={(draft) => setNames({ ...names, [property.name]: String(draft) })}
     />
   );

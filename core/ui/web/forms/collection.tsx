@@ -92,7 +92,7 @@ function Items({ place, collection, keys, details, create }: ItemsProps): VNode 
       </div>
       {rows.length === 0 ? (
         <Empty icon="search" title="Nothing matches">
-          Shorten the filter.
+          Change or clear the filter.
         </Empty>
       ) : (
         <Card flush>

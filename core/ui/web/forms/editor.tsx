@@ -70,7 +70,7 @@ export function CreatePage({ place, collection }: { place: Place; collection: Co
     fields.check();
     if (name.includes("/")) throw new Error("The name cannot contain a slash.");
     const found = created !== name && (await exists(path, place.path + list.template, name));
-    if (found) throw new Error(`This ${noun} exists already. Choose another name, or edit it.`);
+    if (found) throw new Error(`This ${noun} already exists. Choose another name, or edit it.`);
     if (found === undefined) setAsking(true);
     else await write();
   });
@@ -131,7 +131,7 @@ export function EditPage({ title, trail, editor, method, path, target, ...props 
   const atRisk = method === "resend" ? unreadable(editor).filter((it) => !(it.name in fields.changes)) : [];
   const save = async (isConfirmed: boolean): Promise<void> => {
     // Somebody else may have written or deleted the record since this page was opened.
-    const latest = await readRecord(path);
+    const latest = await readRecord(path, { isQuiet: true });
     if (record && !latest) throw new Error("This entry was deleted while you edited it. Nothing was saved.");
     if (latest && !isConfirmed && (replaces || atRisk.length > 0)) return setAsking(true);
     const base = method === "resend" && latest && !replaces ? storedValues(input, latest) : (stored ?? {});
@@ -168,7 +168,7 @@ export function EditPage({ title, trail, editor, method, path, target, ...props 
           onClose={() => setAsking(false)}
         >
           {replaces
-            ? "This replaces all that is stored here. It cannot be undone."
+            ? "This replaces everything stored here. This cannot be undone."
             : `The server never returns these fields, so saving can erase them: ${atRisk
                 .map((it) => lowered(titleOf(it.name)))
                 .join(", ")}. If you use one, cancel and enter it again.`}

@@ -77,7 +77,9 @@ export function useFields(properties: Property[] | ((typed: JsonObject) => Prope
           isUnknown={stored !== undefined && !Object.hasOwn(stored, name)}
           onChange={(next) => setTyped((last) => new Map(last).set(name, next))}
         />
-        {kind === "data" && <CheckField label="Already in base64" value={encoded.includes(name)} onChange={mark} />}
+        {kind === "data" && (
+          <CheckField label="Already base64-encoded" value={encoded.includes(name)} onChange={mark} />
+        )}
       </div>
     );
   };

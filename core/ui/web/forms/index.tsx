@@ -10,7 +10,7 @@ import { type CollectionProps, CollectionView } from "./collection";
 import { CreatePage } from "./editor";
 import "./forms.css";
 import type { Action, Collection } from "./model";
-import { type Place, pageLink } from "./place";
+import { mayIssue, type Place, pageLink } from "./place";
 import { RecordPage } from "./record";
 import { byRank, dailyRank } from "./words";
 
@@ -57,7 +57,7 @@ export function MountPages(props: MountProps): VNode {
   const { place, rest, tasks } = props;
   const { query } = useRoute();
   const Task = tasks.pages?.get(query.get("task") ?? "");
-  if (Task) return <Task place={place} />;
+  if (Task) return <Task key={query.toString()} place={place} />;
   const { collections, settings, actions } = place.model;
   const listed = collections.find((it) => it.list.template === rest);
   const action = (listed?.actions ?? (rest ? [] : actions)).find((it) => it.endpoint.template === query.get("action"));
@@ -114,10 +114,7 @@ function listLink({ place, tasks }: MountProps, collection: Collection): Link {
 
 function listTabs(props: MountProps): Tab[] {
   const { place, rest, tasks } = props;
-  const mayList = (it: Collection) =>
-    place.may(it.list, "list") ||
-    (it.list.template === "certs" &&
-      place.model.actions.some((action) => action.endpoint.template === "issue/{role}" && mayRun(place, action)));
+  const mayList = (it: Collection) => place.may(it.list, "list") || (it.list.template === "certs" && mayIssue(place));
   const lists = place.model.collections.filter((it) => mayList(it) || it.list.template === rest);
   const rank = (it: Collection): number => tasks.daily?.indexOf(it.list.template) ?? -1;
   return byRank(lists, rank).map((collection) => {
@@ -192,7 +189,7 @@ function Overview(props: MountProps): VNode {
       {current && !current.isDaily && <Tabs tabs={others} current={current.label} minor={daily.length > 0} />}
       {current?.view ?? (
         <Empty icon="lock" title="Nothing to show">
-          Your policies allow nothing that has a page here. Ask an administrator for access.
+          Your policies do not grant access to any page in this mount. Ask an administrator.
         </Empty>
       )}
     </Page>

@@ -22,7 +22,7 @@ export interface InputProps {
   onChange(draft: Draft): void;
 }
 
-const NOTES: Partial<Record<Kind, string>> = { list: "One per line.", json: "As JSON." };
+const NOTES: Partial<Record<Kind, string>> = { list: "One per line.", json: "In JSON format." };
 
 /** A description from the API, in which backticks mark code. */
 export function Description({ text = "" }: { text?: string }): VNode {
@@ -70,7 +70,7 @@ export function OptionalFlag({ property, draft, isUnknown, onChange }: InputProp
 function placeholderOf({ property: { schema }, kind, isUnknown }: InputProps): string | undefined {
   const value = schema.default as Json;
   if (isUnknown) return "Not shown";
-  if (kind === "duration" && (value ?? "0") === "0") return "Such as 90s, 12h or 30d";
+  if (kind === "duration" && (value ?? "0") === "0") return "e.g. 90s, 12h or 30d";
   if (isEmpty(value) || kind === "json") return undefined;
   return `Default: ${kind === "duration" ? durationText(value) : [value].flat().map(toText).join(", ")}`;
 }

@@ -4,6 +4,8 @@ import { api } from "../lib/api";
 import { type Capability, loadCapabilities } from "../lib/capabilities";
 import { link, type Query } from "../lib/router";
 import type { Link } from "../parts/page";
+import { loadRules } from "../secrets/reach";
+import { below, type Rule } from "../secrets/rules";
 import { type Model, modelOf } from "./model";
 import { type Endpoint, endpointsOf, fill, isParameter, type OpenApi, type Verb } from "./openapi";
 
@@ -13,14 +15,13 @@ export interface Place {
   model: Model;
   /** Links to the list of mounts, and to this mount. */
   trail: Link[];
+  /** The rules of the token, relative to the mount. Missing if they are unknown. */
+  rules?: Rule[];
   /** Reports whether the token may use an operation for at least one name. */
   may(endpoint: Endpoint, ...verbs: Verb[]): boolean;
 }
 
-type Rules = Record<string, { capabilities: string[] }>;
-type Acl = Partial<Record<"exact_paths" | "glob_paths" | "wildcard_paths", Rules>>;
-
-const NEEDED: Record<Verb, Capability[]> = {
+export const NEEDED: Record<Verb, Capability[]> = {
   read: ["read"],
   list: ["list"],
   write: ["create", "update"],
@@ -37,7 +38,7 @@ export function pageLink(path: string, query?: Query): string {
 export async function loadPlace(path: string, trail: Link[]): Promise<Place> {
   const [{ help, openapi }, acl] = await Promise.all([
     api.call<{ help: string; openapi: OpenApi }>("GET", path, { query: { help: 1 } }),
-    api.read<Acl>("sys/internal/ui/resultant-acl").catch(() => undefined),
+    loadRules().catch(() => undefined),
   ]);
   // A made-up name finds the rules with wildcards. The rules for single names come from the ACL.
   const probe = ({ template }: Endpoint, verb: Verb) =>
@@ -46,26 +47,29 @@ export async function loadPlace(path: string, trail: Link[]): Promise<Place> {
   const can = await loadCapabilities(
     guarded.flatMap((it) => [probe(it, "read"), ...(it.list ? [probe(it, "list")] : [])]),
   );
-  const rules = [
-    ...Object.entries({ ...acl?.exact_paths, ...acl?.wildcard_paths }),
-    ...Object.entries(acl?.glob_paths ?? {}).map(([prefix, rule]) => [`${prefix}*`, rule] as const),
-  ];
+  const rules = acl?.rules && below(acl.rules, path);
   const allows = (endpoint: Endpoint, verb: Verb, needed: Capability): boolean => {
     if (can(probe(endpoint, verb), needed, ...(endpoint.needsSudo ? ["sudo" as const] : []))) return true;
-    const granting = rules.filter(([, { capabilities }]) => capabilities.includes(needed));
-    return endpoint.parameters.length > 0 && granting.some(([rule]) => fits(rule, path + endpoint.template));
+    const granting = (rules ?? []).filter(({ capabilities }) => capabilities.includes(needed));
+    return endpoint.parameters.length > 0 && granting.some((rule) => fits(rule, endpoint.template));
   };
   const may = (endpoint: Endpoint, ...verbs: Verb[]): boolean =>
     verbs.some(
       (verb) => endpoint[verb] && (endpoint.needsNoToken || NEEDED[verb].some((it) => allows(endpoint, verb, it))),
     );
-  return { path, model: modelOf(help, openapi), trail, may };
+  return { path, model: modelOf(help, openapi), trail, rules, may };
+}
+
+/** Reports whether the token may get a certificate from a PKI mount, with or without a CSR. */
+export function mayIssue({ model, may }: Place): boolean {
+  return model.actions.some(
+    ({ endpoint }) => /^(issue|sign)\/\{role\}$/.test(endpoint.template) && may(endpoint, "write"),
+  );
 }
 
 /** Reports whether a rule of a policy matches some path of a template. */
-function fits(rule: string, template: string): boolean {
-  const isPrefix = rule.endsWith("*");
-  const [given, wanted] = [rule.replace(/\*$/, "").split("/"), template.split("/")];
+export function fits({ parts: given, isGlob: isPrefix }: Rule, template: string): boolean {
+  const wanted = template.split("/");
   if (isPrefix ? given.length > wanted.length : given.length !== wanted.length) return false;
   return given.every((segment, index) => {
     const other = wanted[index] ?? "";

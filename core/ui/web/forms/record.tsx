@@ -84,7 +84,7 @@ function Details(props: RecordProps & { trail: Link[]; isEditing: boolean }): VN
       {record && props.card}
       <Await loaded={loaded}>
         {(data) => {
-          if (!endpoint.read) return <Notice>The server shows no details of this entry.</Notice>;
+          if (!endpoint.read) return <Notice>The server returns no details for this entry.</Notice>;
           if (data) return <Stored data={data} properties={properties} />;
           return collection ? (
             <Empty icon="search" title={`This ${collection.noun} does not exist`}>
@@ -107,12 +107,12 @@ function deletionOf({ place, endpoint, name, collection }: RecordProps): { title
   const mount = place.path.slice(0, -1);
   if (collection) {
     const { noun } = collection;
-    const data = noun === "key" ? " If it has encrypted data, that data is lost." : "";
-    const loss = `Whatever uses this ${noun} stops working.${data}`;
+    const data = noun === "key" ? " Data encrypted with it can no longer be decrypted." : "";
+    const loss = `Anything that uses this ${noun} will stop working.${data}`;
     return { title: `Delete the ${noun} ${name}?`, name, loss };
   }
   const what = wholeLoss(endpoint) ?? `the setting "${name}"`;
-  return { title: `Delete ${what} in ${mount}?`, name: mount, loss: `This deletes ${what} of the mount.` };
+  return { title: `Delete ${what} in ${mount}?`, name: mount, loss: `This deletes ${what} in this mount.` };
 }
 
 function ItemActions(props: { place: Place; path: string; name: string; actions: Action[] }): VNode | null {

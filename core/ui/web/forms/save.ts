@@ -1,7 +1,7 @@
 // Changes a stored record so that the fields which the user has not touched keep their values.
 
 import { type Answer, api } from "../lib/api";
-import { hasStatus } from "../lib/http";
+import { hasStatus, type RequestOptions } from "../lib/http";
 import { isObject, type JsonObject } from "../lib/json";
 import type { Endpoint, Property } from "./openapi";
 import { isObsolete } from "./words";
@@ -18,9 +18,9 @@ export function methodOf(editor: Endpoint, mayPatch: boolean): Method {
 }
 
 /** Returns a record, or `null` if it does not exist. Some endpoints report that with status 400. */
-export async function readRecord(path: string): Promise<JsonObject | null> {
+export async function readRecord(path: string, options?: RequestOptions): Promise<JsonObject | null> {
   try {
-    return (await api.read(path)) ?? null;
+    return (await api.read(path, options)) ?? null;
   } catch (error) {
     if (hasStatus(error, 400, 404)) return null;
     throw error;
@@ -30,7 +30,7 @@ export async function readRecord(path: string): Promise<JsonObject | null> {
 /** Reports whether an item exists. Returns `undefined` if the token may neither read nor list it. */
 export async function exists(path: string, list: string, name: string): Promise<boolean | undefined> {
   const unlessDenied = (error: unknown) => (hasStatus(error, 403) ? undefined : Promise.reject(error));
-  const record = await readRecord(path).catch(unlessDenied);
+  const record = await readRecord(path, { isQuiet: true }).catch(unlessDenied);
   if (record !== undefined) return record !== null;
   // Some mounts store names in lower case.
   return (await api.list(list).catch(unlessDenied))?.keys.some((key) => key === name || key === name.toLowerCase());

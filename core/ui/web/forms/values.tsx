@@ -6,7 +6,8 @@ import { count, duration } from "../lib/format";
 import { isObject, type Json, type JsonObject, toText } from "../lib/json";
 import { Notice } from "../parts/notice";
 import { Card, Facts } from "../parts/page";
-import { Copyable, Masked, Name, Time, Value } from "../parts/text";
+import { Copyable, Masked, Moment, Name, Value } from "../parts/text";
+import { Warnings } from "../parts/warnings";
 import { decodedText, durationText, isDefault, isEmpty } from "./draft";
 import type { Property, Schema } from "./openapi";
 import { byRank, commonRank, isObsolete, isSecret, isSecretResult, lowered, titleOf } from "./words";
@@ -41,7 +42,8 @@ export function Shown({ name, value, schema, isResult }: ShownProps): VNode {
   if (Array.isArray(value)) return <List {...{ name, value, isResult }} />;
   if (schema?.format === "duration") return <>{durationText(value)}</>;
   const isSeconds = typeof value === "number" && value > 1e9 && /^(\d+|expiration|not_before|.*_time)$/.test(name);
-  if (isSeconds || (typeof value === "string" && /^2\d{3}-\d\d-\d\dT[\d:.]+Z$/.test(value))) return <Time at={value} />;
+  if (isSeconds || (typeof value === "string" && /^2\d{3}-\d\d-\d\dT[\d:.]+Z$/.test(value)))
+    return <Moment at={value} />;
   const text = toText(value);
   const isLong = text.length > 60 || text.includes("\n");
   return isLong || (isResult && typeof value === "string") ? (
@@ -111,11 +113,7 @@ export function Result({ answer, properties = [] }: { answer: Partial<Answer>; p
   }
   return (
     <>
-      {answer.warnings?.map((warning) => (
-        <Notice key={warning} tone="warning">
-          <span class="message">{warning}</span>
-        </Notice>
-      ))}
+      <Warnings warnings={answer.warnings} />
       {facts.length === 0 ? (
         <Notice tone="good">Done.</Notice>
       ) : (

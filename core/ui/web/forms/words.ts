@@ -4,7 +4,7 @@
 import { type Endpoint, isParameter, type Property, type Verb } from "./openapi";
 
 const ACRONYMS =
-  /\b(acme|aia|ami|api|arn|aws|byok|ca|cidr|cn|crl|json|kms|csr|dn|dns|eab|ec2|hmac|iam|id|ip|jwks|jwt|ldap|ocsp|oid|oidc|otp|ou|pem|pss|qr|san|sts|tls|ttl|upn|uri|url)(s?)\b/g;
+  /\b(acme|aia|ami|api|arn|aws|byok|ca|cidr|cn|crl|json|kms|csr|dn|dns|eab|ec2|hmac|iam|id|ip|jwks|jwt|ldap|ocsp|oid|oidc|otp|ou|pem|pss|qr|rsa|s3|gcs|san|sts|tls|ttl|upn|uri|url)(s?)\b/g;
 
 /** Fields that most requests need. Forms show them first, in this order. */
 const COMMON = `common_name alt_names type key_type plugin_name role_type db_name issuer_name key_name

@@ -1,10 +1,11 @@
 // Requests with the user's token in the namespace of the page. They notice an expired token and a seal.
 
 import { ApiError, hasStatus, jsonOf, type RequestOptions, send } from "./http";
-import type { JsonObject } from "./json";
+import { isObject, type JsonObject } from "./json";
 import { route } from "./router";
 import { expire, type Session, session } from "./session";
 import { refreshStatus } from "./status";
+import { dismissWarnings, reportWarnings } from "./warnings";
 
 /** The usual envelope of an answer. */
 export interface Answer<T = JsonObject> {
@@ -38,12 +39,34 @@ async function raw(method: string, path: string, options: RequestOptions = {}): 
   }
 }
 
-async function call<T = Answer>(method: string, path: string, options?: RequestOptions): Promise<T> {
-  const response = await raw(method, path, options);
-  // An answer without a body has its warnings in a header.
-  const warning = response.status === 204 && response.headers.get("X-Strongroom-Warning");
+function warningsOf(body: unknown, headers?: Headers): string[] {
+  const ignored = headers?.get("X-Strongroom-Ignored-Parameters");
+  return [
+    ...(isObject(body) && Array.isArray(body.warnings) ? body.warnings : []),
+    headers?.get("X-Strongroom-Warning"),
+    ignored && `The server ignored these unrecognized parameters: ${ignored}`,
+  ].filter((it) => typeof it === "string");
+}
+
+async function call<T = Answer>(method: string, path: string, options: RequestOptions = {}): Promise<T> {
+  const page = route.value;
+  const source = [options.namespace ?? page.namespace, path].filter(Boolean).join("/");
+  const settle = (warnings: string[]): void => {
+    const isRelevant = method !== "GET" || route.value === page;
+    if (isRelevant && session.value && !options.isQuiet) reportWarnings(source, warnings);
+    // Otherwise the next request of an action would go to the other namespace.
+    if (options.namespace === undefined && route.value.namespace !== page.namespace)
+      throw new Error("The namespace changed during the request.");
+  };
+  const response = await raw(method, path, options).catch((error: unknown) => {
+    settle(warningsOf(error instanceof ApiError && error.body));
+    throw error;
+  });
   const answer = await jsonOf<T>(response);
-  return warning ? { ...answer, warnings: [warning] } : answer;
+  const warnings = warningsOf(answer, response.headers);
+  if (method !== "GET" && !options.isQuiet) dismissWarnings((it) => it.path === source);
+  settle(warnings);
+  return warnings.length > 0 ? { ...answer, warnings } : answer;
 }
 
 /** Returns the `data` of an answer. */
@@ -71,7 +94,7 @@ function write<T = JsonObject>(path: string, body: unknown = {}, options?: Reque
 }
 
 async function remove(path: string, options?: RequestOptions): Promise<void> {
-  await raw("DELETE", path, options);
+  await call("DELETE", path, options);
 }
 
 /** Paths are plain text without `/v1/`; they are encoded here. `call` returns the whole JSON, `raw` the response. */

@@ -20,6 +20,8 @@ export interface RequestOptions {
   headers?: Record<string, string>;
   /** Cancels the request. It replaces the timeout of a minute. */
   signal?: AbortSignal;
+  /** Keeps the warnings of the response off the page, for example in a background check. */
+  isQuiet?: boolean;
 }
 
 export class ApiError extends Error {
@@ -42,7 +44,7 @@ export function messageOf(error: unknown): string {
 }
 
 function noAnswer(): ApiError {
-  return new ApiError(0, "The server does not answer. Check the connection, and try again.");
+  return new ApiError(0, "The server is not responding. Check your connection and try again.");
 }
 
 /** Returns the UTF-8 bytes of a text as characters, which is what `fetch` expects in a header. */
@@ -54,7 +56,7 @@ function headerValue(text: string): string {
 export async function send(method: string, path: string, options: RequestOptions = {}): Promise<Response> {
   // The browser would resolve such parts, and send the request to another endpoint.
   if (path.split("/").some((part) => part === "." || part === "..")) {
-    throw new ApiError(400, 'A path cannot have "." or ".." as one of its parts. Choose another name.');
+    throw new ApiError(400, 'A path cannot contain a "." or ".." segment. Choose another name.');
   }
   const headers: Record<string, string> = { "X-Vault-Request": "true" };
   if (options.token) headers["X-Vault-Token"] = headerValue(options.token);
@@ -82,7 +84,7 @@ export async function jsonOf<T>(response: Response): Promise<T> {
   try {
     return (text ? parseJson(text) : {}) as T;
   } catch {
-    throw new ApiError(502, "The answer is not JSON. Check that the proxy passes /v1/ to the server.");
+    throw new ApiError(502, "The response is not JSON. Check that the proxy forwards /v1/ to the server.");
   }
 }
 
@@ -95,7 +97,8 @@ function withoutList(error: string): string {
 async function errorOf(response: Response): Promise<ApiError> {
   const body = await jsonOf<Json>(response).catch(() => null);
   const errors = isObject(body) && Array.isArray(body.errors) ? body.errors.map(String) : [];
-  const fallback = response.status === 404 ? "Nothing is at this path." : `The server answered ${response.status}.`;
+  const fallback =
+    response.status === 404 ? "Nothing was found at this path." : `The server returned status ${response.status}.`;
   const text = errors.map(withoutList).join("\n");
   return new ApiError(response.status, text || fallback, body);
 }

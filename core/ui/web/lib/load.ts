@@ -62,23 +62,36 @@ export interface Action<Arguments extends unknown[]> {
   error?: unknown;
 }
 
-/** Wraps what a button or a form does. Show `error` with `ErrorNotice`. */
+/**
+ * Holds the result of a request, and returns it only while `key` has the inputs of that request.
+ * The setter remembers the key of its own render, so a late response never appears under another selection.
+ */
+export function useResult<T>(key: unknown[]): [T | undefined, (result: T | undefined) => void] {
+  const id = JSON.stringify(key);
+  const [state, setState] = useState<{ id: string; result?: T }>({ id });
+  return [state.id === id ? state.result : undefined, (result) => setState({ id, result })];
+}
+
+/** Wraps what a button or a form does. Show `error` with `ErrorNotice`. The error disappears when `key` changes. */
 export function useAction<Arguments extends unknown[]>(
   act: (...values: Arguments) => Promise<unknown>,
+  key: unknown[] = [],
 ): Action<Arguments> {
-  const [state, setState] = useState<{ isBusy: boolean; error?: unknown }>({ isBusy: false });
+  const [isBusy, setBusy] = useState(false);
+  const [error, setError] = useResult<unknown>(key);
   const isRunning = useRef(false);
   const run = async (...values: Arguments): Promise<void> => {
     if (isRunning.current) return;
     isRunning.current = true;
-    setState({ isBusy: true });
+    setBusy(true);
+    setError(undefined);
     try {
       await act(...values);
-      setState({ isBusy: false });
     } catch (error) {
-      setState({ isBusy: false, error });
+      setError(error);
     }
+    setBusy(false);
     isRunning.current = false;
   };
-  return { ...state, run };
+  return { isBusy, error, run };
 }

@@ -56,7 +56,7 @@ const unsaved = new Set<object>();
 
 /** Reports whether the user gives up the unsaved text, if there is any. */
 export function mayLeave(): boolean {
-  return unsaved.size === 0 || confirm("Your changes are not saved. Leave this page anyway?");
+  return unsaved.size === 0 || confirm("You have unsaved changes. Leave this page anyway?");
 }
 
 function show(): void {

@@ -48,7 +48,7 @@ export function AuditPage(): VNode {
   return (
     <Page
       title="Audit devices"
-      intro="If devices exist, the server handles a request only after one of them has logged it."
+      intro="Once auditing is enabled, the server handles a request only after at least one device has logged it."
       actions={add}
       command={command("audit list", "-detailed")}
     >
@@ -57,8 +57,8 @@ export function AuditPage(): VNode {
           devices.length > 0 ? (
             <Devices devices={devices} mayDisable={can("sys/audit/-", "delete", "sudo")} onChange={loaded.reload} />
           ) : (
-            <Empty icon="alert" title="No request is logged">
-              Enable a device to record who has used which secret.
+            <Empty icon="alert" title="Audit logging is off">
+              Enable a device to record who accesses each secret.
             </Empty>
           )
         }
@@ -92,15 +92,15 @@ function Devices({
         title={`Disable the audit device ${name}?`}
         onConfirm={remove}
       >
-        {devices.length === 1 && "This is the last device, so no request is logged afterwards. "}
-        You can then no longer compare a value with the hashes in its log.
+        {devices.length === 1 && "This is the last device, so requests will no longer be logged. "}
+        You will no longer be able to compare values with the hashes in its log.
       </ConfirmButton>
     );
   };
   const destination = ({ type, options }: Device): VNode => (
     <>
       <Name>{options?.[TYPES[type as Type]?.[0]] ?? options?.path ?? "–"}</Name>{" "}
-      {options?.log_raw === "true" && <Badge tone="bad">Logs secrets in clear text</Badge>}
+      {options?.log_raw === "true" && <Badge tone="bad">Logs secrets in plaintext</Badge>}
     </>
   );
   return (
@@ -135,8 +135,8 @@ function NewDevice({ onEnabled, onClose }: { onEnabled(): void; onClose(): void 
   const stanza = `audit "${type}" ${JSON.stringify(name)} {\n  options {\n    ${option} = ${JSON.stringify(declared)}\n  }\n}`;
   const help =
     type === "file"
-      ? "A relative path starts in the server's audit_directory."
-      : "The server's audit_destinations must have it.";
+      ? "Relative paths are resolved against the server's audit_directory."
+      : "Must be listed in the server's audit_destinations.";
   return (
     <ConfirmDialog harmless verb="Enable" title="Enable an audit device" onConfirm={enable} onClose={onClose}>
       <div class="stack">
@@ -147,12 +147,12 @@ function NewDevice({ onEnabled, onClose }: { onEnabled(): void; onClose(): void 
         <TextField
           label={label}
           required={!usual}
-          placeholder={usual || `Such as ${example}`}
+          placeholder={usual || `e.g. ${example}`}
           help={help}
           {...bind("destination")}
         />
         <p class="muted">
-          This needs <code>unsafe_allow_api_audit_creation</code>. Without it, add this to the configuration of each
+          This requires <code>unsafe_allow_api_audit_creation</code>. Without it, add this to the configuration of each
           node, and send SIGHUP:
         </p>
         <Copyable value={stanza} what="stanza" />

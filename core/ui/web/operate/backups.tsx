@@ -51,8 +51,8 @@ const SCHEDULES: Omit<RecordKind<Schedule>, "columns"> = {
   list: `${SNAPSHOT}-auto/config`,
   needs: ["sudo"],
   method: "merge",
-  purpose: "The active node can save snapshots at regular times, into a folder or a bucket.",
-  loss: "The server no longer saves these snapshots.",
+  purpose: "The active node can save snapshots to a directory or bucket on a schedule.",
+  loss: "The server will stop taking these snapshots.",
   defaults: { interval: "24h", retain: 7, storage_type: "local" },
   fields: fieldsOf,
 };
@@ -61,7 +61,7 @@ function LastRun({ state }: { state?: Snapshots["schedules"][string] }): VNode {
   if (!state?.consecutive_errors) return <Time at={state?.last_snapshot_start} />;
   return (
     <>
-      <Badge tone="bad">Fails</Badge> <Name>{state.last_snapshot_error}</Name>
+      <Badge tone="bad">Failing</Badge> <Name>{state.last_snapshot_error}</Name>
     </>
   );
 }
@@ -73,9 +73,13 @@ export function BackupsPage(): VNode {
   const status = useLoad(async () => (mayWatch ? api.read<Snapshots>(statusPath) : undefined), [mayWatch], STATUS_MS);
   const save = useAction(downloadSnapshot);
   const columns: RecordKind<Schedule>["columns"] = [
-    { title: "Plan", kind: "optional", cell: ({ data }) => `Every ${duration(data.interval)}, keeps ${data.retain}` },
     {
-      title: "Place",
+      title: "Schedule",
+      kind: "optional",
+      cell: ({ data }) => `Every ${duration(data.interval)}, keeps ${data.retain}`,
+    },
+    {
+      title: "Destination",
       kind: "optional",
       cell: ({ data }) => <Name>{`${data.storage_type}: ${data.path_prefix}`}</Name>,
     },
@@ -89,14 +93,14 @@ export function BackupsPage(): VNode {
   return (
     <Page
       title="Backups"
-      intro="A snapshot is encrypted. Keep the unseal keys or the KMS key, too, and store them elsewhere."
+      intro="Snapshots are encrypted. To restore one, you also need the unseal keys or KMS key. Store them separately."
       actions={download}
     >
       <ErrorNotice error={save.error ?? status.error} />
       <Records kind={{ ...SCHEDULES, columns }} onChange={status.reload} />
       <Card title="Restore">
         <p class="muted">
-          A restore replaces all data, including the token of this page. Check the file, and restore it from a terminal.
+          A restore replaces all data, including your current token. Inspect the snapshot, then restore it with the CLI.
         </p>
         <Command text={rootCommand("operator snapshot inspect", "backup.snap")} />
         <Command text={rootCommand("operator snapshot restore", "backup.snap")} />

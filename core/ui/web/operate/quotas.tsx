@@ -45,28 +45,28 @@ const RATES: RecordKind<Quota> = {
   title: "Rate limits",
   noun: "rate limit",
   list: "sys/quotas/rate-limit",
-  purpose: "A rate limit keeps one client from using up the server.",
-  loss: "Its requests then have the next more general limit, or none.",
-  note: "A rate limit without a path also applies to you, and ends reads on standbys.",
+  purpose: "A rate limit keeps one client from overloading the server.",
+  loss: "Matching requests fall back to a broader quota, if there is one.",
+  note: "A rate limit without a path also applies to you, and stops standbys from serving reads.",
   defaults: { rate: 1000, interval: "1s" },
   columns: [
     SCOPE,
     {
       title: "Limit",
       cell: ({ data: { rate, interval, group_by } }) =>
-        `${count(toNumber(rate), "request")} in ${duration(toNumber(interval))}, ${group_by === "none" ? "in all" : "for each address"}`,
+        `${count(toNumber(rate), "request")} in ${duration(toNumber(interval))}, ${group_by === "none" ? "across all clients" : "per IP address"}`,
     },
   ],
 };
 
 const LEASES: RecordKind<Quota> = {
   ...COMMON,
-  title: "Lease limits",
-  noun: "lease limit",
+  title: "Lease count quotas",
+  noun: "lease count quota",
   list: "sys/quotas/lease-count",
-  purpose: "A lease limit keeps a faulty client from filling the storage with tokens and leases.",
-  loss: "Its leases then have the next more general limit, or none.",
-  note: "At the limit, the server refuses new leases and logins.",
+  purpose: "A lease count quota keeps a faulty client from filling the storage backend with tokens and leases.",
+  loss: "Matching leases fall back to a broader quota, if there is one.",
+  note: "At the limit, the server rejects new leases and logins.",
   defaults: { max_leases: 100_000 },
   columns: [
     SCOPE,
@@ -84,7 +84,11 @@ const LEASES: RecordKind<Quota> = {
 
 export function QuotasPage(): VNode {
   return (
-    <Page title="Quotas" intro="A request over a quota gets the status 429." command={command("list", RATES.list)}>
+    <Page
+      title="Quotas"
+      intro="Requests that exceed a quota are rejected with status 429."
+      command={command("list", RATES.list)}
+    >
       <Records kind={RATES} />
       <Records kind={LEASES} />
     </Page>

@@ -155,11 +155,8 @@ function Editor<T>({ kind, entry, onSaved, onClose }: EditorProps<T>): VNode {
     if (!entry) await checkUnused(noun, list, checkedName("name", name));
     // Somebody else may have changed other fields since the list was loaded.
     const latest = entry && storedValues(all, await api.read(`${list}/${name}`));
-    const { warnings } = await api.write(
-      `${list}/${name}`,
-      latest ? bodyOf(method, all, latest, fields.changes) : body,
-    );
-    onSaved([`Saved the ${noun} ${name}`, ...(warnings ?? [])].join(". "));
+    await api.write(`${list}/${name}`, latest ? bodyOf(method, all, latest, fields.changes) : body);
+    onSaved(`Saved the ${noun} ${name}`);
     onClose();
   });
   return (

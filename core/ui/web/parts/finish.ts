@@ -13,7 +13,7 @@ export function useFinish(values: unknown): (message: string, next?: string) => 
   latest.current = values;
   return (message, next) => {
     const isCurrent = JSON.stringify(latest.current) === JSON.stringify(values);
-    toast(isCurrent ? message : `${message}. What you have typed since then is not saved yet.`);
+    toast(isCurrent ? message : `${message}. Your latest edit is not saved yet.`);
     if (isCurrent && next && route.value === page) go(next);
     return isCurrent;
   };

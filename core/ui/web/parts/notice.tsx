@@ -39,9 +39,7 @@ export function ErrorNotice({ error, retry }: { error: unknown; retry?: () => vo
   const isDenied = hasStatus(error, 403) && message === "permission denied";
   return (
     <Notice tone="bad" actions={retry && !isDenied && <Button onClick={retry}>Try again</Button>}>
-      <span class="message">
-        {isDenied ? "Permission denied. The policies of your token do not allow this." : message}
-      </span>
+      <span class="message">{isDenied ? "Permission denied. Your token's policies do not allow this." : message}</span>
     </Notice>
   );
 }

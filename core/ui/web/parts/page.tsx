@@ -6,6 +6,7 @@ import { uiUrl } from "../lib/http";
 import { CopyButton } from "./button";
 import { Icon } from "./icon";
 import { Name, visible } from "./text";
+import { PageWarnings } from "./warnings";
 
 export interface Link {
   label: string;
@@ -57,6 +58,7 @@ export function Page({ title, trail = [], intro, actions, command, children }: P
         </div>
         {actions && <div class="row">{actions}</div>}
       </header>
+      <PageWarnings />
       {children}
       {command && <Command text={command} />}
     </div>
@@ -128,7 +130,7 @@ export function Card({ title, actions, flush, children }: CardProps): VNode {
 /** Links to the views of a page. `current` is the label of the view that is shown. `minor` is for a second row. */
 export function Tabs({ tabs, current, minor }: { tabs: (Link | false)[]; current: string; minor?: boolean }): VNode {
   return (
-    <nav class={minor ? "tabs minor" : "tabs"} aria-label={minor ? "Further views" : "Views"}>
+    <nav class={minor ? "tabs minor" : "tabs"} aria-label={minor ? "More views" : "Views"}>
       {tabs.map(
         (tab) =>
           tab && (

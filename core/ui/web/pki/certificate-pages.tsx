@@ -3,8 +3,7 @@
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import type { OwnPages } from "../forms";
-import { mayRun } from "../forms/actions";
-import { type Place, pageLink } from "../forms/place";
+import { mayIssue, type Place, pageLink } from "../forms/place";
 import { api } from "../lib/api";
 import { useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
@@ -24,14 +23,16 @@ import {
   type Certificate,
   type Listing,
   loadCertificates,
-  loadDetails,
   matching,
   nameOf,
   type State,
   sorted,
   stateOf,
+  type Validity,
 } from "./certificates";
+import { certificateFacts } from "./facts";
 import { listIssuers, SetupButton } from "./issuers";
+import { parseCertificate } from "./x509";
 
 export const CERTIFICATE_PAGES: OwnPages = {
   template: "certs",
@@ -51,7 +52,7 @@ const STATES: Record<State, [string, Tone?]> = {
 const FILTERS = { "": "All states", valid: "Valid", expiring: "Expires soon", expired: "Expired", revoked: "Revoked" };
 const ORDERS = { "": "Next to expire", name: "By name", newest: "Newest first" };
 
-function StateBadge({ certificate }: { certificate: Certificate }): VNode {
+function StateBadge({ certificate }: { certificate: Validity }): VNode {
   const [text, tone] = STATES[stateOf(certificate)];
   return <Badge tone={tone}>{text}</Badge>;
 }
@@ -60,8 +61,7 @@ function CertificateList({ place }: { place: Place }): VNode {
   const [partial, setPartial] = useState<Listing>();
   const loaded = useLoad((signal) => loadCertificates(place.path, signal, setPartial), [place.path]);
   const hasIssuer = useLoad(() => listIssuers(place.path), [place.path]).data?.some((it) => it.key_id);
-  const mayIssue = place.model.actions.some((it) => it.endpoint.template === "issue/{role}" && mayRun(place, it));
-  const issue = mayIssue && (
+  const issue = mayIssue(place) && (
     <Button kind="primary" icon="plus" href={pageLink(place.path, { task: "issue" })}>
       Issue
     </Button>
@@ -69,7 +69,7 @@ function CertificateList({ place }: { place: Place }): VNode {
   if (issue && hasStatus(loaded.error, 403)) {
     return (
       <Empty icon="policy" title="Issue a certificate" actions={issue}>
-        Your token may not list the existing ones.
+        You do not have permission to list existing certificates.
       </Empty>
     );
   }
@@ -89,9 +89,7 @@ function CertificateList({ place }: { place: Place }): VNode {
         ) : (
           <>
             {denied > 0 && (
-              <Notice tone="info">
-                The list leaves out {count(denied, "certificate")} that your token may not read.
-              </Notice>
+              <Notice tone="info">The list omits {count(denied, "certificate")} that your token cannot read.</Notice>
             )}
             <Certificates {...{ place, all }} isWhole={all === loaded.data?.all} issue={issue} />
           </>
@@ -131,11 +129,13 @@ function Certificates(props: { place: Place; all: Certificate[]; isWhole: boolea
         {select("Order", "order", ORDERS)}
         {props.issue}
       </div>
-      {!props.isWhole && <Notice>The list is not complete yet: {count(all.length, "certificate")} so far.</Notice>}
-      {all[0]?.isRevoked === undefined && <Notice>Your token may not list revocations, so they are not marked.</Notice>}
+      {!props.isWhole && <Notice>Still loading: {count(all.length, "certificate")} so far.</Notice>}
+      {all[0]?.isRevoked === undefined && (
+        <Notice>Your token cannot list revoked certificates, so they are not marked.</Notice>
+      )}
       {rows.length === 0 ? (
-        <Empty icon="search" title="No certificate matches">
-          Shorten the filter, or choose all states.
+        <Empty icon="search" title="No certificates match">
+          Change the filter, or choose all states.
         </Empty>
       ) : (
         <Card flush>
@@ -146,7 +146,7 @@ function Certificates(props: { place: Place; all: Certificate[]; isWhole: boolea
             rowKey={(it) => it.serial}
             columns={[
               { title: "Name", cell: name },
-              { title: "Expiry", cell: (it) => <Time at={it.not_after} /> },
+              { title: "Expires", cell: (it) => <Time at={it.not_after} /> },
               { title: "State", cell: (it) => <StateBadge certificate={it} /> },
               { title: "Issuer", kind: "optional", cell: (it) => <Name>{it.issuer}</Name> },
               {
@@ -165,16 +165,18 @@ function Certificates(props: { place: Place; all: Certificate[]; isWhole: boolea
 function CertificatePage({ place, name: serial, parent }: { place: Place; name: string; parent: Link }): VNode {
   const [path, revokePath] = [`${place.path}cert/${serial}`, `${place.path}revoke`];
   const loaded = useLoad(async () => {
-    const read = api.read<{ certificate: string; revocation_time?: number }>(path);
-    const [stored, details] = await Promise.all([read, loadDetails(place.path, serial)]);
-    return { ...stored, details: details && { ...details, serial, isRevoked: Boolean(stored.revocation_time) } };
+    const stored = await api.read<{ certificate: string; revocation_time?: number }>(path);
+    const facts = parseCertificate(stored.certificate);
+    const [not_before, not_after] = [new Date(facts.notBefore).toJSON(), new Date(facts.notAfter).toJSON()];
+    return { ...stored, facts, validity: { not_before, not_after, isRevoked: Boolean(stored.revocation_time) } };
   }, [path]);
   const can = useCan([revokePath]);
   const { data } = loaded;
-  const title = data?.details ? nameOf(data.details) : serial;
+  const title = data?.facts.commonName || serial;
   const revoke = async (): Promise<void> => {
-    const { warnings } = await api.write(revokePath, { serial_number: serial });
-    toast(warnings?.join(" ") || `Revoked ${title}`);
+    const answer = await api.write(revokePath, { serial_number: serial });
+    // The server only warns about an expired certificate.
+    if (answer.data?.revocation_time) toast(`Revoked ${title}`);
     loaded.reload();
   };
   const actions = data && (
@@ -184,7 +186,7 @@ function CertificatePage({ place, name: serial, parent }: { place: Place; name: 
       </Button>
       {!data.revocation_time && can(revokePath, "update") && (
         <ConfirmButton verb="Revoke" name={title} title={`Revoke ${title}?`} onConfirm={revoke}>
-          Clients that check revocations will refuse this certificate. This cannot be undone.
+          Clients that check revocation will reject this certificate. This cannot be undone.
         </ConfirmButton>
       )}
     </>
@@ -192,18 +194,13 @@ function CertificatePage({ place, name: serial, parent }: { place: Place; name: 
   return (
     <Page {...{ title, actions }} trail={[...place.trail, parent]} command={command("read", path)}>
       <Await loaded={loaded}>
-        {({ details, certificate, revocation_time }) => (
+        {({ facts, validity, certificate, revocation_time }) => (
           <Card>
             <Facts
               facts={[
-                !!details && ["State", <StateBadge key="state" certificate={details} />],
+                ["State", <StateBadge key="state" certificate={validity} />],
                 !!revocation_time && ["Revoked at", <Moment key="revoked" at={revocation_time} />],
-                !!details && ["Valid from", <Moment key="start" at={details.not_before} />],
-                !!details && ["Valid until", <Moment key="end" at={details.not_after} />],
-                !!details?.dns_names.length && ["First DNS names", details.dns_names.join(", ")],
-                !!details && ["Issuer", <Name key="issuer">{details.issuer}</Name>],
-                !!details && ["Key", `${details.key_type} ${details.key_bits || ""}`],
-                ["Serial number", <Copyable key="serial" value={serial} what="serial number" />],
+                ...certificateFacts(facts),
                 ["Certificate", <Copyable key="pem" value={certificate} what="certificate" />],
               ]}
             />

@@ -7,8 +7,6 @@ interface Details {
   common_name: string;
   dns_names: string[];
   issuer: string;
-  key_type: string;
-  key_bits: number;
   not_before: string;
   not_after: string;
 }
@@ -19,6 +17,7 @@ export interface Certificate extends Details {
   isRevoked: boolean | undefined;
 }
 
+export type Validity = Pick<Certificate, "isRevoked" | "not_before" | "not_after">;
 export type State = "valid" | "expiring" | "expired" | "revoked" | "unchecked";
 
 const PAGE_SIZE = 1000;
@@ -62,18 +61,12 @@ export async function loadCertificates(
   }
 }
 
-/** Returns the names of one certificate, if the token may list them. */
-export async function loadDetails(mount: string, serial: string): Promise<Details | undefined> {
-  const query = { after: serial.slice(0, -1), limit: 16 };
-  return (await api.list<Details>(`${mount}certs/detailed`, { query }).catch(() => undefined))?.key_info?.[serial];
-}
-
 export function nameOf(certificate: Details & { serial: string }): string {
   return certificate.common_name || certificate.dns_names[0] || certificate.serial;
 }
 
 /** A certificate is expiring in the last third of its life, but for at most 30 days. */
-export function stateOf({ isRevoked, not_before, not_after }: Certificate): State {
+export function stateOf({ isRevoked, not_before, not_after }: Validity): State {
   const end = Date.parse(not_after);
   const left = end - Date.now();
   if (isRevoked) return "revoked";

@@ -4,38 +4,50 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { requestCommand } from "../forms/commands";
 import { type Place, pageLink } from "../forms/place";
+import type { Uses } from "../forms/usable";
 import { type Answer, api } from "../lib/api";
+import { useCan } from "../lib/capabilities";
 import { duration } from "../lib/format";
 import { useAction, useLoad } from "../lib/load";
 import { useRoute } from "../lib/router";
 import { Button } from "../parts/button";
 import { Form, TextField } from "../parts/form";
-import { Empty, ErrorNotice, Notice } from "../parts/notice";
+import { Notice } from "../parts/notice";
 import { Card, Facts, Page } from "../parts/page";
-import { Copyable, Masked, Moment } from "../parts/text";
-import { Warnings } from "../tasks/flow";
-import { ChoiceField, DownloadButton, useChoice, useValues } from "../tasks/parts";
+import { Masked, Name } from "../parts/text";
+import { Warnings } from "../parts/warnings";
+import { ChoiceField, DownloadButton, NoChoice, useChoice, useValues } from "../tasks/parts";
+import { certificateFacts } from "./facts";
 import { SetupButton } from "./issuers";
+import { parseCertificate } from "./x509";
 
 interface Issued {
   certificate: string;
   ca_chain: string[];
   private_key?: string;
-  serial_number: string;
-  expiration: number;
 }
 
 type Role = { allowed_domains: string[]; allow_any_name: boolean; ttl: number };
 
+const USES: Uses = { "issue/{role}": ["write"], "sign/{role}": ["write"] };
+
 export function IssuePage({ place }: { place: Place }): VNode {
-  const role = useChoice(`${place.path}roles`, useRoute().query.get("role") ?? "");
+  const role = useChoice(place, "roles", USES, useRoute().query.get("role") ?? undefined);
   const { values, bind } = useValues({ name: "", others: "", ttl: "", csr: "" });
-  const [issued, setIssued] = useState<{ name: string; answer: Answer<Issued> }>();
+  const [issued, setIssued] = useState<Answer<Issued>>();
+  const [isExpanded, setExpanded] = useState(false);
   const rules = useLoad(
-    async () => (role.names?.length ? api.read<Role>(`${place.path}roles/${role.name}`) : undefined),
+    async () =>
+      role.names?.includes(role.name)
+        ? api.read<Role>(`${place.path}roles/${role.name}`, { isQuiet: true })
+        : undefined,
     [role.name, role.names],
   ).data;
-  const path = `${place.path}${values.csr.trim() ? "sign" : "issue"}/${role.name || "ROLE"}`;
+  const pathOf = (verb: string): string => `${place.path}${verb}/${role.name || "ROLE"}`;
+  const can = useCan(["issue", "sign"].map(pathOf));
+  const needsCsr = can(pathOf("sign"), "update") && !can(pathOf("issue"), "update");
+  const hasCsr = needsCsr || values.csr.trim() !== "";
+  const path = pathOf(hasCsr ? "sign" : "issue");
   const given = {
     common_name: values.name,
     alt_names: values.others
@@ -48,19 +60,17 @@ export function IssuePage({ place }: { place: Place }): VNode {
   const body = Object.fromEntries(
     Object.entries(given).flatMap(([name, it]) => (it.trim() ? [[name, it.trim()]] : [])),
   );
-  const issue = useAction(async () =>
-    setIssued({ name: values.name.trim(), answer: await api.write<Issued>(path, body) }),
-  );
+  const issue = useAction(async () => setIssued(await api.write<Issued>(path, body)), [path]);
   const domains = rules?.allow_any_name ? "any name" : rules?.allowed_domains.join(", ");
   return (
     <Page title="Issue a certificate" trail={place.trail} command={requestCommand("write", path, body)}>
-      <ErrorNotice error={role.error} retry={role.reload} />
       {issued ? (
-        <Files {...issued} place={place} onNext={() => setIssued(undefined)} />
-      ) : role.names?.length === 0 ? (
-        <Empty icon="policy" title="No roles yet" actions={<SetupButton place={place} />}>
-          A role says which names a certificate may have. Create a CA with its first role, or add one under "Roles".
-        </Empty>
+        <Files answer={issued} place={place} onNext={() => setIssued(undefined)} />
+      ) : !role.isOffered ? (
+        <NoChoice choice={role} what="roles" actions={<SetupButton place={place} />}>
+          A role defines which names a certificate can contain. Create a CA with its first role, or add one under
+          "Roles".
+        </NoChoice>
       ) : (
         <div class="generated">
           <Card>
@@ -73,22 +83,31 @@ export function IssuePage({ place }: { place: Place }): VNode {
               <ChoiceField label="Role" choice={role} />
               <TextField
                 label="Common name"
-                required
-                help={domains && `The role is for ${domains}.`}
+                required={!hasCsr && !values.others.trim()}
+                help={
+                  hasCsr
+                    ? "Optional. By default, a role uses the names in the CSR and ignores those entered here."
+                    : domains && `This role allows ${domains}.`
+                }
                 {...bind("name")}
               />
-              <TextField label="Other names" help="Further DNS names, separated by commas." {...bind("others")} />
               <TextField
-                label="Lifetime"
-                placeholder={rules?.ttl ? `Default: ${duration(rules.ttl)}` : "Such as 12h or 30d"}
+                label="SANs"
+                help="Subject alternative names: additional DNS names, separated by commas."
+                {...bind("others")}
+              />
+              <TextField
+                label="TTL"
+                placeholder={rules?.ttl ? `Default: ${duration(rules.ttl)}` : "e.g. 12h or 30d"}
                 {...bind("ttl")}
               />
-              <details>
-                <summary>Use my own key</summary>
+              <details open={hasCsr || isExpanded} onToggle={(event) => setExpanded(event.currentTarget.open)}>
+                <summary>Use my own key (CSR)</summary>
                 <TextField
                   label="Signing request"
                   rows={6}
-                  help="A CSR in PEM. Without one, the server generates a key."
+                  required={needsCsr}
+                  help={`A PEM-encoded CSR. ${needsCsr ? "Your policies require one for this role." : "Leave it empty to generate a key on the server."}`}
                   {...bind("csr")}
                 />
               </details>
@@ -100,15 +119,17 @@ export function IssuePage({ place }: { place: Place }): VNode {
   );
 }
 
-function Files(props: { place: Place; name: string; answer: Answer<Issued>; onNext(): void }): VNode {
-  const { certificate, ca_chain, private_key, serial_number, expiration } = props.answer.data;
-  const file = props.name.replace("*", "wildcard");
+function Files(props: { place: Place; answer: Answer<Issued>; onNext(): void }): VNode {
+  const { certificate, ca_chain, private_key } = props.answer.data;
+  const facts = parseCertificate(certificate);
+  const name = facts.commonName || facts.serial;
+  const file = name.replace("*", "wildcard");
   const chain = ca_chain.map((it) => it.trim()).join("\n");
   return (
     <>
       <Warnings warnings={props.answer.warnings} />
-      {private_key && <Notice title="Save the private key now">The server does not keep it.</Notice>}
-      <Card title={props.name}>
+      {private_key && <Notice title="Save the private key now">The server does not store it.</Notice>}
+      <Card title={<Name>{name}</Name>}>
         <div class="row">
           {private_key && (
             <DownloadButton file={`${file}.key`} text={private_key}>
@@ -124,8 +145,7 @@ function Files(props: { place: Place; name: string; answer: Answer<Issued>; onNe
         </div>
         <Facts
           facts={[
-            ["Valid until", <Moment key="end" at={expiration} />],
-            ["Serial number", <Copyable key="serial" value={serial_number} what="serial number" />],
+            ...certificateFacts(facts),
             !!private_key && ["Private key", <Masked key="key" value={private_key} what="private key" />],
           ]}
         />

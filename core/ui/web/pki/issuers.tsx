@@ -13,8 +13,9 @@ import { ConfirmButton } from "../parts/dialog";
 import { Await, Badge, Empty, toast } from "../parts/notice";
 import { Card, Facts, type Link, Page } from "../parts/page";
 import { Table } from "../parts/table";
-import { Copyable, Moment, Name, Time } from "../parts/text";
+import { Copyable, Name, Time } from "../parts/text";
 import { DownloadButton } from "../tasks/parts";
+import { certificateFacts } from "./facts";
 import { parseCertificate, type X509 } from "./x509";
 
 export const ISSUER_PAGES: OwnPages = {
@@ -62,7 +63,7 @@ function Marks({ issuer }: { issuer?: Summary }): VNode {
   return (
     <>
       {issuer?.is_default && <Badge tone="good">Default</Badge>}{" "}
-      {issuer?.key_id === "" && <Badge>Key is elsewhere</Badge>}{" "}
+      {issuer?.key_id === "" && <Badge>No private key</Badge>}{" "}
       {issuer && Date.parse(issuer.not_after) < Date.now() && <Badge tone="bad">Expired</Badge>}
     </>
   );
@@ -95,7 +96,7 @@ function IssuerList({ place }: { place: Place }): VNode {
               columns={[
                 { title: "Subject", cell: name },
                 { title: "Name", kind: "optional", cell: (it) => <Name>{it.issuer_name || "–"}</Name> },
-                { title: "Expiry", cell: (it) => <Time at={it.not_after} /> },
+                { title: "Expires", cell: (it) => <Time at={it.not_after} /> },
               ]}
             />
           </Card>
@@ -135,7 +136,7 @@ function IssuerPage({ place, name, parent }: { place: Place; name: string; paren
     <>
       {summary?.key_id && !summary.is_default && can(config, "read", "update") && (
         <ConfirmButton harmless verb="Make default" title={`Make ${title} the default?`} onConfirm={makeDefault}>
-          It then signs the certificates of all roles that name no issuer.
+          It will sign certificates for all roles that use the default issuer.
         </ConfirmButton>
       )}
       <DownloadButton file={`${title}.pem`} text={issuer.certificate}>
@@ -174,13 +175,8 @@ function IssuerFacts({ issuer, facts }: { issuer: Issuer; facts: X509 }): VNode 
               Revoked
             </Badge>,
           ],
-          ["Kind", facts.isRoot ? "Root CA" : "Intermediate CA"],
-          ["Subject", <Name key="subject">{facts.subject}</Name>],
-          ["Signed by", <Name key="issuer">{facts.issuer}</Name>],
-          ["Valid from", <Moment key="start" at={facts.notBefore / 1000} />],
-          ["Valid until", <Moment key="end" at={facts.notAfter / 1000} />],
-          ["Key", facts.key],
-          ["Serial number", <Copyable key="serial" value={facts.serial} what="serial number" />],
+          ["Type", facts.isRoot ? "Root CA" : "Intermediate CA"],
+          ...certificateFacts(facts),
           ["Issuer ID", <Copyable key="id" value={issuer.issuer_id} what="issuer ID" />],
         ]}
       />
@@ -203,8 +199,8 @@ function Chain({ name, pems }: { name: string; pems: string[] }): VNode {
         rowKey={(it) => it.pem}
         columns={[
           { title: "Certificate", cell: (it) => <Name>{it.commonName}</Name> },
-          { title: "Signed by", cell: (it) => <Name>{it.isRoot ? "Itself" : it.issuer}</Name> },
-          { title: "Expiry", cell: (it) => <Time at={it.notAfter / 1000} /> },
+          { title: "Signed by", cell: (it) => <Name>{it.isRoot ? "Self-signed" : it.issuer}</Name> },
+          { title: "Expires", cell: (it) => <Time at={it.notAfter / 1000} /> },
         ]}
       />
     </Card>

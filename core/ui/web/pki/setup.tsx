@@ -8,19 +8,21 @@ import { api } from "../lib/api";
 import { serverAddress } from "../lib/http";
 import { useLoad } from "../lib/load";
 import { encodePath, route } from "../lib/router";
+import { dismissWarnings } from "../lib/warnings";
 import { Button } from "../parts/button";
 import { SelectField, TextField } from "../parts/form";
 import { Await, Notice } from "../parts/notice";
-import { Page } from "../parts/page";
-import { Flow, type Step, Warnings } from "../tasks/flow";
+import { Card, Facts, Page } from "../parts/page";
+import { Flow, type Step } from "../tasks/flow";
 import { checkedName, DownloadButton, useValues } from "../tasks/parts";
+import { certificateFacts } from "./facts";
 import { listIssuers } from "./issuers";
 import { parseCertificate } from "./x509";
 
 const YEAR = 365 * 86_400;
 const KEYS = [
   ["ec", "ECDSA P-256"],
-  ["rsa", "RSA, for old clients"],
+  ["rsa", "RSA, for legacy clients"],
 ] as const;
 const DEFAULTS = {
   domain: "",
@@ -69,12 +71,12 @@ function rootSteps({ root, rootName, rootYears, key, address }: Plan): Step<Resu
   ];
   return [
     {
-      title: `Enable the mount ${root} for lifetimes of up to ${rootYears} years`,
+      title: `Enable a PKI secrets engine at ${root} with a max TTL of ${rootYears} years`,
       paths: [entry],
       run: () => api.write(entry, { type: "pki", description: "Root CA", config: { max_lease_ttl: `${ttl}s` } }),
     },
     {
-      title: `Create the root "${rootName}" there`,
+      title: `Generate the root CA "${rootName}"`,
       paths: [generate, `${root}config/urls`],
       run: async () => {
         await setUrls(root, address);
@@ -99,7 +101,7 @@ function intermediateSteps({ mount, root, name, years, key, address }: Plan): St
   ];
   return [
     {
-      title: `Create the key of the intermediate "${name}" in ${mount}, and set the mount's URLs for CRLs and OCSP if it has none`,
+      title: `Generate a key and CSR for "${name}" in ${mount}, and set the CRL and OCSP URLs if they are missing`,
       paths: [generate, `${mount}config/urls`],
       run: async (results) => {
         await setUrls(mount, address);
@@ -107,11 +109,10 @@ function intermediateSteps({ mount, root, name, years, key, address }: Plan): St
         const { data } = await api.write<{ csr: string; key_id: string }>(generate, body);
         results.csr = data.csr;
         results.keyId = data.key_id;
-        return undefined;
       },
     },
     {
-      title: `Let ${root} sign the intermediate for ${years} years`,
+      title: `Sign the intermediate CA with ${root}, valid for ${years} years`,
       paths: [sign],
       run: async (results) => {
         const body = { csr: results.csr, common_name: name, ttl: Number(years) * YEAR, max_path_length: 0 };
@@ -120,17 +121,16 @@ function intermediateSteps({ mount, root, name, years, key, address }: Plan): St
         results.signed = chain.join("\n");
         results.root = chain.find((it) => parseCertificate(it).isRoot);
         // The server warns of the path length 0, which is intended.
-        return { warnings: answer.warnings?.filter((it) => !it.includes("path length is zero")) };
+        dismissWarnings(({ text }) => text.includes("path length is zero"));
       },
     },
     {
-      title: `Store the intermediate and its chain in ${mount}`,
+      title: `Import the intermediate CA and its chain into ${mount}`,
       paths: [store],
       run: async (results) => {
         const answer = await api.write<{ mapping: Record<string, string> }>(store, { certificate: results.signed });
         // The mount can also have the key of another certificate in the chain, such as the root.
         results.issuer = Object.entries(answer.data.mapping).find(([, id]) => id === results.keyId)?.[0];
-        return answer;
       },
     },
   ];
@@ -146,7 +146,7 @@ function roleStep({ mount, role, domain, key }: Plan): Step<Results> {
     allow_ip_sans: false,
   };
   return {
-    title: `Create the role ${role}, which issues for ${domain || "the domain"} and its subdomains for 30 days`,
+    title: `Create the role ${role}, which issues 30-day certificates for ${domain || "the domain"} and its subdomains`,
     paths: [path],
     creates: { what: "role", list: `${mount}roles`, name: role },
     run: async ({ issuer }) => {
@@ -170,7 +170,7 @@ async function checkSigner({ root, years }: Plan): Promise<void> {
     throw new Error(`${root} has no default issuer. Choose another root.`);
   });
   if (parseCertificate(certificate).notAfter < Date.now() + Number(years) * YEAR * 1000) {
-    throw new Error(`The issuer of ${root} expires within ${years} years. Choose fewer years, or a new root.`);
+    throw new Error(`The issuer in ${root} expires within ${years} years. Choose a shorter validity or a new root.`);
   }
   const tuning = await api.read<{ max_lease_ttl: number }>(`sys/mounts/${root}tune`).catch(() => undefined);
   if (tuning && tuning.max_lease_ttl < Number(years) * YEAR) {
@@ -182,17 +182,17 @@ async function check(plan: Plan): Promise<void> {
   if (!/^[a-z\d-]+(\.[a-z\d-]+)*$/.test(plan.domain))
     throw new Error("Enter a domain such as example.com, without a * or a scheme.");
   if (![plan.years, plan.rootYears].every((it) => /^[1-9]\d?$/.test(it)))
-    throw new Error("Enter the years as a whole number from 1 to 99.");
+    throw new Error("Enter the validity as a whole number of years from 1 to 99.");
   if (!/^https?:\/\/[^/\s]/.test(plan.address)) throw new Error("The address must begin with http:// or https://.");
   if (plan.signer) await checkSigner(plan);
   else if (Number(plan.years) >= Number(plan.rootYears))
-    throw new Error("Give the root more years than the intermediate.");
-  checkedName("name of the role", plan.role);
+    throw new Error("The root CA must be valid for longer than the intermediate CA.");
+  checkedName("role name", plan.role);
 }
 
 export function SetupPage({ place }: { place: Place }): VNode {
   const mounts = useLoad(() => loadMounts(ENGINES), []);
-  const [outcome, setOutcome] = useState<{ root?: string; role: string; warnings: string[] }>();
+  const [outcome, setOutcome] = useState<Results & { role: string }>();
   const issue = outcome && (
     <>
       {outcome.root && (
@@ -209,19 +209,19 @@ export function SetupPage({ place }: { place: Place }): VNode {
     <Page
       title="Create a CA"
       trail={place.trail}
-      intro="A root signs an intermediate, which issues the certificates. Their keys never leave the server."
+      intro="A root CA signs an intermediate CA, which issues your certificates. The CA keys never leave the server."
     >
       {outcome ? (
         <>
           <Notice tone="good" title="The CA is ready">
-            Clients trust its certificates once they have the certificate of the root.
+            Add the root certificate to each client's trust store.
           </Notice>
           {!outcome.root && (
-            <Notice tone="warning">
-              The chain of the signer has no root. Get the root from the CA that signed it.
-            </Notice>
+            <Notice tone="warning">The signing CA's chain has no root certificate. Get it from the parent CA.</Notice>
           )}
-          <Warnings warnings={outcome.warnings} />
+          <Card title="Intermediate CA">
+            <Facts facts={certificateFacts(parseCertificate(outcome.signed))} />
+          </Card>
           <div class="row">{issue}</div>
         </>
       ) : (
@@ -234,7 +234,7 @@ export function SetupPage({ place }: { place: Place }): VNode {
 interface FormProps {
   mount: string;
   all: { name: string; type: string }[];
-  onDone(outcome: { root?: string; role: string; warnings: string[] }): void;
+  onDone(outcome: Results & { role: string }): void;
 }
 
 function SetupForm({ mount, all, onDone }: FormProps): VNode {
@@ -255,41 +255,41 @@ function SetupForm({ mount, all, onDone }: FormProps): VNode {
   const others = all.filter(({ name, type }) => type === "pki" && name !== mount);
   const signers = [
     ["", `A new root in ${fresh}`] as const,
-    ...others.map(({ name }) => [name, `The default issuer of ${name}`] as const),
+    ...others.map(({ name }) => [name, `The default issuer in ${name}`] as const),
   ];
   return (
     <Flow<Results>
       submit="Create CA"
       steps={[...(values.signer ? [] : rootSteps(plan)), ...intermediateSteps(plan), roleStep(plan)]}
       check={() => check(plan)}
-      onDone={({ root }, warnings) => onDone({ root, role: plan.role, warnings })}
+      onDone={(results) => onDone({ ...results, role: plan.role })}
       actions={<Button href={pageLink(mount)}>Cancel</Button>}
     >
       <TextField
         label="Domain"
         required
-        placeholder="Such as example.com"
-        help="The first role issues certificates for it and its subdomains."
+        placeholder="e.g. example.com"
+        help="The first role issues certificates for this domain and its subdomains."
         {...bind("domain")}
       />
-      <SelectField<string> label="Root" options={signers} {...bind("signer")} />
+      <SelectField<string> label="Root CA" options={signers} {...bind("signer")} />
       {!values.signer && (
         <div class="field-pair">
-          <TextField label="Name of the root" placeholder={plan.rootName} {...bind("rootName")} />
-          <TextField label="Years of the root" {...bind("rootYears")} />
+          <TextField label="Root common name" placeholder={plan.rootName} {...bind("rootName")} />
+          <TextField label="Root validity (years)" {...bind("rootYears")} />
         </div>
       )}
       <div class="field-pair">
-        <TextField label="Name of the intermediate" placeholder={plan.name} {...bind("name")} />
-        <TextField label="Years of the intermediate" {...bind("years")} />
+        <TextField label="Intermediate common name" placeholder={plan.name} {...bind("name")} />
+        <TextField label="Intermediate validity (years)" {...bind("years")} />
       </div>
       <div class="field-pair">
-        <SelectField<string> label="Type of the keys" options={KEYS} {...bind("key")} />
-        <TextField label="Name of the role" {...bind("role")} />
+        <SelectField<string> label="Key type" options={KEYS} {...bind("key")} />
+        <TextField label="Role name" {...bind("role")} />
       </div>
       <TextField
-        label="Address of the server"
-        help="Certificates contain it, and clients check revocations there."
+        label="Server address"
+        help="Used for the CRL, OCSP and issuer URLs in certificates."
         {...bind("address")}
       />
     </Flow>

@@ -4,7 +4,9 @@ export interface X509 {
   /** Distinguished names, such as `CN=Example Root, O=Example`. */
   subject: string;
   issuer: string;
+  /** The common name, or else the first SAN, or else the subject. */
   commonName: string;
+  sans: string[];
   /** Whether the certificate names itself as its issuer, both by name and by key identifier. */
   isRoot: boolean;
   /** In milliseconds since 1970. */
@@ -33,7 +35,8 @@ const NAMES: Record<string, string> = {
   "2b81040023": "ECDSA P-521",
   "2b6570": "Ed25519",
 };
-const [SUBJECT_KEY_ID, AUTHORITY_KEY_ID] = ["551d0e", "551d23"];
+const [SUBJECT_KEY_ID, AUTHORITY_KEY_ID, SANS] = ["551d0e", "551d23", "551d11"];
+const [OTHER_NAME, EMAIL, DNS, URI, IP] = [0xa0, 0x81, 0x82, 0x86, 0x87];
 const [VERSION, EXTENSIONS, KEY_ID, UTC_TIME, BMP_STRING] = [0xa0, 0xa3, 0x80, 0x17, 0x1e];
 
 const hex = (element?: Element, separator = ""): string =>
@@ -74,12 +77,22 @@ function keyOf(info?: Element): string {
   return `RSA ${((modulus?.content.length ?? 1) - 1) * 8}`;
 }
 
+function extensionOf(fields: Element[], id: string): Element | undefined {
+  const extensions = childrenOf(childrenOf(fields.find(({ tag }) => tag === EXTENSIONS))[0]).map(childrenOf);
+  return childrenOf(extensions.find(([type]) => hex(type) === id)?.at(-1))[0];
+}
+
 /** Reports whether a certificate names another key than its own as the key of its issuer. */
 function namesOtherKey(fields: Element[]): boolean {
-  const extensions = childrenOf(childrenOf(fields.find(({ tag }) => tag === EXTENSIONS))[0]).map(childrenOf);
-  const extension = (id: string) => childrenOf(extensions.find(([type]) => hex(type) === id)?.at(-1))[0];
-  const authority = childrenOf(extension(AUTHORITY_KEY_ID)).find(({ tag }) => tag === KEY_ID);
-  return !!authority && hex(authority) !== hex(extension(SUBJECT_KEY_ID));
+  const authority = childrenOf(extensionOf(fields, AUTHORITY_KEY_ID)).find(({ tag }) => tag === KEY_ID);
+  return !!authority && hex(authority) !== hex(extensionOf(fields, SUBJECT_KEY_ID));
+}
+
+function sanOf(name: Element): string {
+  if ([EMAIL, DNS, URI].includes(name.tag)) return textOf(name);
+  if (name.tag === OTHER_NAME) return `otherName:${textOf(childrenOf(childrenOf(name)[1])[0])}`;
+  if (name.tag !== IP) return "(unsupported type)";
+  return name.content.length === 4 ? name.content.join(".") : hex(name).replace(/(.{4})(?!$)/g, "$1:");
 }
 
 /** Returns the facts of the first certificate in a text. */
@@ -89,10 +102,12 @@ export function parseCertificate(pem: string): X509 {
   const [serial, , issuer, validity, subject, key] = fields.filter(({ tag }) => tag !== VERSION);
   const [start, end] = childrenOf(validity);
   const names = attributesOf(subject);
+  const sans = childrenOf(extensionOf(fields, SANS)).map(sanOf);
   return {
     subject: names.join(", "),
     issuer: attributesOf(issuer).join(", "),
-    commonName: names.find((it) => it.startsWith("CN="))?.slice(3) ?? names.join(", "),
+    commonName: names.find((it) => it.startsWith("CN="))?.slice(3) ?? sans[0] ?? names.join(", "),
+    sans,
     isRoot: hex(subject) === hex(issuer) && !namesOtherKey(fields),
     notBefore: timeOf(start),
     notAfter: timeOf(end),

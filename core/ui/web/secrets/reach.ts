@@ -55,17 +55,22 @@ function kvMounts(mounts: Record<string, MountInfo>): KvMount[] {
   });
 }
 
-/** Returns the mounts in the order of their paths, with the cubbyhole last. */
-export async function loadReach(): Promise<Reach[]> {
+/** Returns the token's rules, relative to the page's namespace. They are missing for root, and if they are unreadable. */
+export async function loadRules(): Promise<Omit<Reach, "mount">> {
   const namespace = await tokenNamespace();
   // The rules for a lower namespace begin with its path.
   const prefix = `${route.value.namespace}/`.slice(namespace.length).replace(/^\//, "");
-  const [{ secret }, acl] = await Promise.all([
+  const acl = await api.read<Acl>("sys/internal/ui/resultant-acl", { namespace }).catch(unlessDenied);
+  return { rules: acl && !acl.root ? below(rulesOf(acl), prefix) : undefined, isRoot: acl?.root === true };
+}
+
+/** Returns the mounts in the order of their paths, with the cubbyhole last. */
+export async function loadReach(): Promise<Reach[]> {
+  const [{ secret }, { rules, isRoot }] = await Promise.all([
     api.read<{ secret: Record<string, MountInfo> }>("sys/internal/ui/mounts"),
-    api.read<Acl>("sys/internal/ui/resultant-acl", { namespace }).catch(unlessDenied),
+    loadRules(),
   ]);
-  const rules = acl && !acl.root ? rulesOf(acl) : undefined;
   return kvMounts(secret)
     .sort((one, other) => Number(one.isCubbyhole) - Number(other.isCubbyhole))
-    .map((mount) => ({ mount, rules: rules && below(rules, prefix + mount.path), isRoot: acl?.root === true }));
+    .map((mount) => ({ mount, rules: rules && below(rules, mount.path), isRoot }));
 }

@@ -6,19 +6,21 @@ import { policyPath, writePolicy } from "../access/policy-api";
 import { PolicyText } from "../access/policy-text";
 import { AUTH_METHODS, ENGINES, loadMounts, type Mount, typeText } from "../engines/mounts";
 import { api } from "../lib/api";
+import { loadCapabilities } from "../lib/capabilities";
 import { useLoad } from "../lib/load";
-import { link } from "../lib/router";
+import { link, useRoute } from "../lib/router";
 import { Button } from "../parts/button";
 import { SelectField, TextField } from "../parts/form";
 import { Await, Empty, Notice } from "../parts/notice";
 import { Page } from "../parts/page";
-import { Flow, type Step, Warnings } from "./flow";
+import { ApplicationList } from "./application-list";
+import { Flow, type Step } from "./flow";
 import { AppRoleLogin, KubernetesLogin } from "./logins";
 import { checkedName, useValues } from "./parts";
 
 const RIGHTS = [
-  ["read", "Read the secrets"],
-  ["write", "Read, write and delete them"],
+  ["read", "Read secrets"],
+  ["write", "Read, write and delete secrets"],
 ] as const;
 const DEFAULTS = {
   name: "",
@@ -64,10 +66,10 @@ function stepsOf(plan: Plan): (Step<object> | false)[] {
       title: `Create the policy ${name} for ${store.name}${folder}`,
       paths: [policyPath(name)],
       creates: { what: "policy", list: policyPath("").slice(0, -1), name },
-      run: () => writePolicy(name, policyOf(plan), null).then(() => undefined),
+      run: () => writePolicy(name, policyOf(plan), null),
     },
     {
-      title: `Create the role ${name} in auth/${login.name}, whose tokens have this policy and last for an hour, or up to a day if renewed`,
+      title: `Create the role ${name} in auth/${login.name} with this policy (token TTL 1h, max TTL 24h)`,
       paths: [role],
       creates: { what: "role", list: `auth/${login.name}role`, name, isMountNew: !login.accessor },
       run: () => api.write(role, { ...bounds, token_policies: [name], token_ttl: "1h", token_max_ttl: "24h" }),
@@ -75,43 +77,52 @@ function stepsOf(plan: Plan): (Step<object> | false)[] {
   ];
 }
 
-function check({ name, store, folder, login, account, namespace }: Plan): void {
+async function check({ name, store, folder, login, account, namespace }: Plan): Promise<void> {
   checkedName("name", name);
   // A policy would read these as patterns, and so allow more than the folder.
   if (/[*+]|\{\{|\$\{|\p{C}/u.test(store.name + folder))
     throw new Error("The folder cannot contain *, + or a template.");
   if (/(^|\/)\.{0,2}\//.test(folder))
-    throw new Error('Enter a folder such as apps/shop. A part cannot be empty, "." or "..".');
+    throw new Error('Enter a folder such as apps/shop. A path segment cannot be empty, "." or "..".');
   if (login.type === "kubernetes")
     for (const it of [account, namespace]) checkedName("service account or its namespace", it);
+  // A list does not prove that the name is unused, because a policy can filter its keys.
+  const role = `auth/${login.name}role/${name}`;
+  if (login.accessor && !(await loadCapabilities([role]))(role, "read"))
+    throw new Error(`Your token cannot check whether the role ${name} exists. It needs read on ${role}.`);
 }
 
 export function ApplicationPage(): VNode {
+  return useRoute().path === "new" ? <NewApplication /> : <ApplicationList />;
+}
+
+function NewApplication(): VNode {
   const loaded = useLoad(() => Promise.all([loadMounts(ENGINES), loadMounts(AUTH_METHODS)]), []);
-  const [outcome, setOutcome] = useState<{ plan: Plan; warnings: string[] }>();
-  const again = (): void => {
-    setOutcome(undefined);
+  const [outcome, setOutcome] = useState<Plan>();
+  const done = (plan: Plan): void => {
+    setOutcome(plan);
     loaded.reload();
   };
   return (
     <Page
-      title="Give an application access"
+      title="New application"
+      trail={[{ label: "Applications", href: link("applications") }]}
       intro="The application gets a folder of secrets, a policy for it, and a role to log in with."
     >
       {outcome ? (
-        <Summary {...outcome} onNext={again} />
+        <Summary plan={outcome} onNext={() => setOutcome(undefined)} />
       ) : (
         <Await loaded={loaded}>
           {([engines, methods]) => {
             const [first, ...others] = engines.filter(({ type }) => type === "kv");
-            if (first) return <AccessForm stores={[first, ...others]} methods={methods} onDone={setOutcome} />;
+            if (first) return <AccessForm stores={[first, ...others]} methods={methods} onDone={done} />;
             return (
               <Empty
                 icon="key"
-                title="No engine for secrets"
-                actions={<Button href={link("engines")}>Open engines</Button>}
+                title="No KV secrets engine"
+                actions={<Button href={link("engines")}>Open secrets engines</Button>}
               >
-                Enable an engine of the type kv first.
+                Enable the KV secrets engine first.
               </Empty>
             );
           }}
@@ -124,7 +135,7 @@ export function ApplicationPage(): VNode {
 interface FormProps {
   stores: [Mount, ...Mount[]];
   methods: Mount[];
-  onDone(outcome: { plan: Plan; warnings: string[] }): void;
+  onDone(plan: Plan): void;
 }
 
 function AccessForm({ stores, methods, onDone }: FormProps): VNode {
@@ -149,27 +160,28 @@ function AccessForm({ stores, methods, onDone }: FormProps): VNode {
   );
   const hint =
     !logins.some(({ type }) => type === "kubernetes") &&
-    "For pods, first enable and configure the auth method kubernetes.";
+    "For pods, first enable and configure the Kubernetes auth method.";
   return (
     <Flow
-      submit="Give access"
+      submit="Create application"
       steps={stepsOf(plan)}
       check={() => check(plan)}
-      onDone={(_, warnings) => onDone({ plan, warnings })}
+      onDone={() => onDone(plan)}
+      actions={<Button href={link("applications")}>Cancel</Button>}
     >
-      <TextField label="Application" required help="The policy and the role get this name." {...bind("name")} />
+      <TextField label="Application" required help="Also used as the policy name and role name." {...bind("name")} />
       <div class="field-pair">
         <SelectField<string>
-          label="Engine"
+          label="Secrets engine"
           options={stores.map((it) => it.name)}
           {...bind("store")}
           value={plan.store.name}
         />
         <TextField label="Folder" placeholder={`apps/${name}`} {...bind("folder")} />
       </div>
-      <SelectField<string> label="It may" options={RIGHTS} {...bind("rights")} />
+      <SelectField<string> label="Permissions" options={RIGHTS} {...bind("rights")} />
       <SelectField<string>
-        label="It logs in with"
+        label="Auth method"
         options={options}
         help={hint}
         {...bind("login")}
@@ -178,10 +190,10 @@ function AccessForm({ stores, methods, onDone }: FormProps): VNode {
       {plan.login.type === "kubernetes" && (
         <div class="field-pair">
           <TextField label="Service account" placeholder={name} {...bind("account")} />
-          <TextField label="Namespace in Kubernetes" placeholder={name} {...bind("namespace")} />
+          <TextField label="Kubernetes namespace" placeholder={name} {...bind("namespace")} />
           <TextField
             label="Audience"
-            help="Optional. The token of the pod must be for this audience."
+            help="Optional. The pod's service account token must have this audience."
             {...bind("audience")}
           />
         </div>
@@ -191,7 +203,7 @@ function AccessForm({ stores, methods, onDone }: FormProps): VNode {
   );
 }
 
-function Summary({ plan, warnings, onNext }: { plan: Plan; warnings: string[]; onNext(): void }): VNode {
+function Summary({ plan, onNext }: { plan: Plan; onNext(): void }): VNode {
   const { name, store, folder, login } = plan;
   const Login = login.type === "kubernetes" ? KubernetesLogin : AppRoleLogin;
   return (
@@ -200,11 +212,10 @@ function Summary({ plan, warnings, onNext }: { plan: Plan; warnings: string[]; o
         You can change <a href={link(`policies/acl/${name}`)}>the policy</a> and{" "}
         <a href={link(`auth/${login.name}role/${name}`)}>the role</a> later.
       </Notice>
-      <Warnings warnings={warnings} />
       <Login mount={`auth/${login.name}`} name={name} />
       <div class="row">
         <Button href={link(`secrets/${store.name}${folder}`)}>Open the folder</Button>
-        <Button onClick={onNext}>Next application</Button>
+        <Button onClick={onNext}>Add another</Button>
       </div>
     </>
   );

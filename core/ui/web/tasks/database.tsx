@@ -3,16 +3,20 @@
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { Place } from "../forms/place";
+import { Shown } from "../forms/values";
+import { titleOf } from "../forms/words";
 import { type Answer, api } from "../lib/api";
 import { useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
-import { useAction } from "../lib/load";
+import { duration } from "../lib/format";
+import { useAction, useResult } from "../lib/load";
 import { ConfirmButton } from "../parts/dialog";
 import { CheckField, Form, SelectField, TextField } from "../parts/form";
 import { toast } from "../parts/notice";
 import { Card, Command, Facts } from "../parts/page";
 import { Copyable, Masked, Moment } from "../parts/text";
-import { Flow, type Step, Warnings } from "./flow";
+import { Warnings } from "../parts/warnings";
+import { Flow, type Step } from "./flow";
 import { type Choice, ChoiceField, checkedName, useChoice, useValues } from "./parts";
 import { RoleTask, type SetupProps } from "./roles";
 
@@ -22,11 +26,11 @@ const SYSTEMS = [
 ] as const;
 const RIGHTS = [
   ["read", "Read all tables"],
-  ["write", "Read and change the rows of all tables"],
+  ["write", "Read and write all tables"],
 ] as const;
 const KINDS = [
-  ["creds", "A new user for a limited time"],
-  ["static-creds", "The password of an existing user"],
+  ["creds", "Dynamic (a new, temporary user)"],
+  ["static-creds", "Static (an existing user)"],
 ] as const;
 const DEFAULTS = {
   system: "postgresql",
@@ -42,12 +46,13 @@ const DEFAULTS = {
 
 const REVOKE = "sys/leases/revoke";
 
-type Credentials = Answer<{ username: string; password: string; ttl?: number }> & { at: number };
+type Credentials = Answer<{ username: string; password?: string; ttl?: number }> & { at: number };
 
 export function DatabaseView({ place }: { place: Place }): VNode {
-  const [dynamic, fixed] = [useChoice(`${place.path}roles`), useChoice(`${place.path}static-roles`)];
+  const dynamic = useChoice(place, "roles", { "creds/{name}": ["read"] });
+  const fixed = useChoice(place, "static-roles", { "static-creds/{name}": ["read"] });
   const [wanted, setKind] = useState("creds");
-  const kind = dynamic.names?.length === 0 && fixed.names?.length ? "static-creds" : wanted;
+  const kind = !fixed.isOffered ? "creds" : dynamic.names && !dynamic.isOffered ? "static-creds" : wanted;
   const role = kind === "creds" ? dynamic : fixed;
   // A new role is dynamic, also if the page shows the static roles.
   const choose = (name: string): void => {
@@ -58,17 +63,24 @@ export function DatabaseView({ place }: { place: Place }): VNode {
     dynamic.reload();
     fixed.reload();
   };
-  const hasBoth = dynamic.names?.length !== 0 && fixed.names?.length !== 0 && fixed.names !== undefined;
-  const intro = "The server creates a database user for each request, and drops it when its time is over.";
+  const hasBoth = dynamic.isOffered && fixed.isOffered;
+  const intro = "The server creates a database user for each request and drops it when the lease expires.";
   return (
     <RoleTask {...{ place, intro }} role={{ ...role, choose, reload }} verb="Connect a database" Setup={Connect}>
       {(button) => (
         <Request path={`${place.path}${kind}/${role.name || "ROLE"}`} role={role} actions={button}>
-          {hasBoth && <SelectField<string> label="Kind" options={KINDS} value={kind} onChange={setKind} />}
+          {hasBoth && <SelectField<string> label="Credential type" options={KINDS} value={kind} onChange={setKind} />}
         </Request>
       )}
     </RoleTask>
   );
+}
+
+/** Returns the credentials of a role that uses a key or a certificate instead of a password. */
+function otherFacts(data: object): [string, VNode][] {
+  return Object.entries(data)
+    .filter(([name]) => /(private_key|certificate)$/.test(name))
+    .map(([name, value]) => [titleOf(name), <Shown key={name} name={name} value={value} isResult />]);
 }
 
 function Request(props: {
@@ -78,11 +90,15 @@ function Request(props: {
   children: ComponentChildren;
 }): VNode {
   const { path, role, actions, children } = props;
-  const [given, setGiven] = useState<Credentials>();
-  const get = useAction(async () => setGiven({ ...(await api.call<Credentials>("GET", path)), at: Date.now() / 1000 }));
+  const [given, setGiven] = useResult<Credentials>([path]);
+  const get = useAction(async () => {
+    setGiven(undefined);
+    setGiven({ ...(await api.call<Credentials>("GET", path)), at: Date.now() / 1000 });
+  }, [path]);
+  const ttl = given?.lease_duration || given?.data.ttl || 0;
   const revoke = async (): Promise<void> => {
     await api.write(REVOKE, { lease_id: given?.lease_id, sync: true });
-    toast(`Dropped the user ${given?.data.username}`);
+    toast(`Revoked the credentials for ${given?.data.username}`);
     setGiven(undefined);
   };
   const can = useCan([REVOKE]);
@@ -106,9 +122,14 @@ function Request(props: {
         <Card title="Credentials" actions={revokeButton}>
           <Facts
             facts={[
-              ["User name", <Copyable key="user" value={given.data.username} what="user name" />],
-              ["Password", <Masked key={given.at} value={given.data.password} what="password" />],
-              ["Valid until", <Moment key="end" at={given.at + (given.lease_duration || given.data.ttl || 0)} />],
+              ["Username", <Copyable key="user" value={given.data.username} what="username" />],
+              !!given.data.password && [
+                "Password",
+                <Masked key={given.at} value={given.data.password} what="password" />,
+              ],
+              ...otherFacts(given.data),
+              !!given.lease_id && ["TTL", duration(ttl)],
+              ttl > 0 && [given.lease_id ? "Valid until" : "Next rotation", <Moment key="end" at={given.at + ttl} />],
               !!given.lease_id && ["Lease ID", <Copyable key="lease" value={given.lease_id} what="lease ID" />],
             ]}
           />
@@ -158,13 +179,13 @@ function Connect({ mount, actions, onDone }: SetupProps): VNode {
   const [config, rolePath] = [`${mount}config/${name}`, `${mount}roles/${role}`];
   const steps: Step<object>[] = [
     {
-      title: `Log in to the database, and store the connection ${name}`,
+      title: `Verify and save the connection ${name}`,
       paths: [config],
       creates: { what: "connection", list: `${mount}config`, name },
       run: () => api.write(config, { ...connectionOf(values), allowed_roles: [role] }),
     },
     {
-      title: `Create the role ${role}, whose users last for an hour, or up to a day if renewed`,
+      title: `Create the role ${role} (TTL 1h, max TTL 24h)`,
       paths: [rolePath],
       creates: { what: "role", list: `${mount}roles`, name: role },
       run: () =>
@@ -178,14 +199,14 @@ function Connect({ mount, actions, onDone }: SetupProps): VNode {
   ];
   const check = (): void => {
     if (!/^([\w.-]+|\[[\da-f:]+\])(:\d+)?$/i.test(values.host))
-      throw new Error("Enter the host as a name or an address, with an optional port.");
-    checkedName("name of the database", values.database);
-    checkedName("name of the connection", name);
+      throw new Error("Enter a hostname or IP address, with an optional port.");
+    checkedName("database name", values.database);
+    checkedName("connection name", name);
   };
   return (
-    <Flow {...{ steps, check, actions }} submit="Connect" onDone={(_, warnings) => onDone(role, warnings)}>
+    <Flow {...{ steps, check, actions }} submit="Connect" onDone={() => onDone(role)}>
       <div class="field-pair">
-        <SelectField<string> label="System" options={SYSTEMS} {...bind("system")} />
+        <SelectField<string> label="Database type" options={SYSTEMS} {...bind("system")} />
         <TextField
           label="Host"
           required
@@ -195,29 +216,29 @@ function Connect({ mount, actions, onDone }: SetupProps): VNode {
       </div>
       <div class="field-pair">
         <TextField label="Database" required {...bind("database")} />
-        <TextField label="Name of the connection" placeholder={values.database} {...bind("name")} />
+        <TextField label="Connection name" placeholder={values.database} {...bind("name")} />
       </div>
       <div class="field-pair">
         <TextField
-          label="User"
+          label="Username"
           required
-          help="It must be allowed to create users, and to grant their rights."
+          help="This user must be able to create users and grant them privileges (WITH GRANT OPTION)."
           {...bind("username")}
         />
         <TextField label="Password" type="password" autocomplete="new-password" required {...bind("password")} />
       </div>
       <SelectField<string>
-        label="New users may"
+        label="Privileges for new users"
         options={RIGHTS}
-        help={values.system !== "mysql" && "This applies to the schema public."}
+        help={values.system !== "mysql" && "Applies to the public schema."}
         {...bind("rights")}
       />
-      <CheckField label="Use TLS, and verify the certificate" {...bind("hasTls")} />
+      <CheckField label="Use TLS and verify the certificate" {...bind("hasTls")} />
       {values.hasTls && (
         <TextField
           label="CA certificate"
           rows={3}
-          help="In PEM. Without one, the server uses the CAs of its system."
+          help="PEM-encoded. Defaults to the server's trust store."
           {...bind("ca")}
         />
       )}

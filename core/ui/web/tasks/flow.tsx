@@ -3,13 +3,11 @@
 import type { ComponentChildren, VNode } from "preact";
 import { useRef, useState } from "preact/hooks";
 import { exists } from "../forms/save";
-import type { Answer } from "../lib/api";
 import { loadCapabilities } from "../lib/capabilities";
 import { useAction } from "../lib/load";
 import { route, useUnsaved } from "../lib/router";
 import { Form } from "../parts/form";
 import { Icon } from "../parts/icon";
-import { Notice } from "../parts/notice";
 import { Card } from "../parts/page";
 import { Name } from "../parts/text";
 
@@ -28,7 +26,7 @@ export interface Step<Results> {
   /** The item that the step creates, and must not replace. */
   creates?: Item;
   /** Stores in `results` what later steps need. */
-  run(results: Partial<Results>): Promise<Partial<Answer<unknown>> | undefined>;
+  run(results: Partial<Results>): Promise<unknown>;
 }
 
 interface FlowProps<Results> {
@@ -36,7 +34,7 @@ interface FlowProps<Results> {
   steps: (Step<Results> | false)[];
   /** Throws if the values are not valid. It runs before the first step. */
   check(): Promise<void> | void;
-  onDone(results: Results, warnings: string[]): void;
+  onDone(results: Results): void;
   actions?: ComponentChildren;
   children: ComponentChildren;
 }
@@ -49,9 +47,9 @@ export async function checkUnused(
   advice = "Choose another name.",
 ): Promise<void> {
   const found = await exists(`${list}/${name}`, list, name);
-  if (found) throw new Error(`The ${what} ${name} exists already. ${advice}`);
+  if (found) throw new Error(`The ${what} ${name} already exists. ${advice}`);
   if (found === undefined)
-    throw new Error(`Your token may not check whether the ${what} ${name} exists. It needs read on ${list}/${name}.`);
+    throw new Error(`Your token cannot check whether the ${what} ${name} exists. It needs read on ${list}/${name}.`);
 }
 
 /** Throws unless an item of a step is new. Once a flow has begun, its names cannot change. */
@@ -64,12 +62,12 @@ async function checkItem({ what, list, name, isMountNew }: Item, hasBegun: boole
 async function checkRights(paths: string[]): Promise<void> {
   const can = await loadCapabilities(paths);
   const denied = paths.filter((path) => !can(path, "update") && !can(path, "create"));
-  if (denied.length > 0) throw new Error(`Nothing was changed. Your token may not write to ${denied.join(", ")}.`);
+  if (denied.length > 0) throw new Error(`Nothing was changed. Your token cannot write to ${denied.join(", ")}.`);
 }
 
 export function Flow<Results>({ submit, check, onDone, actions, children, ...props }: FlowProps<Results>): VNode {
   const [progress, setProgress] = useState<{ steps: Step<Results>[]; done: number }>();
-  const { current: found } = useRef({ results: {} as Partial<Results>, warnings: [] as string[] });
+  const { current: results } = useRef<Partial<Results>>({});
   // Once a step is done, the plan stays, although the page may load what the step has created.
   const { steps, done } = progress ?? { steps: props.steps.filter((it) => it !== false), done: 0 };
   useUnsaved(done > 0 && done < steps.length);
@@ -81,10 +79,10 @@ export function Flow<Results>({ submit, check, onDone, actions, children, ...pro
     for (const [at, step] of steps.entries()) {
       if (at < done) continue;
       if (route.value.namespace !== namespace) return;
-      found.warnings.push(...((await step.run(found.results))?.warnings ?? []));
+      await step.run(results);
       setProgress({ steps, done: at + 1 });
     }
-    onDone(found.results as Results, [...new Set(found.warnings)]);
+    onDone(results as Results);
   });
   return (
     <div class="flow">
@@ -116,13 +114,4 @@ export function Flow<Results>({ submit, check, onDone, actions, children, ...pro
       </Card>
     </div>
   );
-}
-
-export function Warnings({ warnings }: { warnings?: string[] | null }): VNode {
-  const notice = (text: string): VNode => (
-    <Notice key={text} tone="warning">
-      <span class="message">{text}</span>
-    </Notice>
-  );
-  return <>{warnings?.map(notice)}</>;
 }

@@ -1,12 +1,12 @@
 // How an application logs in with a role of AppRole or Kubernetes.
 
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
 import { api } from "../lib/api";
 import { useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
 import { download } from "../lib/download";
-import { useAction, useLoad } from "../lib/load";
+import { count, duration } from "../lib/format";
+import { useAction, useLoad, useResult } from "../lib/load";
 import { Button } from "../parts/button";
 import { ErrorNotice } from "../parts/notice";
 import { Card, Command, Facts } from "../parts/page";
@@ -17,6 +17,8 @@ export interface RoleProps {
   mount: string;
   name: string;
 }
+
+type SecretId = { secret_id: string; secret_id_ttl: number; secret_id_num_uses: number };
 
 const SECRET_FILE = "secret-id.txt";
 const POD_TOKEN = "/var/run/secrets/kubernetes.io/serviceaccount/token";
@@ -29,8 +31,9 @@ export function AppRoleLogin({ mount, name }: RoleProps): VNode {
     async () => (mayRead ? (await api.read<{ role_id: string }>(idPath)).role_id : ""),
     [idPath, mayRead],
   );
-  const [secret, setSecret] = useState<string>();
-  const create = useAction(async () => setSecret((await api.write<{ secret_id: string }>(secretPath)).data.secret_id));
+  const [issued, setIssued] = useResult<SecretId>([secretPath]);
+  const create = useAction(async () => setIssued((await api.write<SecretId>(secretPath)).data));
+  const { secret_id: secret, secret_id_ttl: ttl, secret_id_num_uses: uses } = issued ?? {};
   const id = loaded.data;
   const button = can(secretPath, "update") && (
     <Button kind={secret ? undefined : "primary"} icon="plus" busy={create.isBusy} onClick={create.run}>
@@ -44,6 +47,10 @@ export function AppRoleLogin({ mount, name }: RoleProps): VNode {
         facts={[
           !!id && ["Role ID", <Copyable key="id" value={id} what="role ID" />],
           !!secret && ["Secret ID", <Masked key={secret} value={secret} what="secret ID" />],
+          !!secret && [
+            "Valid for",
+            `${ttl ? duration(ttl) : "Unlimited time"}, ${uses ? count(uses, "login") : "unlimited logins"}`,
+          ],
         ]}
       />
       {secret ? (
@@ -52,7 +59,7 @@ export function AppRoleLogin({ mount, name }: RoleProps): VNode {
           <Button icon="download" onClick={() => download(SECRET_FILE, secret)}>
             Download {SECRET_FILE}
           </Button>
-          <span class="muted">The secret ID is shown only now.</span>
+          <span class="muted">The secret ID is shown only once.</span>
         </div>
       ) : (
         <p class="muted">The application also needs a secret ID, which is its password.</p>
@@ -65,7 +72,7 @@ export function AppRoleLogin({ mount, name }: RoleProps): VNode {
 export function KubernetesLogin({ mount, name }: RoleProps): VNode {
   return (
     <Card title="Log in">
-      <p class="muted">A pod logs in with the token of its service account.</p>
+      <p class="muted">A pod logs in with its service account token.</p>
       <Command text={command("write", `${mount}login`, `role=${name}`, `jwt=@${POD_TOKEN}`)} />
     </Card>
   );

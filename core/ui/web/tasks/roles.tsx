@@ -5,15 +5,14 @@ import { useState } from "preact/hooks";
 import type { Place } from "../forms/place";
 import { useCan } from "../lib/capabilities";
 import { Button } from "../parts/button";
-import { Empty, ErrorNotice, Loading, toast } from "../parts/notice";
-import { Warnings } from "./flow";
-import type { Choice } from "./parts";
+import { toast } from "../parts/notice";
+import { type Choice, NoChoice } from "./parts";
 
 export interface SetupProps {
   mount: string;
   /** The button that leaves the flow. */
   actions: ComponentChildren;
-  onDone(role: string, warnings: string[]): void;
+  onDone(role: string): void;
 }
 
 interface RoleTaskProps {
@@ -29,12 +28,10 @@ interface RoleTaskProps {
 
 export function RoleTask({ place, role, verb, intro, Setup, children }: RoleTaskProps): VNode {
   const [isAdding, setAdding] = useState(false);
-  const [warnings, setWarnings] = useState<string[]>();
   const anyRole = `${place.path}roles/-`;
   const can = useCan([anyRole]);
-  const done = (name: string, found: string[]): void => {
+  const done = (name: string): void => {
     toast(`Created the role ${name}`);
-    setWarnings(found);
     setAdding(false);
     role.choose(name);
     role.reload();
@@ -43,24 +40,15 @@ export function RoleTask({ place, role, verb, intro, Setup, children }: RoleTask
     return (
       <Setup mount={place.path} onDone={done} actions={<Button onClick={() => setAdding(false)}>Cancel</Button>} />
     );
-  if (role.names === undefined)
-    return role.error ? <ErrorNotice error={role.error} retry={role.reload} /> : <Loading />;
-  const isEmpty = role.names?.length === 0;
   const button = (can(anyRole, "update") || can(anyRole, "create")) && (
-    <Button kind={isEmpty ? "primary" : undefined} icon="plus" onClick={() => setAdding(true)}>
+    <Button kind={role.isEmpty ? "primary" : undefined} icon="plus" onClick={() => setAdding(true)}>
       {verb}
     </Button>
   );
+  if (role.isOffered) return children(button);
   return (
-    <>
-      <Warnings warnings={warnings} />
-      {isEmpty ? (
-        <Empty icon="layers" title="No roles yet" actions={button}>
-          {intro}
-        </Empty>
-      ) : (
-        children(button)
-      )}
-    </>
+    <NoChoice choice={role} what="roles" actions={button}>
+      {intro}
+    </NoChoice>
   );
 }

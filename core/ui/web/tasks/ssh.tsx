@@ -1,20 +1,23 @@
 // The daily work with an SSH mount: create the CA and a role, let hosts trust it, and sign a key.
 
 import type { ComponentChildren, VNode } from "preact";
-import { useState } from "preact/hooks";
 import type { Place } from "../forms/place";
 import { readRecord } from "../forms/save";
 import { type Answer, api } from "../lib/api";
 import { command, quote } from "../lib/command";
 import { hasStatus } from "../lib/http";
-import { useAction, useLoad } from "../lib/load";
+import { useAction, useLoad, useResult } from "../lib/load";
 import { Form, TextField } from "../parts/form";
-import { Await } from "../parts/notice";
-import { Card, Command } from "../parts/page";
-import { Copyable } from "../parts/text";
-import { Flow, type Step, Warnings } from "./flow";
+import { Await, Notice } from "../parts/notice";
+import { Card, Command, Facts } from "../parts/page";
+import { Copyable, Moment, Value } from "../parts/text";
+import { Warnings } from "../parts/warnings";
+import { Flow, type Step } from "./flow";
 import { type Choice, ChoiceField, checkedName, DownloadButton, useChoice, useValues } from "./parts";
 import { RoleTask, type SetupProps } from "./roles";
+import { parseSshCertificate } from "./ssh-certificate";
+
+type Signed = Answer<{ signed_key: string }>;
 
 /** Returns the public key of the default issuer, which needs no token. It is empty if the mount has none. */
 async function readAuthority(mount: string): Promise<string> {
@@ -27,8 +30,8 @@ async function readAuthority(mount: string): Promise<string> {
 }
 
 export function SshView({ place }: { place: Place }): VNode {
-  const role = useChoice(`${place.path}roles`);
-  const intro = "Hosts trust one key of the server, which signs the keys of users for a short time.";
+  const role = useChoice(place, "roles", { "sign/{role}": ["write"] });
+  const intro = "Your hosts trust one CA, which issues short-lived SSH certificates to users.";
   return (
     <RoleTask {...{ place, role, intro }} verb="New signing role" Setup={NewRole}>
       {(button) => (
@@ -44,7 +47,7 @@ export function SshView({ place }: { place: Place }): VNode {
 function Trust({ mount }: { mount: string }): VNode {
   const loaded = useLoad(() => readAuthority(mount), [mount]);
   return (
-    <Card title="Let hosts trust the CA">
+    <Card title="Trust the CA on your hosts">
       <Await loaded={loaded}>
         {(key) =>
           key ? (
@@ -52,7 +55,7 @@ function Trust({ mount }: { mount: string }): VNode {
               <p>
                 Save this key on each host as <code>/etc/ssh/ca.pub</code>.
               </p>
-              <Copyable value={key} what="key of the CA" />
+              <Copyable value={key} what="CA public key" />
               <div class="row">
                 <DownloadButton file="ca.pub" text={key}>
                   Download ca.pub
@@ -74,11 +77,15 @@ function Trust({ mount }: { mount: string }): VNode {
 
 function Sign({ mount, role, actions }: { mount: string; role: Choice; actions: ComponentChildren }): VNode {
   const { values, bind } = useValues({ key: "", user: "" });
-  const [signed, setSigned] = useState<{ answer: Answer<{ signed_key: string }>; file: string; user: string }>();
-  const rules = useLoad(async () => (role.names ? readRecord(`${mount}roles/${role.name}`) : null), [role.name]).data;
-  const usual = typeof rules?.default_user === "string" ? rules.default_user : "";
+  const [signed, setSigned] = useResult<Signed>([role.name, values]);
+  const rules = useLoad(
+    async () => (role.names?.includes(role.name) ? readRecord(`${mount}roles/${role.name}`, { isQuiet: true }) : null),
+    [role.name],
+  ).data;
+  const usual = typeof rules?.default_user === "string" && !rules.default_user_template ? rules.default_user : "";
   const path = `${mount}sign/${role.name || "ROLE"}`;
-  const file = `id_${/rsa|ecdsa/.exec(values.key.trim().split(" ")[0] ?? "")?.[0] ?? "ed25519"}`;
+  const [type = ""] = values.key.trim().split(" ");
+  const file = `id_${/rsa|ecdsa/.exec(type)?.[0] ?? "ed25519"}${type.startsWith("sk-") ? "_sk" : ""}`;
   const user = values.user.trim();
   const sign = useAction(async () => {
     setSigned(undefined);
@@ -88,36 +95,31 @@ function Sign({ mount, role, actions }: { mount: string; role: Choice; actions: 
       public_key: values.key.trim(),
       valid_principals: user || undefined,
     });
-    setSigned({ answer, file, user: user || usual || "USER" });
-  });
+    setSigned(answer);
+  }, [role.name]);
   return (
     <Card title="Sign a key" actions={actions}>
       <Form action={sign} submit="Sign">
         <div class="field-pair">
           <ChoiceField label="Role" choice={role} />
-          <TextField label="Log in as" placeholder={usual || "The role's default user"} {...bind("user")} />
+          <TextField
+            label="Principals"
+            help="Usernames on the host, separated by commas."
+            placeholder={usual || "The role's default user"}
+            {...bind("user")}
+          />
         </div>
+        {rules?.key_type === "otp" && <Notice>This role issues one-time passwords and cannot sign keys.</Notice>}
         <TextField
           label="Public key"
           required
           rows={4}
-          help="The content of a file such as ~/.ssh/id_ed25519.pub."
+          help="The contents of a file such as ~/.ssh/id_ed25519.pub."
           {...bind("key")}
         />
       </Form>
       {signed ? (
-        <section class="stack" aria-label="Result" aria-live="polite">
-          <Warnings warnings={signed.answer.warnings} />
-          <p>
-            Save the certificate beside your key as <code>{signed.file}-cert.pub</code>, and connect.
-          </p>
-          <div class="row">
-            <DownloadButton file={`${signed.file}-cert.pub`} text={signed.answer.data.signed_key}>
-              Download certificate
-            </DownloadButton>
-          </div>
-          <Command text={`ssh -i ~/.ssh/${signed.file} -l ${quote(signed.user)} HOST`} />
-        </section>
+        <Certificate signed={signed} file={file} />
       ) : (
         <Command
           text={command(
@@ -133,6 +135,33 @@ function Sign({ mount, role, actions }: { mount: string; role: Choice; actions: 
   );
 }
 
+function Certificate({ signed: { data, warnings }, file }: { signed: Signed; file: string }): VNode {
+  const { keyId, principals, validBefore, criticalOptions, extensions } = parseSshCertificate(data.signed_key);
+  return (
+    <section class="stack" aria-label="Result" aria-live="polite">
+      <Warnings warnings={warnings} />
+      <Facts
+        facts={[
+          ["Principals", principals.length > 0 ? <Value key="users">{principals.join(", ")}</Value> : "Any"],
+          ["Valid until", <Moment key="end" at={validBefore} />],
+          ["Key ID", <Value key="id">{keyId}</Value>],
+          ["Extensions", extensions.join(", ") || "None"],
+          criticalOptions.length > 0 && ["Critical options", <Value key="options">{criticalOptions.join("\n")}</Value>],
+        ]}
+      />
+      <p>
+        Save the certificate next to your key as <code>{file}-cert.pub</code>, then connect.
+      </p>
+      <div class="row">
+        <DownloadButton file={`${file}-cert.pub`} text={data.signed_key}>
+          Download certificate
+        </DownloadButton>
+      </div>
+      <Command text={`ssh -i ~/.ssh/${file} -l ${quote(principals[0] ?? "USER")} HOST`} />
+    </section>
+  );
+}
+
 function NewRole({ mount, actions, onDone }: SetupProps): VNode {
   const { values, bind } = useValues({ users: "", name: "", ttl: "30m" });
   const authority = useLoad(() => readAuthority(mount), [mount]);
@@ -142,7 +171,7 @@ function NewRole({ mount, actions, onDone }: SetupProps): VNode {
   const rules = { key_type: "ca", allow_user_certificates: true, allowed_users: users.join(), default_user: users[0] };
   const steps: (Step<object> | false)[] = [
     authority.data === "" && {
-      title: "Create the key of the CA (Ed25519)",
+      title: "Generate the CA key (Ed25519)",
       paths: [ca],
       run: () => api.write(ca, { key_type: "ed25519" }),
     },
@@ -155,24 +184,24 @@ function NewRole({ mount, actions, onDone }: SetupProps): VNode {
     },
   ];
   const check = (): void => {
-    if (!/^([1-9]\d*[smhd])+$/.test(values.ttl)) throw new Error("Enter a lifetime such as 30m or 8h.");
-    if (users.length === 0 || users.includes("*")) throw new Error("Enter the name of each user.");
-    checkedName("name of the role", name);
+    if (!/^([1-9]\d*[smhd])+$/.test(values.ttl)) throw new Error("Enter a TTL such as 30m or 8h.");
+    if (users.length === 0 || users.includes("*")) throw new Error("Enter one or more usernames, without a wildcard.");
+    checkedName("role name", name);
   };
   return (
     <Await loaded={authority}>
       {() => (
-        <Flow {...{ steps, check, actions }} submit="Create role" onDone={(_, warnings) => onDone(name, warnings)}>
+        <Flow {...{ steps, check, actions }} submit="Create role" onDone={() => onDone(name)}>
           <TextField
-            label="Users on the hosts"
+            label="Allowed users"
             required
-            placeholder="Such as deploy, ubuntu"
-            help="A certificate can log in as these users. The first one is the default."
+            placeholder="e.g. deploy, ubuntu"
+            help="The usernames that certificates can be issued for. The first one is the default."
             {...bind("users")}
           />
           <div class="field-pair">
-            <TextField label="Name of the role" placeholder={users[0]} {...bind("name")} />
-            <TextField label="Lifetime of a certificate" {...bind("ttl")} />
+            <TextField label="Role name" placeholder={users[0]} {...bind("name")} />
+            <TextField label="Certificate TTL" {...bind("ttl")} />
           </div>
         </Flow>
       )}

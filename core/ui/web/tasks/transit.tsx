@@ -4,18 +4,20 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { decodedText, valueOfDraft } from "../forms/draft";
 import { type Place, pageLink } from "../forms/place";
-import { api } from "../lib/api";
+import type { Uses } from "../forms/usable";
+import { type Answer, api } from "../lib/api";
 import { useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
-import { useAction, useLoad } from "../lib/load";
+import { useAction, useLoad, useResult } from "../lib/load";
 import { Button } from "../parts/button";
 import { ConfirmButton, ConfirmDialog } from "../parts/dialog";
 import { Form, SelectField, TextField } from "../parts/form";
-import { Empty, ErrorNotice, Loading, Notice, toast } from "../parts/notice";
+import { Notice, toast } from "../parts/notice";
 import { Card, Command, Facts } from "../parts/page";
 import { Copyable, Masked } from "../parts/text";
+import { Warnings } from "../parts/warnings";
 import { checkUnused } from "./flow";
-import { ChoiceField, checkedName, useChoice, useValues } from "./parts";
+import { ChoiceField, checkedName, NoChoice, useChoice, useValues } from "./parts";
 
 const TYPES = [
   ["aes256-gcm96", "Encrypt (AES-256-GCM)"],
@@ -33,6 +35,11 @@ const OPERATIONS = {
 } as const;
 type Operation = keyof typeof OPERATIONS;
 
+const ALL = Object.keys(OPERATIONS) as Operation[];
+const USES: Uses = Object.fromEntries(
+  [...ALL.map((it) => `${it}/{name}`), "keys/{name}/rotate"].map((it) => [it, ["write"]]),
+);
+
 type Key = Record<(typeof OPERATIONS)[Operation][0] | "derived", boolean> & { type: string; latest_version: number };
 type Output = { ciphertext?: string; plaintext?: string; signature?: string; valid?: boolean };
 
@@ -40,9 +47,10 @@ const base64 = (text: string) => valueOfDraft("data", {}, text);
 
 export function TransitView({ place }: { place: Place }): VNode {
   const list = `${place.path}keys`;
-  const choice = useChoice(list);
+  const choice = useChoice(place, "keys", USES);
   const path = `${list}/${choice.name}`;
-  const loaded = useLoad(async () => (choice.names?.length ? api.read<Key>(path) : undefined), [path, choice.names]);
+  const isKnown = choice.names?.includes(choice.name);
+  const loaded = useLoad(async () => (isKnown ? api.read<Key>(path) : undefined), [path, isKnown]);
   const can = useCan([`${list}/-`, `${path}/rotate`]);
   const [isCreating, setCreating] = useState(false);
   const create = can(`${list}/-`, "update") && (
@@ -62,18 +70,15 @@ export function TransitView({ place }: { place: Place }): VNode {
   };
   return (
     <>
-      <ErrorNotice error={choice.error} retry={choice.reload} />
-      {choice.names === undefined ? (
-        !choice.error && <Loading />
-      ) : choice.names?.length === 0 ? (
-        <Empty icon="key" title="No keys yet" actions={create}>
-          A key encrypts or signs your data, and never leaves the server.
-        </Empty>
+      {!choice.isOffered ? (
+        <NoChoice choice={choice} what="keys" actions={create}>
+          A key encrypts or signs your data and never leaves the server.
+        </NoChoice>
       ) : (
         <div class="flow">
           <Use mount={place.path} name={choice.name} facts={key} field={<ChoiceField label="Key" choice={choice} />} />
-          {choice.names && (
-            <Card title="This key" actions={create}>
+          {isKnown && (key || create || can(`${path}/rotate`, "update")) && (
+            <Card title="Selected key" actions={create}>
               {key && (
                 <Facts
                   facts={[
@@ -85,7 +90,8 @@ export function TransitView({ place }: { place: Place }): VNode {
               <div class="row">
                 {can(`${path}/rotate`, "update") && (
                   <ConfirmButton harmless verb="Rotate" title={`Rotate ${choice.name}?`} onConfirm={rotate}>
-                    New data gets a new version of the key. Older versions still decrypt and verify.
+                    This creates a new key version for encrypting and signing. Older versions can still decrypt and
+                    verify.
                   </ConfirmButton>
                 )}
                 {key && <Button href={pageLink(path)}>Details</Button>}
@@ -120,7 +126,7 @@ function NewKey({ list, onCreated, onClose }: { list: string; onCreated(name: st
   );
 }
 
-/** `facts` is missing if the token may not read the key. Then all operations are offered. */
+/** `facts` is missing if the token may not read the key. Then only its policies limit the operations. */
 function Use({ mount, name, facts, field }: { mount: string; name: string; facts?: Key; field: VNode }): VNode {
   const { values, bind } = useValues({
     operation: "encrypt" as Operation,
@@ -129,22 +135,24 @@ function Use({ mount, name, facts, field }: { mount: string; name: string; facts
     signature: "",
     context: "",
   });
-  const [result, setResult] = useState<{ request: string; output: Output }>();
-  const offered = (Object.keys(OPERATIONS) as Operation[]).filter((it) => facts?.[OPERATIONS[it][0]] ?? true);
+  const can = useCan(ALL.map((it) => `${mount}${it}/${name}`));
+  const supported = ALL.filter((it) => facts?.[OPERATIONS[it][0]] ?? true);
+  const allowed = supported.filter((it) => can(`${mount}${it}/${name}`, "update"));
+  const offered = allowed.length > 0 ? allowed : supported;
+  const hasContext = facts?.derived ?? true;
   const operation = offered.includes(values.operation) ? values.operation : (offered[0] ?? "encrypt");
   const [, verb, parameter] = OPERATIONS[operation];
   const path = `${mount}${operation}/${name || "KEY"}`;
   const body = {
     [parameter]: operation === "decrypt" ? values.ciphertext.trim() : base64(values.text),
     signature: operation === "verify" ? values.signature.trim() : undefined,
-    context: facts?.derived ? base64(values.context) : undefined,
+    context: hasContext && values.context ? base64(values.context) : undefined,
   };
-  // A result belongs to its request. "Valid" must not stay beside another text.
-  const request = JSON.stringify([path, body]);
+  const [result, setResult] = useResult<Answer<Output>>([path, body]);
   const run = useAction(async () => {
     setResult(undefined);
-    setResult({ request, output: (await api.write<Output>(path, body)).data });
-  });
+    setResult(await api.write<Output>(path, body));
+  }, [path, body]);
   const files = Object.keys(body)
     .filter((it) => body[it] !== undefined)
     .map((it) => `${it}=@${it}.${/^(ciphertext|signature)$/.test(it) ? "txt" : "base64"}`);
@@ -166,11 +174,17 @@ function Use({ mount, name, facts, field }: { mount: string; name: string; facts
           <TextField label="Text" required rows={4} {...bind("text")} />
         )}
         {operation === "verify" && <TextField label="Signature" required {...bind("signature")} />}
-        {facts?.derived && (
-          <TextField label="Context" required help="The key is derived from this text." {...bind("context")} />
+        {hasContext && (
+          <TextField
+            label="Context"
+            required={facts?.derived}
+            help="Required if the key uses key derivation."
+            {...bind("context")}
+          />
         )}
       </Form>
-      {result?.request === request && <Shown {...result.output} />}
+      <Warnings warnings={result?.warnings} />
+      {result && <Shown {...result.data} />}
       <Command text={command("write", path, ...files)} />
     </Card>
   );
@@ -190,7 +204,7 @@ function Shown({ ciphertext, plaintext, signature, valid }: Output): VNode {
           !!ciphertext && ["Ciphertext", <Copyable key="ciphertext" value={ciphertext} what="ciphertext" />],
           !!signature && ["Signature", <Copyable key="signature" value={signature} what="signature" />],
           plaintext !== undefined && [
-            text === undefined ? "Bytes in base64" : "Text",
+            text === undefined ? "Binary data (base64)" : "Text",
             <Masked key="text" value={text ?? plaintext} what="text" />,
           ],
         ]}
