@@ -25,7 +25,7 @@ pub(crate) fn top() -> String {
     let mut others: Vec<(&str, &str)> = single.chain(groups).collect();
     others.sort_unstable();
     text.push_str(&index(others.into_iter()));
-    text.push_str(&format!("\n{PROGRAM} <command> -h explains a command."));
+    text.push_str(&format!("\nRun \"{PROGRAM} <command> -h\" for help on a command."));
     text
 }
 
@@ -43,7 +43,7 @@ pub(crate) fn group(group: &Group) -> String {
     members.sort_unstable();
     text.push_str("\nSubcommands:\n");
     text.push_str(&index(members.into_iter()));
-    text.push_str(&format!("\n{PROGRAM} {} <subcommand> -h explains one.", group.name));
+    text.push_str(&format!("\nRun \"{PROGRAM} {} <subcommand> -h\" for details.", group.name));
     text
 }
 

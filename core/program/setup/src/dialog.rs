@@ -56,7 +56,7 @@ impl Dialog {
         }
         if has_screen {
             cliclack::set_theme(WizardTheme);
-            drop(cliclack::intro("Strongroom set-up"));
+            drop(cliclack::intro("Strongroom setup"));
         }
         Ok(dialog)
     }
@@ -164,7 +164,7 @@ impl Dialog {
     /// Ends the dialog before the error is printed.
     pub(super) fn abort(self, failure: &Failure) {
         if self.has_screen && failure.text().is_some() {
-            drop(cliclack::outro_cancel("The set-up has stopped."));
+            drop(cliclack::outro_cancel("Setup stopped."));
         }
     }
 

@@ -34,12 +34,16 @@ const RAFT_FREE_MIB_MIN: u64 = 256;
 
 const ROLES: [Choice<'static>; 3] = [
     Choice { value: "first", label: "The first node of a new cluster", hint: "" },
-    Choice { value: "join", label: "A further node", hint: "needs a peer credential" },
-    Choice { value: "witness", label: "The witness of a pair", hint: "needs a peer credential" },
+    Choice { value: "join", label: "An additional node", hint: "needs a join token" },
+    Choice {
+        value: "witness",
+        label: "A witness for a two-node cluster",
+        hint: "needs a join token",
+    },
 ];
 const SIZES: [Choice<'static>; 3] = [
     Choice { value: "3", label: "Three or more", hint: "failover is automatic" },
-    Choice { value: "2", label: "Two", hint: "the next question offers three ways" },
+    Choice { value: "2", label: "Two", hint: "the next question offers three options" },
     Choice { value: "1", label: "One", hint: "no failover; you can add nodes later" },
 ];
 const PAIRS: [Choice<'static>; 3] = [
@@ -51,7 +55,7 @@ const PAIRS: [Choice<'static>; 3] = [
     },
     Choice {
         value: "take-over",
-        label: "With a command on the survivor",
+        label: "With a manual takeover",
         hint: "no service until you run it",
     },
 ];

@@ -62,23 +62,24 @@ pub const COMMAND: Command = Command {
     summary: "Set up this machine as a node of a cluster",
     usage: "[options]",
     about: "Asks a few questions, checks each answer, writes the configuration and starts the \
-            server. The first node is initialized, and its keys are shown once. Each further node \
-            joins with a peer credential.\n\nWithout -dir, the command uses the folders and the \
-            systemd unit of the package, and needs root. Each question is also a flag, and a key \
-            of an answer file.\n\nYou can repeat the command. It finishes an interrupted set-up, \
-            starts a stopped server, and changes nothing else.",
+            server. The first node is initialized, and its keys are shown once. Each additional \
+            node joins with a join token.\n\n\
+            Without -dir, the command uses the package's directories and systemd unit, and \
+            requires root. Each question is also a flag, and a key in an answer file.\n\n\
+            The command is safe to rerun. It finishes an interrupted setup, starts a stopped \
+            server, and changes nothing else.",
     examples: &[
         ("Answer the questions in the terminal:", "sudo strongroom operator setup"),
         (
-            "Set up the first node without questions:",
+            "Set up the first node non-interactively:",
             "sudo strongroom operator setup -first -address=10.0.0.1:8200 -yes",
         ),
         (
-            "Add a node, which keeps all its files in one folder:",
+            "Add a node, which keeps all its files in one directory:",
             "strongroom operator setup -join=CREDENTIAL -dir=node-2 -yes",
         ),
         (
-            "Replace a lost cluster by a first node with the data of a snapshot:",
+            "Rebuild a lost cluster from a snapshot:",
             "sudo strongroom operator setup -first -restore=backup.snap",
         ),
         (

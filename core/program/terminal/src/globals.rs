@@ -13,19 +13,15 @@ pub const HTTP: &[Flag] = &[
     Flag::new(
         &["agent-address"],
         FlagType::Text,
-        "The address of an agent or proxy that gets the requests instead of the server.",
+        "The address of an agent or proxy to send requests to instead of the server.",
     )
     .or_variable("AGENT_ADDR"),
-    Flag::new(
-        &["ca-cert"],
-        FlagType::Text,
-        "A PEM file with the certificate authorities to trust.",
-    )
-    .or_variable("CACERT"),
+    Flag::new(&["ca-cert"], FlagType::Text, "A PEM file with the CA certificates to trust.")
+        .or_variable("CACERT"),
     Flag::new(
         &["ca-path"],
         FlagType::Text,
-        "A PEM file, or a folder of them, with the certificate authorities to trust.",
+        "A PEM file, or a directory of them, with the CA certificates to trust.",
     )
     .or_variable("CAPATH"),
     Flag::new(&["client-cert"], FlagType::Text, "A PEM file with the client certificate.")
@@ -33,22 +29,22 @@ pub const HTTP: &[Flag] = &[
     Flag::new(
         &["client-key"],
         FlagType::Text,
-        "A PEM file with the private key of the client certificate.",
+        "A PEM file with the client certificate's private key.",
     )
     .or_variable("CLIENT_KEY"),
     Flag::new(
         &["disable-redirects"],
         FlagType::Bool,
-        "Do not follow redirects of a standby to the active node.",
+        "Do not follow redirects from a standby to the active node.",
     )
     .or_variable("DISABLE_REDIRECTS"),
     Flag::new(&["header"], FlagType::Pairs, "A header to send, as name=value. May be repeated.")
         .or_variable("HEADERS"),
-    Flag::new(&["mfa"], FlagType::List, "Credentials for multi-factor authentication.")
+    Flag::new(&["mfa"], FlagType::List, "Credentials for multi-factor authentication (MFA).")
         .or_variable("MFA"),
-    Flag::new(&["namespace", "ns"], FlagType::Text, "The namespace of the request.")
+    Flag::new(&["namespace", "ns"], FlagType::Text, "The namespace for the request.")
         .or_variable("NAMESPACE"),
-    Flag::new(&["non-interactive"], FlagType::Bool, "Fail instead of asking for input."),
+    Flag::new(&["non-interactive"], FlagType::Bool, "Fail instead of prompting for input."),
     Flag::new(
         &["output-curl-string"],
         FlagType::Bool,
@@ -63,7 +59,7 @@ pub const HTTP: &[Flag] = &[
     Flag::new(
         &["tls-server-name"],
         FlagType::Text,
-        "The server name to verify in the certificate. The default is the host of the address.",
+        "The server name to verify in the certificate. The default is the host in the address.",
     )
     .or_variable("TLS_SERVER_NAME"),
     Flag::new(
@@ -85,7 +81,8 @@ pub const HTTP: &[Flag] = &[
 pub const FORMAT: &[Flag] = &[Flag::new(
     &["format"],
     FlagType::Text,
-    "The output format: table, json or yaml, and for read also raw. The default is table.",
+    "The output format: table, json or yaml. The read command also supports raw. The default is \
+     table.",
 )
 .or_variable("FORMAT")];
 
@@ -93,7 +90,7 @@ pub const FORMAT: &[Flag] = &[Flag::new(
 pub const FIELD: &[Flag] = &[Flag::new(
     &["field"],
     FlagType::Text,
-    "Print only this field. The line end is omitted unless the output is a terminal.",
+    "Print only this field. The trailing newline is omitted unless the output is a terminal.",
 )];
 
 /// The flag `-detailed`, which prints all columns of a listing.

@@ -17,7 +17,7 @@ pub const FLAGS: &[Flag] = &[
     Flag::new(
         &["key-threshold", "t"],
         FlagType::Number,
-        "The number of unseal keys that unseal the server. The default is 3.",
+        "The number of unseal keys required to unseal the server. The default is 3.",
     ),
     Flag::new(
         &["pgp-keys"],

@@ -102,19 +102,19 @@ fn a_person_sets_up_a_pair_by_answering_questions() {
     terminal.answer("What is this machine?", ENTER);
     terminal.answer("How many machines", DOWN);
     terminal.answer("Two nodes alone cannot tell", "");
-    terminal.answer("With a command on the survivor", ENTER);
+    terminal.answer("With a manual takeover", ENTER);
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
-    terminal.answer("do clients reach", &format!("{}\r", taken.local_addr().unwrap()));
+    terminal.answer("do clients use to reach", &format!("{}\r", taken.local_addr().unwrap()));
     terminal.answer("Another process uses", "");
-    terminal.answer("do clients reach", &format!("{}\r", first.address));
-    terminal.answer("do the other nodes reach", ENTER);
+    terminal.answer("do clients use to reach", &format!("{}\r", first.address));
+    terminal.answer("do the other nodes use", ENTER);
     terminal.answer("the name of this node", "anna\r");
-    for question in ["What protects", "TLS certificate come from", "Which other names"] {
+    for question in ["Which seal protects", "TLS certificate come from", "Which other names"] {
         terminal.answer(question, ENTER);
     }
-    terminal.answer("How many people", "3\r");
-    terminal.answer("How many of these", ENTER);
-    terminal.answer("Write an audit log?", ENTER);
+    terminal.answer("How many key shares", "3\r");
+    terminal.answer("the key threshold", ENTER);
+    terminal.answer("Enable the audit log?", ENTER);
     terminal.answer("Save a snapshot every day?", ENTER);
     terminal.answer("3, of which 2 are needed", "");
     terminal.answer("Set up this node now?", ENTER);
@@ -151,11 +151,11 @@ fn a_person_sets_up_a_pair_by_answering_questions() {
 fn join(machine: &Machine, credential: &str, keys: &[&str]) {
     let mut terminal = Terminal::open(machine, "exec");
     terminal.answer("What is this machine?", DOWN);
-    terminal.answer("Paste the peer credential", &format!("{}\r", &credential[..30]));
+    terminal.answer("Paste the join token", &format!("{}\r", &credential[..30]));
     terminal.answer("incomplete", "");
-    terminal.answer("Paste the peer credential", &format!("{credential}\r"));
-    terminal.answer("do clients reach", &format!("{}\r", machine.address));
-    for question in ["do the other nodes reach", "the name of this node", "Set up this node now?"] {
+    terminal.answer("Paste the join token", &format!("{credential}\r"));
+    terminal.answer("do clients use to reach", &format!("{}\r", machine.address));
+    for question in ["do the other nodes use", "the name of this node", "Set up this node now?"] {
         terminal.answer(question, ENTER);
     }
     terminal.answer("Unseal key 1 of 2", "nonsense\r");

@@ -25,7 +25,7 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "audit list",
         summary: "List the audit devices",
         usage: "[options]",
-        about: "Prints the enabled audit devices. The exit code is 2 if there is none.",
+        about: "Prints the enabled audit devices. The exit code is 2 if there are none.",
         examples: &[(
             "List all audit devices with their options:",
             "strongroom audit list -detailed",
@@ -39,12 +39,12 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "audit enable",
         summary: "Enable an audit device",
         usage: "[options] TYPE [CONFIG K=V...]",
-        about: "Enables an audit device. From then on, the server refuses requests that no device can \
-                log. The configuration of the server must contain unsafe_allow_api_audit_creation = \
-                true. The type file also needs audit_directory, and the types socket, syslog and \
-                http need audit_destinations.",
+        about: "Enables an audit device. From then on, the server rejects requests that no device \
+                can log. The server configuration must contain unsafe_allow_api_audit_creation = \
+                true. The file type also requires audit_directory, and the socket, syslog and http \
+                types require audit_destinations.",
         examples: &[(
-            "Log to a file below audit_directory:",
+            "Log to a file in audit_directory:",
             "strongroom audit enable file file_path=audit.log",
         )],
         flags: &[ENABLE],
@@ -56,8 +56,8 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "audit disable",
         summary: "Disable an audit device",
         usage: "[options] PATH",
-        about: "Disables an audit device. Its log files remain, but the key of their hashes is \
-                deleted. The command succeeds if there is no such device.",
+        about: "Disables an audit device. Its log files remain, but its HMAC key is deleted. The \
+                command succeeds if there is no such device.",
         examples: &[("Disable a device:", "strongroom audit disable file/")],
         flags: &[],
         globals: Globals::Http,

@@ -20,25 +20,21 @@ use crate::{
 const TOKEN_TYPE: &[Flag] = &[Flag::new(
     &["token-type"],
     FlagType::Text,
-    "The type of the tokens: default-service, default-batch, service or batch.",
+    "The type of token to issue: default-service, default-batch, service or batch.",
 )];
 const VERSION: &[Flag] = &[Flag::new(
     &["version"],
     FlagType::Number,
-    "The option \"version\" of the mount, for a plugin that reads it.",
+    "The mount's \"version\" option, for plugins that use it.",
 )];
 const LOCKOUT: &[Flag] = &[
     Flag::new(
         &["user-lockout-counter-reset-duration"],
         FlagType::Ttl,
-        "The time after which failed logins are no longer counted.",
+        "The time after which the failed login counter resets.",
     ),
     Flag::new(&["user-lockout-disable"], FlagType::Bool, "Never lock out users."),
-    Flag::new(
-        &["user-lockout-duration"],
-        FlagType::Ttl,
-        "The time for which a user is locked out.",
-    ),
+    Flag::new(&["user-lockout-duration"], FlagType::Ttl, "How long a user is locked out."),
     Flag::new(
         &["user-lockout-threshold"],
         FlagType::Number,
@@ -67,7 +63,7 @@ pub(super) const COMMANDS: &[Command] = &[
         usage: "[options] TYPE",
         about: "Enables an auth method at a path. It must be configured before users can log in.",
         examples: &[
-            ("Enable logins with a username and password:", "strongroom auth enable userpass"),
+            ("Enable username and password authentication:", "strongroom auth enable userpass"),
             ("Choose the path:", "strongroom auth enable -path=ci approle"),
         ],
         flags: &[mounts::ENABLE, mounts::TUNE, TOKEN_TYPE, VERSION, lacking::MOUNT],
@@ -81,7 +77,7 @@ pub(super) const COMMANDS: &[Command] = &[
         usage: "[options] PATH",
         about: "Changes the given settings. The others remain unchanged.",
         examples: &[(
-            "Set the lifetime of its tokens to an hour:",
+            "Set the token TTL to one hour:",
             "strongroom auth tune -default-lease-ttl=1h userpass/",
         )],
         flags: &[mounts::TUNE, TOKEN_TYPE, LOCKOUT, VERSION, lacking::MOUNT],

@@ -13,8 +13,8 @@ pub(super) const COMMANDS: &[Command] = &[Command {
     summary: "Explain how to log in with an auth method",
     usage: "TYPE",
     about: "Explains how to log in with an auth method of this type. This command sends no \
-            request. The settings of an auth method are explained by \"strongroom path-help auth/<path>\".",
-    examples: &[("Explain logins with a password:", "strongroom auth help userpass")],
+            request. For an auth method's settings, run \"strongroom path-help auth/<path>\".",
+    examples: &[("Show help for password login:", "strongroom auth help userpass")],
     flags: &[],
     globals: Globals::None,
     arguments: Arguments::Exactly(1),

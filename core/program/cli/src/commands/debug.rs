@@ -35,10 +35,10 @@ pub(super) const COMMANDS: &[Command] = &[Command {
     name: "debug",
     summary: "Record the state of a server for troubleshooting",
     usage: "[options]",
-    about: "Records the configuration, the machine, the metrics, the status, the running requests and \
-            the log of a server, and writes them into an archive. Ctrl-C ends the recording early and \
-            keeps the data. A target that fails is listed in index.json of the archive.\n\nThe \
-            archive contains addresses and the paths of requests. Read it before you pass it on.",
+    about: "Records a server's configuration, host information, metrics, status, in-flight \
+            requests and log, and writes them into an archive. Ctrl-C ends the recording early and \
+            keeps the data. A target that fails is listed in the archive's index.json.\n\n\
+            The archive contains addresses and request paths. Review it before you share it.",
     examples: &[
         ("Record everything for two minutes:", "strongroom debug"),
         ("Record only the metrics:", "strongroom debug -target=metrics -duration=10m"),
@@ -48,12 +48,12 @@ pub(super) const COMMANDS: &[Command] = &[Command {
         Flag::new(
             &["interval"],
             FlagType::Text,
-            "Time between two samples of host, requests and server-status. The default is 30s.",
+            "Time between samples of host, requests and server-status. The default is 30s.",
         ),
         Flag::new(
             &["metrics-interval"],
             FlagType::Text,
-            "Time between two samples of the metrics. The default is 10s.",
+            "Time between samples of the metrics. The default is 10s.",
         ),
         Flag::new(
             &["target"],
@@ -62,7 +62,11 @@ pub(super) const COMMANDS: &[Command] = &[Command {
              The default is all.",
         ),
         Flag::new(&["output"], FlagType::Text, "Path of the archive, which must not exist."),
-        Flag::new(&["compress"], FlagType::Bool, "With -compress=false, the output is a folder."),
+        Flag::new(
+            &["compress"],
+            FlagType::Bool,
+            "With -compress=false, the output is a directory.",
+        ),
         monitor::LOG_FORMAT,
     ]],
     globals: Globals::Http,

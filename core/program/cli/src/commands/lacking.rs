@@ -73,12 +73,12 @@ pub(super) const MOUNT: &[Flag] = &[
     Flag::new(
         &["override-pinned-version"],
         FlagType::Bool,
-        "Has no effect: versions of plugins are not pinned.",
+        "Has no effect: plugin versions are not pinned.",
     ),
     Flag::new(
         &["trim-request-trailing-slashes"],
         FlagType::Bool,
-        "Has no effect: a slash at the end of a path is never removed.",
+        "Has no effect: a trailing slash is never removed.",
     ),
 ];
 

@@ -19,13 +19,13 @@ use crate::session::Session;
 const INCREMENT: &[Flag] = &[Flag::new(
     &["increment", "i"],
     FlagType::Ttl,
-    "The requested lease time from now on. The server may grant less.",
+    "The requested lease TTL, counted from now. The server may grant less.",
 )];
 const REVOKE: &[Flag] = &[
     Flag::new(
         &["force", "f"],
         FlagType::Bool,
-        "Delete the leases even if their secrets cannot be revoked. Needs -prefix.",
+        "Delete the leases even if their secrets cannot be revoked. Requires -prefix.",
     ),
     Flag::new(&["prefix"], FlagType::Bool, "Revoke all leases whose IDs begin with the argument."),
     Flag::new(&["sync"], FlagType::Bool, "Wait until the leases are revoked."),
@@ -61,8 +61,8 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "lease revoke",
         summary: "Revoke a lease, or all leases with a prefix",
         usage: "[options] ID",
-        about: "Revokes the secret of a lease before it expires. With -prefix, revokes all leases \
-                whose IDs begin with the argument.",
+        about: "Revokes a lease and its secret. With -prefix, revokes all leases whose IDs begin \
+                with the argument.",
         examples: &[
             ("Revoke a lease:", "strongroom lease revoke database/creds/app/2f6a614c"),
             ("Revoke all leases of a role:", "strongroom lease revoke -prefix database/creds/app"),

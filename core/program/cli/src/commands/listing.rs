@@ -14,10 +14,10 @@ use crate::{commands::lacking, session::Session};
 pub(super) const COMMANDS: &[Command] = &[
     Command {
         name: "list",
-        summary: "List the names at a path",
+        summary: "List the keys at a path",
         usage: "[options] PATH",
-        about: "Prints the names directly below a path. A name that ends with a slash is a folder. \
-                Names are not secret: do not put secrets into them.",
+        about: "Prints the keys directly under a path. A key that ends with a slash is a folder. \
+                Key names are not secret, so do not put sensitive data in them.",
         examples: &[
             ("List a path:", "strongroom list cubbyhole"),
             ("List it with all columns:", "strongroom list -detailed auth/token/roles"),
@@ -29,10 +29,10 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "scan",
-        summary: "List all names below a path",
+        summary: "List the keys under a path recursively",
         usage: "[options] PATH",
-        about: "Prints all names below a path, including those in folders. Few paths support this.",
-        examples: &[("List all secrets of a mount:", "strongroom scan secret/metadata")],
+        about: "Prints all keys under a path, including those in folders. Few paths support this.",
+        examples: &[("List all secrets in a mount:", "strongroom scan secret/metadata")],
         flags: &[],
         globals: Globals::Listing,
         arguments: Arguments::Exactly(1),

@@ -15,7 +15,7 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "version",
         summary: "Print the version of this binary",
         usage: "",
-        about: "Prints the version of this binary. The version of a running server is in \
+        about: "Prints the version of this binary. For a running server's version, use \
                 \"strongroom status\".",
         examples: &[("Which version is this?", "strongroom version")],
         flags: &[],
@@ -27,10 +27,10 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "print token",
         summary: "Print the token that commands would use",
         usage: "",
-        about: "Prints the token of the environment, or else the one that \"strongroom login\" has \
+        about: "Prints the token from the environment, or else the one that \"strongroom login\" \
                 stored.",
         examples: &[(
-            "Use the token with another program:",
+            "Use the token with another tool:",
             "curl -H \"X-Vault-Token: $(strongroom print token)\" …",
         )],
         flags: &[],

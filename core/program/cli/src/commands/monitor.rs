@@ -31,11 +31,11 @@ pub(super) const LOG_FORMAT: Flag =
 pub(super) const COMMANDS: &[Command] = &[
     Command {
         name: "monitor",
-        summary: "Follow the log of a server",
+        summary: "Stream a server's log",
         usage: "[options]",
-        about: "Prints the log of the active node from now on, until you press Ctrl-C or the node is \
-                sealed or stopped. The level may be more detailed than that of the server's own log.",
-        examples: &[("Follow the log with details:", "strongroom monitor -log-level=debug")],
+        about: "Streams the active node's log until you press Ctrl-C or the node is sealed or \
+                stopped. The level may be more detailed than that of the server's own log.",
+        examples: &[("Stream a more detailed log:", "strongroom monitor -log-level=debug")],
         flags: &[&[
             Flag::new(
                 &["log-level"],

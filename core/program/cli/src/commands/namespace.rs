@@ -19,12 +19,12 @@ const NAMESPACES: &str = "sys/namespaces";
 const METADATA: &[Flag] = &[Flag::new(
     &["custom-metadata"],
     FlagType::Pairs,
-    "A custom key and its value. Metadata is not secret. May be repeated.",
+    "A custom metadata key and value. Metadata is not secret. May be repeated.",
 )];
 const REMOVE: &[Flag] = &[Flag::new(
     &["remove-custom-metadata"],
     FlagType::List,
-    "A custom key to remove. May be repeated.",
+    "A custom metadata key to remove. May be repeated.",
 )];
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -32,7 +32,8 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "namespace create",
         summary: "Create a namespace",
         usage: "[options] NAME",
-        about: "Creates a child of the current namespace. If it exists, replaces its custom keys.",
+        about: "Creates a child of the current namespace. If it exists, replaces its custom \
+                metadata.",
         examples: &[
             ("Create a namespace:", "strongroom namespace create team"),
             ("Create one inside it:", "strongroom namespace create -namespace=team app"),
@@ -47,7 +48,8 @@ pub(super) const COMMANDS: &[Command] = &[
         summary: "Delete a namespace with all its data",
         usage: "[options] NAME",
         about: "Deletes a child of the current namespace, which must have no children itself. Its \
-                tokens end at once. The server then revokes its leases and deletes its data.",
+                tokens become invalid immediately. The server then revokes its leases and deletes \
+                its data.",
         examples: &[("Delete a namespace:", "strongroom namespace delete team")],
         flags: &[],
         globals: Globals::Http,
@@ -58,7 +60,7 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "namespace list",
         summary: "List the child namespaces",
         usage: "[options]",
-        about: "Prints the names of the children of the current namespace.",
+        about: "Lists the current namespace's children.",
         examples: &[("List them with their IDs:", "strongroom namespace list -detailed")],
         flags: &[],
         globals: Globals::Listing,
@@ -67,7 +69,7 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "namespace lock",
-        summary: "Refuse all requests to a namespace",
+        summary: "Lock the API for a namespace",
         usage: "[options] [PATH]",
         about: "Locks the current namespace, or one below it, with all its descendants. Prints the \
                 key that unlocks it. Leases still expire while a namespace is locked.",
@@ -81,7 +83,7 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "namespace lookup",
         summary: "Show a namespace",
         usage: "[options] NAME",
-        about: "Prints the ID, the path and the custom keys of a child of the current namespace.",
+        about: "Prints the ID, path and custom metadata of a child of the current namespace.",
         examples: &[("Show a namespace:", "strongroom namespace lookup team")],
         flags: &[],
         globals: Globals::Field,
@@ -90,9 +92,9 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "namespace patch",
-        summary: "Change the custom keys of a namespace",
+        summary: "Update a namespace's custom metadata",
         usage: "[options] NAME",
-        about: "Sets and removes the given custom keys. The others remain unchanged.",
+        about: "Sets and removes the given custom metadata keys. The others remain unchanged.",
         examples: &[("Set a key:", "strongroom namespace patch -custom-metadata=owner=me team")],
         flags: &[METADATA, REMOVE],
         globals: Globals::Field,
@@ -101,7 +103,7 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "namespace scan",
-        summary: "List all namespaces below the current one",
+        summary: "List namespaces recursively",
         usage: "[options]",
         about: "Prints the paths of all descendants of the current namespace.",
         examples: &[("List all namespaces:", "strongroom namespace scan")],
@@ -114,8 +116,8 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "namespace unlock",
         summary: "Unlock a namespace",
         usage: "[options] [PATH]",
-        about: "Unlocks the current namespace, or one below it, with the key in -unlock-key. A token \
-                of an ancestor namespace with sudo needs no key.",
+        about: "Unlocks the current namespace, or one below it, with the key in -unlock-key. A \
+                sudo token from an ancestor namespace needs no key.",
         examples: &[("Unlock a namespace:", "strongroom namespace unlock -unlock-key=KEY team")],
         flags: &[],
         globals: Globals::Format,

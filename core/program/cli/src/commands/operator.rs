@@ -61,7 +61,7 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "operator seal",
         summary: "Seal the server",
         usage: "[options]",
-        about: "Seals the server: it deletes its keys from memory and refuses requests until it is \
+        about: "Seals the server: it deletes its keys from memory and rejects requests until it is \
                 unsealed. Use this if you suspect an intrusion.",
         examples: &[("Seal the server:", "strongroom operator seal")],
         flags: &[],
@@ -71,7 +71,7 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "operator rotate",
-        summary: "Add a new encryption key to the keyring",
+        summary: "Rotate the encryption key",
         usage: "[options]",
         about: "Adds a new key to the keyring. The server encrypts new data with this key, and keeps \
                 the old keys for existing data. Unseal keys do not change, and clients are not \
@@ -96,7 +96,7 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "operator step-down",
-        summary: "Let another node become active",
+        summary: "Make the active node step down",
         usage: "[options]",
         about: "Asks the active node to become a standby, so that another node becomes active. \
                 Before maintenance, this is faster than stopping the node.",

@@ -38,7 +38,7 @@ pub(super) const COMMANDS: &[Command] = &[
 const CONFIG: Flag = Flag::new(
     &["config"],
     FlagType::Text,
-    "The configuration file of a server, with the settings, grants and limits of the plugin.",
+    "A server configuration file with the plugin's settings, grants and limits.",
 );
 
 /// Returns the path of the flag `-config`.

@@ -33,7 +33,8 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "policy read",
         summary: "Print a policy",
         usage: "[options] NAME",
-        about: "Prints the text of a policy. The policy \"root\" has no text: it allows everything.",
+        about: "Prints the text of a policy. The \"root\" policy has no text: it allows \
+                everything.",
         examples: &[("Print a policy:", "strongroom policy read default")],
         flags: &[],
         globals: Globals::Format,
@@ -45,7 +46,7 @@ pub(super) const COMMANDS: &[Command] = &[
         summary: "Write a policy",
         usage: "[options] NAME FILE",
         about: "Writes a policy from a file, or from standard input if the file is -. The policy \
-                applies immediately, also to existing tokens.",
+                applies immediately, even to existing tokens.",
         examples: &[
             ("Write a policy from a file:", "strongroom policy write app app.hcl"),
             (
@@ -63,7 +64,8 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "policy delete",
         summary: "Delete a policy",
         usage: "[options] NAME",
-        about: "Deletes a policy. Its tokens immediately lose the access that it allowed.",
+        about: "Deletes a policy. Tokens with this policy immediately lose the access that it \
+                allowed.",
         examples: &[("Delete a policy:", "strongroom policy delete app")],
         flags: &[],
         globals: Globals::Http,
@@ -75,8 +77,8 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "policy fmt",
         summary: "Format a policy file",
         usage: "FILE",
-        about: "Formats a policy file: two spaces for each level, and one around each equals sign. \
-                Comments remain. This command sends no request.",
+        about: "Formats a policy file: two spaces per indentation level, and one around each \
+                equals sign. Comments are preserved. This command sends no request.",
         examples: &[("Format a file:", "strongroom policy fmt app.hcl")],
         flags: &[],
         globals: Globals::None,

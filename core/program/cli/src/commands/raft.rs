@@ -23,17 +23,17 @@ use crate::{
 pub(super) const COMMANDS: &[Command] = &[
     Command {
         name: "operator raft join",
-        summary: "Let a new server join a cluster",
+        summary: "Join a node to a Raft cluster",
         usage: "[options] ADDRESS",
-        about: "Lets a server without data join a cluster. Send this command to the new server. \
-                ADDRESS is the API address of any node of the cluster, or a host name that resolves \
-                to the addresses of its nodes.\n\nUnless its seal unseals it automatically, the new \
-                server must then be unsealed with the keys of the cluster. It gets a vote when it has \
-                received the data.",
+        about: "Joins an empty server to a cluster. Send this command to the new server. ADDRESS \
+                is the API address of any node of the cluster, or a hostname that resolves to the \
+                addresses of its nodes.\n\n\
+                Unless it uses auto-unseal, the new server must then be unsealed with the \
+                cluster's keys. It becomes a voter once it has caught up.",
         examples: &[
-            ("Join the cluster of node-1:", "strongroom operator raft join https://node-1:8200"),
+            ("Join node-1's cluster:", "strongroom operator raft join https://node-1:8200"),
             (
-                "Trust a certificate authority of your own:",
+                "Trust a private CA:",
                 "strongroom operator raft join -leader-ca-cert=@ca.pem https://node-1:8200",
             ),
         ],
@@ -44,9 +44,9 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "operator raft list-peers",
-        summary: "List the members of the cluster",
+        summary: "List the Raft peers",
         usage: "[options]",
-        about: "Prints the members that store the data, also those that cannot be reached.",
+        about: "Prints the members of the Raft cluster, including unreachable ones.",
         examples: &[("List the members:", "strongroom operator raft list-peers")],
         flags: &[&[DR_TOKEN]],
         globals: Globals::Format,
@@ -57,9 +57,9 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "operator raft remove-peer",
         summary: "Remove a member from the cluster",
         usage: "[options] ID",
-        about: "Removes a member from the cluster, for example because its machine is lost. To return, \
-                it must join again without data.",
-        examples: &[("Remove the member node-3:", "strongroom operator raft remove-peer node-3")],
+        about: "Removes a member from the cluster, for example because its machine is lost. To \
+                return, it must rejoin with no data.",
+        examples: &[("Remove node-3:", "strongroom operator raft remove-peer node-3")],
         flags: &[&[DR_TOKEN]],
         globals: Globals::Format,
         arguments: Arguments::Exactly(1),
@@ -67,11 +67,11 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "operator raft promote",
-        summary: "Give a member a vote",
+        summary: "Promote a member to voter",
         usage: "[options] ID",
-        about: "Gives a vote to a member that has joined with -non-voter or was demoted. Other members \
-                get their vote automatically.",
-        examples: &[("Promote the member node-3:", "strongroom operator raft promote node-3")],
+        about: "Promotes a member that joined with -non-voter or was demoted. Other members become \
+                voters automatically.",
+        examples: &[("Promote node-3:", "strongroom operator raft promote node-3")],
         flags: &[],
         globals: Globals::Http,
         arguments: Arguments::Exactly(1),
@@ -79,10 +79,11 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "operator raft demote",
-        summary: "Take the vote from a member",
+        summary: "Demote a member to non-voter",
         usage: "[options] ID",
-        about: "Takes the vote from a member. The member keeps the data, and receives all changes.",
-        examples: &[("Demote the member node-3:", "strongroom operator raft demote node-3")],
+        about: "Demotes a member to non-voter. The member keeps the data, and receives all \
+                changes.",
+        examples: &[("Demote node-3:", "strongroom operator raft demote node-3")],
         flags: &[],
         globals: Globals::Http,
         arguments: Arguments::Exactly(1),
@@ -98,30 +99,30 @@ const JOIN: &[Flag] = &[
     Flag::new(
         &["auto-join-scheme"],
         FlagType::Text,
-        "With a host name: https or http. The default is https.",
+        "With a hostname: https or http. The default is https.",
     ),
     Flag::new(
         &["auto-join-port"],
         FlagType::Number,
-        "With a host name: the port of the API. The default is 8200.",
+        "With a hostname: the API port. The default is 8200.",
     ),
     Flag::new(
         &["leader-ca-cert"],
         FlagType::Text,
-        "The certificate authority of the cluster's API, in PEM. @ca.pem reads a file.",
+        "The CA certificate of the cluster's API, in PEM. @ca.pem reads a file.",
     ),
     Flag::new(
         &["leader-client-cert"],
         FlagType::Text,
-        "The certificate that the new server shows to the cluster, in PEM or as @file.",
+        "The client certificate that the new server presents to the cluster, in PEM or as @file.",
     ),
     Flag::new(
         &["leader-client-key"],
         FlagType::Text,
         "The private key of this certificate, in PEM or as @file.",
     ),
-    Flag::new(&["retry"], FlagType::Bool, "Let the server try again until it succeeds."),
-    Flag::new(&["non-voter"], FlagType::Bool, "Never give the new member a vote."),
+    Flag::new(&["retry"], FlagType::Bool, "Keep retrying until the join succeeds."),
+    Flag::new(&["non-voter"], FlagType::Bool, "Join as a permanent non-voter."),
 ];
 
 /// Opens the session of a command that also works on a DR secondary, with `-dr-token`.

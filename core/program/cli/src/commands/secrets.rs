@@ -37,7 +37,7 @@ pub(super) const COMMANDS: &[Command] = &[
         about: "Enables a secrets engine at a path. The same type can be enabled at several paths, \
                 each with its own data.",
         examples: &[
-            ("Enable key-value secrets with versions:", "strongroom secrets enable -version=2 kv"),
+            ("Enable the versioned KV secrets engine:", "strongroom secrets enable -version=2 kv"),
             ("Choose the path:", "strongroom secrets enable -path=keys transit"),
         ],
         flags: &[mounts::ENABLE, mounts::TUNE, mounts::VERSION, lacking::MOUNT, lacking::ENGINE],
@@ -51,7 +51,7 @@ pub(super) const COMMANDS: &[Command] = &[
         usage: "[options] PATH",
         about: "Changes the given settings. The others remain unchanged.",
         examples: &[(
-            "Set the lease time to an hour:",
+            "Set the lease TTL to an hour:",
             "strongroom secrets tune -default-lease-ttl=1h database/",
         )],
         flags: &[mounts::TUNE, mounts::VERSION, lacking::MOUNT, lacking::ENGINE],

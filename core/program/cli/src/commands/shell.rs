@@ -18,9 +18,12 @@ pub(super) const COMMANDS: &[Command] = &[
         about: "Prints a script with which the shell completes commands and flags. The script sends \
                 no requests. The Debian package and the RPM install all three scripts.",
         examples: &[
-            ("Complete commands in this bash:", "source <(strongroom completion bash)"),
-            ("In this zsh, after compinit:", "source <(strongroom completion zsh)"),
-            ("In this fish:", "strongroom completion fish | source"),
+            (
+                "Enable completion in the current bash session:",
+                "source <(strongroom completion bash)",
+            ),
+            ("In zsh, after compinit:", "source <(strongroom completion zsh)"),
+            ("In fish:", "strongroom completion fish | source"),
         ],
         flags: &[],
         globals: Globals::None,
@@ -31,7 +34,7 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "man-page",
         summary: "Print the man page",
         usage: "",
-        about: "Prints the help texts of all commands as one man page.",
+        about: "Prints the help for all commands as one man page.",
         examples: &[("Read the page without installing it:", "strongroom man-page | man -l -")],
         flags: &[],
         globals: Globals::None,

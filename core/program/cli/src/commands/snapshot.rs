@@ -37,7 +37,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command {
         name: "operator raft snapshot restore",
         examples: &[(
-            "Return to a snapshot:",
+            "Restore a snapshot:",
             "strongroom operator raft snapshot restore backup.snap",
         )],
         ..RESTORE
@@ -51,11 +51,11 @@ pub(super) const COMMANDS: &[Command] = &[
 
 const SAVE: Command = Command {
     name: "operator snapshot save",
-    summary: "Save all data in a file",
+    summary: "Save a snapshot to a file",
     usage: "[options] FILE",
-    about: "Saves all data of the cluster in a file, while the cluster continues to work. The secrets in \
-            the file are encrypted. Whoever restores it needs the unseal keys of this cluster, or its \
-            automatic seal.",
+    about: "Saves all of the cluster's data to a file while it keeps serving requests. The secrets \
+            in the file are encrypted. Restoring it requires this cluster's unseal keys or its \
+            auto-unseal key.",
     examples: &[("Save the data:", "strongroom operator snapshot save backup.snap")],
     flags: &[],
     globals: Globals::Format,
@@ -65,19 +65,19 @@ const SAVE: Command = Command {
 
 const RESTORE: Command = Command {
     name: "operator snapshot restore",
-    summary: "Replace all data by that of a snapshot",
+    summary: "Restore a snapshot, replacing all data",
     usage: "[options] FILE",
-    about: "Replaces all data of the cluster by that of a snapshot. The server checks the whole file \
-            first. Afterwards it is as if nothing had happened since the snapshot: newer secrets, tokens \
-            and leases are gone.",
+    about: "Replaces all of the cluster's data with the snapshot's. The server checks the whole \
+            file first. All changes since the snapshot are lost: newer secrets, tokens and leases \
+            are gone.",
     examples: &[
-        ("Return to a snapshot:", "strongroom operator snapshot restore backup.snap"),
+        ("Restore a snapshot:", "strongroom operator snapshot restore backup.snap"),
         (
-            "Restore the data of a lost cluster in a new one:",
+            "Restore a lost cluster's data to a new cluster:",
             "strongroom operator snapshot restore -force -test-copy=false backup.snap",
         ),
         (
-            "Try a backup on a test cluster:",
+            "Restore a backup on a test cluster:",
             "strongroom operator snapshot restore -force -test-copy backup.snap",
         ),
     ],
@@ -85,13 +85,13 @@ const RESTORE: Command = Command {
         Flag::new(
             &["force"],
             FlagType::Bool,
-            "Accept a snapshot of another cluster. All servers then need the keys of that cluster.",
+            "Accept a snapshot from another cluster. All servers then need that cluster's keys.",
         ),
         Flag::new(
             &["test-copy"],
             FlagType::Bool,
-            "With -force: the restored cluster changes no other systems, and keeps its links closed. \
-         Without this flag, it acts as the original.",
+            "With -force: the restored cluster makes no changes to external systems, and does not \
+         resume replication. Without this flag, it acts as the original.",
         ),
     ]],
     globals: Globals::Format,
@@ -103,21 +103,21 @@ const DETAILS: &[Flag] = &[
     Flag::new(
         &["details"],
         FlagType::Bool,
-        "Also print the number and size of the entries, by the beginning of their keys.",
+        "Also print the number and size of the entries, by key prefix.",
     ),
     Flag::new(
         &["depth"],
         FlagType::Number,
         "The number of key segments by which -details groups. The default is 2; 0 prints each key.",
     ),
-    Flag::new(&["filter"], FlagType::Text, "Limit -details to keys that begin with this text."),
+    Flag::new(&["filter"], FlagType::Text, "Limit -details to keys with this prefix."),
 ];
 
 const INSPECT: Command = Command {
     name: "operator snapshot inspect",
     summary: "Check a snapshot and print information about it",
     usage: "[options] FILE",
-    about: "Checks that a snapshot is complete and undamaged, and prints information about it. This \
+    about: "Checks that a snapshot is complete and intact, and prints information about it. This \
             command sends no request.",
     examples: &[("Check a snapshot:", "strongroom operator snapshot inspect backup.snap")],
     flags: &[globals::FORMAT, DETAILS],

@@ -31,44 +31,49 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["role"],
         FlagType::Text,
-        "The role. With otp, the default is the only role for the address of the host.",
+        "The role. With otp, the default is the only role that matches the host's address.",
     ),
-    Flag::new(&["mount-point"], FlagType::Text, "The path of the engine. The default is ssh."),
+    Flag::new(
+        &["mount-point"],
+        FlagType::Text,
+        "The mount path of the SSH secrets engine. The default is ssh.",
+    ),
     Flag::new(&["no-exec"], FlagType::Bool, "Print the credential instead of connecting."),
-    Flag::new(&["ssh-executable"], FlagType::Text, "The program to start. The default is ssh.")
+    Flag::new(&["ssh-executable"], FlagType::Text, "The ssh binary to run. The default is ssh.")
         .or_variable("SSH_EXECUTABLE"),
     Flag::new(
         &["strict-host-key-checking"],
         FlagType::Text,
-        "The value of the option StrictHostKeyChecking of ssh.",
+        "The value for ssh's StrictHostKeyChecking option.",
     )
     .or_variable("SSH_STRICT_HOST_KEY_CHECKING"),
     Flag::new(
         &["user-known-hosts-file"],
         FlagType::Text,
-        "The value of the option UserKnownHostsFile of ssh.",
+        "The value for ssh's UserKnownHostsFile option.",
     )
     .or_variable("SSH_USER_KNOWN_HOSTS_FILE"),
     Flag::new(
         &["private-key-path"],
         FlagType::Text,
-        "With ca: the file of your private key. The default is ~/.ssh/id_rsa.",
+        "With ca: your private key file. The default is ~/.ssh/id_rsa.",
     ),
     Flag::new(
         &["public-key-path"],
         FlagType::Text,
-        "With ca: the file of the key to sign. The default is the private key's path with .pub.",
+        "With ca: the public key file to sign. The default is the private key's path with .pub.",
     ),
     Flag::new(
         &["valid-principals"],
         FlagType::Text,
-        "With ca: the users in the certificate, separated by commas. The default is the user.",
+        "With ca: the principals in the certificate, separated by commas. The default is the \
+         username.",
     ),
     Flag::new(
         &["host-key-mount-point"],
         FlagType::Text,
-        "The path of the engine that signs host keys. Its issuer replaces your known hosts, and \
-         other hosts are refused.",
+        "The mount path of the secrets engine that signs host keys. Its issuer replaces your known \
+         hosts, and other hosts are rejected.",
     )
     .or_variable("SSH_HOST_KEY_MOUNT_POINT"),
     Flag::new(
@@ -83,10 +88,11 @@ pub(super) const COMMANDS: &[Command] = &[Command {
     name: "ssh",
     summary: "Log in to a host with a certificate or a one-time password",
     usage: "[options] [USER@]HOST [ARGS OF SSH...]",
-    about: "Gets a credential from the secrets engine ssh, and starts the program ssh with it. All \
-            words from the host on go to ssh; to begin with an option of ssh, write -- first. The \
-            exit code is that of ssh.\n\nIf sshpass is installed, it enters a one-time password. \
-            Otherwise the password is printed.",
+    about: "Gets a credential from the SSH secrets engine, and runs ssh with it. The host and all \
+            later arguments are passed to ssh; to start with an ssh option, write -- first. The \
+            exit code is that of ssh.\n\n\
+            If sshpass is installed, it enters a one-time password. Otherwise the password is \
+            printed.",
     examples: &[
         (
             "Log in with a certificate:",

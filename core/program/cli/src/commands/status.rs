@@ -20,9 +20,9 @@ pub(super) const COMMANDS: &[Command] = &[Command {
     name: "status",
     summary: "Print the seal status and the active node",
     usage: "[options]",
-    about: "Prints the status of the server, and its roles in replication. No token is needed.\n\nThe exit code is 0 if the server is \
-            unsealed, 2 if it is sealed, a witness, not initialized or removed from its cluster, \
-            and 1 if it does not respond.",
+    about: "Prints the server's status and replication roles. No token is needed.\n\n\
+            The exit code is 0 if the server is unsealed, 2 if it is sealed, a witness, not \
+            initialized or removed from its cluster, and 1 if it does not respond.",
     examples: &[
         ("Print the status:", "strongroom status"),
         ("Print it as JSON:", "strongroom status -format=json"),

@@ -16,12 +16,16 @@ use terminal::{
 use crate::session::Session;
 
 const CREATE: &[Flag] = &[
-    Flag::new(&["display-name"], FlagType::Text, "A name for audit logs."),
-    Flag::new(&["entity-alias"], FlagType::Text, "The alias of the entity to use. Needs -role."),
+    Flag::new(&["display-name"], FlagType::Text, "A display name for the token in audit logs."),
+    Flag::new(
+        &["entity-alias"],
+        FlagType::Text,
+        "The entity alias to associate with the token. Requires -role.",
+    ),
     Flag::new(
         &["explicit-max-ttl"],
         FlagType::Ttl,
-        "The maximum lifetime, which renewals cannot extend.",
+        "The maximum TTL, which renewals cannot extend.",
     ),
     Flag::new(&["id"], FlagType::Text, "The ID of the new token. The default is random."),
     Flag::new(
@@ -32,43 +36,43 @@ const CREATE: &[Flag] = &[
     Flag::new(
         &["no-default-policy"],
         FlagType::Bool,
-        "Create the token without the policy \"default\".",
+        "Create the token without the \"default\" policy.",
     ),
     Flag::new(
         &["orphan"],
         FlagType::Bool,
-        "Create a token without a parent: it remains valid when your token is revoked.",
+        "Create an orphan token, which remains valid when your token is revoked.",
     ),
     Flag::new(
         &["period"],
         FlagType::Ttl,
-        "The lifetime after each renewal. Such a token can be renewed without limit.",
+        "Create a periodic token with this TTL after each renewal. It can be renewed indefinitely.",
     ),
     Flag::new(
         &["policy"],
         FlagType::List,
-        "A policy for the token. May be repeated. The default is the policies of your token.",
+        "A policy for the token. May be repeated. The default is your token's policies.",
     ),
     Flag::new(
         &["renewable"],
         FlagType::Bool,
         "Whether the token can be renewed. The default is true.",
     ),
-    Flag::new(&["role"], FlagType::Text, "The token role with the settings for the token."),
-    Flag::new(&["ttl"], FlagType::Ttl, "The lifetime of the token."),
-    Flag::new(&["type"], FlagType::Text, "The type of the token: service or batch."),
+    Flag::new(&["role"], FlagType::Text, "The token role to create the token with."),
+    Flag::new(&["ttl"], FlagType::Ttl, "The token's TTL."),
+    Flag::new(&["type"], FlagType::Text, "The token type: service or batch."),
     Flag::new(
         &["use-limit"],
         FlagType::Number,
-        "The maximum number of requests with the token. 0 means no limit.",
+        "The maximum number of times the token can be used. 0 means no limit.",
     ),
 ];
 const ACCESSOR: &[Flag] =
-    &[Flag::new(&["accessor"], FlagType::Bool, "The argument is the accessor of a token.")];
+    &[Flag::new(&["accessor"], FlagType::Bool, "Treat the argument as a token accessor.")];
 const INCREMENT: &[Flag] = &[Flag::new(
     &["increment", "i"],
     FlagType::Ttl,
-    "The requested lifetime from now on. The server may grant less.",
+    "The requested TTL, counted from now. The server may grant less.",
 )];
 const FULFILLED: &[Flag] = &[Flag::new(
     &["fail-if-not-fulfilled"],
@@ -76,7 +80,7 @@ const FULFILLED: &[Flag] = &[Flag::new(
     "Exit with 1 if the server grants less than -increment. The token is still renewed.",
 )];
 const REVOKE: &[Flag] = &[
-    Flag::new(&["self"], FlagType::Bool, "Revoke the token of this client."),
+    Flag::new(&["self"], FlagType::Bool, "Revoke your current token."),
     Flag::new(
         &["mode"],
         FlagType::Text,
@@ -89,10 +93,10 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "token create",
         summary: "Create a token",
         usage: "[options]",
-        about: "Creates a token. Without -orphan, it is a child of your token and is revoked together \
-                with it. Without -policy, it has the policies of your token.",
+        about: "Creates a token. Without -orphan, it is a child of your token and is revoked \
+                together with it. Without -policy, it inherits your token's policies.",
         examples: &[
-            ("Create a token for an hour:", "strongroom token create -policy=app -ttl=1h"),
+            ("Create a token with a one-hour TTL:", "strongroom token create -policy=app -ttl=1h"),
             (
                 "Create a token that must be renewed each day:",
                 "strongroom token create -policy=app -period=24h",
@@ -111,7 +115,7 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "token lookup",
         summary: "Look up a token",
         usage: "[options] [TOKEN | ACCESSOR]",
-        about: "Prints the properties of a token, such as its policies and its lifetime. Without an \
+        about: "Prints the properties of a token, such as its policies and its TTL. Without an \
                 argument, looks up your own token.",
         examples: &[
             ("Look up your own token:", "strongroom token lookup"),
@@ -126,7 +130,7 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "token renew",
         summary: "Renew a token",
         usage: "[options] [TOKEN | ACCESSOR]",
-        about: "Extends the lifetime of a token. Without an argument, renews your own token.",
+        about: "Extends a token's TTL. Without an argument, renews your own token.",
         examples: &[
             ("Renew your own token:", "strongroom token renew"),
             ("Extend it to half an hour from now:", "strongroom token renew -increment=30m"),
@@ -152,7 +156,7 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "token capabilities",
-        summary: "Print the capabilities of a token at a path",
+        summary: "Print a token's capabilities on a path",
         usage: "[options] [TOKEN | ACCESSOR] PATH",
         about: "Prints the operations that a token may use at a path. Without a token, uses your own.",
         examples: &[(

@@ -22,10 +22,11 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "transit import",
         summary: "Import a key",
         usage: "[options] MOUNT/keys/NAME KEY [K=V...]",
-        about: "Encrypts a key with the wrapping key of the mount, and imports it under a new name. \
-                KEY is in base64; @file reads it from a file, and - from standard input. An \
-                asymmetric key must be in PKCS #8 (DER). Further names and values, such as type, go \
-                to the server.\n\nThe exit code is 3 if a request fails.",
+        about: "Encrypts a key with the mount's wrapping key, and imports it under a new name. KEY \
+                is in base64; @file reads it from a file, and - reads it from standard input. An \
+                asymmetric key must be in PKCS #8 (DER). Additional key-value pairs, such as type, \
+                are passed to the server.\n\n\
+                The exit code is 3 if a request fails.",
         examples: &[
             ("Import an AES key:", "strongroom transit import transit/keys/app @key.b64"),
             (
@@ -40,7 +41,7 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "transit import-version",
-        summary: "Import a further version of a key",
+        summary: "Import a new version of a key",
         usage: "[options] MOUNT/keys/NAME KEY [K=V...]",
         about: "Adds a version to an imported key. The arguments and exit codes are those of \
                 \"transit import\".",

@@ -31,7 +31,7 @@ const SOURCES: [(Choice<'static>, &[&Question]); 4] = [
     (
         Choice {
             value: OWN_AUTHORITY,
-            label: "From the cluster's own authority",
+            label: "From the cluster's own CA",
             hint: "renewed automatically",
         },
         &[],

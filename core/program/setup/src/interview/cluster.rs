@@ -84,9 +84,9 @@ impl Interview<'_> {
 
     fn preview(&self, invitation: &Invitation, role: Role) -> Result<SharedSettings, String> {
         let shared = invitation.preview(self.wizard, role).map_err(|error| error.to_string())?;
-        let seal = shared.seal.as_ref().map(|seal| format!(" and the seal {}", seal.kind));
+        let seal = shared.seal.as_ref().map(|seal| format!(" and the {} seal", seal.kind));
         self.dialog.step(&format!(
-            "The cluster accepts this node. It has the storage {}{}.",
+            "The cluster accepts this node. It uses the {} storage backend{}.",
             shared.storage.kind,
             seal.unwrap_or_default()
         ));

@@ -97,7 +97,7 @@ impl Interview<'_> {
         let daily_snapshots = folder == self.layout.snapshot_folder();
         if !daily_snapshots && !shared.snapshot_folder.is_empty() && !folder.is_dir() {
             self.dialog.warn(&format!(
-                "The cluster saves daily snapshots in {}; create this folder for the server, or \
+                "The cluster saves daily snapshots in {}; create this directory for the server, or \
                  they fail while this node is active.",
                 folder.display()
             ));

@@ -94,7 +94,8 @@ impl Interview<'_> {
                 format!("the storage {} takes no other lock; remove this answer", storage.name);
             return self.answers.forbid(&[HA_STORAGE, HA_STORAGE_SETTING], &problem).map(|()| None);
         }
-        let label = if storage.has_lock { "That of the storage" } else { "None: a single node" };
+        let label =
+            if storage.has_lock { "The storage backend's own lock" } else { "None: a single node" };
         let mut choices = vec![Choice { value: OWN_LOCK, label, hint: "" }];
         choices.extend(self.of_kind(ProviderKind::HaLock).map(choice));
         let name = self.select(HA_STORAGE, &choices, OWN_LOCK)?;
@@ -299,16 +300,15 @@ impl Interview<'_> {
             )));
         }
         let help = known.iter().find(|it| it.name == name).map(|it| it.help).unwrap_or_default();
-        let help = format!("The cluster does not hand out this secret. {help}");
+        let help = format!("The cluster does not share this secret. {help}");
         self.dialog.secret(name, help.trim_end())
     }
 
     /// Asks for the settings of a plugin, which does not declare them.
     fn ask_free_settings(&self, plugin: &str, settings: &mut Settings) -> Outcome {
         while self.dialog.asks() {
-            let question = format!("Name of a setting of {plugin}");
-            let name =
-                self.dialog.text(&question, "If there are no more, only press Enter.", "")?;
+            let question = format!("Setting name for {plugin}");
+            let name = self.dialog.text(&question, "Leave empty to finish.", "")?;
             if name.is_empty() {
                 break;
             }

@@ -32,15 +32,15 @@ const FLAGS: &[Flag] =
 
 pub(super) const EXPORT: Command = Command {
     name: "kv export",
-    summary: "Write a secret or folder to a JSON or .env file",
+    summary: "Export a secret or folder to a JSON or .env file",
     usage: "[options] PATH [FILE]",
     about: "Writes the current data of a secret to a file that only you can read, or to standard \
-            output. A slash at the end of PATH means a folder, which needs JSON. \"kv import\" reads \
+            output. A trailing slash on PATH means a folder, which needs JSON. \"kv import\" reads \
             the file back unchanged, and a shell can read a .env file with \"source\".",
     examples: &[
         ("Write a .env file:", "strongroom kv export secret/app .env"),
         ("Print a secret as JSON:", "strongroom kv export secret/app"),
-        ("Write all secrets of a folder:", "strongroom kv export secret/team/ team.json"),
+        ("Export all secrets in a folder:", "strongroom kv export secret/team/ team.json"),
     ],
     flags: &[MOUNT, TYPE, FLAGS],
     globals: Globals::Http,

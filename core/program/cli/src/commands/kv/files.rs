@@ -13,7 +13,7 @@ use terminal::{
 pub(super) const TYPE: &[Flag] = &[Flag::new(
     &["type"],
     FlagType::Text,
-    "The type of the file: json or env. By default, it follows from the file.",
+    "The file format: json or env. Detected automatically by default.",
 )];
 
 /// The keys and values of a secret.

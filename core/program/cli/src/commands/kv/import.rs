@@ -27,7 +27,7 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["merge"],
         FlagType::Bool,
-        "Set the keys of the file in existing secrets, and keep their other keys.",
+        "Merge the file's keys into existing secrets, keeping their other keys.",
     ),
     Flag::new(
         &["dry-run"],
@@ -38,11 +38,11 @@ const FLAGS: &[Flag] = &[
 
 pub(super) const IMPORT: Command = Command {
     name: "kv import",
-    summary: "Write a secret or folder from a JSON or .env file",
+    summary: "Import a secret or folder from a JSON or .env file",
     usage: "[options] PATH FILE",
-    about: "Writes a secret from a file, or from standard input if the file is -. A slash at the \
-            end of PATH means a folder: the file is then a JSON object with a secret for each path. \
-            A secret that exists with other data needs -merge or -overwrite.",
+    about: "Writes a secret from a file, or from standard input if the file is -. A trailing slash \
+            on PATH means a folder: the file is then a JSON object with a secret for each path. An \
+            existing secret with different data requires -merge or -overwrite.",
     examples: &[
         ("Import a .env file:", "strongroom kv import secret/app .env"),
         (

@@ -33,33 +33,37 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["path"],
         FlagType::Text,
-        "The path of a key-value secret. May be repeated; for the same name, the last secret counts.",
+        "The path of a KV secret. May be repeated; if keys conflict, the last secret wins.",
     ),
-    Flag::new(&["mount"], FlagType::Text, "The path of the mount. Each -path is then below it."),
-    Flag::new(&["prefix"], FlagType::Text, "A text that begins the name of each variable."),
+    Flag::new(
+        &["mount"],
+        FlagType::Text,
+        "The mount path. Each -path is then relative to the mount.",
+    ),
+    Flag::new(&["prefix"], FlagType::Text, "A prefix for each environment variable name."),
     Flag::new(
         &["upcase"],
         FlagType::Bool,
-        "Write the keys in upper case, with _ for each character that is no ASCII letter or digit.",
+        "Convert keys to uppercase, and replace anything but ASCII letters and digits with _.",
     ),
     Flag::new(
         &["pass-token"],
         FlagType::Bool,
-        "Also give the program your token, with the address and the namespace for it.",
+        "Also pass your token, server address and namespace to the command.",
     ),
 ];
 
 pub(super) const RUN: Command = Command {
     name: "run",
-    summary: "Start a program with secrets in its environment",
+    summary: "Run a command with secrets in its environment",
     usage: "[options] -path=PATH -- COMMAND [ARGS...]",
-    about: "Reads key-value secrets, and starts a program with one environment variable for each \
-            key. The program replaces this process, so it gets all signals and sets the exit code. \
-            The secrets are read once.\n\nThe variables with your token and your login credentials \
-            are removed. If a secret is missing or a key cannot be a variable, the program \
-            does not start.",
+    about: "Reads KV secrets, and runs a command with one environment variable for each key. The \
+            command replaces this process, so it gets all signals and sets the exit code. The \
+            secrets are read once.\n\n\
+            The variables that contain your token and login credentials are removed. If a secret \
+            is missing or a key is not a valid variable name, the command does not start.",
     examples: &[
-        ("Start a program:", "strongroom run -path=secret/app -- ./server"),
+        ("Run an application:", "strongroom run -path=secret/app -- ./server"),
         (
             "Combine two secrets, and turn db-host into DB_HOST:",
             "strongroom run -path=secret/common -path=secret/app -upcase -- ./server",

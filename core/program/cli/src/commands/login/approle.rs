@@ -4,7 +4,7 @@ use super::{Method, attempt};
 
 pub(super) const METHOD: Method = Method {
     name: "approle",
-    help: "Logs in with a role ID and, unless the role needs none, a secret ID.
+    help: "Logs in with a role ID and, if the role requires one, a secret ID.
 
     $ strongroom login -method=approle role_id=@role-id secret_id=@secret-id
 

@@ -5,15 +5,15 @@ use super::Method;
 pub(super) const METHOD: Method = Method {
     name: "aws",
     help: "Logs in with the credentials of an IAM user or role. They come from the arguments, the \
-           variables AWS_…, a profile, the pod, the task or the instance. The server gets only a \
+           AWS_* variables, a profile, the pod, the task or the instance. The server gets only a \
            signature, and never the secret key.\n\n    \
            $ strongroom login -method=aws role=web\n\n\
            Configuration:\n\n  \
            role=<string>                    Name of the role. The default is the IAM name.\n  \
-           header_value=<string>            Value of the header X-Vault-AWS-IAM-Server-ID.\n  \
-           region=<string>                  Region of STS, or auto. The default is us-east-1.\n  \
-           aws_access_key_id=<string>       ID of an access key.\n  \
-           aws_secret_access_key=<string>   Secret of the access key.\n  \
+           header_value=<string>            Value of the X-Vault-AWS-IAM-Server-ID header.\n  \
+           region=<string>                  STS region, or auto. The default is us-east-1.\n  \
+           aws_access_key_id=<string>       Access key ID.\n  \
+           aws_secret_access_key=<string>   Secret access key.\n  \
            aws_security_token=<string>      Session token of temporary credentials.\n  \
            mount=<string>                   Path of the auth method. The default is aws.",
     #[cfg(feature = "auth-aws")]

@@ -4,9 +4,9 @@ use super::Method;
 
 pub(super) const METHOD: Method = Method {
     name: "azure",
-    help: "Logs in with an access token of Microsoft Entra. Without jwt, the command gets a token \
-           for the identity in the variables AZURE_…, or for the managed identity. On a virtual \
-           machine, it also reads the names of the machine.\n\n    \
+    help: "Logs in with a Microsoft Entra access token. Without jwt, the command gets a token \
+           for the identity in the AZURE_* variables, or for the managed identity. On a virtual \
+           machine, it also reads the instance metadata.\n\n    \
            $ strongroom login -method=azure role=web\n\n\
            Configuration:\n\n  \
            role=<string>                  Name of the role.\n  \
@@ -55,7 +55,7 @@ mod machine {
         attempt.send("login", fields)
     }
 
-    /// Adds an access token, and the names of the machine unless the user has given some.
+    /// Adds an access token, and the instance metadata unless the user has given some.
     async fn add_token(fields: &mut Map<String, Value>) -> Result<(), String> {
         let mut take = |name| fields.remove(name)?.as_str().map(str::to_owned);
         let mut variables = cloud::process_variables();

@@ -4,13 +4,13 @@ use super::{Method, attempt};
 
 pub(super) const METHOD: Method = Method {
     name: "cert",
-    help: "Logs in with a TLS client certificate. The flags -client-cert and -client-key name its files.
+    help: "Logs in with a TLS client certificate. Pass it with -client-cert and -client-key.
 
     $ strongroom login -method=cert -client-cert=cert.pem -client-key=key.pem
 
 Arguments:
 
-    name=ROLE     The role. The default is the first role that admits the certificate.
+    name=ROLE     The role. The default is the first role that matches the certificate.
     mount=PATH    The path of the auth method, like -path.",
     login: attempt::with_fields,
 };

@@ -6,7 +6,7 @@ use super::{Method, attempt::Attempt};
 
 pub(super) const METHOD: Method = Method {
     name: "github",
-    help: "Logs in with a personal access token of GitHub that has the scope read:org.
+    help: "Logs in with a GitHub personal access token that has the read:org scope.
 
     $ strongroom login -method=github
 

@@ -1,4 +1,4 @@
-//! `login -method=kubernetes`: logs in with the token of the pod's service account.
+//! `login -method=kubernetes`: logs in with the pod's token's service account.
 
 use serde_json::Value;
 use terminal::{
@@ -11,8 +11,8 @@ use super::{Attempt, Method};
 
 pub(super) const METHOD: Method = Method {
     name: "kubernetes",
-    help: "Logs in with the token of a Kubernetes service account. In a pod, the command reads \
-           the token of the pod.\n\n    \
+    help: "Logs in with a Kubernetes service account token. In a pod, the command reads \
+           the pod's token.\n\n    \
            $ strongroom login -method=kubernetes role=web\n\n\
            Configuration:\n\n  \
            role=<string>         Name of the role.\n  \

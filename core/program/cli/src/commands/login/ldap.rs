@@ -9,13 +9,13 @@ use super::{
 
 pub(super) const METHOD: Method = Method {
     name: "ldap",
-    help: "Logs in with the username and password of an LDAP directory or of Active Directory.
+    help: "Logs in with an LDAP or Active Directory username and password.
 
     $ strongroom login -method=ldap username=me
 
 Arguments:
 
-    username=NAME    The name of the user. The default is LOGNAME or USER.
+    username=NAME    The username. The default is LOGNAME or USER.
     password=TEXT    The password. The default is STRONGROOM_LDAP_PASSWORD or
                      VAULT_LDAP_PASSWORD. Otherwise the command asks for it.
     mount=PATH       The path of the auth method, like -path.",

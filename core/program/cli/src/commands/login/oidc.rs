@@ -21,10 +21,10 @@ use super::{Method, attempt::Attempt};
 
 pub(super) const METHOD: Method = Method {
     name: "oidc",
-    help: "Logs in with a browser at an OpenID provider.\n\n    \
+    help: "Logs in in a browser through an OIDC provider.\n\n    \
            $ strongroom login -method=oidc role=engineering\n\n\
            The role must allow the redirect URI http://localhost:8250/oidc/callback.\n\n\
-           role=<string>\n    The role. The default is the default_role of the mount.\n\n\
+           role=<string>\n    The role. The default is the mount's default_role.\n\n\
            listenaddress=<string>\n    The address at which the command waits for the browser. \
            The default is localhost.\n\n\
            port=<int>\n    The port at that address. The default is 8250, and 0 selects a free one.\n\n\

@@ -10,7 +10,7 @@ pub(super) const METHOD: Method = Method {
 
 Arguments:
 
-    username=NAME    The name of the user. The default is LOGNAME or USER.
+    username=NAME    The username. The default is LOGNAME or USER.
     password=TEXT    The password. The command asks for it if it is not given.
     mount=PATH       The path of the auth method, like -path.",
     login: attempt::with_password,

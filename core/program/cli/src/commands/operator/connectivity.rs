@@ -30,31 +30,32 @@ const CONTEXT: &str = "Error testing the connections of the cluster";
 
 pub(super) const COMMAND: Command = Command {
     name: "operator connectivity",
-    summary: "Test all nodes of the cluster and their connections",
+    summary: "Test connectivity between the cluster's nodes",
     usage: "[options]",
-    about: "Prints each node with its role, its round trip, the difference of its clock and the \
-            number of writes that it lacks. Then it prints each problem with its remedy, and which \
-            failures the cluster survives. The list includes nodes that are down, and nodes that \
-            retry_join names but that have never joined.\n\nYou can send the command to any node. If \
-            no node is active, that node reports what it can reach.\n\nThe last line is \
-            \"Connected\" and the exit code is 0 if all is well. Otherwise the exit code is 2. A \
-            sealed node is a problem, unless it is a witness. A warning, such as little free \
-            space, does not change the exit code.",
+    about: "Prints each node's role, round-trip time, clock skew and replication lag. Then it \
+            prints each problem with a suggested fix, and which failures the cluster can tolerate. \
+            The list includes nodes that are down, and nodes that retry_join names but that have \
+            never joined.\n\n\
+            You can send the command to any node. If no node is active, that node reports what it \
+            can reach.\n\n\
+            The last line is \"Connected\" and the exit code is 0 if all is well. Otherwise the \
+            exit code is 2. A sealed node is a problem, unless it is a witness. A warning, such as \
+            low disk space, does not change the exit code.",
     examples: &[
         ("Test the cluster:", "strongroom operator connectivity"),
-        ("Test it once, for a monitor:", "strongroom operator connectivity -wait=0 -format=json"),
+        ("Test it once, for monitoring:", "strongroom operator connectivity -wait=0 -format=json"),
     ],
     flags: &[&[
         Flag::new(
             &["wait"],
             FlagType::Ttl,
-            "The time to wait for problems that usually end by themselves, such as a new member \
-             that has no vote yet. The default is 30s.",
+            "How long to wait for transient problems to clear, such as a new member that is not a \
+             voter yet. The default is 30s.",
         ),
         Flag::new(
             &["forget"],
             FlagType::Text,
-            "The address of a node that is gone for good, in a cluster on a shared storage. The \
+            "The address of a decommissioned node, in a cluster on a shared storage backend. The \
              cluster no longer expects this node.",
         ),
     ]],

@@ -30,21 +30,21 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["config"],
         FlagType::List,
-        "A configuration file, or a folder of them, as for \"server\". May be repeated. The default \
-         is the node that \"operator setup\" has created on this machine.",
+        "A configuration file, or a directory of them, as for \"server\". May be repeated. The \
+         default is the node that \"operator setup\" has created on this machine.",
     ),
     Flag::new(
         &["skip"],
         FlagType::List,
-        "A check to leave out: system, storage, disk, lock, cluster, autounseal, listener, tls or \
+        "A check to skip: system, storage, disk, lock, cluster, autounseal, listener, tls or \
          confinement. May be repeated.",
     ),
     Flag::new(
         &["ca-cert"],
         FlagType::Text,
-        "The CA file of the clients. The certificates of the listeners must lead to it.",
+        "The CA file that clients use. The listener certificates must chain to it.",
     ),
-    Flag::new(&["timeout"], FlagType::Text, "The time limit of each check. The default is 30s."),
+    Flag::new(&["timeout"], FlagType::Text, "The timeout for each check. The default is 30s."),
     Flag::new(&["debug"], FlagType::Bool, "Also print the duration of each check."),
 ];
 
@@ -52,12 +52,12 @@ pub(crate) const COMMAND: Command = Command {
     name: "operator diagnose",
     summary: "Check a configuration without starting the server",
     usage: "[options]",
-    about: "Checks the storage, its disk, the HA lock, the seals, the addresses and the certificates of \
-            a configuration, and starts each external plugin once. \
-            It changes no data, so the server may be running. Run it as the server's \
-            user, with the server's environment variables.\n\nThe exit code is 0 if all is well, 1 \
-            after a failure, 2 after a warning, 3 for a wrong command line, and 4 if the configuration \
-            cannot be loaded.",
+    about: "Checks the storage backend, its disk, the HA lock, the seals, the addresses and the \
+            certificates of a configuration, and starts each external plugin once. It changes no \
+            data, so the server may be running. Run it as the server's user, with the server's \
+            environment variables.\n\n\
+            The exit code is 0 if all is well, 1 after a failure, 2 after a warning, 3 for a usage \
+            error, and 4 if the configuration cannot be loaded.",
     examples: &[
         ("Check a configuration:", "strongroom operator diagnose -config=server.hcl"),
         (

@@ -19,24 +19,24 @@ use crate::{prompt, session::Session};
 const OTP_LENGTH: usize = 26;
 
 const FLAGS: &[Flag] = &[
-    Flag::new(&["init"], FlagType::Bool, "Begin to create a root token."),
+    Flag::new(&["init"], FlagType::Bool, "Start root token generation."),
     Flag::new(&["status"], FlagType::Bool, "Print the progress."),
     Flag::new(&["cancel"], FlagType::Bool, "Cancel the operation."),
     Flag::new(
         &["decode"],
         FlagType::Text,
-        "Decrypt this token with the one-time password. With -, the token is read from standard \
+        "Decode this token with the one-time password. With -, the token is read from standard \
          input.",
     ),
     Flag::new(
         &["dr-token"],
         FlagType::Bool,
-        "Create an operation token for a DR secondary, with the keys of that cluster.",
+        "Generate a DR operation token on a DR secondary, using that cluster's keys.",
     ),
     Flag::new(
         &["recovery-token"],
         FlagType::Bool,
-        "Create the recovery token of a server that was started with -recovery.",
+        "Generate a recovery token for a server that was started with -recovery.",
     ),
     Flag::new(&["generate-otp"], FlagType::Bool, "Print a new one-time password for -otp."),
     Flag::new(
@@ -54,20 +54,20 @@ const FLAGS: &[Flag] = &[
 
 pub(super) const COMMAND: Command = Command {
     name: "operator generate-root",
-    summary: "Create a root token with the consent of the key holders",
+    summary: "Generate a root token with a quorum of key holders",
     usage: "[options] [KEY]",
-    about: "Creates a root token, for example after all root tokens were revoked.\n\nOne person \
-            begins with -init, and gets a one-time password. Then each key holder runs this \
-            command without options and enters an unseal key, or a recovery key if the server has \
-            auto-unseal. The last one gets the encrypted token, which only the first person can \
-            decrypt.\n\nThe command uses your token, if you are logged in. Without a token, it \
-            only works if the server's configuration allows that, and all participants must be \
-            without one.",
+    about: "Generates a root token, for example after all root tokens were revoked.\n\n\
+            One person starts with -init, and gets a one-time password. Then each key holder runs \
+            this command without options and enters an unseal key, or a recovery key if the server \
+            has auto-unseal. The last one gets the encoded token, which only the first person can \
+            decode.\n\n\
+            The command uses your token, if you are logged in. Without a token, it only works if \
+            the server's configuration allows that, and no participant may use a token.",
     examples: &[
         ("Begin:", "strongroom operator generate-root -init"),
         ("Enter a key:", "strongroom operator generate-root"),
-        ("Decrypt the token:", "strongroom operator generate-root -decode=TOKEN"),
-        ("Begin on a DR secondary:", "strongroom operator generate-root -dr-token -init"),
+        ("Decode the token:", "strongroom operator generate-root -decode=TOKEN"),
+        ("Start on a DR secondary:", "strongroom operator generate-root -dr-token -init"),
     ],
     flags: &[FLAGS],
     globals: Globals::Format,

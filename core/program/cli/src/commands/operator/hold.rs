@@ -15,10 +15,10 @@ use crate::session::Session;
 
 pub(super) const STATUS: Command = Command {
     name: "operator hold status",
-    summary: "Print why the cluster holds its work",
+    summary: "Print whether the cluster is on hold, and why",
     usage: "[options]",
-    about: "Prints whether the cluster holds its work on other systems or keeps its links closed, and \
-            why. On a DR secondary, the token must be an operation token.",
+    about: "Prints whether changes to external systems or replication links are on hold, and why. \
+            On a DR secondary, the token must be a DR operation token.",
     examples: &[("Print the reasons:", "strongroom operator hold status")],
     flags: &[],
     globals: Globals::Format,
@@ -28,12 +28,12 @@ pub(super) const STATUS: Command = Command {
 
 pub(super) const RELEASE: Command = Command {
     name: "operator hold release",
-    summary: "Let the cluster act as the original",
+    summary: "Release the hold, and act as the original cluster",
     usage: "[options]",
-    about: "Ends the hold. The cluster opens its links, revokes expired leases, rotates passwords and \
-            saves automatic snapshots. If it is a copy, make sure that the original is gone. On a DR \
-            secondary, the token must be an operation token.",
-    examples: &[("End the hold:", "strongroom operator hold release")],
+    about: "Releases the hold. The cluster resumes replication, revokes expired leases, rotates \
+            passwords and saves automatic snapshots. If it is a copy, make sure that the original \
+            is gone. On a DR secondary, the token must be a DR operation token.",
+    examples: &[("Release the hold:", "strongroom operator hold release")],
     flags: &[],
     globals: Globals::Http,
     arguments: Arguments::Exactly(0),

@@ -27,12 +27,12 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["from"],
         FlagType::Text,
-        "A Raft snapshot of Vault or OpenBao, or the file or folder with its configuration.",
+        "A Vault or OpenBao Raft snapshot, or the file or directory with its configuration.",
     ),
     Flag::new(
         &["config"],
         FlagType::List,
-        "The file or folder with the configuration of the new server. The flag may be repeated.",
+        "The new server's configuration file or directory. May be repeated.",
     ),
     Flag::new(
         &["dry-run"],
@@ -42,24 +42,24 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["test-copy"],
         FlagType::Bool,
-        "Import for a trial. The new server revokes no leases and rotates no passwords in other \
-         systems until \"strongroom operator hold release\".",
+        "Import as a test copy. The new server revokes no leases and rotates no passwords in \
+         external systems until \"strongroom operator hold release\".",
     ),
     Flag::new(
         &["skip"],
         FlagType::Text,
-        "Leave this mount or item behind, with all that is below its path. The flag may be repeated.",
+        "Skip this mount or item, and everything under its path. May be repeated.",
     ),
     Flag::new(
         &["keys-file"],
         FlagType::Text,
-        "The file with the unseal keys: one key a line, or the output of \"vault operator init\". \
-         \"-\" is standard input. Without this flag, the command asks for the keys.",
+        "The file with the unseal keys: one per line, or the output of \"vault operator init\". \
+         \"-\" is standard input. Without this flag, the command prompts for the keys.",
     ),
     Flag::new(
         &["work-dir"],
         FlagType::Text,
-        "The folder for two temporary files with encrypted data. The default is TMPDIR, or else \
+        "The directory for two temporary files with encrypted data. The default is TMPDIR, or else \
          /var/tmp.",
     ),
     Flag::new(&["log-level"], FlagType::Text, "Log level: trace, debug, info, warn or error.")
@@ -68,16 +68,17 @@ const FLAGS: &[Flag] = &[
 
 pub(super) const COMMAND: Command = Command {
     name: "operator import",
-    summary: "Move in from Vault or OpenBao",
+    summary: "Migrate from Vault or OpenBao",
     usage: "[options]",
-    about: "Converts the data of Vault or OpenBao into the empty storage of a new server. The \
+    about: "Imports Vault or OpenBao data into the empty storage backend of a new server. The \
             unseal keys or the KMS key stay the same, and clients keep their tokens. The source \
             does not change. Stop the old servers first, and run the command as the new server's \
-            user.\n\nAnything that cannot move stops the import before its first write, unless \
-            -skip names it. After an interruption, run the same command again.",
+            user.\n\n\
+            Anything that cannot be migrated stops the import before its first write, unless -skip \
+            names it. After an interruption, run the same command again.",
     examples: &[
         (
-            "See what would move:",
+            "Preview the import:",
             "strongroom operator import -from=vault.hcl -config=strongroom.hcl -dry-run",
         ),
         (

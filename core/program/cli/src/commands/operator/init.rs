@@ -24,12 +24,12 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["recovery-shares"],
         FlagType::Number,
-        "The number of recovery keys of a server with auto-unseal. The default is 5.",
+        "The number of recovery keys for a server with auto-unseal. The default is 5.",
     ),
     Flag::new(
         &["recovery-threshold"],
         FlagType::Number,
-        "The number of recovery keys that authorize an operation. The default is 3.",
+        "The number of recovery keys required to authorize an operation. The default is 3.",
     ),
     Flag::new(
         &["root-token-pgp-key"],
@@ -45,13 +45,13 @@ pub(super) const COMMAND: Command = Command {
     summary: "Initialize a new server",
     usage: "[options]",
     about: "Initializes a new server: generates its root key, and prints the unseal keys and the \
-            first root token. They cannot be printed again.\n\nThe root key is split into unseal \
-            keys, so that several people are needed to unseal the server. A server with auto-unseal \
-            has recovery keys instead. They authorize operations such as generating a root token, \
-            but cannot unseal the server.\n\nWith -status, the exit code is 0 if the server is \
-            initialized, and 2 if not.",
+            initial root token. They cannot be printed again.\n\n\
+            The root key is split into unseal keys, so that several people are needed to unseal \
+            the server. A server with auto-unseal has recovery keys instead. They authorize \
+            operations such as generating a root token, but cannot unseal the server.\n\n\
+            With -status, the exit code is 0 if the server is initialized, and 2 if not.",
     examples: &[
-        ("Create five keys, of which three unseal the server:", "strongroom operator init"),
+        ("Create five key shares with a threshold of three:", "strongroom operator init"),
         ("Create one key, for a test:", "strongroom operator init -key-shares=1 -key-threshold=1"),
         ("Check whether the server is initialized:", "strongroom operator init -status"),
     ],

@@ -15,8 +15,7 @@ use crate::{prompt, session::Session};
 pub(super) const NONCE: Flag = Flag::new(
     &["nonce"],
     FlagType::Text,
-    "The ID of the operation. It is needed if the key is not entered in the terminal, and to \
-     cancel.",
+    "The operation's nonce. Required to cancel, or if the key is not entered interactively.",
 );
 
 /// The JSON fields in the data of a response.

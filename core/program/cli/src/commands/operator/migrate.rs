@@ -29,7 +29,7 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["config"],
         FlagType::Text,
-        "The file with the stanzas storage_source and storage_destination.",
+        "The file with the storage_source and storage_destination stanzas.",
     ),
     Flag::new(
         &["reset"],
@@ -44,7 +44,7 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["unmark-source"],
         FlagType::Bool,
-        "Remove the marker of -mark-source, and copy nothing.",
+        "Remove the marker set by -mark-source, and copy nothing.",
     ),
     Flag::new(
         &["start"],
@@ -55,7 +55,8 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["max-parallel"],
         FlagType::Number,
-        "The number of concurrent calls of each storage, from 1 to 1024. The default is 32.",
+        "The number of concurrent calls to each storage backend, from 1 to 1024. The default is \
+         32.",
     ),
     Flag::new(&["log-level"], FlagType::Text, "Log level: trace, debug, info, warn or error.")
         .or_variable("LOG_LEVEL"),
@@ -63,12 +64,13 @@ const FLAGS: &[Flag] = &[
 
 pub(super) const COMMAND: Command = Command {
     name: "operator migrate",
-    summary: "Copy all data to another storage",
+    summary: "Migrate data between storage backends",
     usage: "[options]",
-    about: "Copies the encrypted data of one storage to an empty one, and then compares both. It \
-            needs no keys, and the copy does not change the source. Stop all servers first, and run the \
-            command as the server's user.\n\nNo server can open the destination until the copy is \
-            verified. After an interruption, run the same command again.",
+    about: "Copies the encrypted data from one storage backend to an empty one, and then compares \
+            both. It needs no keys, and the copy does not change the source. Stop all servers \
+            first, and run the command as the server's user.\n\n\
+            No server can open the destination until the copy is verified. After an interruption, \
+            run the same command again.",
     examples: &[
         ("Copy the data:", "strongroom operator migrate -config=migrate.hcl"),
         ("Delete an incomplete copy:", "strongroom operator migrate -config=migrate.hcl -reset"),

@@ -19,17 +19,20 @@ const NODES: &str = "sys/peers/nodes";
 
 pub(super) const CREATE: Command = Command {
     name: "operator peer create",
-    summary: "Create a credential for one more node",
+    summary: "Create a join token for a new node",
     usage: "[options]",
-    about: "Prints a peer credential: one text with the addresses of the cluster and a secret. One \
-            machine can join the cluster with it, within 15 minutes. It contains no key of the \
-            seal.",
+    about: "Prints a join token: a string that contains the cluster's addresses and a secret. One \
+            machine can join the cluster with it, within 15 minutes. It contains no seal keys.",
     examples: &[
-        ("Print only the credential:", "strongroom operator peer create -field=peer_credential"),
+        ("Print only the join token:", "strongroom operator peer create -field=peer_credential"),
         ("Use it on the new machine:", "strongroom operator setup -join=CREDENTIAL"),
     ],
     flags: &[&[
-        Flag::new(&["ttl"], FlagType::Ttl, "A lifetime that is shorter than 15 minutes."),
+        Flag::new(
+            &["ttl"],
+            FlagType::Ttl,
+            "The join token's TTL. The default and the maximum are 15 minutes.",
+        ),
         Flag::new(
             &["join-address"],
             FlagType::List,
@@ -39,7 +42,7 @@ pub(super) const CREATE: Command = Command {
         Flag::new(
             &["node-id"],
             FlagType::Text,
-            "The only node that may use the credential. It may already belong to the cluster.",
+            "The only node that may use the join token. It may already belong to the cluster.",
         ),
     ]],
     globals: Globals::Field,
@@ -49,12 +52,12 @@ pub(super) const CREATE: Command = Command {
 
 pub(super) const LIST: Command = Command {
     name: "operator peer list",
-    summary: "List the peer credentials",
+    summary: "List the join tokens",
     usage: "[options]",
-    about: "Prints the newest peer credentials with their state, and the node that has used each. \
-            Their secrets cannot be printed again.",
+    about: "Prints the newest join tokens with their state, and the node that used each. Their \
+            secrets cannot be printed again.",
     examples: &[
-        ("List the credentials:", "strongroom operator peer list"),
+        ("List the join tokens:", "strongroom operator peer list"),
         ("List the enrolled nodes and their certificates:", "strongroom operator peer list -nodes"),
     ],
     flags: &[&[Flag::new(&["nodes"], FlagType::Bool, "List the enrolled nodes instead.")]],
@@ -65,12 +68,12 @@ pub(super) const LIST: Command = Command {
 
 pub(super) const REVOKE: Command = Command {
     name: "operator peer revoke",
-    summary: "Revoke a peer credential",
+    summary: "Revoke a join token",
     usage: "[options] ID",
-    about: "Revokes a peer credential, which is given by its ID or as a whole. A node that has used \
-            it but has not joined yet cannot join any more.",
+    about: "Revokes a join token, given its ID or the full token. A node that has used it but has \
+            not joined yet can no longer join.",
     examples: &[
-        ("Revoke a credential:", "strongroom operator peer revoke 5f0c2a9e7b31d846"),
+        ("Revoke a join token:", "strongroom operator peer revoke 5f0c2a9e7b31d846"),
         (
             "Stop renewing the certificate of a node:",
             "strongroom operator peer revoke -node node-3",
@@ -79,7 +82,7 @@ pub(super) const REVOKE: Command = Command {
     flags: &[&[Flag::new(
         &["node"],
         FlagType::Bool,
-        "ID names an enrolled node, which then gets no more certificates.",
+        "Treat ID as an enrolled node, and stop issuing certificates to it.",
     )]],
     globals: Globals::Http,
     arguments: Arguments::Exactly(1),

@@ -19,25 +19,29 @@ use super::key_holder::{self, is};
 use crate::session::Session;
 
 const FLAGS: &[Flag] = &[
-    Flag::new(&["init"], FlagType::Bool, "Begin to create new keys."),
+    Flag::new(&["init"], FlagType::Bool, "Start a rekey."),
     Flag::new(&["status"], FlagType::Bool, "Print the progress."),
     Flag::new(&["cancel"], FlagType::Bool, "Cancel the operation."),
     Flag::new(
         &["verify"],
         FlagType::Bool,
-        "With -init: the old keys remain valid until enough new keys were entered. Otherwise: \
-         enter a new key.",
+        "With -init: the old keys remain valid until enough new keys have been verified. \
+         Otherwise: verify a new key.",
     ),
     Flag::new(
         &["target"],
         FlagType::Text,
         "The keys to replace: barrier (the unseal keys) or recovery. The default is barrier.",
     ),
-    Flag::new(&["key-shares", "n"], FlagType::Number, "The number of new keys. The default is 5."),
+    Flag::new(
+        &["key-shares", "n"],
+        FlagType::Number,
+        "The number of new key shares. The default is 5.",
+    ),
     Flag::new(
         &["key-threshold", "t"],
         FlagType::Number,
-        "The number of new keys that will be needed. The default is 3.",
+        "The new key threshold. The default is 3.",
     ),
     Flag::new(
         &["pgp-keys"],
@@ -47,10 +51,10 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["backup"],
         FlagType::Bool,
-        "Let the server keep a copy of the encrypted new keys. This needs -pgp-keys.",
+        "Store a backup of the encrypted new keys on the server. Requires -pgp-keys.",
     ),
-    Flag::new(&["backup-retrieve"], FlagType::Bool, "Print the server's copy of the keys."),
-    Flag::new(&["backup-delete"], FlagType::Bool, "Delete the server's copy of the keys."),
+    Flag::new(&["backup-retrieve"], FlagType::Bool, "Print the server's backup of the keys."),
+    Flag::new(&["backup-delete"], FlagType::Bool, "Delete the server's backup of the keys."),
     key_holder::NONCE,
 ];
 
@@ -59,22 +63,24 @@ pub(super) const REKEY: Command = Command {
     summary: "Create new unseal keys or recovery keys",
     usage: "[options] [KEY]",
     about: "Replaces the unseal keys, or the recovery keys of a server with auto-unseal. Data, \
-            tokens and clients are not affected.\n\nOne person begins with -init. Then each holder \
-            of a present key runs this command without options and enters the key. The last one \
-            gets the new keys. If the connection breaks, the same key returns the new keys again \
-            for 10 minutes, together with -nonce.\n\nUse -verify, so that a lost response cannot \
-            lock you out: the new keys then take effect after their holders have entered them.\n\n\
+            tokens and clients are not affected.\n\n\
+            One person starts with -init. Then each holder of a current key runs this command \
+            without options and enters the key. The last one gets the new keys. If the connection \
+            drops, resubmit the same key with -nonce within 10 minutes to get the new keys \
+            again.\n\n\
+            Use -verify, so that a lost response cannot lock you out: the new keys then take \
+            effect after their holders have entered them.\n\n\
             The command uses your token, if you are logged in. Without a token, it only works if \
-            the server's configuration allows that, and all participants must be without one.",
+            the server's configuration allows that, and no participant may use a token.",
     examples: &[
         (
-            "Begin to create five keys, of which three are needed:",
+            "Start a rekey with five key shares and a threshold of three:",
             "strongroom operator rekey -init -verify",
         ),
-        ("Enter a present key:", "strongroom operator rekey"),
-        ("Enter a new key:", "strongroom operator rekey -verify"),
+        ("Enter a current key:", "strongroom operator rekey"),
+        ("Verify a new key:", "strongroom operator rekey -verify"),
         (
-            "Begin to replace the recovery keys:",
+            "Start a rekey of the recovery keys:",
             "strongroom operator rekey -init -verify -target=recovery",
         ),
     ],

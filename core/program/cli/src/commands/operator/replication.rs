@@ -51,15 +51,14 @@ pub(crate) const COMMANDS: &[Command] = &[
 const KIND: Flag = Flag::new(
     &["kind"],
     FlagType::Text,
-    "The kind of replication: dr (disaster recovery) or performance. It is needed only if both \
-     fit.",
+    "The replication type: dr (disaster recovery) or performance. Required only if ambiguous.",
 );
-const YES: Flag = Flag::new(&["yes"], FlagType::Bool, "Do not ask for a confirmation.");
+const YES: Flag = Flag::new(&["yes"], FlagType::Bool, "Do not prompt for confirmation.");
 pub(in crate::commands) const DR_TOKEN: Flag = Flag::new(
     &["dr-token"],
     FlagType::Text,
     "The operation token for a DR secondary, instead of your token. @FILE reads it from a file, \
-     and - from standard input.",
+     and - reads it from standard input.",
 );
 const CLUSTER_ADDRESS: Flag = Flag::new(
     &["primary-cluster-addr"],

@@ -16,7 +16,7 @@ use crate::session::Session;
 
 pub(super) const LIST: Command = Command {
     name: "operator seals list",
-    summary: "List the seals of the server",
+    summary: "List the server's seals",
     usage: "[options]",
     about: "Prints the seals. Any one of them can unseal the server. The unseal keys or recovery \
             keys of the main seal authorize operations such as generating a root token.",
@@ -44,8 +44,9 @@ pub(super) const CREATE: Command = Command {
     summary: "Create unseal keys for emergencies",
     usage: "[options] NAME",
     about: "Adds a Shamir seal to a server with auto-unseal, and prints its unseal keys. They \
-            cannot be printed again. If the KMS is gone for good, these keys unseal the \
-            server.\n\nThe configuration adds and removes all other seals.",
+            cannot be printed again. If the KMS is permanently lost, these keys unseal the \
+            server.\n\n\
+            All other seals are added and removed in the server configuration.",
     examples: &[
         ("Create an emergency seal:", "strongroom operator seals create emergency"),
         ("Unseal with its keys:", "strongroom operator unseal -seal=emergency"),
@@ -72,13 +73,13 @@ pub(super) const DELETE: Command = Command {
 
 pub(super) const REWRAP: Command = Command {
     name: "operator seals rewrap",
-    summary: "Rescue a seal whose key was lost or replaced",
+    summary: "Repair a seal whose key was lost or replaced",
     usage: "[options]",
-    about: "Wraps the root key in the memory of the active node again, for each seal that cannot \
-            unseal the server. It also repairs a corrupt stored root key or keyring. Run it before \
-            any node restarts.\n\nWhoever controls the present key of a seal can then decrypt the \
-            storage, so first make sure that this key is yours. The token needs sudo on \
-            sys/seals/root-key/rewrap.",
+    about: "Rewraps the root key from the active node's memory for each seal that cannot unseal \
+            the server. It also repairs a corrupt stored root key or keyring. Run it before any \
+            node restarts.\n\n\
+            Anyone who controls a seal's current key can then decrypt the stored data, so first \
+            make sure that this key is yours. The token needs sudo on sys/seals/root-key/rewrap.",
     examples: &[("After you have created a new KMS key:", "strongroom operator seals rewrap")],
     flags: &[],
     globals: Globals::Format,

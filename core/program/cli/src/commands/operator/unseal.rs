@@ -14,8 +14,8 @@ use terminal::{
 use crate::{commands::status, prompt, session::Session};
 
 const FLAGS: &[Flag] = &[
-    Flag::new(&["migrate"], FlagType::Bool, "Use the key for the migration to another seal."),
-    Flag::new(&["reset"], FlagType::Bool, "Discard the unseal keys that were given so far."),
+    Flag::new(&["migrate"], FlagType::Bool, "Use the key for a seal migration."),
+    Flag::new(&["reset"], FlagType::Bool, "Discard the unseal keys submitted so far."),
     Flag::new(
         &["seal"],
         FlagType::Text,
@@ -27,11 +27,12 @@ pub(super) const COMMAND: Command = Command {
     name: "operator unseal",
     summary: "Unseal the server with an unseal key",
     usage: "[options] [KEY | @FILE | -]",
-    about: "Sends one of the unseal keys to the server. The server is unsealed when it has received \
-            enough of them. Each key may be sent by a different person from a different \
-            machine.\n\nWithout an argument, the command asks for the key and hides the input. This \
-            is safer, because the shell keeps arguments in its history.\n\nThe command also reads \
-            keys from a pipe or a file, one in each line, and sends them until there are enough.",
+    about: "Sends one of the unseal keys to the server. The server is unsealed when the threshold \
+            is reached. Each key may be sent by a different person from a different machine.\n\n\
+            Without an argument, the command prompts for the key and hides the input. This is \
+            safer, because the shell keeps arguments in its history.\n\n\
+            The command also reads keys from a pipe or a file, one per line, and sends them until \
+            there are enough.",
     examples: &[
         ("Enter an unseal key:", "strongroom operator unseal"),
         ("Read the key from a pipe:", "gpg -d key.gpg | strongroom operator unseal"),

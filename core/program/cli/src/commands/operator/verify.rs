@@ -18,12 +18,13 @@ pub(super) const DAMAGED: u8 = 3;
 
 pub(super) const COMMAND: Command = Command {
     name: "operator verify",
-    summary: "Find damaged entries in the storage",
+    summary: "Find corrupt storage entries",
     usage: "[options]",
-    about: "Lets the server decrypt every stored entry, and names each damaged one by namespace, \
-            mount and path. The server continues to work meanwhile. The token needs sudo on \
-            sys/verify. In recovery mode, use the recovery token.\n\nThe exit code is 0 if all \
-            entries are intact, 3 if one is damaged, and 1 or 2 if the check has not finished.",
+    about: "Decrypts every storage entry on the server, and reports each corrupt one by namespace, \
+            mount and path. The server keeps serving requests. The token needs sudo on sys/verify. \
+            In recovery mode, use the recovery token.\n\n\
+            The exit code is 0 if all entries are intact, 3 if one is corrupt, and 1 or 2 if the \
+            check has not finished.",
     examples: &[("Check all entries:", "strongroom operator verify")],
     flags: &[],
     globals: Globals::Format,

@@ -28,7 +28,7 @@ use crate::session::Session;
 
 pub(super) const COMMAND: Command = Command {
     name: "pki health-check",
-    summary: "Check a mount for coming failures and risky settings",
+    summary: "Check a PKI mount for expiry and risky settings",
     usage: "[options] MOUNT",
     about: "Checks the expiry of issuers and CRLs, the roles, tidying, ACME and the settings of a \
             mount. It changes nothing.\n\nThe exit code is that of the worst finding: 0 ok, 2 \
@@ -39,17 +39,17 @@ pub(super) const COMMAND: Command = Command {
         ("Write a file with the default settings:", "strongroom pki health-check -list > pki.json"),
     ],
     flags: &[&[
-        Flag::new(&["health-config"], FlagType::Text, "A JSON file with settings of the checks."),
+        Flag::new(&["health-config"], FlagType::Text, "A JSON file with settings for the checks."),
         Flag::new(
             &["default-disabled"],
             FlagType::Bool,
-            "Run only the checks for which this file sets enabled to true.",
+            "Run only the checks for which the -health-config file sets enabled to true.",
         ),
         Flag::new(&["list"], FlagType::Bool, "Print the checks with their settings, and run none."),
         Flag::new(
             &["return-indicator"],
             FlagType::Text,
-            "The mildest finding that sets the exit code: informational (the default), warning, \
+            "The lowest severity that sets the exit code: informational (the default), warning, \
              critical or permission.",
         ),
     ]],

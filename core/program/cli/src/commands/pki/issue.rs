@@ -28,8 +28,8 @@ pub(super) const ISSUE: Command = Command {
     name: "pki issue",
     summary: "Create an intermediate CA",
     usage: "[options] PARENT CHILD_MOUNT K=V...",
-    about: "Creates a key and a signing request in CHILD_MOUNT, lets the issuer PARENT sign it, and \
-            imports the certificate with its chain. The names and values are the parameters of \
+    about: "Creates a key and a CSR in CHILD_MOUNT, signs it with the PARENT issuer, and imports \
+            the certificate with its chain. The key-value pairs are passed to \
             intermediate/generate and sign-intermediate.",
     examples: &[(
         "Create an issuing CA:",
@@ -44,11 +44,11 @@ pub(super) const ISSUE: Command = Command {
 
 pub(super) const REISSUE: Command = Command {
     name: "pki reissue",
-    summary: "Create an intermediate CA like an existing one",
+    summary: "Create an intermediate CA based on an existing one",
     usage: "[options] PARENT TEMPLATE CHILD_MOUNT [K=V...]",
-    about: "Works like \"pki issue\", and takes the defaults from the issuer TEMPLATE: its subject, \
-            alternative names, lifetime, type of key, key usages, path length and name constraints. \
-            With -type=existing, the new issuer has the key of the template.",
+    about: "Works like \"pki issue\", and takes the defaults from the TEMPLATE issuer: its \
+            subject, SANs, TTL, key type, key usages, path length and name constraints. With \
+            -type=existing, the new issuer reuses the template's key.",
     examples: &[(
         "Create the successor of an issuing CA:",
         "strongroom pki reissue -issuer_name=2028 pki-root/issuer/default pki/issuer/2027 pki",

@@ -26,14 +26,14 @@ const FLAGS: &[Flag] = &[
 
 pub(super) const COMMAND: Command = Command {
     name: "plugin bench",
-    summary: "Measure the calls of a plugin",
+    summary: "Benchmark a plugin",
     usage: "[options] FILE",
-    about: "Makes calls one after the other, and prints the median of their durations (p50) and the \
-            99th percentile (p99). For a storage, it makes the same calls to the in-memory storage: \
-            the difference is the cost of the plugin and its service.\n\nThe test data of a storage \
-            is below bench/, and is removed at the end.",
+    about: "Makes sequential calls, and prints the median (p50) and 99th percentile (p99) latency. \
+            For a storage backend, it makes the same calls to the in-memory storage backend: the \
+            difference is the cost of the plugin and its service.\n\n\
+            Test data is written under bench/, and is removed at the end.",
     examples: &[
-        ("Measure a plugin:", "strongroom plugin bench ./mystore.wasm"),
+        ("Benchmark a plugin:", "strongroom plugin bench ./mystore.wasm"),
         ("Use larger values:", "strongroom plugin bench -size=65536 -n=200 ./mystore.so"),
     ],
     flags: &[FLAGS, globals::FORMAT],

@@ -24,12 +24,12 @@ pub(super) const COMMAND: Command = Command {
     name: "plugin build",
     summary: "Build a plugin and print its stanza",
     usage: "[options] [DIR]",
-    about: "Builds the project in a folder with the tool of its language (cargo, go, make, \
+    about: "Builds the project in a directory with its language's build tool (cargo, go, make, \
             componentize-py, componentize-js). Prints the path of the built file, its digest, and \
-            the stanza for the configuration of a server. The stanza of a component has the grants \
-            of the project's test.hcl.",
+            the stanza for the server configuration. A component's stanza includes the grants from \
+            the project's test.hcl.",
     examples: &[
-        ("Build the project in the working folder:", "strongroom plugin build"),
+        ("Build the project in the working directory:", "strongroom plugin build"),
         ("Build a component from Rust:", "strongroom plugin build -target=wasm mystore"),
     ],
     flags: &[FLAGS, globals::FORMAT],

@@ -19,20 +19,28 @@ pub(super) const VERSION: Flag =
 
 pub(super) const REGISTER: Command = Command {
     name: "plugin register",
-    summary: "Register a plugin of Vault or OpenBao",
+    summary: "Register a Vault or OpenBao plugin",
     usage: "[options] TYPE NAME",
-    about: "Adds a program in plugin_directory to the catalog, after the server has tried it out. \
-            TYPE is auth, database or secret. The configuration must have a stanza plugin TYPE NAME with \
-            api_registration = true.",
+    about: "Adds a binary in plugin_directory to the catalog, after the server has checked that it \
+            starts. TYPE is auth, database or secret. The configuration must have a \"plugin TYPE \
+            NAME\" stanza with api_registration = true.",
     examples: &[(
         "Register a secrets engine:",
         "strongroom plugin register -sha256=9f86d0… -command=vault-plugin-secrets-openldap secret ldap",
     )],
     flags: &[&[
-        Flag::new(&["args"], FlagType::List, "Arguments of the process, separated by commas."),
-        Flag::new(&["command"], FlagType::Text, "The name of the file. The default is NAME."),
+        Flag::new(
+            &["args"],
+            FlagType::List,
+            "Arguments to pass to the plugin, separated by commas.",
+        ),
+        Flag::new(
+            &["command"],
+            FlagType::Text,
+            "The name of the plugin binary. The default is NAME.",
+        ),
         Flag::new(&["env"], FlagType::List, "An environment variable, as NAME=VALUE."),
-        Flag::new(&["sha256"], FlagType::Text, "The SHA-256 digest of the file."),
+        Flag::new(&["sha256"], FlagType::Text, "The SHA-256 digest of the plugin binary."),
         VERSION,
     ]],
     globals: Globals::Http,
@@ -55,11 +63,11 @@ pub(super) const DEREGISTER: Command = Command {
 
 pub(super) const RELOAD: Command = Command {
     name: "plugin reload",
-    summary: "Restart the plugins of mounts",
+    summary: "Reload mounted plugins",
     usage: "[options]",
-    about: "Starts the external plugins of mounts in new processes, after their running requests. \
-            It acts in one namespace, and has no effect on built-in types.",
-    examples: &[("Restart the plugin of a mount:", "strongroom plugin reload -mounts=ldap/")],
+    about: "Restarts mounted external plugins once their in-flight requests finish. It acts in one \
+            namespace, and has no effect on built-in types.",
+    examples: &[("Reload a mount's plugin:", "strongroom plugin reload -mounts=ldap/")],
     flags: &[&[
         Flag::new(&["mounts"], FlagType::List, "Paths of the mounts, separated by commas."),
         Flag::new(&["plugin"], FlagType::Text, "The type of the mounts, instead of their paths."),

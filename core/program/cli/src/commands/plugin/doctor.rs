@@ -25,11 +25,12 @@ pub(super) const COMMAND: Command = Command {
     name: "plugin doctor",
     summary: "Find out why a plugin cannot be loaded",
     usage: "[options] FILE",
-    about: "Makes the checks that a server makes before it loads a plugin, and names every problem: a \
-            missing library or symbol, an import that is not granted, and, with -config, a stanza that \
-            does not fit the file. An external plugin, which is a program for Vault or OpenBao, is \
-            started confined. No other code of a plugin runs unless -load is given.\n\nThe exit \
-            code is 2 if there is a problem.",
+    about: "Runs the checks that a server runs before it loads a plugin, and reports every \
+            problem: a missing library or symbol, an import that is not granted, and, with \
+            -config, a stanza that does not match the file. An external plugin, which is a Vault \
+            or OpenBao plugin binary, is started confined. No other plugin code runs unless -load \
+            is given.\n\n\
+            The exit code is 2 if there is a problem.",
     examples: &[
         ("Check a plugin:", "strongroom plugin doctor -config=server.hcl ./mystore.wasm"),
         ("Load it as a server does:", "strongroom plugin doctor -load ./mystore.so"),

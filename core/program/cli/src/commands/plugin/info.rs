@@ -19,15 +19,16 @@ pub(super) const COMMAND: Command = Command {
     name: "plugin info",
     summary: "Describe a plugin",
     usage: "[options] FILE | NAME | TYPE NAME",
-    about: "Reads the file of a plugin and prints its manifest, its digest, how the server loads it, \
-            its exports and its imports. None of the plugin's code runs.\n\nWith -running, it asks a \
-            server about the plugin with this name: its grants, its instances, its calls and its last \
-            error.\n\nWith a TYPE (auth, database or secret) and a NAME, it prints an entry of the \
-            server's catalog.",
+    about: "Reads a plugin file and prints its manifest, its digest, how the server loads it, its \
+            exports and its imports. None of the plugin's code runs.\n\n\
+            With -running, it asks a server about the plugin with this name: its grants, its \
+            instances, its calls and its last error.\n\n\
+            With a TYPE (auth, database or secret) and a NAME, it prints an entry of the server's \
+            catalog.",
     examples: &[
         ("Describe a file:", "strongroom plugin info ./mystore.so"),
         ("Print its digest, for a script:", "strongroom plugin info -format=json ./mystore.wasm"),
-        ("Describe a plugin of the server:", "strongroom plugin info -running mystore"),
+        ("Describe a plugin on the server:", "strongroom plugin info -running mystore"),
     ],
     flags: &[&[RUNNING, catalog::VERSION], globals::FORMAT, globals::FIELD],
     globals: Globals::Http,

@@ -18,15 +18,17 @@ pub(super) const COMMAND: Command = Command {
     name: "plugin list",
     summary: "List providers and plugins",
     usage: "[options] [TYPE]",
-    about: "Lists the providers that are bundled with this program. With -config, it also lists the \
-            plugins of a server's configuration, and whether their files can be loaded. It loads none \
-            of them.\n\nWith -running, it asks a server for its plugins, and for the number of their \
-            calls and errors.\n\nWith the TYPE auth, database or secret, it lists these plugins in the \
-            catalog of a server.",
+    about: "Lists the providers that are bundled with this binary. With -config, it also lists the \
+            plugins in a server's configuration, and whether their files can be loaded. It loads \
+            none of them.\n\n\
+            With -running, it asks a server for its plugins, and for their call and error \
+            counts.\n\n\
+            With the TYPE auth, database or secret, it lists these plugins in the server's \
+            catalog.",
     examples: &[
         ("List the bundled providers:", "strongroom plugin list"),
-        ("Check the plugins of a configuration:", "strongroom plugin list -config=server.hcl"),
-        ("List the plugins of the server:", "strongroom plugin list -running"),
+        ("Check the plugins in a configuration:", "strongroom plugin list -config=server.hcl"),
+        ("List the server's plugins:", "strongroom plugin list -running"),
         ("List the auth methods in the catalog:", "strongroom plugin list auth"),
     ],
     flags: &[&[super::CONFIG, RUNNING, DETAILED], globals::FORMAT],

@@ -16,8 +16,8 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["kind"],
         FlagType::Text,
-        "The kind of provider: storage, ha-lock or seal, or storage,ha-lock for a storage with its \
-         own HA lock. The default is storage.",
+        "The kind of provider: storage, ha-lock or seal, or storage,ha-lock for a storage backend \
+         with its own HA lock. The default is storage.",
     ),
     Flag::new(
         &["lang"],
@@ -27,29 +27,32 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["name"],
         FlagType::Text,
-        "The name of the provider. The default is the name of the folder.",
+        "The name of the provider. The default is the directory name.",
     ),
     Flag::new(
         &["sdk"],
         FlagType::Text,
-        "A source tree of Strongroom, whose SDK a project in Rust uses. By default the project gets \
-         a copy of the SDK in its folder \"sdk\".",
+        "A Strongroom source tree whose SDK a Rust project uses. By default, the SDK is copied to \
+         the project's \"sdk\" directory.",
     )
     .or_variable("SDK"),
 ];
 
 pub(super) const COMMAND: Command = Command {
     name: "plugin new",
-    summary: "Create the project of a new plugin",
+    summary: "Create a new plugin project",
     usage: "[options] [DIR]",
-    about: "Creates a folder with a small provider that works, a configuration for \"plugin test\" \
-            and a README. The provider keeps its data in memory, or its key in the configuration. \
-            Replace one function after the other by calls to your service, and run the tests after \
-            each.",
+    about: "Creates a directory with a minimal working provider, a configuration for \"plugin \
+            test\" and a README. The provider keeps its data in memory, or its key in the \
+            configuration. Replace the functions one at a time with calls to your service, and run \
+            the tests after each.",
     examples: &[
-        ("Create a storage in Rust:", "strongroom plugin new -kind=storage -lang=rust mystore"),
         (
-            "Create a storage with an HA lock in Go:",
+            "Create a storage backend in Rust:",
+            "strongroom plugin new -kind=storage -lang=rust mystore",
+        ),
+        (
+            "Create a storage backend with an HA lock in Go:",
             "strongroom plugin new -kind=storage,ha-lock -lang=go mystore",
         ),
         ("Create a seal in Python:", "strongroom plugin new -kind=seal -lang=python mykms"),

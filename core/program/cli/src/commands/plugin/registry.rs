@@ -18,27 +18,30 @@ const REGISTRY: &[Flag] = &[
     Flag::new(
         &["ca-cert"],
         FlagType::Text,
-        "A PEM file with the certificate authority of the registry. The default is those of the \
-         system.",
+        "A PEM file with the registry's CA certificate. The default is the system trust store.",
     ),
     Flag::new(
         &["plain-http"],
         FlagType::Bool,
-        "The registry has no TLS. Others on the network can then read the login.",
+        "Connect to the registry without TLS. Others on the network can then read your \
+         credentials.",
     ),
 ];
 
-const REPLACE: Flag =
-    Flag::new(&["replace"], FlagType::Bool, "Replace another file with the name of the plugin.");
+const REPLACE: Flag = Flag::new(
+    &["replace"],
+    FlagType::Bool,
+    "Overwrite a different file that has the plugin's name.",
+);
 
 pub(super) const PUSH: Command = Command {
     name: "plugin push",
-    summary: "Publish a plugin in an OCI registry",
+    summary: "Publish a plugin to an OCI registry",
     usage: "[options] FILE HOST/NAME:TAG",
-    about: "Uploads the file of a plugin to an OCI registry, and prints the command that installs \
-            exactly this file.\n\nThe login comes from STRONGROOM_REGISTRY_USERNAME and \
-            STRONGROOM_REGISTRY_PASSWORD, or else from Docker's config.json and the credential \
-            helper that it names.",
+    about: "Uploads a plugin file to an OCI registry, and prints the command that installs exactly \
+            this file.\n\n\
+            Credentials come from STRONGROOM_REGISTRY_USERNAME and STRONGROOM_REGISTRY_PASSWORD, \
+            or else from Docker's config.json and the credential helper that it names.",
     examples: &[(
         "Publish a version:",
         "strongroom plugin push ./mystore.wasm registry.example.com/mystore:1.0.0",
@@ -53,9 +56,9 @@ pub(super) const INSTALL: Command = Command {
     name: "plugin install",
     summary: "Download a plugin from an OCI registry",
     usage: "[options] HOST/NAME@sha256:DIGEST [DIR]",
-    about: "Downloads the plugin with this digest into a folder, and prints its stanza. None of the \
-            plugin's code runs. The default folder is the working folder.\n\nThe login is that of \
-            \"plugin push\".",
+    about: "Downloads the plugin with this digest into a directory, and prints its stanza. None of \
+            the plugin's code runs. The default is the working directory.\n\n\
+            Credentials are the same as for \"plugin push\".",
     examples: &[(
         "Install a plugin:",
         "strongroom plugin install registry.example.com/mystore@sha256:DIGEST /etc/strongroom/plugins",

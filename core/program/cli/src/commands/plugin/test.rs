@@ -36,8 +36,8 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["volatile"],
         FlagType::Bool,
-        "The provider keeps its data in memory: skip the cases that open it again. Use such a \
-         provider only for tests.",
+        "The provider keeps its data in memory: skip the cases that reopen it. Use such a provider \
+         only for tests.",
     ),
     Flag::new(
         &["ttl"],
@@ -64,7 +64,7 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["stop-command"],
         FlagType::Text,
-        "A shell command that stops the provider's service in an orderly way, and waits for its end.",
+        "A shell command that stops the provider's service gracefully, and waits for it to exit.",
     ),
     Flag::new(
         &["kill-command"],
@@ -75,26 +75,26 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["start-command"],
         FlagType::Text,
-        "A shell command that starts the service again, with its data, and then ends.",
+        "A shell command that starts the service again, with its data, and then exits.",
     ),
     Flag::new(
         &["rotate-command"],
         FlagType::Text,
-        "A shell command that rotates the key of a seal, and waits until the new version is in use. \
+        "A shell command that rotates a seal's key, and waits until the new version is in use. \
          With it, the suite tests that older blobs still decrypt.",
     ),
     Flag::new(
         &["no-service"],
         FlagType::Bool,
-        "The provider uses no service, for example because its data is in a folder. The verdict \
-         then needs no faults of a service.",
+        "The provider uses no service, for example because its data is in a directory. The verdict \
+         then does not require service fault tests.",
     ),
     Flag::new(
         &["cluster"],
         FlagType::Bool,
-        "Also run three nodes with the stanzas of -config, cause faults, and check that their \
-         clients see one state. The storage must be empty, and is emptied afterwards. No \
-         server may use the HA lock.",
+        "Also run three nodes with the stanzas of -config, inject faults, and check that their \
+         clients see a consistent state. The storage backend must be empty, and is emptied \
+         afterward. No server may use the HA lock.",
     ),
 ];
 
@@ -102,18 +102,19 @@ pub(super) const COMMAND: Command = Command {
     name: "plugin test",
     summary: "Run the conformance suite on a plugin",
     usage: "[options] FILE",
-    about: "Runs the conformance suite on the file of a plugin, or on a bundled provider by its \
-            name. The suite tests everything that the provider claims to support, and that it \
-            answers \"unsupported\" to the rest.\n\nThe exit code is 0 if the provider conforms, 2 if \
-            it does not, and 1 if it could not be tested. The report ends with the uses for which the \
-            provider is shown to be fit, and with what was not tested. Without -cluster, the suite \
-            writes only below conformance/. It removes its keys.\n\nThe progress and the log of the \
-            plugin appear on standard error.",
+    about: "Runs the conformance suite on a plugin file, or on a bundled provider by its name. The \
+            suite tests everything that the provider claims to support, and that it returns \
+            \"unsupported\" for the rest.\n\n\
+            The exit code is 0 if the provider conforms, 2 if it does not, and 1 if it could not \
+            be tested. The report ends with the uses that the provider qualifies for, and with \
+            what was not tested. Without -cluster, the suite writes only under conformance/. It \
+            removes its keys.\n\n\
+            Progress and the plugin's log appear on standard error.",
     examples: &[
         ("Test a plugin:", "strongroom plugin test -config=test.hcl ./mystore.so"),
         ("Repeat a failed case:", "strongroom plugin test -seed=42 -only=C03 ./mystore.so"),
         (
-            "Test with crashes of the service and three nodes:",
+            "Test with service crashes and three nodes:",
             "strongroom plugin test -config=test.hcl -address-setting=address -cluster \
              -kill-command=./kill.sh -start-command=./start.sh ./mystore.wasm",
         ),

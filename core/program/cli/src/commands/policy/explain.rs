@@ -25,12 +25,13 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["policy"],
         FlagType::List,
-        "Explain for a token with these policies, also in addition to an entity. May be repeated.",
+        "Explain for a token with these policies, optionally combined with an entity. May be \
+         repeated.",
     ),
     Flag::new(
         &["who"],
         FlagType::Bool,
-        "List the policies, entities and groups that can reach the path.",
+        "List the policies, entities and groups that can access the path.",
     ),
 ];
 
@@ -38,21 +39,21 @@ pub(super) const EXPLAIN: Command = Command {
     name: "policy explain",
     summary: "Show which rule allows or denies a request",
     usage: "[options] [OPERATION] PATH [DATA K=V...]",
-    about: "Shows whether policies allow a request, and which rules have decided. The request is not \
-            sent. OPERATION is read (the default), write, create, update, patch, delete, list or \
-            scan. PATH is an API path, such as secret/data/app. -wrap-ttl applies to the explained \
-            request. The exit code is 3 if the request is denied.",
+    about: "Shows whether policies allow a request, and which rules determine the result. The \
+            request is not sent. OPERATION is read (the default), write, create, update, patch, \
+            delete, list or scan. PATH is an API path, such as secret/data/app. -wrap-ttl applies \
+            to the explained request. The exit code is 3 if the request is denied.",
     examples: &[
         ("Find out why you cannot read a secret:", "strongroom policy explain secret/data/app"),
         (
-            "Check a write of an entity:",
+            "Check a write by an entity:",
             "strongroom policy explain -entity=alice write secret/data/app",
         ),
         (
             "Test a policy with parameters:",
             "strongroom policy explain -policy=ci write auth/token/create ttl=1h",
         ),
-        ("See who can reach a path:", "strongroom policy explain -who secret/data/app"),
+        ("See who can access a path:", "strongroom policy explain -who secret/data/app"),
     ],
     flags: &[FLAGS],
     globals: Globals::Format,

@@ -20,7 +20,8 @@ pub(super) const STATE: Command = Command {
     name: "operator raft autopilot state",
     summary: "Print the health of the members",
     usage: "[options]",
-    about: "Prints the health of each member, and how many more may fail before the cluster stops.",
+    about: "Prints the health of each member, and how many more may fail before the cluster \
+            becomes unavailable.",
     examples: &[("Is the cluster healthy?", "strongroom operator raft autopilot state")],
     flags: &[&[DR_TOKEN]],
     globals: Globals::Format,
@@ -30,7 +31,7 @@ pub(super) const STATE: Command = Command {
 
 pub(super) const GET_CONFIG: Command = Command {
     name: "operator raft autopilot get-config",
-    summary: "Print the settings",
+    summary: "Print the autopilot configuration",
     usage: "[options]",
     about: "Prints the settings for the automatic promotion and removal of members.",
     examples: &[("Print the settings:", "strongroom operator raft autopilot get-config")],
@@ -42,11 +43,11 @@ pub(super) const GET_CONFIG: Command = Command {
 
 pub(super) const SET_CONFIG: Command = Command {
     name: "operator raft autopilot set-config",
-    summary: "Change the settings",
+    summary: "Update the autopilot configuration",
     usage: "[options]",
     about: "Changes the given settings, and keeps the others.",
     examples: &[(
-        "Remove members that have failed for an hour:",
+        "Remove members that have been down for an hour:",
         "strongroom operator raft autopilot set-config -cleanup-dead-servers -min-quorum=3 \
          -dead-server-last-contact-threshold=1h",
     )],
@@ -60,7 +61,7 @@ const SETTINGS: &[Flag] = &[
     Flag::new(
         &["cleanup-dead-servers"],
         FlagType::Bool,
-        "Remove members that have failed. This needs -min-quorum.",
+        "Remove members that have failed. Requires -min-quorum.",
     ),
     Flag::new(
         &["dead-server-last-contact-threshold"],
@@ -75,13 +76,13 @@ const SETTINGS: &[Flag] = &[
     Flag::new(
         &["max-trailing-logs"],
         FlagType::Number,
-        "The number of writes that a healthy member may lack.",
+        "The maximum number of log entries that a healthy member may lag behind.",
     ),
-    Flag::new(&["min-quorum"], FlagType::Number, "The number of voters that always remain."),
+    Flag::new(&["min-quorum"], FlagType::Number, "The minimum number of voters to keep."),
     Flag::new(
         &["server-stabilization-time"],
         FlagType::Ttl,
-        "The time for which a new member must be healthy before it gets a vote.",
+        "How long a new member must be healthy before it becomes a voter.",
     ),
     Flag::new(&["disable-upgrade-migration"], FlagType::Bool, "Accepted, but has no effect."),
 ];

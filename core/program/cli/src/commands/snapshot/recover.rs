@@ -18,19 +18,19 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["kv"],
         FlagType::Text,
-        "The path of a KV secret, such as \"secret/app\". A slash at the end means a folder.",
+        "The path of a KV secret, such as \"secret/app\". A trailing slash means a folder.",
     ),
     Flag::new(&["policy"], FlagType::Text, "The name of an ACL policy."),
     Flag::new(&["dry-run"], FlagType::Bool, "Print what would be recovered, and change nothing."),
     Flag::new(
         &["overwrite"],
         FlagType::Bool,
-        "Replace an existing mount, secret or policy. Its present content is lost.",
+        "Replace an existing mount, secret or policy. Its current content is lost.",
     ),
     Flag::new(
         &["force"],
         FlagType::Bool,
-        "Accept a snapshot of this cluster whose checksums no present key opens.",
+        "Accept a snapshot of this cluster even if no current key can decrypt its checksums.",
     ),
 ];
 
@@ -47,7 +47,7 @@ pub(super) const COMMAND: Command = Command {
             "strongroom operator snapshot recover -mount=pki backup.snap",
         ),
         (
-            "List the missing secrets of a folder:",
+            "List the missing secrets in a folder:",
             "strongroom operator snapshot recover -kv=secret/team/ -dry-run backup.snap",
         ),
     ],

@@ -20,14 +20,14 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["config"],
         FlagType::List,
-        "The file or folder with the configuration of the server, for its automatic seal. The \
-         storage is not opened. The flag may be repeated.",
+        "The server's configuration file or directory, for auto-unseal. The storage backend is not \
+         opened. May be repeated.",
     ),
     Flag::new(
         &["keys-file"],
         FlagType::Text,
-        "The file with the unseal keys: one key a line, or the output of \"strongroom operator \
-         init\". \"-\" is standard input. Without this flag, the command asks for the keys.",
+        "The file with the unseal keys: one per line, or the output of \"strongroom operator \
+         init\". \"-\" is standard input. Without this flag, the command prompts for the keys.",
     ),
     Flag::new(
         &["seal"],
@@ -41,15 +41,15 @@ pub(in crate::commands::operator) const COMMAND: Command = Command {
     name: "operator snapshot verify",
     summary: "Decrypt and load a snapshot without a server",
     usage: "[options] FILE",
-    about: "Proves that a snapshot can be restored with your keys. The command opens the seal, \
-            decrypts every entry, and loads the namespaces, mounts, policies and leases as a server \
-            would. It contacts no system except the KMS of an automatic seal.\n\nThe exit code is \
-            0 if the snapshot is intact, 3 if an entry is damaged or cannot be loaded, and 1 or 2 \
-            if the file or its seal cannot be opened.",
+    about: "Verifies that a snapshot can be restored with your keys. The command opens the seal, \
+            decrypts every entry, and loads the namespaces, mounts, policies and leases as a \
+            server would. It contacts no system except the auto-unseal KMS.\n\n\
+            The exit code is 0 if the snapshot is intact, 3 if an entry is corrupt or cannot be \
+            loaded, and 1 or 2 if the file or its seal cannot be opened.",
     examples: &[
         ("Check with unseal keys:", "strongroom operator snapshot verify backup.snap"),
         (
-            "Check with an automatic seal:",
+            "Check with auto-unseal:",
             "strongroom operator snapshot verify -config=strongroom.hcl backup.snap",
         ),
     ],

@@ -20,10 +20,10 @@ const SHARED_SYSTEMS: &str = "Its primary still runs, and both clusters would ro
 
 pub(super) const COMMAND: Command = Command {
     name: "operator replication disable",
-    summary: "End the role of the cluster",
+    summary: "Disable replication on the cluster",
     usage: "[options]",
-    about: "On a primary, closes the links to all secondaries for good. On a secondary, closes the \
-            link to the primary. The cluster keeps its data, and serves it on its own.",
+    about: "On a primary, permanently disconnects all secondaries. On a secondary, disconnects \
+            from the primary. The cluster keeps its data, and serves it on its own.",
     examples: &[("Disable disaster recovery:", "strongroom operator replication disable -kind=dr")],
     flags: &[&[KIND, DR_TOKEN, YES]],
     globals: Globals::Format,

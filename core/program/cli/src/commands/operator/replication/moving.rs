@@ -24,14 +24,15 @@ use super::{YES, confirm, state::Kind};
 
 pub(super) const COMMAND: Command = Command {
     name: "operator move",
-    summary: "Move the running cluster to nodes with another storage or seal",
+    summary: "Move a live cluster to another storage backend or seal",
     usage: "[options] -to=ADDRESS",
-    about: "Moves all data to a new cluster while clients work. The command checks the limits of the \
-            new storage, copies the data, compares it, and switches. Before the switch, it shows \
-            each setting, seal and service in which the new nodes differ. Tokens, leases and schedules \
-            stay valid. The old nodes then relay all requests to the new ones.\n\nThe new cluster \
-            must be initialized, unsealed and empty. After an interruption, run the command again. \
-            To switch back, exchange the two addresses.",
+    about: "Moves all data to a new cluster without stopping clients. The command checks the \
+            limits of the new storage backend, copies the data, compares it, and switches over. \
+            Before the switch, it shows each setting, seal and service in which the new nodes \
+            differ. Tokens, leases and schedules stay valid. The old nodes then relay all requests \
+            to the new ones.\n\n\
+            The new cluster must be initialized, unsealed and empty. After an interruption, run \
+            the command again. To switch back, swap the two addresses.",
     examples: &[
         (
             "Move to a new cluster:",
@@ -48,20 +49,20 @@ pub(super) const COMMAND: Command = Command {
         Flag::new(
             &["to-token"],
             FlagType::Text,
-            "The root token of the new cluster, until it has joined. @FILE reads it from a file, and \
-             - from standard input.",
+            "The root token of the new cluster, until it has joined. @FILE reads it from a file, \
+             and - reads it from standard input.",
         ),
         Flag::new(
             &["to-ca-cert"],
             FlagType::Text,
-            "The file with the authority of the new cluster's certificate, if it differs.",
+            "The new cluster's CA certificate file, if it differs.",
         ),
         Flag::new(&["prepare"], FlagType::Bool, "Copy, compare and check, but do not switch."),
         Flag::new(&["skip-compare"], FlagType::Bool, "Switch without a comparison."),
         Flag::new(
             &["wait"],
             FlagType::Text,
-            "How long to wait for a cluster or a link that does not work. The default is 1m.",
+            "How long to wait for an unavailable cluster or replication link. The default is 1m.",
         ),
         YES,
     ]],

@@ -23,7 +23,7 @@ use super::{
 const NEW_KIND: Flag = Flag::new(
     &["kind"],
     FlagType::Text,
-    "The kind of replication: dr (disaster recovery, the default) or performance.",
+    "The replication type: dr (disaster recovery, the default) or performance.",
 );
 
 pub(super) const ENABLE: Command = Command {
@@ -42,13 +42,13 @@ pub(super) const ADD: Command = Command {
     name: "operator replication add",
     summary: "Create the activation token for a new secondary",
     usage: "[options] ID",
-    about: "Makes the cluster a primary if it has no role yet, and prints an activation token for the \
-            secondary with this ID. One cluster can join with it, within 30 minutes. Whoever has \
-            the token can get all data, so the command needs sudo.",
+    about: "Makes the cluster a primary if it has no role yet, and prints an activation token for \
+            the secondary with this ID. One cluster can join with it, within 30 minutes. Anyone \
+            with the token can get all data, so the command needs sudo.",
     examples: &[
         ("Add a DR secondary:", "strongroom operator replication add east"),
         (
-            "Add a performance secondary that does not get one mount:",
+            "Add a performance secondary and exclude one mount:",
             "strongroom operator replication add -kind=performance -deny=payroll/ south",
         ),
         ("Print only the token:", "strongroom operator replication add -field=token east"),
@@ -56,16 +56,20 @@ pub(super) const ADD: Command = Command {
     flags: &[&[
         NEW_KIND,
         CLUSTER_ADDRESS,
-        Flag::new(&["ttl"], FlagType::Ttl, "The lifetime of the token. The default is 30 minutes."),
+        Flag::new(
+            &["ttl"],
+            FlagType::Ttl,
+            "The activation token's TTL. The default is 30 minutes.",
+        ),
         Flag::new(
             &["allow"],
             FlagType::List,
-            "The only mounts and namespaces that a performance secondary gets.",
+            "Replicate only these mounts and namespaces to a performance secondary.",
         ),
         Flag::new(
             &["deny"],
             FlagType::List,
-            "Mounts and namespaces that a performance secondary does not get.",
+            "Do not replicate these mounts and namespaces to a performance secondary.",
         ),
         Flag::new(
             &["relay"],
@@ -82,8 +86,9 @@ pub(super) const REMOVE: Command = Command {
     name: "operator replication remove",
     summary: "Revoke a secondary",
     usage: "[options] ID",
-    about: "Closes the link to a secondary for good, and revokes its activation token. The secondary \
-            keeps the data that it has received. If it relays requests, the command asks first.",
+    about: "Permanently disconnects a secondary, and revokes its activation token. The secondary \
+            keeps the data that it has received. If it relays requests, the command prompts for \
+            confirmation.",
     examples: &[("Remove a secondary:", "strongroom operator replication remove east")],
     flags: &[&[KIND, YES]],
     globals: Globals::Http,

@@ -28,19 +28,20 @@ const TOKEN_LABEL: &str = "Activation Token:";
 const WAIT_FLAG: Flag = Flag::new(
     &["wait"],
     FlagType::Text,
-    "How long to wait until the cluster has the data. The default is 10m, and 0 does not wait.",
+    "How long to wait for the cluster to sync. The default is 10m, and 0 does not wait.",
 );
 
 pub(super) const JOIN: Command = Command {
     name: "operator replication join",
     summary: "Make the cluster a secondary, and delete its data",
     usage: "[options] [TOKEN]",
-    about: "Makes an initialized and unsealed cluster a secondary of the primary that has issued the \
+    about: "Makes an initialized and unsealed cluster a secondary of the primary that issued the \
             activation token. This deletes all its secrets, policies and tokens. The cluster keeps \
-            its seal and its unseal or recovery keys.\n\nWithout TOKEN, the command asks for it. \
-            @FILE reads it from a file, and - from standard input. All three keep the token out of \
-            the process list.\n\nThe command waits for the first copy. If the copy has not ended in \
-            time, it continues on the server, and the exit code is 2.",
+            its seal and its unseal or recovery keys.\n\n\
+            Without TOKEN, the command prompts for it. @FILE reads it from a file, and - reads it \
+            from standard input. All three keep the token out of the process list.\n\n\
+            The command waits for the initial sync. If the sync does not finish in time, it \
+            continues on the server, and the exit code is 2.",
     examples: &[
         ("Join, and paste the token:", "strongroom operator replication join"),
         ("Join in a script:", "strongroom operator replication join -yes @east.token"),
@@ -57,12 +58,13 @@ pub(super) const JOIN: Command = Command {
 
 pub(super) const UPDATE_PRIMARY: Command = Command {
     name: "operator replication update-primary",
-    summary: "Let a secondary follow a new or restored primary",
+    summary: "Point a secondary to a new or restored primary",
     usage: "[options] [TOKEN]",
-    about: "Connects a secondary again, and permits it to discard the commits that its primary does \
+    about: "Reconnects a secondary, and permits it to discard the commits that its primary does \
             not have. Use it after an unplanned promotion, after a drill, and after a restore of \
-            the primary.\n\nA secondary that the primary does not know needs a new activation token \
-            as TOKEN. @FILE reads it from a file, and - from standard input.",
+            the primary.\n\n\
+            A secondary that the primary does not know needs a new activation token as TOKEN. \
+            @FILE reads it from a file, and - reads it from standard input.",
     examples: &[
         (
             "Follow a cluster that was promoted:",
@@ -78,7 +80,7 @@ pub(super) const UPDATE_PRIMARY: Command = Command {
         Flag::new(
             &["primary"],
             FlagType::List,
-            "The cluster addresses of the new primary. By default, the known ones stay.",
+            "The cluster addresses of the new primary. By default, the known addresses are kept.",
         ),
         DR_TOKEN,
         WAIT_FLAG,

@@ -26,16 +26,16 @@ const DISABLED: u8 = 3;
 
 pub(super) const COMMAND: Command = Command {
     name: "operator replication status",
-    summary: "Print the roles of the cluster and the lag of its links",
+    summary: "Print the replication status and lag",
     usage: "[options]",
-    about: "Prints the state of each link, its lag in commits and seconds, and the progress of a \
-            copy. Only the causes of problems need a token.\n\nThe exit code is 0 if all links \
-            stream, 2 if one is down, copies or has a problem, 3 if replication is disabled, and 1 \
-            if the cluster sends no status.",
+    about: "Prints the state of each replication link, its lag in commits and seconds, and the \
+            progress of a full sync. A token is only required to see the causes of problems.\n\n\
+            The exit code is 0 if all links are streaming, 2 if one is down, is syncing or has a \
+            problem, 3 if replication is disabled, and 1 if the cluster returns no status.",
     examples: &[
         ("Print the status:", "strongroom operator replication status"),
         (
-            "On a primary, wait until the secondaries have all commits up to now:",
+            "On a primary, wait until the secondaries have caught up:",
             "strongroom operator replication status -wait=1m",
         ),
     ],
@@ -44,8 +44,8 @@ pub(super) const COMMAND: Command = Command {
         Flag::new(
             &["wait"],
             FlagType::Text,
-            "Wait this long until all links stream. On a primary, also wait until the secondaries \
-             have all commits from before the command.",
+            "Wait this long for all links to be streaming. On a primary, also wait until the \
+             secondaries have all commits from before the command.",
         ),
         DR_TOKEN,
     ]],

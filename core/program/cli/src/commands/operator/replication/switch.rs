@@ -25,12 +25,13 @@ const WAIT: Duration = Duration::from_mins(2);
 
 pub(super) const PROMOTE: Command = Command {
     name: "operator replication promote",
-    summary: "Make a secondary the primary",
+    summary: "Promote a secondary to primary",
     usage: "[options]",
-    about: "Makes a secondary a primary, after the loss of its primary or in a drill. It lacks the \
-            commits that it has not received. If the primary works, \"demote -to\" switches without \
-            a loss.\n\nA DR secondary needs an operation token. After the promotion, it accepts the \
-            tokens of its former primary.",
+    about: "Promotes a secondary to primary, after the loss of its primary or in a drill. Commits \
+            that it has not received are lost. If the primary is available, \"demote -to\" \
+            switches over without data loss.\n\n\
+            A DR secondary needs a DR operation token. After the promotion, it accepts the tokens \
+            of its former primary.",
     examples: &[(
         "Promote a DR secondary:",
         "strongroom operator replication promote -dr-token=@operation.token",
@@ -42,7 +43,8 @@ pub(super) const PROMOTE: Command = Command {
         Flag::new(
             &["force"],
             FlagType::Bool,
-            "Also promote a secondary with a filter, or one that lacks commits of a demoted primary.",
+            "Promote even if the secondary has a path filter, or is missing commits from a demoted \
+             primary.",
         ),
         YES,
     ]],
@@ -53,15 +55,19 @@ pub(super) const PROMOTE: Command = Command {
 
 pub(super) const DEMOTE: Command = Command {
     name: "operator replication demote",
-    summary: "Make the primary a secondary, or switch the roles",
+    summary: "Demote the primary, or switch over to a secondary",
     usage: "[options]",
-    about: "With -to, makes a planned switch that loses nothing. The primary stops writing and sends \
-            its last commits. The secondary then becomes the primary, and this cluster follows it. \
-            If the switch has not ended in time, it continues, and the exit code is 2.\n\nWithout \
-            -to, the cluster stops writing, and follows the secondary that was or will be promoted. \
-            Use this for a former primary that has returned.",
+    about: "With -to, performs a planned switchover without data loss. The primary stops writing \
+            and sends its last commits. The secondary then becomes the primary, and this cluster \
+            follows it. If the switchover does not finish in time, it continues, and the exit code \
+            is 2.\n\n\
+            Without -to, the cluster stops writing, and follows the secondary that was or will be \
+            promoted. Use this for a former primary that has returned.",
     examples: &[
-        ("Switch to the secondary east:", "strongroom operator replication demote -to=east"),
+        (
+            "Switch over to the secondary named east:",
+            "strongroom operator replication demote -to=east",
+        ),
         ("Demote a former primary:", "strongroom operator replication demote -kind=dr"),
     ],
     flags: &[&[
@@ -70,7 +76,8 @@ pub(super) const DEMOTE: Command = Command {
         Flag::new(
             &["wait"],
             FlagType::Text,
-            "How long to wait for the end of a switch. The default is 2m, and 0 does not wait.",
+            "How long to wait for the switchover to finish. The default is 2m, and 0 does not \
+             wait.",
         ),
         YES,
     ]],
