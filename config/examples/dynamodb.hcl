@@ -1,6 +1,7 @@
 # Node of a cluster with Amazon DynamoDB as storage and HA lock, for trials on one machine.
 #
-# Give the machine a role with the policy in docs/storage/dynamodb.md, or set AWS_PROFILE. Then start
+# Give the machine a role with the policy in docs/reference/storage/dynamodb.md,
+# or set AWS_PROFILE. Then start
 # the server, which creates the table:
 #
 #   strongroom server -config=config/examples/dynamodb.hcl

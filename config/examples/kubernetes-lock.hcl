@@ -12,7 +12,8 @@
 #   sed 's/:820/:821/' config/examples/kubernetes-lock.hcl > node-2.hcl
 #   sed 's/:820/:822/' config/examples/kubernetes-lock.hcl > node-3.hcl
 #
-# In a pod, remove kubeconfig and namespace, and bind the Role of docs/storage/kubernetes.md.
+# In a pod, remove kubeconfig and namespace, and bind the Role in
+# docs/reference/storage/kubernetes.md.
 
 storage "postgresql" {
   connection_url = "postgres://strongroom:change-me@127.0.0.1:5432/strongroom"

@@ -56,7 +56,7 @@ Reply = tuple[int, bytes]
 
 REGION = "us-east-1"
 SECRET_KEY = "test-secret-key-52ce"
-MANUAL = Path(__file__).parents[3] / "docs/storage/dynamodb.md"
+MANUAL = Path(__file__).parents[3] / "docs/reference/storage/dynamodb.md"
 # The actions that each access key may call. `None` permits all.
 POLICIES = {
     "admin": None,

@@ -1,5 +1,5 @@
-//! The storage provider `mysql` for MySQL and MariaDB, with an HA lock. `docs/storage/mysql.md`
-//! describes the settings, the tables and the guarantees.
+//! The storage provider `mysql` for MySQL and MariaDB, with an HA lock.
+//! `docs/reference/storage/mysql.md` describes the settings, the tables and the guarantees.
 //!
 //! [`MysqlProvider`] reads the settings and opens the storage and the lock. Start with `storage.rs`
 //! and `lock.rs`, which implement the contracts. `batch.rs` writes entries, and `list.rs` lists

@@ -1,4 +1,4 @@
-//! Generates and checks the table of providers in `docs/reference/providers.md`.
+//! Generates and checks parts of the manual, such as the table in `docs/reference/providers.md`.
 //!
 //! The conformance test of a bundled provider passes its report to [`assert_row`]. With
 //! `CONFORMANCE_GOLDEN=write`, the test writes its row instead of comparing it.
@@ -16,7 +16,7 @@ use crate::repository;
 
 /// Path of the page with the table, in the repository.
 pub const PAGE: &str = "docs/reference/providers.md";
-/// Contracts in the order of the table, each with its name in the column `role`.
+/// Contracts in the order of the table, each with its name in the column `Role`.
 const ROLES: [(&str, &str); 3] = [("storage", "storage"), ("ha-lock", "HA lock"), ("seal", "seal")];
 /// Start of each row of a provider. No other line of the page starts like this.
 const ROW_START: &str = "| `";
@@ -29,10 +29,10 @@ pub fn assert_row(name: &str, report: &Report) {
     check(name, report, "");
 }
 
-/// Works like [`assert_row`] for a provider whose service is a test double of this repository.
+/// Works like [`assert_row`] for a provider whose service is a mock in this repository.
 #[track_caller]
 pub fn assert_row_with_double(name: &str, report: &Report) {
-    check(name, report, "; with a double");
+    check(name, report, "; with a mock");
 }
 
 /// Returns the first two cells of the row for a provider and a contract, such as `ha-lock`.
@@ -149,6 +149,18 @@ pub fn check_generated(page: &str, text: &str) {
     }
     let is_current = std::fs::read_to_string(path).is_ok_and(|stored| stored == text);
     assert!(is_current, "docs/{page} is outdated; run this test again with UPDATE_MANUAL=1");
+}
+
+/// Works like [`check_generated`] for the lines of a page between `<!-- generated: NAME -->` and
+/// `<!-- end -->`.
+pub fn check_generated_part(page: &str, name: &str, text: &str) {
+    const END: &str = "\n<!-- end -->";
+    let start = format!("<!-- generated: {name} -->\n");
+    let stored = fs::read_to_string(repository().join("docs").join(page)).unwrap_or_default();
+    assert!(stored.contains(&start), "docs/{page} lacks the line {start}");
+    let (before, rest) = stored.split_once(&start).unwrap();
+    let (_, after) = rest.split_once(END).expect("an end marker");
+    check_generated(page, &format!("{before}{start}{text}{END}{after}"));
 }
 
 /// Escapes a help text as one line of Markdown. Code between backticks stays as it is.

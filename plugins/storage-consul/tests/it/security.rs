@@ -25,7 +25,7 @@ fn token(consul: &Consul, name: &str, rules: &str) -> String {
 
 /// Returns the ACL policy in the manual.
 fn documented_policy() -> &'static str {
-    let page = include_str!("../../../../docs/storage/consul.md");
+    let page = include_str!("../../../../docs/reference/storage/consul.md");
     page.split("```hcl\n")
         .find(|it| it.starts_with("key_prefix"))
         .unwrap()

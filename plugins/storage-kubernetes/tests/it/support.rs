@@ -29,7 +29,7 @@ pub(crate) fn start() -> (ApiServer, Account) {
     let api = ApiServer::start();
     api.create_namespace(NAMESPACE);
     let account = api.service_account(NAMESPACE, "strongroom", &[]);
-    let page = include_str!("../../../../docs/storage/kubernetes.md");
+    let page = include_str!("../../../../docs/reference/storage/kubernetes.md");
     let yaml = page.split("```yaml\n").nth(1).unwrap().split("```").next().unwrap();
     for (document, resource) in yaml.split("---\n").zip(["roles", "rolebindings"]) {
         create(&api, resource, &serde_norway::from_str(document).unwrap());

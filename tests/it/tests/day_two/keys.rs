@@ -1,4 +1,4 @@
-//! The steps that change keys, seals and certificates, mostly from `docs/seals/overview.md`.
+//! The steps that change keys, seals and certificates, mostly from `docs/seals/`.
 
 use std::{collections::BTreeMap, time::Duration};
 

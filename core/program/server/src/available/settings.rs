@@ -1,11 +1,11 @@
-//! The settings of the bundled providers, with a sentence of help for each.
+//! The settings of the bundled providers, for the setup wizard and the tables in the manual.
 
 /// A setting of a provider.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct SettingInfo {
     /// Key in the provider's stanza.
     pub name: &'static str,
-    /// Help text in one sentence.
+    /// Help text. If the wizard asks for the setting, this is one short sentence without Markdown.
     pub help: &'static str,
     /// Value that the provider uses if the setting is missing, if that is a constant.
     pub default: Option<&'static str>,
@@ -45,10 +45,10 @@ pub(super) const BUNDLED: &[(&str, &str, &[SettingInfo])] = &[
     ("postgresql", "A PostgreSQL database that all nodes share.", POSTGRESQL),
     ("etcd", "An etcd cluster that all nodes share.", ETCD),
     ("consul", "The KV store of a Consul cluster that all nodes share.", CONSUL),
-    ("kubernetes", "A Lease object of Kubernetes, as the HA lock only.", KUBERNETES),
+    ("kubernetes", "A Kubernetes Lease object, as the HA lock only.", KUBERNETES),
     ("mysql", "A MySQL or MariaDB database that all nodes share.", MYSQL),
     ("dynamodb", "A table in Amazon DynamoDB that all nodes share.", DYNAMODB),
-    ("file", "Files in a folder, for a single server.", &[PATH]),
+    ("file", "Files in a directory, for a single server.", &[PATH]),
     ("s3", "A bucket in Amazon S3 or a compatible service, for a single server.", S3),
     ("azure", "A container in Azure Blob Storage, for a single server.", AZURE_BLOBS),
     ("gcs", "A bucket in Google Cloud Storage, for a single server.", GCS),
@@ -67,18 +67,27 @@ pub(super) fn of(provider: &str) -> &'static [SettingInfo] {
     found.map(|(.., settings)| *settings).unwrap_or_default()
 }
 
-const PATH: SettingInfo = required("path", "The folder for the data.");
-const HA_ENABLED: SettingInfo = rare("ha_enabled", "Whether to offer the HA lock.").or("false");
+const PATH: SettingInfo = required("path", "The data directory.");
+const HA_ENABLED: SettingInfo = rare("ha_enabled", "Enables the HA lock.").or("false");
 const CA_FILE: SettingInfo =
-    rare("tls_ca_file", "A file with the authorities to trust instead of those of the system.");
+    rare("tls_ca_file", "A CA file to use instead of the system trust store.");
 
 const RAFT: &[SettingInfo] = &[
     PATH,
-    rare("node_id", "The name of this node in the cluster, which cannot be changed later."),
-    rare("performance_multiplier", "A factor from 1 to 10 for timeouts on slow networks.").or("1"),
-    rare("trailing_logs", "The number of log entries kept for absent nodes.").or("10000"),
-    rare("max_entry_size", "The maximum size of a value in bytes."),
-    rare("max_transaction_size", "The maximum size of the writes of a request in bytes."),
+    rare("node_id", "The node's permanent name, by default derived from its key."),
+    rare(
+        "performance_multiplier",
+        "Multiplies election and lease times for slow networks, and may differ between nodes. 0 \
+         means 1, and values above 10 mean 10.",
+    )
+    .or("1"),
+    rare(
+        "trailing_logs",
+        "The log entries kept for absent nodes. A node further behind gets a snapshot.",
+    )
+    .or("10000"),
+    rare("max_entry_size", "The maximum size of a value in bytes.").or("1048576"),
+    rare("max_transaction_size", "The maximum size of a request's writes in bytes.").or("8388608"),
 ];
 
 const POSTGRESQL: &[SettingInfo] = &[
@@ -90,110 +99,153 @@ const POSTGRESQL: &[SettingInfo] = &[
     rare("table", "The table for the entries.").or("openbao_kv_store"),
     rare("ha_table", "The table for the locks.").or("openbao_ha_locks"),
     HA_ENABLED,
-    rare("skip_create_table", "Whether an administrator creates the tables.").or("false"),
-    rare("max_parallel", "The maximum number of connections.").or("64"),
-    rare("max_idle_connections", "The number of unused connections that stay open."),
+    rare(
+        "skip_create_table",
+        "Leaves the schema alone. If a table is missing, startup fails and prints the SQL.",
+    )
+    .or("false"),
+    rare("max_parallel", "The connection limit. The HA lock uses two more.").or("64"),
+    rare("max_idle_connections", "The idle connection limit. All but one close after 10 s."),
 ];
 
 const MYSQL: &[SettingInfo] = &[
-    asked("address", "The host and the port of the database server.").or("127.0.0.1:3306"),
-    required("username", "The user of the database."),
-    asked("password", "The password of this user, or env://NAME or file://PATH.").secret(),
-    asked("database", "The name of the database.").or("vault"),
-    asked("tls_ca_file", "A file with the authorities of the database server; it turns on TLS."),
-    rare("tls_cert_file", "A file with a client certificate, if the user needs one."),
-    rare("tls_key_file", "The file with the key of the client certificate."),
+    asked("address", "The host and port of the primary server.").or("127.0.0.1:3306"),
+    required("username", "The database username."),
+    asked("password", "The password, or env://NAME or file://PATH.").secret(),
+    asked("database", "The database, which is created if it is missing.").or("vault"),
+    asked("tls_ca_file", "The database server's CA file; setting it enables TLS."),
+    rare("tls_cert_file", "A client certificate file, if the user needs one."),
+    rare("tls_key_file", "The client certificate's key file."),
     rare("tls_server_name", "The name in the server's certificate, if it is not the host."),
-    rare("plaintext_connection_allowed", "Whether connections without TLS are intended."),
+    rare(
+        "plaintext_connection_allowed",
+        "Without TLS, `true` silences the warning, and `false` prevents startup.",
+    ),
     rare("table", "The table for the entries.").or("vault"),
-    rare("lock_table", "The table for the locks."),
+    rare("lock_table", "The table for the locks, by default `table` followed by `_lock`."),
     HA_ENABLED,
-    rare("skip_create_table", "Whether an administrator creates the tables.").or("false"),
-    rare("max_parallel", "The maximum number of connections.").or("64"),
-    rare("max_idle_connections", "The number of unused connections that stay open.").or("32"),
-    rare("max_connection_lifetime", "The seconds after which a connection is replaced."),
+    rare(
+        "skip_create_table",
+        "Leaves the schema alone. If a table is missing, startup fails and prints the SQL.",
+    )
+    .or("false"),
+    rare("max_parallel", "The connection limit. The HA lock uses two more.").or("64"),
+    rare(
+        "max_idle_connections",
+        "The idle connection limit. All but one close after 10 s. A negative number keeps none.",
+    )
+    .or("32"),
+    rare(
+        "max_connection_lifetime",
+        "Seconds until a connection is replaced; unlimited by default.",
+    ),
 ];
 
 const ETCD: &[SettingInfo] = &[
     asked("address", "The URLs of the members, separated by commas.").or("http://127.0.0.1:2379"),
     asked("path", "The prefix of all keys.").or("/vault/"),
-    asked("username", "The user of etcd, if etcd requires a login."),
-    asked("password", "The password of this user.").secret(),
+    asked("username", "The username, if etcd requires authentication."),
+    asked("password", "The user's password.").secret(),
     SettingInfo { is_asked: true, ..CA_FILE },
-    asked("tls_cert_file", "A file with a client certificate, if etcd requires one."),
-    asked("tls_key_file", "The file with the key of the client certificate."),
+    asked("tls_cert_file", "A client certificate file, if etcd requires one."),
+    asked("tls_key_file", "The client certificate's key file."),
     HA_ENABLED,
-    rare("sync", "Whether to use the members that etcd reports, too.").or("true"),
-    rare("request_timeout", "The time after which another member is asked.").or("5s"),
-    rare("max_txn_ops", "The value of --max-txn-ops of etcd.").or("128"),
-    rare("max_request_bytes", "The value of --max-request-bytes of etcd.").or("1572864"),
+    rare("sync", "Also uses the members that etcd reports. Disable it behind a load balancer.")
+        .or("true"),
+    rare("request_timeout", "The time until another member is tried, or a write fails.").or("5s"),
+    rare("max_txn_ops", "The value of etcd's `--max-txn-ops`.").or("128"),
+    rare("max_request_bytes", "The value of etcd's `--max-request-bytes`.").or("1572864"),
 ];
 
 const CONSUL: &[SettingInfo] = &[
-    asked("address", "The Consul agent; begin with https:// for TLS.").or("127.0.0.1:8500"),
+    asked("address", "The Consul agent: HOST:PORT, https://HOST:PORT or unix:///PATH.")
+        .or("127.0.0.1:8500"),
     asked("path", "The prefix of all keys.").or("vault/"),
     asked("token", "The ACL token, or env://NAME or file://PATH, if Consul has ACLs.").secret(),
     SettingInfo { is_asked: true, ..CA_FILE },
-    asked("tls_cert_file", "A file with a client certificate, if Consul requires one."),
-    asked("tls_key_file", "The file with the key of the client certificate."),
-    rare("scheme", "The protocol: http or https.").or("http"),
-    rare("tls_min_version", "The oldest version of TLS: tls12 or tls13.").or("tls12"),
-    rare("tls_skip_verify", "Whether to accept every certificate.").or("false"),
+    asked("tls_cert_file", "A client certificate file, if Consul requires one."),
+    asked("tls_key_file", "The client certificate's key file."),
+    rare("scheme", "The protocol: `http` or `https`.").or("http"),
+    rare("tls_min_version", "The minimum TLS version: `tls12` or `tls13`.").or("tls12"),
+    rare(
+        "tls_skip_verify",
+        "Accepts any certificate, so anyone on the network can intercept the traffic.",
+    )
+    .or("false"),
     HA_ENABLED.or("true"),
-    rare("max_parallel", "The maximum number of concurrent requests.").or("64"),
-    rare("max_txn_ops", "The number of operations that Consul takes in a transaction.").or("64"),
-    rare("max_request_bytes", "The value of txn_max_req_len of Consul.").or("524288"),
-    rare("disable_registration", "Whether to hide the warning about the registration.").or("false"),
+    rare(
+        "max_parallel",
+        "The maximum number of concurrent requests, excluding the HA lock's. Keep it below half \
+         of Consul's `http_max_conns_per_client`.",
+    )
+    .or("64"),
+    rare(
+        "max_txn_ops",
+        "Consul's limit of operations per transaction. Set 128 if your version allows it.",
+    )
+    .or("64"),
+    rare("max_request_bytes", "The value of Consul's `txn_max_req_len`.").or("524288"),
+    rare("disable_registration", "Only silences the warning that no service is registered.")
+        .or("false"),
 ];
 
 const KUBERNETES: &[SettingInfo] = &[
     asked("lease_name", "The name of the Lease; each cluster needs its own.").or("strongroom"),
-    asked("namespace", "The namespace of the Lease, if it is not that of the pod."),
+    asked("namespace", "The Lease's namespace, if not the pod's or the kubeconfig context's."),
     asked("kubeconfig", "A kubeconfig file, if the server does not run in a pod."),
 ];
 
 const ACCESS_KEY: SettingInfo =
     asked("access_key", "An access key ID; none is needed if the machine has a role.").secret();
 const SECRET_KEY: SettingInfo =
-    asked("secret_key", "The secret of this access key, or env://NAME or file://PATH.").secret();
+    asked("secret_key", "The secret access key, or env://NAME or file://PATH.").secret();
 const SESSION_TOKEN: SettingInfo =
     rare("session_token", "The session token of a temporary access key.").secret();
 
 const DYNAMODB: &[SettingInfo] = &[
-    asked("table", "The name of the table.").or("vault-dynamodb-backend"),
+    asked("table", "The table, which is created if it is missing.").or("vault-dynamodb-backend"),
     asked("region", "The AWS region of the table.").or("us-east-1"),
     ACCESS_KEY,
     SECRET_KEY,
     SESSION_TOKEN,
-    rare("endpoint", "The URL of the service, if it is not that of the region."),
+    rare("endpoint", "A URL that replaces the regional endpoint."),
     HA_ENABLED,
-    rare("billing_mode", "The capacity mode of a new table: PAY_PER_REQUEST or PROVISIONED."),
-    rare("read_capacity", "The provisioned read units of a new table."),
-    rare("write_capacity", "The provisioned write units of a new table."),
-    rare("skip_create_table", "Whether an administrator creates the table.").or("false"),
-    rare("max_parallel", "The maximum number of concurrent requests.").or("128"),
-    rare("dynamodb_max_retries", "The number of retries after a network error.").or("5"),
+    rare(
+        "billing_mode",
+        "A new table's capacity mode. Defaults to `PAY_PER_REQUEST`, or to `PROVISIONED` if a \
+         capacity is set.",
+    ),
+    rare("read_capacity", "The provisioned read units of a new table.").or("5"),
+    rare("write_capacity", "The provisioned write units of a new table.").or("5"),
+    rare("skip_create_table", "Fails at startup if the table is missing.").or("false"),
+    rare("max_parallel", "The maximum number of concurrent requests, excluding the HA lock's.")
+        .or("128"),
+    rare(
+        "dynamodb_max_retries",
+        "Retries after a network error or 5xx status, up to 100. Commits get five times as many.",
+    )
+    .or("5"),
     CA_FILE,
 ];
 
 const BUCKET: SettingInfo = required("bucket", "The name of an existing bucket.");
-const OBJECT_PATH: SettingInfo = rare("path", "The prefix of all objects.");
+const OBJECT_PATH: SettingInfo = rare("path", "The prefix of all objects, up to 200 bytes.");
 const OBJECT_PARALLEL: SettingInfo =
     rare("max_parallel", "The maximum number of concurrent requests.").or("128");
 const LEASE_TTL: SettingInfo =
-    rare("lease_ttl", "The time for which a start waits after a crash.").or("15s");
+    rare("lease_ttl", "The TTL of the single-writer lease, from `3s` to `60s`.").or("15s");
 
 const S3: &[SettingInfo] = &[
     BUCKET,
     asked("region", "The AWS region of the bucket.").or("us-east-1"),
     asked("endpoint", "The URL of the service, if it is not Amazon S3."),
-    asked("s3_force_path_style", "Whether the bucket is in the path of URLs.").or("false"),
+    asked("s3_force_path_style", "Whether to use path-style URLs.").or("false"),
     ACCESS_KEY,
     SECRET_KEY,
     SESSION_TOKEN,
-    rare("disable_ssl", "Whether an endpoint without a scheme uses HTTP.").or("false"),
-    rare("kms_key_id", "A key in AWS KMS with which S3 encrypts the objects again."),
-    rare("server_side_encryption", "The encryption by S3: AES256 or aws:kms."),
+    rare("disable_ssl", "Uses HTTP for an endpoint without a scheme.").or("false"),
+    rare("kms_key_id", "An AWS KMS key for server-side encryption."),
+    rare("server_side_encryption", "`AES256` or `aws:kms`, instead of the bucket's default."),
     OBJECT_PATH,
     OBJECT_PARALLEL,
     LEASE_TTL,
@@ -205,8 +257,12 @@ const AZURE_BLOBS: &[SettingInfo] = &[
     required("container", "The name of an existing container."),
     asked("accountKey", "The account's key; none is needed with a managed identity.").secret(),
     rare("client_id", "The client ID of a user-assigned identity."),
-    rare("environment", "The Azure cloud.").or("AzurePublicCloud"),
-    rare("endpoint", "The URL of the blob service."),
+    rare(
+        "environment",
+        "The Azure cloud. The others are `AzureUSGovernmentCloud` and `AzureChinaCloud`.",
+    )
+    .or("AzurePublicCloud"),
+    rare("endpoint", "The URL of the blob service, for example in Azure Stack Hub."),
     OBJECT_PATH,
     OBJECT_PARALLEL,
     LEASE_TTL,
@@ -215,8 +271,8 @@ const AZURE_BLOBS: &[SettingInfo] = &[
 
 const GCS: &[SettingInfo] = &[
     BUCKET,
-    asked("credentials_file", "The key file of a service account, unless the machine has one."),
-    rare("credentials", "The content of such a key file.").secret(),
+    asked("credentials_file", "A JSON credentials file, unless the machine has a service account."),
+    rare("credentials", "A service account key as a JSON string.").secret(),
     rare("endpoint", "The URL of the service.").or("https://storage.googleapis.com"),
     OBJECT_PATH,
     OBJECT_PARALLEL,
@@ -227,12 +283,12 @@ const GCS: &[SettingInfo] = &[
 const AWS: &[SettingInfo] = &[
     required("kms_key_id", "The ID, ARN or alias of the KMS key."),
     asked("region", "The AWS region of the key, unless the environment names it."),
-    asked("access_key", "An access key ID; none is needed if the machine has a role.").secret(),
-    asked("secret_key", "The secret of this access key, or env://NAME or file://PATH.").secret(),
-    rare("session_token", "The session token of a temporary access key.").secret(),
+    ACCESS_KEY,
+    SECRET_KEY,
+    SESSION_TOKEN,
     rare("endpoint", "The URL of KMS, for example of a VPC endpoint."),
-    rare("shared_creds_filename", "A file with credentials."),
-    rare("shared_creds_profile", "The profile in the file with credentials."),
+    rare("shared_creds_filename", "The credentials file.").or("~/.aws/credentials"),
+    rare("shared_creds_profile", "The profile in the credentials file.").or("default"),
     rare("role_arn", "A role to assume."),
     rare("role_session_name", "The name of the role's sessions in AWS CloudTrail."),
     rare("web_identity_token_file", "A file with the token for the role."),
@@ -248,15 +304,25 @@ macro_rules! with_azure_login {
             asked("client_id", "The client ID of an application or a user-assigned identity."),
             asked("client_secret", "The application's secret, or env://NAME or file://PATH.")
                 .secret(),
-            rare("environment", "The Azure cloud.").or("AzurePublicCloud"),
-            rare("auth_method", "The way to log in, if several are configured.").or("default"),
-            rare("cert_path", "A file with the application's certificate and key."),
-            rare("cert_bytes", "The application's certificate and key.").secret(),
-            rare("cert_password", "The password of the application's certificate.").secret(),
+            rare(
+                "environment",
+                "The Azure cloud. The others are `AzureUSGovernmentCloud`, `AzureChinaCloud` and \
+                 `AzureStackCloud`.",
+            )
+            .or("AzurePublicCloud"),
+            rare("auth_method", "The credential to use, if several are configured.").or("default"),
+            rare("cert_path", "A PEM or PKCS#12 file with the application's certificate and key."),
+            rare("cert_bytes", "The certificate and key as PEM, or as PKCS#12 in base64.").secret(),
+            rare("cert_password", "The password of the PKCS#12 file or PEM key.").secret(),
             rare("resource_id", "The resource ID of a user-assigned identity."),
-            rare("managed_id_kind", "Which ID selects the identity: client_id or resource_id."),
-            rare("arc_token_directory", "The folder with the challenges of the Azure Arc agent."),
-            rare("api_version", "The version of the Key Vault API."),
+            rare("managed_id_kind", "Selects `client_id` or `resource_id`, if both are set."),
+            rare("arc_token_directory", "The Azure Arc agent's challenge directory.")
+                .or("/var/opt/azcmagent/tokens"),
+            rare(
+                "api_version",
+                "The Key Vault API version. Defaults to `2025-07-01`, or to `7.1` on Azure Stack \
+                 Hub. Older hubs need `2016-10-01`.",
+            ),
             CA_FILE,
         ]
     };
@@ -264,8 +330,12 @@ macro_rules! with_azure_login {
 
 const AZURE: &[SettingInfo] = with_azure_login![
     required("vault_name", "The name of the key vault or Managed HSM."),
-    required("key_name", "The name of an RSA key in it."),
-    rare("resource", "The domain of the vault; for a Managed HSM managedhsm.azure.net."),
+    required("key_name", "The name of the RSA key."),
+    rare(
+        "resource",
+        "The vault's domain. Defaults to the cloud's, such as `vault.azure.net`. A Managed HSM \
+         needs `managedhsm.azure.net`.",
+    ),
 ];
 
 /// Settings of a listener's block `tls_azurekeyvault`, except `cache_file`.
@@ -278,33 +348,51 @@ const GOOGLE: &[SettingInfo] = &[
     required("project", "The ID of the key's project."),
     required("region", "The location of the key ring, such as global or europe-west1."),
     required("key_ring", "The name of the key ring."),
-    required("crypto_key", "The name of a symmetric key in it."),
+    required("crypto_key", "The name of the symmetric key."),
     asked("credentials", "A JSON file with credentials; a machine on Google Cloud needs none."),
-    rare("credentials_json", "The JSON of the credentials.").secret(),
+    rare("credentials_json", "The credentials as JSON, or env://NAME or file://PATH.").secret(),
     rare("credentials_type", "The only type that the credentials may have."),
-    rare("credentials_scopes", "The OAuth scopes, separated by commas."),
-    rare("endpoint", "The URL of Cloud KMS, for example with Private Service Connect."),
-    rare("user_agent", "The name of the client in Google's audit logs."),
+    rare("credentials_scopes", "The OAuth scopes, separated by commas.")
+        .or("https://www.googleapis.com/auth/cloud-platform"),
+    rare(
+        "endpoint",
+        "The Cloud KMS URL, for example for Private Service Connect. Defaults to \
+         `https://cloudkms.googleapis.com`, or follows the credentials' `universe_domain`.",
+    ),
+    rare("user_agent", "The `User-Agent` in Google's audit logs, by default `strongroom/VERSION`."),
     CA_FILE,
 ];
 
 const TRANSIT: &[SettingInfo] = &[
-    required("address", "The URL of the transit server, or unix://PATH of an agent."),
+    required("address", "The URL of the transit server or an agent, or unix://PATH."),
     asked("token", "A periodic token, or env://NAME or file://PATH; an agent needs none.").secret(),
-    required("mount_path", "The path of the transit engine, such as transit/."),
-    required("key_name", "The name of a key in it."),
-    asked("namespace", "The namespace of the engine, if it has one."),
-    asked("tls_ca_cert", "A file with the authorities to trust instead of those of the system."),
-    rare("tls_ca_cert_bytes", "The text of these authorities."),
-    rare("tls_ca_path", "A folder with the files of these authorities."),
-    rare("tls_client_cert", "A file with a client certificate."),
-    rare("tls_client_cert_bytes", "The text of the client certificate.").secret(),
-    rare("tls_client_key", "The file with the key of the client certificate.").secret(),
-    rare("tls_client_key_bytes", "The text of this key.").secret(),
-    rare("tls_server_name", "The name in the server's certificate, if it is not the host."),
-    rare("tls_skip_verify", "Whether to accept every certificate.").or("false"),
-    rare("disable_renewal", "Whether another program renews the token.").or("false"),
-    rare("key_id_prefix", "The start of the key ID in stored keys.").or("transit"),
+    required("mount_path", "The path of the transit secrets engine, such as transit/."),
+    required("key_name", "The name of the transit key."),
+    asked("namespace", "The namespace of the secrets engine and the token, if any."),
+    asked("tls_ca_cert", "A CA file to use instead of the system trust store."),
+    rare("tls_ca_cert_bytes", "The CA certificates as a string, if `tls_ca_cert` is not set."),
+    rare("tls_ca_path", "A CA file or directory, if neither of the other CA settings is set."),
+    rare("tls_client_cert", "A client certificate file."),
+    rare("tls_client_cert_bytes", "The client certificate as a string.").secret(),
+    rare("tls_client_key", "The client certificate's key file.").secret(),
+    rare("tls_client_key_bytes", "The client certificate's key as a string.").secret(),
+    rare(
+        "tls_server_name",
+        "The name in the server's certificate, if it is not the host. A DNS name here disables \
+         proxies.",
+    ),
+    rare(
+        "tls_skip_verify",
+        "Accepts any certificate, so anyone on the network can intercept the traffic.",
+    )
+    .or("false"),
+    rare("disable_renewal", "Leaves token renewal to another process, and silences its warnings.")
+        .or("false"),
+    rare(
+        "key_id_prefix",
+        "The prefix of stored key IDs, as in `transit/v1`. Give each seal its own.",
+    )
+    .or("transit"),
 ];
 
 const PKCS11: &[SettingInfo] = &[
@@ -315,9 +403,14 @@ const PKCS11: &[SettingInfo] = &[
     rare("slot", "The number of the token's slot."),
     rare("serial", "The serial number of the token."),
     rare("key_id", "The ID of the key in hexadecimal."),
-    rare("mechanism", "CKM_AES_GCM or CKM_RSA_PKCS_OAEP."),
-    rare("rsa_oaep_hash", "The hash function for RSA.").or("sha256"),
-    rare("disable_software_encryption", "Whether the HSM encrypts with RSA keys, too.").or("false"),
+    rare(
+        "mechanism",
+        "`CKM_AES_GCM` (`0x1087`) or `CKM_RSA_PKCS_OAEP` (`0x0009`), by default whichever the key \
+         supports.",
+    ),
+    rare("rsa_oaep_hash", "The hash for RSA: `sha1`, `sha224`, `sha256`, `sha384` or `sha512`.")
+        .or("sha256"),
+    rare("disable_software_encryption", "Makes the HSM perform RSA encryption too.").or("false"),
 ];
 
 const STATIC: &[SettingInfo] = &[

@@ -2,6 +2,8 @@
 
 use std::{fs, path::Path};
 
+use testkit::manual::{check_generated_part, escape};
+
 use super::*;
 
 const KINDS: [ProviderKind; 3] = [ProviderKind::Storage, ProviderKind::HaLock, ProviderKind::Seal];
@@ -28,17 +30,32 @@ fn every_bundled_provider_is_offered() {
     assert_eq!(first(ProviderKind::Seal).name, "shamir");
 }
 
+/// Returns the path of a provider's reference page, below `docs/`.
+fn reference_page(provider: &str) -> String {
+    let seal = format!("reference/seals/{provider}.md");
+    match provider {
+        "s3" | "azure" | "gcs" => "reference/storage/object-storage.md".to_owned(),
+        _ if repository().join("docs").join(&seal).exists() => seal,
+        _ => format!("reference/storage/{provider}.md"),
+    }
+}
+
+fn table_row(setting: &SettingInfo) -> String {
+    assert!(setting.help.ends_with('.'), "{}", setting.name);
+    let default = match setting.default {
+        Some(value) => format!("`{value}`"),
+        None if setting.is_required => "Required".to_owned(),
+        None => "–".to_owned(),
+    };
+    format!("| `{}` | {default} | {} |\n", setting.name, escape(setting.help))
+}
+
 #[test]
-fn every_setting_is_in_the_manual_of_its_provider() {
-    for (name, _, settings) in settings::BUNDLED {
-        let pages =
-            [format!("storage/{name}"), format!("seals/{name}"), "seals/overview".to_owned()];
-        let read = |page: &String| fs::read_to_string(repository().join(format!("docs/{page}.md")));
-        let page = pages.iter().find_map(|page| read(page).ok()).unwrap();
-        for setting in *settings {
-            assert!(page.contains(setting.name), "{name}: {}", setting.name);
-            assert!(setting.help.ends_with('.'), "{name}: {}", setting.name);
-        }
+fn the_reference_of_provider_settings_is_current() {
+    for (name, _, known) in settings::BUNDLED.iter().filter(|(.., known)| !known.is_empty()) {
+        let rows: String = known.iter().map(table_row).collect();
+        let table = format!("| Setting | Default | Description |\n|---|---|---|\n{rows}");
+        check_generated_part(&reference_page(name), name, &table);
     }
 }
 

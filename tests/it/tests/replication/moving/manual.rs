@@ -40,7 +40,7 @@ async fn the_manual_works() {
     let held = Held::create(&old, &folder).await;
 
     follow("Before you start");
-    follow("Move");
+    follow("Move the cluster");
     new.token.clone_from(&old.token);
     for node in old.nodes().iter().chain(new.nodes()) {
         held.assert_valid(&node.with_token(&old.token)).await;
@@ -66,9 +66,9 @@ async fn the_manual_works() {
         json!(["hourly"])
     );
 
-    follow("Move");
+    follow("Move the cluster");
     old.kill_all();
-    follow("End the move");
+    follow("Retire the old cluster");
     assert_eq!(new.status(DR).await["mode"], "disabled");
     new.kill_all();
     new.restart_all().await;
