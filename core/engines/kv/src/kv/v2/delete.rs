@@ -1,7 +1,7 @@
 //! The endpoints `delete/`, `undelete/` and `destroy/`.
 //!
 //! A deleted version keeps its data and can be restored. Destroying a version removes its data.
-//! Secrets and versions that do not exist are ignored.
+//! Secrets and versions that do not exist are skipped with a warning.
 
 use logical::Call;
 use sdk::{Context, Error, JsonSchema, Reply, Result, Routes};
@@ -12,6 +12,9 @@ use crate::{
     kv::v2::{Kv2, archival, author::Author, background, config::Config, record::Record},
     path::{self, AtPath},
 };
+
+/// Maximum number of skipped versions that a warning names.
+const SKIPPED_MAX: usize = 20;
 
 #[derive(Deserialize, JsonSchema)]
 struct Versions {
@@ -70,7 +73,11 @@ async fn change(kv: &Kv2, cx: Context<'_>, input: Versions, change_kind: Change)
             Change::Destroy => "no version number provided",
         }));
     }
-    let Some(mut record) = kv.store.load(cx.view, path).await? else { return Ok(Reply::none()) };
+    let Some(mut record) = kv.store.load(cx.view, path).await? else {
+        let text = "No secret has this path, so nothing was changed. Check the spelling.";
+        return Ok(Reply::none().with_notice(text));
+    };
+    let reply = reply_for(&record, &input.versions, change_kind);
     let config = Config::load(cx.view).await?;
     let mut destroyed = Vec::new();
     for number in input.versions.into_iter().filter_map(|number| u64::try_from(number).ok()) {
@@ -96,7 +103,25 @@ async fn change(kv: &Kv2, cx: Context<'_>, input: Versions, change_kind: Change)
     }
     background::remove(cx.view, path, destroyed)?;
     kv.store.save(cx.view, path, &record)?;
-    Ok(Reply::none())
+    Ok(reply)
+}
+
+/// Returns the empty reply, with a warning about the versions that a change cannot affect.
+fn reply_for(record: &Record<Box<RawValue>>, numbers: &[i64], change_kind: Change) -> Reply {
+    let restores = matches!(change_kind, Change::Undelete);
+    let is_skipped = |number: &i64| {
+        let version = u64::try_from(*number).ok().and_then(|number| record.versions.get(&number));
+        version.is_none_or(|version| restores && version.destroyed)
+    };
+    let skipped: Vec<i64> = numbers.iter().copied().filter(is_skipped).take(SKIPPED_MAX).collect();
+    if skipped.is_empty() {
+        return Reply::none();
+    }
+    let cause = if restores { "are destroyed or do not exist" } else { "do not exist" };
+    Reply::none().with_notice(&format!(
+        "These versions {cause}, so they were skipped: {skipped:?}. The secret's metadata lists its \
+         versions."
+    ))
 }
 
 /// Sets the deletion time of a secret version. Ignores destroyed versions.
