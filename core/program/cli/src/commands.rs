@@ -5,7 +5,7 @@ mod auth;
 mod auth_help;
 mod debug;
 mod generic;
-mod kv;
+pub(crate) mod kv;
 mod lacking;
 mod lease;
 mod listing;

@@ -72,6 +72,9 @@ const CASES: &[Case] = &[
     ok("kv undelete -versions=4 secret/a", &["Success! Data written to: secret/undelete/a\n"]),
     fails(1, "kv undelete secret/a", &["No versions provided, use the \"-versions\" flag"]),
     ok("kv destroy -versions=1 secret/a", &["Success! Data written to: secret/destroy/a\n"]),
+    ok("kv undelete -versions=1,2,9 secret/a", &["Success!"]).err(&["are destroyed", "[1, 9]"]),
+    ok("kv destroy -versions=1,9 secret/a", &["Success!"]).err(&["do not exist", "[9]"]),
+    ok("kv destroy -versions=1 secret/nosuch", &["Success!"]).err(&["No secret has this path"]),
     ok(
         "kv rollback -output-policy -version=2 secret/a",
         &["[\"read\"]", "[\"create\", \"update\"]"],
@@ -102,4 +105,37 @@ const CASES: &[Case] = &[
 async fn kv_commands_work_with_both_versions() {
     let (server, _client) = TestServer::dev().await;
     Terminal::new(&server.url(), "root").check(CASES);
+}
+
+#[tokio::test]
+async fn a_folder_is_not_taken_for_the_secret_of_its_name() {
+    let (server, _client) = TestServer::dev().await;
+    let terminal = Terminal::new(&server.url(), "root");
+    terminal.output("secrets enable -path=kv1/ kv");
+    terminal.output("kv put kv1/shop k=kept");
+    terminal.output("kv put secret/shop k=kept");
+    terminal.output("token create -id=limited -use-limit=1");
+    let lines = [
+        "kv metadata delete secret/shop/",
+        "kv metadata put -max-versions=1 secret/shop/",
+        "kv delete -mount=secret shop/",
+        "kv destroy -versions=1 secret/shop/.",
+        "kv rollback -version=1 secret/shop/",
+        "kv patch secret/shop/ k=v",
+        "kv put kv1/shop/ k=v",
+        "delete secret/metadata/shop/",
+        "write secret/destroy/shop/ versions=1",
+        "STRONGROOM_TOKEN=limited delete kv1/shop//",
+    ];
+    terminal
+        .check(&lines.map(|line| fails(1, line, &["shop/ is a folder", "remove the trailing"])));
+    terminal.check(&[
+        ok("kv copy -overwrite kv1/shop secret/shop/.", &["-> secret/shop/shop"]),
+        ok("kv get -field=k secret/shop/", &["kept"]),
+        ok("STRONGROOM_TOKEN=limited read -field=k kv1/shop", &["kept"]),
+        ok("kv delete secret/other/", &["Success!"])
+            .err(&["no secret in the folder secret/other/"]),
+        ok("write secret/config/ max_versions=3", &["Success!"]),
+        ok("delete sys/mounts/kv1/", &["Success!"]),
+    ]);
 }

@@ -12,7 +12,10 @@ use terminal::{
     show::{self, Format, Secret, text},
 };
 
-use crate::{commands::lacking, session::Session};
+use crate::{
+    commands::{kv::folder, lacking},
+    session::Session,
+};
 
 const FORCE: &[Flag] = &[Flag::new(&["force", "f"], FlagType::Bool, "Write without data.")];
 /// Statuses with which a server refuses a request for help.
@@ -141,7 +144,9 @@ fn send_data(args: &Args, method: Method) -> Outcome {
     }
     let request = ApiRequest::new(method, &path).body(Value::Object(data));
     let context = format!("Error writing data to {path}");
-    let reply = Session::open(args)?.request_confirmed(args, &context, &request)?;
+    let session = Session::open(args)?;
+    folder::check_api_path(args, &session)?;
+    let reply = session.request_confirmed(args, &context, &request)?;
     print_write_reply(args, &path, &reply)
 }
 
@@ -153,7 +158,9 @@ pub(super) fn print_write_reply(args: &Args, path: &str, reply: &Reply) -> Outco
 fn delete(args: &Args) -> Outcome {
     let path = args.path(0);
     let request = with_parameters(ApiRequest::delete(&path), args.rest(1))?;
-    let reply = Session::open(args)?.request(&format!("Error deleting {path}"), &request)?;
+    let session = Session::open(args)?;
+    folder::check_api_path(args, &session)?;
+    let reply = session.request(&format!("Error deleting {path}"), &request)?;
     print_delete_reply(args, &path, &reply)
 }
 

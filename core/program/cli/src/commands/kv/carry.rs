@@ -139,9 +139,13 @@ fn carry(args: &Args, verb: &str, done: &str) -> Outcome {
 
 fn body(args: &Args, after: &str) -> Outcome<Value> {
     let mount = args.flags.text("mount").unwrap_or_default();
-    let path = |index| match api_path::trim(mount) {
-        "" => api_path::clean(args.name(index).trim_start()),
-        mount => api_path::clean(&format!("{mount}/{}", args.name(index))),
+    let path = |index| {
+        let name = args.name(index);
+        let slash = if api_path::is_folder(name) { "/" } else { "" };
+        match api_path::trim(mount) {
+            "" => api_path::clean(&format!("{}{slash}", name.trim_start())),
+            mount => api_path::clean(&format!("{mount}/{name}{slash}")),
+        }
     };
     Ok(json!({
         "source": path(0)?,

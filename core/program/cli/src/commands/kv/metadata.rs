@@ -102,8 +102,7 @@ pub(super) const DELETE: Command = Command {
 
 /// Returns the API path of a secret's metadata, or an error for KV version 1, which has no
 /// metadata.
-fn path(args: &Args, session: &Session) -> Outcome<String> {
-    let secret_path = SecretPath::find(args, session)?;
+fn path(secret_path: &SecretPath) -> Outcome<String> {
     if secret_path.versioned {
         return Ok(secret_path.api("metadata"));
     }
@@ -112,7 +111,7 @@ fn path(args: &Args, session: &Session) -> Outcome<String> {
 
 fn get(args: &Args) -> Outcome {
     let session = Session::open(args)?;
-    let path = path(args, &session)?;
+    let path = path(&SecretPath::find(args, &session)?)?;
     let reply = session.find(&format!("Error reading {path}"), &ApiRequest::get(&path))?;
     let secret = expect_secret(reply.as_ref(), &path)?;
     let simple = args.field().is_none() && args.format == Format::Table;
@@ -151,7 +150,7 @@ fn patch(args: &Args) -> Outcome {
 
 fn change(args: &Args, method: Method) -> Outcome {
     let session = Session::open(args)?;
-    let path = path(args, &session)?;
+    let path = path(&SecretPath::find_to_change(args, &session)?)?;
     let request = ApiRequest::new(method, &path).body(Value::Object(settings(args)));
     let reply = session.request(&write_context(&path), &request)?;
     generic::print_write_reply(args, &path, &reply)
@@ -183,7 +182,7 @@ fn settings(args: &Args) -> Map<String, Value> {
 
 fn delete(args: &Args) -> Outcome {
     let session = Session::open(args)?;
-    let path = path(args, &session)?;
+    let path = path(&SecretPath::find_to_change(args, &session)?)?;
     let reply = session.request(&format!("Error deleting {path}"), &ApiRequest::delete(&path))?;
     generic::print_delete_reply(args, &path, &reply)
 }

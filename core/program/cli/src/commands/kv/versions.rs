@@ -21,7 +21,7 @@ use crate::{
 
 pub(super) fn delete(args: &Args) -> Outcome {
     let session = Session::open(args)?;
-    let secret_path = SecretPath::find(args, &session)?;
+    let secret_path = SecretPath::find_to_change(args, &session)?;
     let path = secret_path.api("data");
     let versions = args.flags.list("versions");
     if versions.is_empty() && args.flags.has("versions") {
@@ -53,7 +53,10 @@ fn change(args: &Args, operation: &str) -> Outcome {
         )));
     }
     let session = Session::open(args)?;
-    let secret_path = SecretPath::find(args, &session)?;
+    let secret_path = match operation {
+        "undelete" => SecretPath::find(args, &session)?,
+        _ => SecretPath::find_to_change(args, &session)?,
+    };
     require_versions(&secret_path, operation)?;
     let path = secret_path.api(operation);
     let request = ApiRequest::put(&path, json!({ "versions": versions }));
@@ -68,7 +71,7 @@ pub(super) fn rollback(args: &Args) -> Outcome {
         ));
     };
     let session = Session::open(args)?;
-    let secret_path = SecretPath::find(args, &session)?;
+    let secret_path = SecretPath::find_to_change(args, &session)?;
     require_versions(&secret_path, "rollback")?;
     let path = secret_path.api("data");
     let latest = pre_read(&session, &ApiRequest::get(&path))?;
