@@ -7,7 +7,7 @@
 # With this file unchanged, the server is a single node that only this machine can reach:
 #
 #   systemctl enable --now strongroom
-#   export STRONGROOM_ADDR=http://127.0.0.1:8200
+#   export VAULT_ADDR=http://127.0.0.1:8200
 #   strongroom operator init
 
 storage "raft" {

@@ -9,6 +9,7 @@ mod configuration;
 mod dev_cluster;
 mod dev_plugins;
 mod generic;
+mod hints;
 mod key_holders;
 mod kv;
 mod kv_files;

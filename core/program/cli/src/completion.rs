@@ -2,6 +2,10 @@
 //!
 //! The templates in `completion/` find the command or group that the user has typed. This module
 //! replaces `@NAMES@` with all their names, and `@CASES@` with the words that may follow each name.
+//! For mounts, paths and policies, the scripts call [`names`].
+
+pub(crate) mod names;
+mod words;
 
 use terminal::{
     command::Command,
@@ -81,7 +85,7 @@ fn fill(template: &str, separator: &str, cases: &[String]) -> String {
 }
 
 /// Returns the names and summaries of all groups and commands.
-fn entries() -> impl Iterator<Item = (&'static str, &'static str)> {
+pub(crate) fn entries() -> impl Iterator<Item = (&'static str, &'static str)> {
     let groups = commands::GROUPS.iter().map(|group| (group.name, group.summary));
     groups.chain(commands::all().map(|command| (command.name, command.summary)))
 }

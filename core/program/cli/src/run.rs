@@ -3,20 +3,21 @@
 use server::Catalog;
 use terminal::{
     command::{Command, Group},
-    flags::{FlagType, FlagValues},
+    flags::{self, FlagType, FlagValues},
     out,
 };
 
 use crate::{
     commands::{self, operator::diagnose},
-    help,
+    completion, help,
+    session::denial,
 };
 
 /// Exit code if the first words name no command.
 const NO_SUCH_COMMAND: u8 = 127;
 
 /// The command or command group found at the start of a command line, with the remaining arguments.
-enum Lookup<'a> {
+pub(crate) enum Lookup<'a> {
     Command(&'static Command, &'a [String]),
     Group(&'static Group, &'a [String]),
     Nothing,
@@ -32,6 +33,8 @@ pub(crate) fn run(words: &[String], providers: &Catalog) -> u8 {
         }
         // Only the server starts this, as the parent of an external plugin.
         Some(server::LAUNCHER) => return server::launch(words.get(1..).unwrap_or_default()),
+        // Only the completion scripts start this.
+        Some("__complete") => return completion::names::print(providers),
         // `help kv get` means the same as `kv get -h`.
         Some("help") => {
             let mut words = words.get(1..).unwrap_or_default().to_vec();
@@ -54,13 +57,11 @@ pub(crate) fn run(words: &[String], providers: &Catalog) -> u8 {
             0
         }
         Lookup::Group(group, rest) => {
-            report_unknown(&format!("{} ", group.name), rest);
-            out::note(&help::group(group));
+            report_unknown(&format!("{} ", group.name), rest, &help::group(group));
             1
         }
         Lookup::Nothing => {
-            report_unknown("", words);
-            out::note(&help::top());
+            report_unknown("", words, &help::top());
             NO_SUCH_COMMAND
         }
     }
@@ -86,10 +87,39 @@ fn with_end_of_flags(command: &Command, words: &[String]) -> Vec<String> {
     words
 }
 
-/// Says that the first of `words` is no command, unless it is a flag. `group` precedes the word.
-fn report_unknown(group: &str, words: &[String]) {
-    if let Some(word) = words.first().filter(|word| !word.starts_with('-')) {
-        out::error(&format!("Strongroom has no command \"{group}{word}\".\n"));
+/// Prints the usage, and says that the first of `words` is no command, unless it is a flag. `group`
+/// precedes the word.
+fn report_unknown(group: &str, words: &[String], usage: &str) {
+    let Some(word) = words.first().filter(|word| !word.starts_with('-')) else {
+        return out::note(usage);
+    };
+    out::error(&format!("Strongroom has no command \"{group}{word}\".\n"));
+    out::note(usage);
+    if let Some(meant) = nearest_command(group, word) {
+        out::warning(&format!("\nDid you mean \"strongroom {group}{meant}\"?"));
+    }
+}
+
+/// Returns the command within `group` that a user may have meant by `word`.
+fn nearest_command(group: &str, word: &str) -> Option<&'static str> {
+    let names = || completion::entries().filter_map(|(name, _)| name.strip_prefix(group));
+    // The user may have omitted a group, as in `strongroom unseal`.
+    let mut nested = names().filter(|name| name.split_once(' ').is_some_and(|it| it.1 == word));
+    match (nested.next(), nested.next()) {
+        (Some(only), None) => Some(only),
+        _ => flags::nearest(word, names().filter(|name| !name.contains(' '))),
+    }
+}
+
+/// Warns of each duration flag whose fraction of a second is lost.
+fn warn_of_rounding(command: &Command, flags: &FlagValues) {
+    for flag in command.all_flags().flatten().filter(|flag| flag.kind == FlagType::Ttl) {
+        let name = flag.name();
+        let given = flags.text(name).and_then(|text| hcl::units::duration(text).ok());
+        if given.is_some_and(|duration| duration.subsec_nanos() > 0) {
+            let used = flags.ttl(name).unwrap_or_default();
+            out::warning(&format!("WARNING! -{name} takes whole seconds, so it becomes {used}."));
+        }
     }
 }
 
@@ -116,7 +146,8 @@ fn execute(command: &Command, words: &[String], providers: &Catalog) -> u8 {
         }
         parsed => parsed.and_then(|args| {
             warn_of_empty_limits(command, &args.flags);
-            (command.run)(&args)
+            warn_of_rounding(command, &args.flags);
+            (command.run)(&args).map_err(|failure| denial::with_hint(failure, &args.flags))
         }),
     };
     match outcome {
@@ -132,7 +163,7 @@ fn execute(command: &Command, words: &[String], providers: &Catalog) -> u8 {
 
 /// Finds the CLI command or command group that matches the most words at the start of the command
 /// line.
-fn find(words: &[String]) -> Lookup<'_> {
+pub(crate) fn find(words: &[String]) -> Lookup<'_> {
     let name = |count: usize| words.get(..count).map(|words| words.join(" "));
     for count in (1..=4).rev() {
         if let Some(command) = name(count).as_deref().and_then(commands::find) {

@@ -4,12 +4,13 @@
 //! or `-output-policy`, a session prints its request instead of sending it, and ends the command.
 //! So a command with several requests must first call `print_all` or `refuse_printing`.
 
+pub(crate) mod denial;
 #[cfg(test)]
 mod tests;
 
-use std::{cell::RefCell, convert::Infallible, env};
+use std::{cell::RefCell, convert::Infallible, env, sync::Once};
 
-use client::{ApiRequest, Client, ClientSettings, Method, Reply, Transfer};
+use client::{ApiRequest, Client, ClientSettings, Method, Reply, Transfer, settings::PREFIXES};
 use serde_json::Value;
 use terminal::{
     api_path,
@@ -26,11 +27,16 @@ use crate::{prompt, token_file};
 const WITHOUT_RULE: [&str; 3] =
     ["sys/internal/ui/mounts/", "sys/seal-status", "sys/replication/status"];
 
+/// Limits the warning about hidden variables to the first session of a command.
+static HIDDEN_VARIABLES: Once = Once::new();
+
 /// The session through which a CLI command sends its API requests.
 pub(crate) struct Session {
     client: Client,
     runtime: tokio::runtime::Runtime,
     mode: Mode,
+    /// Whether another command would use the same token and server.
+    has_default_token: bool,
     /// The rules that `-output-policy` prints, without duplicates.
     rules: RefCell<Vec<String>>,
 }
@@ -50,7 +56,7 @@ impl Session {
         if session.client.settings().token.is_none() {
             session.use_token(token_file::load(session.client.settings())?);
         }
-        Ok(session)
+        Ok(Self { has_default_token: true, ..session })
     }
 
     /// Creates a session for a login, which must work even if the stored token cannot be read.
@@ -64,6 +70,7 @@ impl Session {
             node.apply(&mut settings);
         }
         warn_of_path(&settings.address);
+        HIDDEN_VARIABLES.call_once(|| warn_of_hidden_variables(args));
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()
@@ -76,15 +83,15 @@ impl Session {
         } else {
             Mode::Send
         };
-        Ok(Self { client, runtime, mode, rules: RefCell::default() })
+        Ok(Self { client, runtime, mode, has_default_token: false, rules: RefCell::default() })
     }
 
     /// Returns a session with changed settings, such as the address of another cluster.
     pub(crate) fn with_settings(self, change: impl FnOnce(&mut ClientSettings)) -> Outcome<Self> {
         let mut settings = self.client.settings().clone();
         change(&mut settings);
-        let client = Client::from_settings(settings);
-        Ok(Self { client: client.map_err(|error| Failure::Local(error.to_string()))?, ..self })
+        let client = Client::from_settings(settings).map_err(Failure::of)?;
+        Ok(Self { client, has_default_token: false, ..self })
     }
 
     /// Returns the HTTP client and its settings.
@@ -100,6 +107,7 @@ impl Session {
     /// Uses another token for later requests.
     pub(crate) fn use_token(&mut self, token: Option<client::Token>) {
         self.client = self.client.with_token(token);
+        self.has_default_token = false;
     }
 
     /// Turns off response wrapping, for a command that must read the responses itself.
@@ -143,6 +151,7 @@ impl Session {
                 never = work => match never {},
             }
         });
+        self.note_denial(request, &reply);
         Ok(reply)
     }
 
@@ -214,7 +223,10 @@ impl Session {
         let invalid = |failure: Failure| {
             client::Error::Settings(failure.text().unwrap_or_default().to_owned())
         };
-        self.runtime.block_on(client.send(&cleaned(request).map_err(invalid)?))
+        let request = &cleaned(request).map_err(invalid)?;
+        let reply = self.runtime.block_on(client.send(request));
+        self.note_denial(request, &reply);
+        reply
     }
 
     /// Sends a request, and returns an error that begins with `context` if it fails.
@@ -264,6 +276,7 @@ impl Session {
             Mode::Send => self.runtime.block_on(self.client.transfer(request, file)),
             Mode::PrintCurl | Mode::PrintPolicy => self.send(request)?,
         };
+        self.note_denial(request, &reply);
         reply.and_then(Reply::check).map_err(|error| Failure::request(context, &error))
     }
 
@@ -293,13 +306,36 @@ fn agent_address() -> Option<String> {
     let get = |name: String| {
         env::var(name).ok().map(|text| pasted::clean(&text).to_owned()).filter(|t| !t.is_empty())
     };
-    for prefix in ["STRONGROOM", "BAO", "VAULT"] {
-        let agent = get(format!("{prefix}_AGENT_ADDR"));
-        if agent.is_some() || get(format!("{prefix}_ADDR")).is_some() {
+    for prefix in PREFIXES {
+        let agent = get(format!("{prefix}AGENT_ADDR"));
+        if agent.is_some() || get(format!("{prefix}ADDR")).is_some() {
             return agent;
         }
     }
     None
+}
+
+/// Warns if a variable hides another one with a different value. Otherwise `VAULT_TOKEN=… strongroom`
+/// would silently run with the token in `STRONGROOM_TOKEN`.
+fn warn_of_hidden_variables(args: &Args) {
+    let settings = [
+        ("ADDR", ["address", "agent-address"].iter().any(|it| args.flags.non_empty(it).is_some())),
+        ("NAMESPACE", args.flags.has("namespace")),
+        ("TOKEN", false),
+    ];
+    for (name, _) in settings.into_iter().filter(|(_, has_flag)| !has_flag) {
+        let mut set = PREFIXES.into_iter().filter_map(|prefix| {
+            let value = env::var(format!("{prefix}{name}")).ok()?;
+            Some((prefix, pasted::clean(&value).trim_matches('/').to_owned()))
+        });
+        let Some((first, used)) = set.next() else { continue };
+        for (hidden, _) in set.filter(|(_, value)| !value.is_empty() && *value != used) {
+            out::warning(&format!(
+                "WARNING! {hidden}{name} is ignored, because {first}{name} has a different value \
+                 and takes precedence. Unset one of them."
+            ));
+        }
+    }
 }
 
 /// Warns if an address comes from a browser or from a call of the API. Such an address leads to
@@ -414,14 +450,10 @@ fn in_quotes(text: &str) -> String {
 
 /// Returns the policy that allows a request.
 fn policy(request: &ApiRequest) -> String {
-    let lists = |name: &str| request.query.iter().any(|(key, _)| key == name);
-    let (folder, capabilities) = match request.method {
-        Method::GET if lists("list") => ("/", vec!["list"]),
-        Method::GET if lists("scan") => ("/", vec!["scan"]),
-        Method::PUT | Method::POST => ("", vec!["create", "update"]),
-        Method::PATCH => ("", vec!["patch"]),
-        Method::DELETE => ("", vec!["delete"]),
-        _ => ("", vec!["read"]),
+    let (folder, capabilities) = match denial::operation(request) {
+        "write" => ("", vec!["create", "update"]),
+        listing @ ("list" | "scan") => ("/", vec![listing]),
+        other => ("", vec![other]),
     };
     let quoted = Value::from(capabilities).to_string().replace(',', ", ");
     let path = request.path.trim_end_matches('/');

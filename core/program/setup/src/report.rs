@@ -285,7 +285,7 @@ fn exports(layout: &Layout, plan: &Plan) -> String {
         ("TLS_SERVER_NAME", node.tls_server_name),
     ];
     let line = |(name, value): (&str, Option<String>)| {
-        Some(format!("  export STRONGROOM_{name}={}", terminal::show::text::shell_word(&value?)))
+        Some(format!("  export VAULT_{name}={}", terminal::show::text::shell_word(&value?)))
     };
     variables.into_iter().filter_map(line).collect::<Vec<_>>().join("\n")
 }

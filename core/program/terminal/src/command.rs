@@ -72,12 +72,13 @@ impl Command {
         if format == Format::Raw && self.name != "read" {
             return Err(Failure::local("Only \"read\" supports the raw format"));
         }
-        self.arguments.check(arguments.len())?;
         for name in &flags.unknown {
             out::warning(&format!(
-                "WARNING! -{name} is not a flag of this command, so it counts as an argument."
+                "WARNING! -{name} is not a flag of this command, so it counts as an argument.{}",
+                flags::suggestion(&known, name)
             ));
         }
+        self.arguments.check(arguments.len())?;
         Ok(Args { flags, arguments, format, providers: providers.clone() })
     }
 }

@@ -144,7 +144,8 @@ pub fn parse(
         let flag = known.iter().flat_map(|flags| flags.iter()).find(|f| f.names.contains(&name));
         let Some(flag) = flag else {
             if arguments.is_empty() {
-                return Err(format!("flag provided but not defined: -{name}"));
+                let hint = suggestion(known, name);
+                return Err(format!("flag provided but not defined: -{name}{hint}"));
             }
             given.unknown.push(name.to_owned());
             arguments.push(word.clone());
@@ -163,6 +164,22 @@ pub fn parse(
         given.values.push((flag.name(), value));
     }
     Ok((given, arguments))
+}
+
+/// Returns the flag or command in `known` that a misspelled name resembles most.
+pub fn nearest<'k>(name: &str, known: impl Iterator<Item = &'k str>) -> Option<&'k str> {
+    // Each letter resembles a one-letter name. `hcl::nearest` expects keys with underscores.
+    let known = known.filter(|name| name.len() > 1);
+    let keys: Vec<(String, &str)> = known.map(|name| (name.replace('-', "_"), name)).collect();
+    let found = hcl::nearest(&name.replace('_', "-"), keys.iter().map(|(key, _)| key.as_str()))?;
+    keys.iter().find(|(key, _)| key == found).map(|(_, name)| *name)
+}
+
+/// Returns a new line that suggests a flag for an unknown one; empty if no flag is similar.
+pub(crate) fn suggestion(known: &[&'static [Flag]], name: &str) -> String {
+    let names = known.iter().copied().flatten().flat_map(|flag| flag.names.iter().copied());
+    let meant = nearest(name, names.chain(["help"]));
+    meant.map(|meant| format!("\nDid you mean -{meant}?")).unwrap_or_default()
 }
 
 /// Splits a word such as `-name=value`. Returns `None` for an argument; `-` is an argument.

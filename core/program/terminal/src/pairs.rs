@@ -22,8 +22,11 @@ const INPUT_BYTES_MAX: u64 = 32 << 20;
 /// Parses `key=value` arguments into request data. A key that is given twice gets a list of its
 /// values. Warns of a password that ends with a line break, because nobody can type it.
 pub fn parse(words: &[String]) -> Outcome<Map<String, Value>> {
-    let data = parse_with(words, read_value)?;
-    for (key, value) in &data {
+    parse_with(words, read_value)
+}
+
+fn warn_of_newlines(data: &Map<String, Value>) {
+    for (key, value) in data {
         let is_password = ["password", "bindpass"].iter().any(|name| key.ends_with(*name));
         if is_password && value.as_str().is_some_and(|text| text.ends_with('\n')) {
             out::warning(&format!(
@@ -32,7 +35,6 @@ pub fn parse(words: &[String]) -> Outcome<Map<String, Value>> {
             ));
         }
     }
-    Ok(data)
 }
 
 /// Parses arguments like [`parse`], and gets the text of each value from `read`.
@@ -67,6 +69,7 @@ pub fn parse_with(
         let value = read(value).map_err(invalid)?;
         add(&mut data, key, Value::String(value));
     }
+    warn_of_newlines(&data);
     Ok(data)
 }
 

@@ -53,7 +53,7 @@ impl Cluster {
             assert_eq!(cluster.supervisor.0.try_wait().unwrap(), None);
             cluster.output().contains("Never use")
         });
-        cluster.terminal.url = cluster.exported("STRONGROOM_ADDR");
+        cluster.terminal.url = cluster.exported("VAULT_ADDR");
         cluster.terminal.token = cluster.after("Root Token: ");
         cluster
     }
@@ -159,7 +159,7 @@ fn nodes_with_tls_end_when_their_supervisor_is_killed() {
     let flags = ["-dev-tls", "-dev-kv-v1", "-dev-no-store-token"];
     let mut cluster = Cluster::start(&own_host(1), &flags);
     assert!(cluster.terminal.url.starts_with("https://"));
-    cluster.terminal.write("ca.pem", fs::read(cluster.exported("STRONGROOM_CACERT")).unwrap());
+    cluster.terminal.write("ca.pem", fs::read(cluster.exported("VAULT_CACERT")).unwrap());
     cluster.terminal.check(&[
         ok("write -ca-cert=ca.pem secret/a k=v", &["Success"]),
         ok("read -ca-cert=ca.pem -field=k secret/a", &["v"]),

@@ -115,7 +115,7 @@ fn a_dev_server_with_tls_prints_its_authority() {
     command.arg(format!("-dev-listen-address={free}")).stdout(Stdio::piped());
     let mut server = KillOnDrop(command.spawn().unwrap());
     let printed = BufReader::new(server.0.stdout.take().unwrap()).lines();
-    let line = printed.map(Result::unwrap).find(|line| line.contains("STRONGROOM_CACERT"));
+    let line = printed.map(Result::unwrap).find(|line| line.contains("VAULT_CACERT"));
     let line = line.expect("the server prints it");
     let authority = line.split('\'').nth(1).expect("the file stands in quotes");
 

@@ -5,10 +5,10 @@ use super::{Case, Terminal, fails, ok};
 use crate::support::TestServer;
 
 const PATHS: &[Case] = &[
-    ok("write cubbyhole//a/./b/ k=v", &["Success!"]),
+    ok("write cubbyhole//a/./b/ k=v", &["Success!"]).err(&["trailing slash is ignored"]),
     ok("read -field=k cubbyhole/a/x/../b", &["v"]),
     ok("list cubbyhole//a//", &["Keys\n----\nb\n"]),
-    ok("kv put secret//team//a/ k=v", &["\nsecret/data/team/a\n"]),
+    ok("kv put secret//team//a/ k=v", &["\nsecret/data/team/a\n"]).err(&["slash is ignored"]),
     ok("kv get -mount= secret/team/a", &["\nsecret/data/team/a\n"]),
     ok("kv get -version=-1 -field=k -mount=/secret/ team//a", &["v"]),
     ok("kv put secret/%2e%2e/a?b#c\\d k=v", &["\nsecret/data/%2e%2e/a?b#c\\d\n"]),
@@ -34,7 +34,7 @@ const VALUES: &[Case] = &[
     fails(1, "write cubbyhole/a k=- l=-", &["\"l=-\": stdin already consumed"]).stdin("v"),
     ok("write cubbyhole/a k=v -wrap-tll=1m", &["Success!"]).err(&["-wrap-tll is not a flag"]),
     ok("write -field=k cubbyhole/a k=v", &[]),
-    ok("read -wrap-ttl=500ms cubbyhole/a", &["wrapping_token:"]),
+    ok("read -wrap-ttl=500ms cubbyhole/a", &["wrapping_token:"]).err(&["becomes 1s"]),
     ok("token create -policy= -field=policies", &["[default]"]),
     fails(1, "token create -field=lease_duration", &["not present"]),
 ];
@@ -65,7 +65,7 @@ const FORMS: &[Case] = &[
     ok("login -method= -token-only root", &["root"]),
     ok("secrets enable -plugin-name=totp -default-lease-ttl=system plugin", &["at: totp/"]),
     ok("secrets tune -max-lease-ttl=1h totp", &["Success!"]),
-    ok("secrets tune -max-lease-ttl=0 totp", &["Success!"]),
+    ok("secrets tune -max-lease-ttl=0 totp", &["Success!"]).err(&["-max-lease-ttl=system"]),
     ok("read -field=max_lease_ttl sys/mounts/totp/tune", &["3600"]),
     ok("secrets tune -max-lease-ttl=-5s totp", &["Success!"]),
     ok("read -field=max_lease_ttl sys/mounts/totp/tune", &["2764800"]),

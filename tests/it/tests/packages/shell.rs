@@ -1,11 +1,12 @@
 //! Tests of the completion scripts in the real shells, and of the man page in `man`.
 
-use std::{fs, process::Command};
+use std::{env, fs, os::unix::fs::symlink, process::Command};
 
+use serde_json::json;
 use tempfile::TempDir;
 
 use super::{bash, run, script};
-use crate::support::binary;
+use crate::support::{TestServer, binary, create_token};
 
 /// Incomplete command lines, and the only word that completes each of them.
 const LINES: [(&str, &str); 6] = [
@@ -15,6 +16,18 @@ const LINES: [(&str, &str); 6] = [
     ("strongroom kv get -mou", "-mount"),
     ("strongroom kv get secret/app -tls-sk", "-tls-skip-verify"),
     ("strongroom server -dev-no-st", "-dev-no-store-token"),
+];
+
+/// Command lines that end in a part of a name on the server, and the completed word in bash and zsh.
+const NAMES: [(&str, &str); 8] = [
+    ("strongroom secrets tune sec", "secret/"),
+    ("strongroom kv get -mount=s", "-mount=secret/"),
+    ("strongroom kv get -mount secret sh", "shop/"),
+    ("strongroom read secret/data/sh", "secret/data/shop/"),
+    ("strongroom kv get secret/shop/", r"secret/shop/a\ \$\(id\)"),
+    ("strongroom auth tune t", "token/"),
+    ("strongroom policy read -ns=team ap", "app"),
+    ("strongroom token create -policy=a,ro", "-policy=a,root"),
 ];
 
 /// Returns a new folder with a file that contains the output of a command.
@@ -62,6 +75,43 @@ fn zsh_completes_commands_and_flags() {
     let words = completed.lines().filter_map(|line| line.split_whitespace().last());
     let words: Vec<&str> = words.map(|word| word.trim_end_matches('=')).collect();
     assert_eq!(words, LINES.map(|(_, word)| word), "{completed}");
+}
+
+#[tokio::test]
+async fn all_shells_complete_names_from_the_server() {
+    let (server, root) = TestServer::dev().await;
+    root.write("secret/data/shop/a $(id)", &json!({"data": {"k": "v"}})).await.unwrap();
+    root.write("sys/namespaces/team", &json!({})).await.unwrap();
+    let policy = json!({"policy": r#"path "a" { capabilities = ["read"] }"#});
+    root.write("team/sys/policies/acl/app", &policy).await.unwrap();
+    let folder = printed(&["completion", "zsh"], "_strongroom");
+    symlink(binary(), folder.path().join("strongroom")).unwrap();
+    let shell = |name: &str| {
+        let path = format!("{}:{}", folder.path().display(), env::var("PATH").unwrap());
+        let mut shell = Command::new(name);
+        shell.env_clear().env("PATH", path).env("HOME", folder.path()).current_dir(folder.path());
+        shell.env("VAULT_ADDR", server.url()).env("VAULT_TOKEN", "root");
+        shell
+    };
+    let lines = NAMES.map(|(line, _)| line);
+    let in_bash = r#"source <(strongroom completion bash); for COMP_LINE; do
+        COMP_WORDS=($COMP_LINE); COMP_POINT=${#COMP_LINE}; COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
+        _strongroom strongroom "${COMP_WORDS[-1]}"; echo "${COMPREPLY[@]}"; done"#;
+    let in_fish = "strongroom completion fish | source; for line in $argv; complete -C $line; end";
+    let bash = run(shell("bash").args(["-c", in_bash, "bash"]).args(lines));
+    let zsh = run(shell("zsh").arg("-f").arg(script("complete.zsh")).args(lines));
+    let fish = run(shell("fish").args(["--no-config", "-c", in_fish]).args(lines));
+    assert_eq!(bash.lines().collect::<Vec<_>>(), NAMES.map(|(_, word)| word));
+    for (line, word) in NAMES {
+        let completed = format!("{} {word}", line.rsplit_once(' ').unwrap().0);
+        assert!(zsh.lines().any(|it| it.trim_end() == completed), "{line}\n{zsh}");
+        assert!(fish.lines().any(|it| it.starts_with(&word.replace('\\', ""))), "{line}\n{fish}");
+    }
+
+    let limited = create_token(&root, json!({"num_uses": 1})).await;
+    let ask = "printf 'strongroom kv get secret/' | strongroom __complete; strongroom policy list";
+    let printed = run(shell("bash").env("VAULT_TOKEN", limited).args(["-c", ask]));
+    assert!(printed.starts_with("secret/\ndefault\n"), "{printed}");
 }
 
 #[test]

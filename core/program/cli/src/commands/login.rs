@@ -155,6 +155,6 @@ fn explain(stored: bool) {
          the token helper: the next commands use it, and you need not log in again.\n"
     } else {
         "Success! You are now authenticated. The token was not stored: set it in\n\
-         STRONGROOM_TOKEN, or log in again without -no-store.\n"
+         VAULT_TOKEN, or log in again without -no-store.\n"
     });
 }

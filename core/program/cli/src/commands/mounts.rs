@@ -170,6 +170,13 @@ pub(super) fn enable_body(args: &Args, kind: &str) -> Value {
 
 /// Returns the request body that changes the given settings of a mount.
 pub(super) fn tune_body(args: &Args) -> Map<String, Value> {
+    for name in ["default-lease-ttl", "max-lease-ttl"] {
+        if args.flags.ttl(name).as_deref() == Some("0s") {
+            out::warning(&format!(
+                "WARNING! -{name}=0 keeps the current setting. To reset it, use -{name}=system."
+            ));
+        }
+    }
     let mut body = settings(args);
     let options = options(args);
     if !options.is_empty() {

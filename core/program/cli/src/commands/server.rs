@@ -351,7 +351,7 @@ fn store_token(url: &str, root_token: &str) {
 
 /// Returns the shell line that makes clients trust a certificate authority; empty without TLS.
 fn trust_line(ca_file: Option<&Path>) -> String {
-    let line = |path: &Path| format!("\n    $ export STRONGROOM_CACERT='{}'", path.display());
+    let line = |path: &Path| format!("\n    $ export VAULT_CACERT='{}'", path.display());
     ca_file.map(line).unwrap_or_default()
 }
 
@@ -371,7 +371,7 @@ fn welcome(server: &DevServer) -> String {
          The server is initialized with a single unseal key, and unsealed.\n\
          \n\
          In another terminal:\n\
-         \n    $ export STRONGROOM_ADDR='{}'{}\n\
+         \n    $ export VAULT_ADDR='{}'{}\n\
          \n\
          {}\
          Unseal Key: {}\n\

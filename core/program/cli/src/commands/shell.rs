@@ -15,8 +15,9 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "completion",
         summary: "Print the completion script for a shell",
         usage: "bash|zsh|fish",
-        about: "Prints a script with which the shell completes commands and flags. The script sends \
-                no requests. The Debian package and the RPM install all three scripts.",
+        about: "Prints a script with which the shell completes commands and flags. The script also \
+                asks the server for the mounts, paths and policies that your token can list. The \
+                Debian package and the RPM install all three scripts.",
         examples: &[
             (
                 "Enable completion in the current bash session:",

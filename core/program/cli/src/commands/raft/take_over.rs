@@ -122,7 +122,7 @@ fn keys(args: &Args, session: &Session) -> Outcome<Option<Vec<String>>> {
     }
     if !can_ask(args) {
         return Err(Failure::local(
-            "A take-over needs a token or keys. Set STRONGROOM_TOKEN, give -keys-file, or run the \
+            "A take-over needs a token or keys. Set VAULT_TOKEN, give -keys-file, or run the \
              command in a terminal.",
         ));
     }

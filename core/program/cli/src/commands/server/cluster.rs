@@ -95,7 +95,7 @@ fn welcome(cluster: &DevCluster, program: &Path) -> Option<String> {
          {rows}\
          \n\
          In another terminal (a standby forwards requests to the active node):\n\
-         \n    $ export STRONGROOM_ADDR='{url}'{trust}\n\
+         \n    $ export VAULT_ADDR='{url}'{trust}\n\
          \n\
          Stop the active node, and watch the takeover here or in the list of nodes:\n\
          \n    $ kill $(cat {pid_file})\

@@ -1,0 +1,195 @@
+//! `strongroom __complete`: asks the server for the mounts, paths or policies that complete a word.
+//!
+//! The scripts pass the command line up to the cursor on standard input, because it may contain
+//! secrets. The output is the last word, followed by its completions, one on each line and unquoted.
+//! All requests are previews, so they spend no use of a use-limited token.
+
+use std::{sync::mpsc, thread, time::Duration};
+
+use client::ApiRequest;
+use serde_json::Value;
+use server::Catalog;
+use terminal::{
+    api_path,
+    args::Args,
+    flags::{self, FlagType},
+    format::Format,
+    out, pairs,
+};
+
+use crate::{
+    commands::kv::folder::KV_TYPES,
+    run::{self, Lookup},
+    session::Session,
+};
+
+/// Time for which the shell waits for the token helper and all requests.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+/// Maximum number of completions.
+const NAMES_MAX: usize = 10_000;
+
+/// The kind of name that an argument or a flag takes.
+#[derive(Clone, Copy, PartialEq)]
+enum Wanted {
+    Policy,
+    SecretsEngine,
+    KvMount,
+    /// The path of an auth method, after this prefix.
+    AuthMethod(&'static str),
+    KvPath,
+    ApiPath,
+}
+
+/// The word to complete.
+struct Query {
+    wanted: Wanted,
+    /// The flags and arguments before the word.
+    args: Args,
+    /// The part of the word before the name, such as `-mount=`.
+    lead: String,
+    /// The beginning of the name.
+    typed: String,
+}
+
+/// Prints the completions. The exit code is 1 if the word is no name on the server.
+pub(crate) fn print(providers: &Catalog) -> u8 {
+    let line = pairs::read_stdin().unwrap_or_default();
+    let Some(query) = Query::parse(&line, providers) else { return 1 };
+    out::line(&format!("{}{}", query.lead, query.typed));
+    let (sender, receiver) = mpsc::channel();
+    drop(thread::Builder::new().spawn(move || sender.send(query.completions())));
+    for word in receiver.recv_timeout(WAIT_MAX).ok().flatten().unwrap_or_default() {
+        out::line(&word);
+    }
+    0
+}
+
+impl Query {
+    fn parse(line: &str, providers: &Catalog) -> Option<Self> {
+        let mut words = super::words::split(line)?;
+        let word = words.pop().filter(|word| !word.contains(char::is_control))?;
+        let Lookup::Command(command, mut before) = run::find(words.get(1..)?) else { return None };
+        let known: Vec<_> = command.all_flags().collect();
+        let flag_with_value = |word: &str| {
+            let name = word.strip_prefix('-')?.trim_start_matches('-');
+            let flag = command.all_flags().flatten().find(|flag| flag.names.contains(&name));
+            flag.filter(|flag| flag.kind != FlagType::Bool)
+        };
+        let mut flag = before.last().and_then(|last| flag_with_value(last));
+        let mut typed = word.as_str();
+        if flag.is_some() {
+            before = before.split_last()?.1;
+        } else if word.starts_with('-') {
+            let (name, value) = word.split_once('=')?;
+            (flag, typed) = (Some(flag_with_value(name)?), value);
+        }
+        if flag.is_some_and(|flag| flag.kind == FlagType::List) {
+            typed = typed.rsplit(',').next()?;
+        }
+        let (flags, arguments) = flags::parse(&known, before).ok()?;
+        let wanted = match flag {
+            // These flags belong to the program that `run` starts.
+            Some(_) if command.name == "run" && !arguments.is_empty() => return None,
+            Some(flag) => of_flag(command.name, flag.name())?,
+            None => of_argument(command.name, &arguments)?,
+        };
+        let args = Args { flags, arguments, format: Format::Table, providers: providers.clone() };
+        let lead = word.strip_suffix(typed)?.to_owned();
+        Some(Self { wanted, args, lead, typed: typed.to_owned() })
+    }
+
+    fn completions(&self) -> Option<Vec<String>> {
+        let session = Session::open(&self.args).ok()?;
+        let base = match self.args.flags.non_empty("mount") {
+            Some(mount) if self.wanted == Wanted::KvPath => format!("{}/", api_path::trim(mount)),
+            _ => String::new(),
+        };
+        let names = match self.wanted {
+            Wanted::Policy => list(&session, "sys/policies/acl")?,
+            wanted => paths(&session, wanted, &format!("{base}{}", self.typed))?,
+        };
+        let names = names.iter().filter_map(|name| name.strip_prefix(&base));
+        // A control character could add a line to the output, or control the terminal.
+        let names =
+            names.filter(|it| it.starts_with(&self.typed) && !it.contains(char::is_control));
+        Some(names.take(NAMES_MAX).map(|name| format!("{}{name}", self.lead)).collect())
+    }
+}
+
+fn of_flag(command: &str, flag: &str) -> Option<Wanted> {
+    Some(match (command, flag) {
+        ("token create" | "policy explain", "policy") => Wanted::Policy,
+        ("login", "path") => Wanted::AuthMethod(""),
+        ("run", "path") => Wanted::KvPath,
+        ("ssh", "mount-point") => Wanted::SecretsEngine,
+        (_, "mount") if command == "run" || command.starts_with("kv ") => Wanted::KvMount,
+        _ => return None,
+    })
+}
+
+/// Returns the kind of the argument that follows the arguments `before`.
+fn of_argument(command: &str, before: &[String]) -> Option<Wanted> {
+    Some(match (command, before) {
+        ("policy read" | "policy write" | "policy delete", []) => Wanted::Policy,
+        ("secrets tune" | "secrets move" | "secrets disable" | "pki health-check", []) => {
+            Wanted::SecretsEngine
+        }
+        ("auth tune" | "auth disable", []) => Wanted::AuthMethod(""),
+        ("auth move", []) => Wanted::AuthMethod("auth/"),
+        ("kv enable-versioning", []) => Wanted::KvMount,
+        ("kv copy" | "kv move", [_]) => Wanted::KvPath,
+        (_, []) if command.starts_with("kv ") => Wanted::KvPath,
+        ("read" | "write" | "patch" | "delete" | "list" | "scan" | "path-help", [])
+        | ("policy explain" | "token capabilities", []) => Wanted::ApiPath,
+        ("policy explain" | "token capabilities", [first]) if !first.contains('/') => {
+            Wanted::ApiPath
+        }
+        _ => return None,
+    })
+}
+
+/// Returns the paths in the folder of `typed` if it is within a mount, and otherwise the mounts.
+fn paths(session: &Session, wanted: Wanted, typed: &str) -> Option<Vec<String>> {
+    let mounts = mounts(session, wanted)?;
+    let is_path = matches!(wanted, Wanted::KvPath | Wanted::ApiPath);
+    let Some((mount, versioned)) = mounts.iter().find(|it| is_path && typed.starts_with(&it.0))
+    else {
+        return Some(mounts.iter().map(|(path, _)| path.clone()).collect());
+    };
+    let folder = typed.trim_end_matches(|letter: char| letter != '/');
+    let rest = folder.strip_prefix(mount.as_str())?;
+    let names = match rest.split_once('/') {
+        _ if !versioned => list(session, folder)?,
+        _ if wanted == Wanted::KvPath => list(session, &format!("{mount}metadata/{rest}"))?,
+        Some((_, rest)) => list(session, &format!("{mount}metadata/{rest}"))?,
+        None => vec!["data/".to_owned(), "metadata/".to_owned()],
+    };
+    Some(names.iter().map(|name| format!("{folder}{name}")).collect())
+}
+
+/// Returns the path of each fitting mount that the token can use, and whether it has KV version 2.
+fn mounts(session: &Session, wanted: Wanted) -> Option<Vec<(String, bool)>> {
+    let reply = session.send_preview(&ApiRequest::get("sys/internal/ui/mounts")).ok()?;
+    let classes = match wanted {
+        Wanted::AuthMethod(prefix) => vec![("auth", prefix)],
+        Wanted::ApiPath => vec![("auth", "auth/"), ("secret", "")],
+        _ => vec![("secret", "")],
+    };
+    let mut mounts = Vec::new();
+    for (class, prefix) in classes {
+        for (path, mount) in reply.data()?.get(class)?.as_object()? {
+            let is_kv = KV_TYPES.contains(&mount.get("type")?.as_str()?);
+            let version = mount.pointer("/options/version").and_then(Value::as_str);
+            if is_kv || !matches!(wanted, Wanted::KvMount | Wanted::KvPath) {
+                mounts.push((format!("{prefix}{path}"), is_kv && version == Some("2")));
+            }
+        }
+    }
+    Some(mounts)
+}
+
+fn list(session: &Session, path: &str) -> Option<Vec<String>> {
+    let reply = session.send_preview(&ApiRequest::list(path)).ok()?;
+    let keys = reply.data()?.get("keys")?.as_array()?;
+    Some(keys.iter().filter_map(Value::as_str).map(str::to_owned).collect())
+}

@@ -1,0 +1,60 @@
+//! Tests of the hints after a typo, after status 403, and for conflicting variables.
+
+use super::{Terminal, fails, ok};
+use crate::support::TestServer;
+
+#[test]
+fn a_typo_gets_the_nearest_name() {
+    Terminal::new("", "").check(&[
+        fails(127, "secret list", &["Did you mean \"strongroom secrets\"?"]),
+        fails(127, "unseal", &["Did you mean \"strongroom operator unseal\"?"]),
+        fails(1, "operator raft list-pers", &["\"strongroom operator raft list-peers\"?"]),
+        fails(1, "kv get -ca_cert=a b", &["not defined: -ca_cert\nDid you mean -ca-cert?"]),
+        fails(1, "kv get a -feild=b", &["Did you mean -field?", "Too many arguments"]),
+    ]);
+}
+
+#[tokio::test]
+async fn each_kind_of_denial_gets_its_remedy() {
+    let (server, _client) = TestServer::dev().await;
+    Terminal::new(&server.url(), "root").output("token create -id=weak -policy=default");
+    let terminal = Terminal::new(&server.url(), "weak");
+    terminal.check(&[
+        fails(
+            2,
+            "policy list",
+            &["Code: 403", "strongroom policy explain list sys/policies/acl\n"],
+        ),
+        fails(2, "write secret/data/a␣b k=v", &["explain write 'secret/data/a b'\n"]),
+        fails(2, "kv get secret/a", &["No secrets engine", "explain read secret/a\n"]),
+    ]);
+    let last_line = |line: &str| {
+        let errors = String::from_utf8(terminal.run(line, "").stderr).unwrap();
+        errors.lines().last().unwrap().to_owned()
+    };
+    let hint = last_line("delete -address={url} secret/data/a");
+    assert!(hint.contains(&format!("-address={}", server.url())), "{hint}");
+    let explained = terminal.run(hint.strip_prefix("    strongroom ").unwrap(), "");
+    assert!(explained.stdout.starts_with(b"Denied: delete on secret/data/a"), "{explained:?}");
+    for (line, remedy) in [
+        ("STRONGROOM_TOKEN= kv get secret/a", "had no token"),
+        ("STRONGROOM_TOKEN=bad read secret/data/a", "Replace the token"),
+        ("login bad", "Get a new token"),
+        ("login -method=userpass username=a password=b", "the auth method's path"),
+    ] {
+        let hint = last_line(line);
+        assert!(hint.contains(remedy), "{line}: {hint}");
+    }
+}
+
+#[tokio::test]
+async fn hidden_variables_and_newlines_give_warnings() {
+    let (server, _client) = TestServer::dev().await;
+    Terminal::new(&server.url(), "root").check(&[
+        ok("VAULT_TOKEN=a VAULT_ADDR=b BAO_NAMESPACE= VAULT_NAMESPACE=c policy list", &["root"])
+            .err(&["VAULT_ADDR is ignored", "because BAO_NAMESPACE", "VAULT_TOKEN is ignored"]),
+        ok("VAULT_ADDR={url}/ VAULT_TOKEN= policy list", &["root"]),
+        ok("VAULT_ADDR=b policy list -address={url}", &["root"]),
+        fails(2, "login -method=userpass username=a password=-", &["printf"]).stdin("b\n"),
+    ]);
+}
