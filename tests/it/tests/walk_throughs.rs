@@ -1,4 +1,4 @@
-//! Runs the commands of `docs/start/walk-throughs.md` on machines that are network namespaces.
+//! Runs the commands of the cluster guides on machines that are network namespaces.
 
 mod machines;
 mod page;
@@ -14,17 +14,30 @@ use self::{
 };
 use crate::support::{binary, repository};
 
-const KILL: &str = "Kill the active node";
-const CHECK: &str = "Check the cluster";
-const AUTO_UNSEAL: &str = "Three nodes with auto-unseal";
+const INSTALL: &str = "Install the package";
+/// The only section that needs no package.
+const TRIAL: &str = "Try a three-node cluster on one machine";
+const AUTO_UNSEAL: &str = "Set up three nodes with auto-unseal";
+const PAIR: &str = "Set up a pair";
+const BALANCE: &str = "Add HAProxy as the load balancer";
+const KILL: &str = "Test a failover";
+const UNSEAL: &str = "Unseal a node after a restart";
+const CHECK: &str = "Check the result";
 /// The only section that needs systemd.
-const RESTART: &str = "Restart a machine";
-/// The sections of each walk-through after "Install", in the order in which a reader follows them.
-const WALK_THROUGHS: [&[&str]; 4] = [
-    &["Three nodes", KILL, "Unseal the node", CHECK],
-    &[AUTO_UNSEAL, KILL, CHECK, RESTART, CHECK],
-    &["A pair with a witness", KILL, "Unseal the node", CHECK],
-    &["A pair alone", "Take over", "Make it a pair again"],
+const RESTART: &str = "Reboot a machine";
+/// The sections of each walk-through, in the order in which a reader follows them.
+const WALK_THROUGHS: [&[&str]; 5] = [
+    &[TRIAL],
+    &[INSTALL, "Set up three nodes", BALANCE, KILL, UNSEAL, CHECK],
+    &[INSTALL, AUTO_UNSEAL, BALANCE, KILL, CHECK, RESTART, CHECK],
+    &[INSTALL, PAIR, "Add a witness as a tiebreaker", BALANCE, KILL, UNSEAL, CHECK],
+    &[
+        INSTALL,
+        PAIR,
+        "Rehearse a failure without a witness",
+        "Take over on the surviving node",
+        "Make it a pair again",
+    ],
 ];
 
 /// Returns a folder with the Debian package of the tested binary, and its content in `unpacked`.
@@ -44,7 +57,7 @@ fn follow(sections: &[&str], package: &TempDir, mode: Mode) {
         machines.start_kms();
     }
     let mut user = User::new(&machines);
-    for section in ["Install"].iter().chain(sections) {
+    for section in sections {
         if *section != RESTART || mode == Mode::Systemd {
             page::steps(section, mode).iter().for_each(|step| user.follow(step));
         }
@@ -60,7 +73,10 @@ fn follow_all(mode: Mode) {
     let package = &build_package();
     thread::scope(|scope| {
         for sections in WALK_THROUGHS {
-            let thread = thread::Builder::new().name(sections[0].to_owned());
+            if sections.contains(&TRIAL) && mode == Mode::Systemd {
+                continue;
+            }
+            let thread = thread::Builder::new().name(sections.join(", "));
             thread.spawn_scoped(scope, move || follow(sections, package, mode)).unwrap();
         }
     });
@@ -82,7 +98,7 @@ fn the_walk_throughs_work_under_systemd() {
 #[test]
 fn each_command_of_the_page_belongs_to_a_walk_through() {
     for section in page::headings() {
-        let is_followed = section == "Install" || WALK_THROUGHS.concat().contains(&&*section);
+        let is_followed = WALK_THROUGHS.concat().contains(&&*section);
         let has_commands = !page::steps(&section, Mode::Systemd).is_empty();
         assert_eq!(has_commands, is_followed, "{section}");
     }

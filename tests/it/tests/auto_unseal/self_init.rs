@@ -170,7 +170,7 @@ async fn a_failed_request_is_named_without_its_values() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_example_of_the_manual_works_and_notices_an_administrator_without_rights() {
-    let page = include_str!("../../../../docs/start/self-initialization.md");
+    let page = include_str!("../../../../docs/clusters/self-initialization.md");
     let (setup, example) = (Setup::new().await, page.split("```").nth(1).unwrap());
     let example = example.strip_prefix("hcl").unwrap();
     let server = setup.launch_at(free_address(), FILE, example);

@@ -1,4 +1,4 @@
-//! The steps that change single nodes, from `docs/clusters/clusters.md` and `docs/operate/upgrade.md`.
+//! The steps that change single nodes, from `docs/clusters/nodes.md` and `docs/operate/upgrade.md`.
 
 use std::fs;
 

@@ -65,8 +65,8 @@ async fn follow_the_manual([west, east, south]: [SiteSettings; 3]) {
     }
     let shared = west.shared_token().await;
     (east.token, south.token) = (shared.clone(), shared);
-    reader.follow("Watch the links");
-    reader.follow("Drill");
+    reader.follow("Check replication status and lag");
+    reader.follow("Prepare a drill");
 
     let survivors = lose_the_primary(&mut reader, &mut west, &east).await;
     west.restart_all().await;
@@ -83,7 +83,7 @@ async fn follow_the_manual([west, east, south]: [SiteSettings; 3]) {
     reader.follow("Test a secondary");
     let position = west.status(DR).await["merkle_root"].clone();
     east.until(DR, "discard its writes", |status| status["merkle_root"] == position).await;
-    reader.follow("End replication");
+    reader.follow("Disable replication");
     assert_eq!(west.status(DR).await["mode"], "disabled");
     assert_eq!(reader.unread, Vec::<String>::new());
 }
@@ -112,7 +112,7 @@ async fn lose_the_primary(reader: &mut Reader, west: &mut Site, east: &Site) -> 
 async fn switch_back(reader: &mut Reader, east: &Site, west: &Site) -> BTreeSet<String> {
     let load = Load::start(east, &reader.client_token(), "b").await;
     let logged = east.log();
-    reader.follow("Switch back");
+    reader.follow("Fail back with a planned switchover");
     for warning in ["no secondary of this one", "does not know the dr secondary"] {
         assert_eq!(east.log().matches(warning).count(), logged.matches(warning).count());
     }

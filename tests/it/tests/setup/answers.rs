@@ -35,7 +35,7 @@ fn answer_files_read_like_flags_in_all_their_forms() {
 
 #[test]
 fn the_answer_file_of_the_manual_works() {
-    let page = fs::read_to_string(repository().join("docs/start/setup.md")).unwrap();
+    let page = fs::read_to_string(repository().join("docs/reference/clusters/setup.md")).unwrap();
     let example = page.split("```hcl\n").nth(1).unwrap().split("```").next().unwrap();
     let machine = Machine::new();
     fs::write(machine.home().join("answers"), example).unwrap();
@@ -43,6 +43,8 @@ fn the_answer_file_of_the_manual_works() {
     let local = ["-seal-setting=current_key=file://key", "-keys-file=keys.json"];
     machine.json(&[&["-answers=answers", "-dry-run"][..], &local].concat());
 
+    let page = fs::read_to_string(repository().join("docs/reference/commands.md")).unwrap();
+    let page = page.split("\n### ").find(|it| it.starts_with("operator setup\n")).unwrap();
     let help = machine.command(&binary()).args(["operator", "setup", "-h"]).output().unwrap();
     for flag in text(&help.stdout).lines().filter_map(|line| line.strip_prefix("  -")) {
         let name = flag.split(['=', ' ']).next().unwrap();

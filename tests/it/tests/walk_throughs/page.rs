@@ -1,26 +1,30 @@
-//! Reads the commands of `docs/start/walk-throughs.md`.
+//! Reads the commands of the guides that set up a cluster.
 //!
 //! A comment `# ends with: …` or `# fails, …` after a command states its result.
 
-use super::machines::Mode;
+use super::{TRIAL, machines::Mode};
 use crate::page::{Page, Step};
 
-const PATH: &str = "docs/start/walk-throughs.md";
-/// The section with the table of replacements for machines without systemd.
+const GUIDES: [&str; 2] = ["docs/clusters/high-availability.md", "docs/clusters/two-nodes.md"];
+const REFERENCE: &str = "docs/reference/clusters/setup.md";
+/// The reference's section with the table of replacements for machines without systemd.
 const REPLACEMENTS: &str = "Without root or systemd";
 
 pub(super) fn headings() -> Vec<String> {
-    Page::read(PATH).headings()
+    GUIDES.map(Page::read).iter().flat_map(Page::headings).collect()
 }
 
 /// Returns the commands of a section, as a reader runs them on this kind of machine.
 pub(super) fn steps(heading: &str, mode: Mode) -> Vec<Step> {
-    let page = Page::read(PATH);
-    let adapt = |step: Step| match mode {
-        Mode::Plain => Step { command: without_systemd(&page, step.command), ..step },
-        Mode::Systemd => step,
+    let mut guides = Vec::from(GUIDES.map(Page::read));
+    guides.retain(|guide| guide.headings().iter().any(|found| found == heading));
+    assert!(!guides.is_empty(), "no guide has the section {heading:?}");
+    let reference = Page::read(REFERENCE);
+    let adapt = |step: Step| match mode == Mode::Plain && heading != TRIAL {
+        true => Step { command: without_systemd(&reference, step.command), ..step },
+        false => step,
     };
-    page.steps(heading).into_iter().map(adapt).collect()
+    guides.iter().flat_map(|guide| guide.steps(heading)).map(adapt).collect()
 }
 
 /// Applies the page's table of replacements to a command.

@@ -57,7 +57,7 @@ impl<'m> User<'m> {
         match place {
             "each machine" => [&nodes[..], &[CLIENT]].concat(),
             "each node" => nodes.to_vec(),
-            "the client" => vec![CLIENT],
+            "" | "the client" => vec![CLIENT],
             "the active node" => vec![*self.killed.insert(self.active_node())],
             "the killed node" => vec![self.killed.unwrap()],
             "the surviving node" => vec![other_of_pair(self.killed.unwrap())],
@@ -85,7 +85,7 @@ impl<'m> User<'m> {
             // The default is too short for a heavily loaded machine.
             command.push_str(" -wait=2m");
         }
-        command.replace("CREDENTIAL", &self.credential)
+        command.replace("JOIN_TOKEN", &self.credential)
     }
 
     fn reboot(&self, machine: &str, command: &str) {
