@@ -77,40 +77,40 @@ pub(crate) const GROUPS: &[Group] = &[
         name: "audit",
         summary: "Manage audit devices",
         about: "An audit device logs every request and every response. Secrets are logged as \
-                hashes. While an audit device is enabled, the server refuses requests that it cannot \
-                log.",
+                hashes. While an audit device is enabled, the server rejects requests that it \
+                cannot log.",
     },
     Group {
         name: "auth",
         summary: "Manage auth methods",
-        about: "An auth method checks credentials, such as a password or a certificate, and returns \
-                a token with policies. Each auth method is enabled at a path of its own.",
+        about: "An auth method checks credentials, such as a password or a certificate, and \
+                returns a token with policies. Each auth method is enabled at its own path.",
     },
     Group {
         name: "kv",
-        summary: "Work with key-value secrets",
-        about: "These commands read and write secrets of the key-value secrets engine. Version 2 of \
-                the engine keeps older versions of each secret. The commands work with both versions \
-                of the engine.\n\nGive the full path (secret/app), or the mount with -mount and the \
-                path below it (-mount=secret app).",
+        summary: "Work with KV secrets",
+        about: "These commands read and write secrets in the KV (key-value) secrets engine. They \
+                work with KV versions 1 and 2. Version 2 keeps older versions of each secret.\n\n\
+                Pass the full path (secret/app), or -mount and a path relative to the mount \
+                (-mount=secret app).",
     },
     Group {
         name: "kv metadata",
-        summary: "Work with the metadata of key-value secrets",
-        about: "In version 2 of the engine, each secret has metadata: the times of its versions, \
-                settings such as the number of versions to keep, and custom keys and values.",
+        summary: "Work with the metadata of KV secrets",
+        about: "In KV version 2, each secret has metadata: version timestamps, settings such as \
+                the number of versions to keep, and custom keys and values.",
     },
     Group {
         name: "lease",
         summary: "Manage leases",
-        about: "A generated secret is valid as long as its lease. A lease can be looked up, renewed \
-                before it expires, and revoked early.",
+        about: "Dynamic credentials are valid until their lease expires. A lease can be looked up, \
+                renewed before it expires, and revoked early.",
     },
     Group {
         name: "namespace",
         summary: "Manage namespaces",
-        about: "A namespace has its own mounts, policies, tokens and identities. Each command works \
-                in the current namespace, which -namespace or STRONGROOM_NAMESPACE sets.",
+        about: "A namespace has its own mounts, policies, tokens and identities. Each command \
+                works in the current namespace, which -namespace or VAULT_NAMESPACE sets.",
     },
     Group {
         name: "operator",
@@ -119,70 +119,71 @@ pub(crate) const GROUPS: &[Group] = &[
     },
     Group {
         name: "operator hold",
-        summary: "Show and release work that a copy of a cluster holds",
-        about: "A test copy, a restored secondary and a former primary must not act as the original. \
-                They hold revocations, rotations, automatic snapshots or their links.",
+        summary: "Show or release the hold on a cluster copy",
+        about: "A test copy, a restored secondary and a former primary must not act as the \
+                original. Their revocations, rotations, automatic snapshots or replication links \
+                are put on hold.",
     },
     Group {
         name: "operator peer",
-        summary: "Manage the credentials with which new nodes join",
-        about: "A peer credential lets one machine join the cluster with \"strongroom operator \
-                setup -join\". It is valid for 15 minutes.",
+        summary: "Manage join tokens for new nodes",
+        about: "A join token (peer_credential in the API) lets one machine join the cluster with \
+                \"strongroom operator setup -join\". It is valid for 15 minutes.",
     },
     Group {
         name: "operator replication",
-        summary: "Replicate the data to other clusters",
-        about: "A primary sends its commits to secondaries. A DR (disaster recovery) secondary has all \
-                data and tokens, and serves clients only after a promotion. A performance secondary \
-                serves clients with its own tokens, and sends writes to the primary.\n\nFor a link, run \
-                \"add\" on the primary and \"join\" on the secondary.",
+        summary: "Manage replication to other clusters",
+        about: "A primary sends its commits to secondaries. A DR (disaster recovery) secondary has \
+                all data and tokens, and serves clients only after a promotion. A performance \
+                secondary serves clients with its own tokens, and sends writes to the primary.\n\n\
+                To set up replication, run \"add\" on the primary and \"join\" on the secondary.",
     },
     Group {
         name: "operator seals",
-        summary: "Manage the seals of the server",
-        about: "A server can have several seals, and any one of them unseals it. The configuration adds \
-                and removes seals with a KMS. These commands create and remove unseal keys for the day \
-                on which the KMS is gone for good.",
+        summary: "Manage seals",
+        about: "A server can have several seals, and any one of them unseals it. KMS seals are \
+                added and removed in the server configuration. These commands create and remove \
+                emergency unseal keys, for use if the KMS is permanently lost.",
     },
     Group {
         name: "operator raft",
-        summary: "Manage a cluster whose nodes store the data themselves",
-        about: "These commands manage the members and the data of a cluster with the storage \
-                \"raft\".",
+        summary: "Manage integrated storage (Raft)",
+        about: "These commands manage the members and data of a cluster that uses the \"raft\" \
+                storage backend.",
     },
     Group {
         name: "operator raft autopilot",
-        summary: "Manage the automatic promotion and removal of members",
-        about: "Autopilot gives new members a vote when they have received the data. If it is set so, it \
-                also removes members that have failed.",
+        summary: "Manage Raft autopilot",
+        about: "Autopilot promotes new members to voters once they have caught up. It can also be \
+                configured to remove dead servers.",
     },
     Group {
         name: "operator raft snapshot",
-        summary: "Save and restore all data",
+        summary: "Save and restore snapshots",
         about: "These commands are the same as those of \"operator snapshot\", and work with every \
-                storage.",
+                storage backend.",
     },
     Group {
         name: "operator snapshot",
-        summary: "Save and restore all data",
-        about: "A snapshot is a file with all data of a cluster. The secrets in it are encrypted. A \
-                snapshot of one storage can be restored into any other.",
+        summary: "Save and restore snapshots",
+        about: "A snapshot is a file that contains all of a cluster's data. The secrets in it are \
+                encrypted. A snapshot from one storage backend can be restored into any other.",
     },
     Group {
         name: "pki",
         summary: "Create and check certificate authorities",
-        about: "These commands work with the issuers of the secrets engine pki. The path of an \
-                issuer is MOUNT/issuer/NAME, with its name, its ID or \"default\".",
+        about: "These commands work with issuers in the PKI secrets engine. An issuer's path is \
+                MOUNT/issuer/NAME, where NAME is its name, its ID or \"default\".",
     },
     #[cfg(feature = "plugin-tools")]
     Group {
         name: "plugin",
         summary: "Create, build, test and inspect plugins",
-        about: "A plugin is a file with a storage, an HA lock or a seal: a native library, or a \
-                WASM component that runs in a sandbox. These commands create, build and test a plugin, \
-                and print the stanza that loads it. With -running, \"list\" and \"info\" ask a \
-                server. The commands \"register\", \"deregister\" and \"reload\" manage the plugins \
-                of Vault that a server runs as secrets engines and auth methods.",
+        about: "A plugin provides a storage backend, an HA lock or a seal. It is a native library, \
+                or a WASM component that runs in a sandbox. These commands create, build and test \
+                a plugin, and print the stanza that loads it. With -running, \"list\" and \"info\" \
+                query a server. The \"register\", \"deregister\" and \"reload\" commands manage \
+                the Vault plugins that a server runs as secrets engines and auth methods.",
     },
     Group {
         name: "policy",
@@ -190,23 +191,27 @@ pub(crate) const GROUPS: &[Group] = &[
         about: "A policy lists the paths that a token may use, and the operations that are allowed \
                 there. Everything else is denied.",
     },
-    Group { name: "print", summary: "Print settings of this client", about: "Sends no request." },
+    Group {
+        name: "print",
+        summary: "Print the CLI's settings",
+        about: "These commands do not contact the server.",
+    },
     Group {
         name: "secrets",
         summary: "Manage secrets engines",
-        about: "A secrets engine stores or generates secrets. Each is enabled at a path, and handles \
-                all requests below that path.",
+        about: "A secrets engine stores or generates secrets. Each is enabled at a path, and \
+                handles all requests under that path.",
     },
     Group {
         name: "token",
         summary: "Manage tokens",
-        about: "Clients authenticate requests with a token. The accessor of a token can be used to \
-                look up or revoke the token, but not to authenticate.",
+        about: "Clients authenticate requests with a token. A token's accessor can be used to look \
+                up or revoke the token, but not to authenticate.",
     },
     Group {
         name: "transit",
-        summary: "Import keys into the secrets engine transit",
-        about: "These commands encrypt a key on this machine, so that only the mount can read it.",
+        summary: "Import keys into the transit secrets engine",
+        about: "These commands wrap a key locally, so that only the mount can read it.",
     },
 ];
 

@@ -43,13 +43,12 @@ pub(super) struct FirstNode<'k> {
 pub(super) fn summary(layout: &Layout, plan: &Plan) -> String {
     let role = match plan.role {
         Role::First => "the first node",
-        Role::Member => "a further node",
+        Role::Member => "an additional node",
         Role::Witness => "a witness",
     };
     let kind = |selection: &Selection| selection.kind.clone();
     let names = Some(plan.tls.names.join(", ")).filter(|names| !names.is_empty());
-    let tls =
-        if plan.tls.is_own() { "from the cluster's own authority" } else { &plan.tls.source.kind };
+    let tls = if plan.tls.is_own() { "from the cluster's own CA" } else { &plan.tls.source.kind };
     let keys = |keys: &KeyPlan| format!("{}, of which {} are needed", keys.shares, keys.threshold);
     let service = format!("the systemd unit {SERVICE}");
     let path = |path: &Path| path.display().to_string();
@@ -218,7 +217,7 @@ pub(super) fn after_keys(wizard: &Wizard, plan: &Plan, result: &FirstNode<'_>) {
         parts.push(format!(
             "Add a node. Run this on its machine within 15 minutes:\n\n  \
              {sudo}strongroom operator setup -join={credential}\n\n\
-             Each node needs its own credential. Make one, and check the cluster, with:\n\n  \
+             Each node needs its own join token. Create one, and check the cluster, with:\n\n  \
              strongroom operator peer create\n  strongroom operator connectivity"
         ));
     }
@@ -229,7 +228,9 @@ pub(super) fn after_keys(wizard: &Wizard, plan: &Plan, result: &FirstNode<'_>) {
 /// Returns what the intended cluster survives.
 fn outlook(plan: &Plan) -> &'static str {
     match plan.topology {
-        _ if !plan.has_lock() => "This storage serves a single node, so there is no failover.",
+        _ if !plan.has_lock() => {
+            "This storage backend serves a single node, so there is no failover."
+        }
         Some(Topology::Single) => "A single node has no failover. Save snapshots or backups.",
         _ if !plan.storage.is_clustered() => {
             "Two nodes fail over automatically, as long as their storage and its lock run."

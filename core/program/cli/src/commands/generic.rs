@@ -26,8 +26,8 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "read",
         summary: "Read a path",
         usage: "[options] PATH [K=V...]",
-        about: "Reads a path of the API, such as a secret, a role or a setting. Some paths generate \
-                a new credential for each read. Names and values after the path are sent as query \
+        about: "Reads an API path, such as a secret, a role or a setting. Some paths generate a \
+                new credential for each read. Key-value pairs after the path are sent as query \
                 parameters.",
         examples: &[
             ("Read a path:", "strongroom read cubbyhole/note"),
@@ -43,10 +43,11 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "write",
         summary: "Write to a path",
         usage: "[options] PATH [DATA K=V...]",
-        about: "Writes data to a path. The value @file is the content of a file, and the value - is \
-                standard input. To write a whole JSON object, give @file.json or - instead of keys \
-                and values. A key that is given twice gets a list of its values.\n\nThe shell keeps \
-                command lines in its history: use a file or standard input for secrets.",
+        about: "Writes data to a path. The value @file reads a file, and the value - reads \
+                standard input. To write a whole JSON object, pass @file.json or - instead of keys \
+                and values. A repeated key becomes a list.\n\n\
+                The shell keeps command lines in its history: use a file or standard input for \
+                secrets.",
         examples: &[
             ("Write two values:", "strongroom write cubbyhole/note user=me place=here"),
             ("Read a value from a file:", "strongroom write cubbyhole/note key=@key.pem"),
@@ -60,12 +61,12 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "patch",
-        summary: "Change a part of the data at a path",
+        summary: "Partially update the data at a path",
         usage: "[options] PATH [DATA K=V...]",
-        about: "Sends the data as a JSON merge patch: given members are changed, members with the \
-                value null are removed, and the others remain. Few paths support this.",
+        about: "Sends the data as a JSON merge patch: the given fields are updated, fields set to \
+                null are removed, and the others remain. Few paths support this.",
         examples: &[(
-            "Change a member of a key-value secret:",
+            "Change a field of a KV secret:",
             "strongroom patch secret/data/app @change.json",
         )],
         flags: &[FORCE],
@@ -88,9 +89,9 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "unwrap",
         summary: "Read a wrapped response",
         usage: "[options] [TOKEN]",
-        about: "Reads the response that a wrapping token stands for. This works only once: if it \
-                fails, somebody else may have read the response.\n\nWithout an argument, the \
-                command uses the token of this client as the wrapping token.",
+        about: "Unwraps a response with its wrapping token. This works only once: if it fails, \
+                somebody else may have read the response.\n\n\
+                Without an argument, the command uses your current token as the wrapping token.",
         examples: &[
             ("Read the response:", "strongroom unwrap s.3vVqKlwdmVrv21OTR7Zq1bOv"),
             (
@@ -105,10 +106,10 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "path-help",
-        summary: "Explain a path",
+        summary: "Show API help for a path",
         usage: "[options] PATH",
         about: "Prints the server's description of a path and its fields.",
-        examples: &[("List the paths below sys:", "strongroom path-help sys")],
+        examples: &[("List the paths under sys:", "strongroom path-help sys")],
         flags: &[],
         globals: Globals::Format,
         arguments: Arguments::Exactly(1),

@@ -32,7 +32,7 @@ use crate::session::Session;
 const MOUNT: &[Flag] = &[Flag::new(
     &["mount"],
     FlagType::Text,
-    "The path of the mount. The argument is then the path below it.",
+    "The mount path. The argument is then relative to the mount.",
 )];
 const CAS: &[Flag] = &[Flag::new(
     &["cas"],
@@ -50,8 +50,9 @@ const PATCH: &[Flag] = &[
     Flag::new(
         &["method"],
         FlagType::Text,
-        "The method: patch (the server merges the data) or rw (this client reads the secret and writes \
-         the merged data). The default is patch, and rw if the server refuses that.",
+        "The method: patch (the server merges the data) or rw (this client reads the secret and \
+         writes the merged data). The default is patch, falling back to rw if the server rejects \
+         that.",
     ),
     Flag::new(
         &["remove-data"],
@@ -65,8 +66,8 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "kv get",
         summary: "Read a secret",
         usage: "[options] PATH",
-        about: "Prints a secret. In version 2 of the engine, the output begins with metadata, and \
-                older versions can be read.",
+        about: "Prints a secret. In KV version 2, the output begins with metadata, and older \
+                versions can be read.",
         examples: &[
             ("Read a secret:", "strongroom kv get secret/app"),
             ("Read one field, for a script:", "strongroom kv get -field=password secret/app"),
@@ -81,9 +82,8 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "kv put",
         summary: "Write a secret",
         usage: "[options] PATH [DATA K=V...]",
-        about: "Replaces a secret by the given data. In version 2 of the engine, the previous data \
-                remains readable as an older version. \"strongroom write -h\" explains the forms of \
-                the data.",
+        about: "Replaces a secret with the given data. In KV version 2, the previous data remains \
+                readable as an older version. \"strongroom write -h\" explains the input formats.",
         examples: &[
             ("Write a secret:", "strongroom kv put secret/app user=me password=-"),
             (
@@ -98,10 +98,10 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "kv patch",
-        summary: "Change a part of a secret",
+        summary: "Partially update a secret",
         usage: "[options] PATH [DATA K=V...]",
-        about: "Changes the given keys and keeps the others. The secret must exist, and the engine \
-                must have version 2.",
+        about: "Changes the given keys and keeps the others. The secret must exist, and the mount \
+                must use KV version 2.",
         examples: &[
             ("Change a value:", "strongroom kv patch secret/app password=new"),
             (
@@ -118,8 +118,8 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "kv delete",
         summary: "Delete a secret, or versions of it",
         usage: "[options] PATH",
-        about: "Deletes the latest version, or the versions that -versions lists. In version 2 of \
-                the engine, \"kv undelete\" restores them until they are destroyed.",
+        about: "Deletes the latest version, or the versions that -versions lists. In KV version 2, \
+                \"kv undelete\" restores them until they are destroyed.",
         examples: &[
             ("Delete the latest version:", "strongroom kv delete secret/app"),
             ("Delete older versions:", "strongroom kv delete -versions=1,2 secret/app"),
@@ -168,9 +168,9 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "kv list",
-        summary: "List the names at a path",
+        summary: "List the keys at a path",
         usage: "[options] PATH",
-        about: "Prints the names directly below a path. A name that ends with a slash is a folder.",
+        about: "Prints the keys directly under a path. A key that ends with a slash is a folder.",
         examples: &[("List a mount:", "strongroom kv list secret")],
         flags: &[MOUNT],
         globals: Globals::Listing,
@@ -179,10 +179,10 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "kv scan",
-        summary: "List all names below a path",
+        summary: "List the keys under a path recursively",
         usage: "[options] PATH",
-        about: "Prints all names below a path, including those in folders.",
-        examples: &[("List all secrets of a mount:", "strongroom kv scan secret")],
+        about: "Prints all keys under a path, including those in folders.",
+        examples: &[("List all secrets in a mount:", "strongroom kv scan secret")],
         flags: &[MOUNT],
         globals: Globals::Listing,
         arguments: Arguments::Between(0, 1),
@@ -192,8 +192,8 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "kv enable-versioning",
         summary: "Upgrade a mount from version 1 to version 2",
         usage: "[options] PATH",
-        about: "Upgrades a mount of the key-value engine from version 1 to version 2. Its secrets \
-                become first versions. This cannot be undone.",
+        about: "Upgrades a KV mount from version 1 to version 2. Each existing secret becomes its \
+                version 1. This cannot be undone.",
         examples: &[("Upgrade a mount:", "strongroom kv enable-versioning kv")],
         flags: &[],
         globals: Globals::Format,

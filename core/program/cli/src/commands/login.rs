@@ -34,8 +34,9 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["method"],
         FlagType::Text,
-        "The type of the auth method: token, approle, aws, azure, cert, github, jwt, kubernetes, ldap, \
-         oidc, radius or userpass. The default is token. \"strongroom auth help TYPE\" explains the arguments.",
+        "The auth method type: token, approle, aws, azure, cert, github, jwt, kubernetes, ldap, \
+         oidc, radius or userpass. The default is token. \"strongroom auth help TYPE\" explains \
+         the arguments.",
     ),
     Flag::new(&["path"], FlagType::Text, "The path of the auth method. The default is its type."),
     Flag::new(&["no-print"], FlagType::Bool, "Print nothing."),
@@ -49,10 +50,10 @@ pub(super) const COMMANDS: &[Command] = &[Command {
     usage: "[options] [TOKEN | K=V...]",
     about: "Logs in and stores the token for later commands, in the file ~/.vault-token or \
             STRONGROOM_TOKEN_PATH. If ~/.strongroom, ~/.bao or ~/.vault contains token_helper = \
-            \"PROGRAM\", this program stores the token instead.\n\nWithout -method, the argument \
-            is a token. Without an argument, the command reads the token from a pipe, or asks for \
-            it. With -method, the arguments are the credentials for the auth method. The command \
-            asks for a password that is not given.",
+            \"PROGRAM\", that helper stores the token instead.\n\n\
+            Without -method, the argument is a token. Without an argument, the command reads the \
+            token from a pipe, or prompts for it. With -method, the arguments are the credentials \
+            for the auth method. The command prompts for a password that is not given.",
     examples: &[
         ("Log in with a token:", "strongroom login"),
         ("Log in with a username and password:", "strongroom login -method=userpass username=me"),

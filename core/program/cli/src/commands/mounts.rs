@@ -30,22 +30,22 @@ pub(super) const TUNE: &[Flag] = &[
     Flag::new(
         &["audit-non-hmac-request-keys"],
         FlagType::List,
-        "A request field that audit devices log in plain text. May be repeated.",
+        "A request field that audit devices log in plaintext. May be repeated.",
     ),
     Flag::new(
         &["audit-non-hmac-response-keys"],
         FlagType::List,
-        "A response field that audit devices log in plain text. May be repeated.",
+        "A response field that audit devices log in plaintext. May be repeated.",
     ),
-    Flag::new(&["default-lease-ttl"], FlagType::Ttl, "The default lease time."),
+    Flag::new(&["default-lease-ttl"], FlagType::Ttl, "The default lease TTL."),
     Flag::new(&["description"], FlagType::Text, "A description of the mount."),
     Flag::new(
         &["listing-visibility"],
         FlagType::Text,
         "unauth: clients without a token see the mount in the UI; hidden: they do not.",
     ),
-    Flag::new(&["max-lease-ttl"], FlagType::Ttl, "The maximum lease time."),
-    Flag::new(&["options"], FlagType::Pairs, "An option of the mount. May be repeated."),
+    Flag::new(&["max-lease-ttl"], FlagType::Ttl, "The maximum lease TTL."),
+    Flag::new(&["options"], FlagType::Pairs, "A mount option. May be repeated."),
     Flag::new(
         &["passthrough-request-headers"],
         FlagType::List,
@@ -63,7 +63,7 @@ pub(super) const ENABLE: &[Flag] = &[
     ),
     Flag::new(&["force-no-cache"], FlagType::Bool, "Accepted for compatibility; has no effect."),
     Flag::new(&["local"], FlagType::Bool, "Do not replicate the mount to other clusters."),
-    Flag::new(&["path"], FlagType::Text, "The path of the mount. The default is its type."),
+    Flag::new(&["path"], FlagType::Text, "The mount path. The default is its type."),
     Flag::new(
         &["plugin-name"],
         FlagType::Text,

@@ -28,20 +28,20 @@ pub(super) const COMMANDS: &[Command] = &[Command {
     summary: "Start a server",
     usage: "[options]",
     about: "Starts a server with the given configuration and runs until SIGTERM or SIGINT. The \
-            configuration says which storage holds the data, which seal protects it, and where to \
-            listen.\n\nA new server must be initialized and unsealed: see \"strongroom operator \
-            init\".\n\nWith -dev, the server keeps everything in memory, is initialized and \
-            unsealed, has key-value secrets at secret/, and stores its root token where the client \
-            commands find it. Configuration files add to this. Never \
-            use a development server for real secrets.\n\nWith -dev-nodes, several development \
-            servers form a Raft cluster on this machine. Each node is a process that unseals itself \
-            and keeps its data in a temporary folder. The command prints how to stop a node and \
-            start it again, and reports each takeover. When it ends, all nodes end and their data \
-            is removed.",
+            configuration says which storage backend holds the data, which seal protects it, and \
+            where to listen.\n\n\
+            A new server must be initialized and unsealed: see \"strongroom operator init\".\n\n\
+            With -dev, the server keeps everything in memory, is initialized and unsealed, mounts \
+            the KV secrets engine at secret/, and stores its root token where the CLI finds it. \
+            Configuration files add to this. Never use a dev server for real secrets.\n\n\
+            With -dev-nodes, several dev servers form a Raft cluster on this machine. Each node is \
+            a process that unseals itself and keeps its data in a temporary directory. The command \
+            prints how to stop a node and start it again, and reports each failover. When it \
+            exits, all nodes stop and their data is removed.",
     examples: &[
-        ("Start a development server, in memory:", "strongroom server -dev"),
+        ("Start a dev server, in memory:", "strongroom server -dev"),
         ("Choose its root token:", "strongroom server -dev -dev-root-token-id=root"),
-        ("Start a development cluster:", "strongroom server -dev -dev-nodes=3"),
+        ("Start a dev cluster:", "strongroom server -dev -dev-nodes=3"),
         ("Use TLS:", "strongroom server -dev-tls"),
         (
             "Start with a configuration file:",
@@ -58,13 +58,14 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["config"],
         FlagType::List,
-        "A configuration file (HCL or JSON), or a folder of them. May be repeated.",
+        "A configuration file (HCL or JSON), or a directory of them. May be repeated.",
     )
     .or_variable("CONFIG_PATH"),
     Flag::new(
         &["hold"],
         FlagType::Bool,
-        "Change no other systems, such as databases, until \"strongroom operator hold release\".",
+        "Make no changes to external systems, such as databases, until \"strongroom operator hold \
+         release\".",
     ),
     Flag::new(&["log-level"], FlagType::Text, "Log level: trace, debug, info, warn or error.")
         .or_variable("LOG_LEVEL"),
@@ -73,7 +74,7 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["log-file"],
         FlagType::Text,
-        "A file that also gets the log, or a folder for the file vault.log.",
+        "Also write the log to this file, or to vault.log in this directory.",
     ),
     Flag::new(
         &["log-rotate-duration"],
@@ -99,65 +100,65 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["dev"],
         FlagType::Bool,
-        "Start a development server: in memory, initialized and unsealed, with key-value secrets at \
+        "Start a dev server: in memory, initialized and unsealed, with the KV secrets engine at \
          secret/. All data is lost when it stops.",
     ),
     Flag::new(
         &["dev-root-token-id"],
         FlagType::Text,
-        "The root token of a development server. The default is random.",
+        "The root token of a dev server. The default is random.",
     )
     .or_variable("DEV_ROOT_TOKEN_ID"),
     Flag::new(
         &["dev-listen-address"],
         FlagType::Text,
-        "The address on which a development server listens. The default is 127.0.0.1:8200.",
+        "The address on which a dev server listens. The default is 127.0.0.1:8200.",
     )
     .or_variable("DEV_LISTEN_ADDRESS"),
     Flag::new(
         &["dev-no-store-token"],
         FlagType::Bool,
-        "Do not store the root token in the token file of the client commands.",
+        "Do not store the root token in the CLI's token file.",
     ),
     Flag::new(
         &["dev-tls"],
         FlagType::Bool,
-        "Start a development server with TLS. It issues a new certificate at each start, and prints \
-         which certificate authority clients must trust.",
+        "Start a dev server with TLS. It issues a new certificate at each start, and prints which \
+         CA certificate clients must trust.",
     ),
     Flag::new(
         &["dev-tls-cert-dir"],
         FlagType::Text,
-        "The folder for this certificate. The default is a temporary folder.",
+        "The directory for the -dev-tls certificate. The default is a temporary directory.",
     ),
     Flag::new(
         &["dev-tls-san"],
         FlagType::List,
-        "A further host name or IP address for this certificate. May be repeated.",
+        "An additional SAN (hostname or IP address) for the -dev-tls certificate. May be repeated.",
     ),
     Flag::new(
         &["dev-kv-v1"],
         FlagType::Bool,
-        "Mount version 1 of key-value secrets at secret/ instead of version 2.",
+        "Mount KV version 1 at secret/ instead of version 2.",
     ),
     Flag::new(&["dev-no-kv"], FlagType::Bool, "Mount nothing at secret/."),
     Flag::new(
         &["dev-plugin-dir"],
         FlagType::Text,
-        "A directory of Vault plugins, which a development server registers under their file \
-         names. They run confined, with access to the network.",
+        "A directory of Vault plugins, which a dev server registers under their file names. They \
+         run confined, with access to the network.",
     ),
     Flag::new(
         &["dev-nodes"],
         FlagType::Number,
-        "Start a development cluster of 3 to 9 Raft nodes. The first node listens on \
-         -dev-listen-address, which must be a loopback address, and each further node 10 ports \
-         higher. Each node also uses the port after its own.",
+        "Start a dev cluster of 3 to 9 Raft nodes. The first node listens on -dev-listen-address, \
+         which must be a loopback address, and each additional node 10 ports higher. Each node \
+         also uses the port after its own.",
     ),
     Flag::new(
         &["dev-node-dir"],
         FlagType::Text,
-        "Start a stopped node of a running development cluster again, from its folder.",
+        "Restart a stopped node of a running dev cluster from its directory.",
     ),
 ];
 

@@ -20,29 +20,29 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["mount"],
         FlagType::Text,
-        "The path of the mount. Both arguments are then below it.",
+        "The mount path. Both arguments are then relative to the mount.",
     ),
     Flag::new(&["overwrite"], FlagType::Bool, "Replace existing secrets. Their history is lost."),
     Flag::new(
         &["dry-run"],
         FlagType::Bool,
-        "Check everything and print the secrets, but change nothing.",
+        "Check everything and list the affected secrets, but change nothing.",
     ),
     Flag::new(
         &["in-steps"],
         FlagType::Bool,
-        "Use several commits for a folder that does not fit into one. Each secret is still carried \
-         atomically.",
+        "Use several commits for a folder that does not fit into one. Each secret is still \
+         transferred atomically.",
     ),
     Flag::new(
         &["after"],
         FlagType::Text,
-        "Continue after this name, which an interrupted run has printed.",
+        "Resume after this name, as printed by an interrupted run.",
     ),
     Flag::new(
         &["newest"],
         FlagType::Number,
-        "Carry only this number of the newest versions. A move destroys the others.",
+        "Transfer only this many of the most recent versions. A move destroys the others.",
     ),
 ];
 
@@ -50,8 +50,8 @@ pub(super) const COPY: Command = Command {
     name: "kv copy",
     summary: "Copy a secret or folder with its history",
     usage: "[options] SOURCE DESTINATION",
-    about: "Copies a secret with all versions and its metadata, also to another mount. A slash at \
-            the end of SOURCE means a folder. Either all secrets are copied, or none.",
+    about: "Copies a secret with all versions and its metadata, within a mount or between mounts. \
+            A trailing slash on SOURCE means a folder. Either all secrets are copied, or none.",
     examples: &[
         ("Copy a secret:", "strongroom kv copy secret/app secret/app-test"),
         ("Copy a folder:", "strongroom kv copy secret/prod/ secret/staging/"),
@@ -66,15 +66,12 @@ pub(super) const MOVE: Command = Command {
     name: "kv move",
     summary: "Move a secret or folder with its history",
     usage: "[options] SOURCE DESTINATION",
-    about: "Moves a secret with all versions and its metadata, also to another mount. A slash at \
-            the end of SOURCE means a folder. Either all secrets are moved, or none.",
+    about: "Moves a secret with all versions and its metadata, within a mount or between mounts. A \
+            trailing slash on SOURCE means a folder. Either all secrets are moved, or none.",
     examples: &[
         ("Rename a secret:", "strongroom kv move secret/app secret/shop"),
         ("Move a secret into a folder:", "strongroom kv move secret/app secret/archive/"),
-        (
-            "See what the move of a folder would do:",
-            "strongroom kv move -dry-run secret/old/ kv/new/",
-        ),
+        ("Preview moving a folder:", "strongroom kv move -dry-run secret/old/ kv/new/"),
     ],
     flags: &[FLAGS],
     globals: Globals::Format,

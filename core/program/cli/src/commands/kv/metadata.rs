@@ -21,11 +21,11 @@ use crate::{
 };
 
 const SETTINGS: &[Flag] = &[
-    Flag::new(&["cas-required"], FlagType::Bool, "Refuse write requests without -cas."),
+    Flag::new(&["cas-required"], FlagType::Bool, "Reject write requests without -cas."),
     Flag::new(
         &["custom-metadata"],
         FlagType::Pairs,
-        "A custom key and its value. Metadata is not secret. May be repeated.",
+        "A custom metadata key and value. Metadata is not secret. May be repeated.",
     ),
     Flag::new(
         &["delete-version-after"],
@@ -35,20 +35,20 @@ const SETTINGS: &[Flag] = &[
     Flag::new(
         &["max-versions"],
         FlagType::Number,
-        "The number of versions to keep. 0 means the setting of the mount.",
+        "The number of versions to keep. 0 means the mount's setting.",
     ),
 ];
 const REMOVE: &[Flag] = &[Flag::new(
     &["remove-custom-metadata"],
     FlagType::List,
-    "A custom key to remove. May be repeated.",
+    "A custom metadata key to remove. May be repeated.",
 )];
 
 pub(super) const GET: Command = Command {
     name: "kv metadata get",
     summary: "Print the metadata of a secret",
     usage: "[options] PATH",
-    about: "Prints the settings of a secret and the times of its versions.",
+    about: "Prints a secret's settings and version history.",
     examples: &[("Print settings and versions:", "strongroom kv metadata get secret/app")],
     flags: &[MOUNT],
     globals: Globals::Field,
@@ -60,11 +60,11 @@ pub(super) const PUT: Command = Command {
     name: "kv metadata put",
     summary: "Set the metadata of a secret",
     usage: "[options] PATH",
-    about: "Sets the settings of a secret, which need not exist yet. Given custom keys replace all \
-            existing ones. Settings that are not given remain unchanged.",
+    about: "Sets the metadata of a secret, which need not exist yet. Custom metadata, if given, \
+            replaces all existing custom metadata. Settings that are not given remain unchanged.",
     examples: &[
         ("Keep five versions:", "strongroom kv metadata put -max-versions=5 secret/app"),
-        ("Set a custom key:", "strongroom kv metadata put -custom-metadata=owner=me secret/app"),
+        ("Set custom metadata:", "strongroom kv metadata put -custom-metadata=owner=me secret/app"),
     ],
     flags: &[MOUNT, SETTINGS],
     globals: Globals::Field,
@@ -74,11 +74,11 @@ pub(super) const PUT: Command = Command {
 
 pub(super) const PATCH: Command = Command {
     name: "kv metadata patch",
-    summary: "Change a part of the metadata of a secret",
+    summary: "Partially update a secret's metadata",
     usage: "[options] PATH",
-    about: "Changes the given settings and custom keys. The others remain unchanged.",
+    about: "Changes the given settings and custom metadata. The others remain unchanged.",
     examples: &[(
-        "Add a custom key and remove another:",
+        "Add a custom metadata key and remove another:",
         "strongroom kv metadata patch -custom-metadata=team=a -remove-custom-metadata=owner \
          secret/app",
     )],

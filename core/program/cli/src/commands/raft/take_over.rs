@@ -22,27 +22,37 @@ const CONTEXT: &str = "Error taking over";
 const KEY_LISTS: [&str; 4] = ["unseal_keys_b64", "recovery_keys_b64", "keys", "recovery_keys"];
 
 const FLAGS: &[Flag] = &[
-    Flag::new(&["yes"], FlagType::Bool, "Do not ask for a confirmation."),
-    Flag::new(&["dry-run"], FlagType::Bool, "Check the consent and the cluster. Change nothing."),
-    Flag::new(&["keys"], FlagType::Bool, "Ask for unseal or recovery keys, and use no token."),
+    Flag::new(&["yes"], FlagType::Bool, "Do not prompt for confirmation."),
+    Flag::new(
+        &["dry-run"],
+        FlagType::Bool,
+        "Check authorization and the cluster's state without changing anything.",
+    ),
+    Flag::new(
+        &["keys"],
+        FlagType::Bool,
+        "Prompt for unseal or recovery keys instead of using a token.",
+    ),
     Flag::new(
         &["keys-file"],
         FlagType::Text,
-        "A file with unseal or recovery keys: one in each line, or the output of \"operator init\". \
-         - reads standard input.",
+        "A file with unseal or recovery keys: one per line, or the output of \"operator init\". - \
+         reads standard input.",
     ),
 ];
 
 pub(super) const COMMAND: Command = Command {
     name: "operator raft take-over",
-    summary: "Let the survivor of two nodes continue alone",
+    summary: "Recover a two-node cluster after losing one node",
     usage: "[options]",
-    about: "Makes a node the only voter after the other of two voters is lost. Send this command to \
-            the surviving node, which must be unsealed. No acknowledged write is lost, and the node \
-            needs no restart.\n\nMake sure that the other node is off, and never run this command on \
-            both nodes. The command is refused while the other node responds.\n\nThe command needs \
-            a token with sudo on sys/storage/raft/take-over, or the unseal keys. With auto-unseal, \
-            these are the recovery keys. Without a token, the command asks for the keys.",
+    about: "Makes a node the only voter after a two-voter cluster loses its other node. Send this \
+            command to the surviving node, which must be unsealed. No acknowledged write is lost, \
+            and the node needs no restart.\n\n\
+            Make sure that the other node is off, and never run this command on both nodes. The \
+            command is rejected while the other node responds.\n\n\
+            The command needs a token with sudo on sys/storage/raft/take-over, or the unseal keys. \
+            With auto-unseal, these are the recovery keys. Without a token, the command prompts \
+            for the keys.",
     examples: &[
         ("Take over with your token:", "strongroom operator raft take-over"),
         ("Take over with the keys:", "strongroom operator raft take-over -keys"),
