@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. They apply to all jobs whose name starts with "strongroom", and each job
-# must be one cluster. docs/operate/alerts.md explains them.
+# must be one cluster. docs/operate/monitoring.md explains the setup.
 
 groups:
   - name: strongroom-availability
@@ -134,7 +134,7 @@ groups:
             Run "strongroom operator connectivity", and check the disk of the member. If it is lost,
             remove it with "strongroom operator raft remove-peer".
 
-  # docs/operate/health.md explains the codes. Those that are left out have alerts of their own.
+  # docs/reference/operate/health.md explains the codes. Those that are left out have alerts of their own.
   - name: strongroom-conditions
     rules:
       - alert: StrongroomNodeCannotServe

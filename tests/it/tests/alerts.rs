@@ -77,15 +77,11 @@ fn each_alert_fires_in_its_scenario_and_in_no_other() {
 }
 
 #[test]
-fn each_alert_has_its_texts_and_a_row_in_the_manual() {
-    let (alerts, manual) = (alerts(), read("docs/operate/alerts.md"));
-    for alert in &alerts {
+fn each_alert_has_a_severity_and_its_texts() {
+    for alert in alerts() {
         assert!(!alert.setting("summary: ").is_empty() && !alert.setting("remedy: ").is_empty());
-        let (severity, delay) = (alert.setting("severity: "), alert.setting("for: "));
-        let row = format!("| `{}` | {severity} | {delay} |", alert.name);
-        assert!(manual.contains(&row), "the manual lacks {row}");
+        assert!(["warning", "critical"].contains(&alert.setting("severity: ")), "{}", alert.name);
     }
-    assert_eq!(manual.matches("| `Strongroom").count(), alerts.len());
 }
 
 #[test]

@@ -10,6 +10,7 @@ mod node;
 mod pins;
 mod provider_names;
 mod providers;
+mod troubleshooting;
 
 use std::{
     fs,

@@ -1,6 +1,6 @@
 //! Finds and validates the path from a peer's certificate to a trusted one (RFC 5280, section 6).
 //!
-//! The verdicts are those of `openssl verify`. `docs/operate/tls.md` lists the differences.
+//! The verdicts are those of `openssl verify`. `docs/reference/operate/tls.md` lists the differences.
 
 use crate::{
     Cause, Certificate, GeneralName, NameConstraints, Purpose, Refusal, oid, policies,

@@ -65,11 +65,12 @@ impl From<String> for Severity {
 }
 
 /// Declares the kinds of conditions, and the list of all of them.
+/// `docs/reference/operate/health.md` explains each one.
 macro_rules! faults {
     ($($name:ident = $severity:ident $code:literal $($public:literal)?;)*) => {
         impl Fault {
             $(
-                #[doc = concat!("The condition `", $code, "`; see `docs/operate/health.md`.")]
+                #[doc = concat!("The condition `", $code, "`.")]
                 pub const $name: Self = Self {
                     code: $code,
                     severity: Severity::$severity,
@@ -196,7 +197,7 @@ mod tests {
 
     #[test]
     fn the_manual_has_each_condition_with_its_severity() {
-        let manual = include_str!("../../../../docs/operate/health.md");
+        let manual = include_str!("../../../../docs/reference/operate/health.md");
         for Fault { code, severity, public } in Fault::ALL {
             let section = manual.split("\n### ").find(|it| it.contains(&format!("| `{code}` |")));
             let title = section.unwrap_or_default().to_lowercase();

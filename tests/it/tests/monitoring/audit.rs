@@ -1,13 +1,14 @@
-//! Tests that auditing is never off without a line in the log.
+//! Tests that auditing is never off without a line in the log, and that the manual's queries work.
 
 use std::fs;
 
 use client::{ApiRequest, Client};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{has_line, reconfigure, strongroom};
 use crate::{
     cluster::{nodes::Cluster, raft::RaftSettings},
+    page::Page,
     support::{FILE, TestServer, create_token},
 };
 
@@ -96,4 +97,43 @@ async fn a_node_without_the_stanza_is_reported_before_and_after_a_failover() {
     assert!(has_line(&second.server, &["WARN", "requests are no longer audited", "main/"]));
     reconfigure(&second.server, NO_STANZA, STANZA).await;
     assert!(is_audited(&second.server, &second.root, "audit.log").await);
+}
+
+/// Reports whether an entry has all fields of a sample, at every depth.
+fn has_fields(entry: &Value, sample: &Value) -> bool {
+    let mut fields = sample.as_object().into_iter().flatten();
+    fields.all(|(name, inner)| entry.get(name).is_some_and(|found| has_fields(found, inner)))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_manual_shows_who_has_read_a_secret() {
+    let (server, root, _) = TestServer::unsealed(&format!("{FILE}{STANZA}\n")).await;
+    let policy = r#"path "secret/data/shop/*" { capabilities = ["read"] }"#;
+    for (path, body) in [
+        // The shell of the examples has this token.
+        ("auth/token/create", json!({"id": "root"})),
+        ("sys/mounts/secret", json!({"type": "kv", "options": {"version": "2"}})),
+        ("secret/data/shop/db", json!({"data": {"password": "hunter2"}})),
+        ("sys/policies/acl/shop", json!({"policy": policy})),
+        ("sys/auth/userpass", json!({"type": "userpass"})),
+        ("auth/userpass/users/ana", json!({"password": "pw", "token_policies": "shop"})),
+    ] {
+        root.write(path, &body).await.unwrap();
+    }
+    let login = root.write("auth/userpass/login/ana", &json!({"password": "pw"})).await.unwrap();
+    let token = login.member("auth").unwrap()["client_token"].as_str().unwrap();
+    assert!(server.client(Some(token)).read("secret/data/shop/db").await.unwrap().is_some());
+
+    let page = Page::read("docs/operate/audit.md")
+        .replace("/var/log/strongroom", server.folder().to_str().unwrap())
+        .replace("$token", token);
+    let section = page.lines("Understand an audit entry").join("\n");
+    let sample = section.split("```").find_map(|block| block.strip_prefix("json")).unwrap();
+    let log = fs::read_to_string(server.folder().join("audit.log")).unwrap();
+    let [entry, sample] = [log.lines().next_back().unwrap(), sample]
+        .map(|text| serde_json::from_str::<Value>(text).unwrap());
+    assert!(has_fields(&entry, &sample), "{entry}");
+    page.follow("Enable audit logging", &server);
+    page.follow("Find out who read a secret", &server);
+    page.follow("Search for a token or a secret value", &server);
 }
