@@ -53,6 +53,8 @@ mod guards;
 #[cfg(test)]
 mod import;
 #[cfg(test)]
+mod integrate;
+#[cfg(test)]
 mod jwt;
 #[cfg(test)]
 mod kubernetes;

@@ -4,7 +4,11 @@ use std::{env, fs, process::Command};
 
 use client::ApiRequest;
 
-use crate::support::{TestServer, repository};
+use crate::{
+    integrate::{all_steps, step},
+    page::{self, Page},
+    support::{TestServer, repository},
+};
 
 const MISSING: &str = "a program is missing; `tests/run tools` installs it";
 
@@ -19,7 +23,12 @@ impl<'s> Plan<'s> {
             let file = file.unwrap();
             fs::copy(file.path(), folder.join(file.file_name())).unwrap();
         }
-        // With this override, OpenTofu needs no `init`, which would ask a registry.
+        Self::use_local_provider(server);
+        Self(server)
+    }
+
+    /// Writes `.tofurc` into the server's folder, so that no `init` has to ask a registry.
+    fn use_local_provider(server: &TestServer) {
         let path = env::var_os("PATH").unwrap();
         let programs =
             env::split_paths(&path).find(|it| it.join("terraform-provider-vault").exists());
@@ -28,7 +37,6 @@ impl<'s> Plan<'s> {
             programs.expect(MISSING).display()
         );
         fs::write(server.folder().join(".tofurc"), text).unwrap();
-        Self(server)
     }
 
     /// Runs a command of OpenTofu, which must succeed. Returns its output.
@@ -111,4 +119,28 @@ async fn a_plan_with_all_engines_is_applied_once_and_destroyed() {
     assert!(plan.tofu(&["plan", "-detailed-exitcode", &url]).contains("No changes."));
     plan.tofu(&["destroy", "-auto-approve", &url]);
     assert_eq!(engines().await, before);
+}
+
+#[tokio::test]
+async fn the_plan_of_the_manual_reads_a_secret_without_storing_it() {
+    const COPY: &str = r#"resource "vault_kv_secret_v2" "copy" {
+        mount = "secret"
+        name = "copy"
+        data_json_wo = jsonencode({ password = local.db_password })
+        data_json_wo_version = 1
+    }"#;
+    let (server, _root) = TestServer::dev().await;
+    Plan::use_local_provider(&server);
+    let mut steps = vec![
+        step(&format!("cp {}/.tofurc .", server.folder().display()), ""),
+        step("export AWS_EC2_METADATA_DISABLED=true", ""),
+    ];
+    steps.extend(all_steps(&Page::read("docs/integrate/terraform.md")));
+    steps.extend([
+        step(&format!("echo '{COPY}' > copy.tf; tofu apply -auto-approve"), ""),
+        step("strongroom kv get secret/copy", "prints: s3cret"),
+    ]);
+    let folder = page::run(&steps, &server);
+    let state = fs::read_to_string(folder.path().join("terraform.tfstate")).unwrap();
+    assert!(!state.contains("s3cret"), "{state}");
 }

@@ -1,4 +1,4 @@
-//! Runs Keycloak on loopback, with one realm that has a client and a user.
+//! Runs Keycloak on loopback, with one realm that has two clients and a user.
 
 use std::{
     fs::{self, File},
@@ -29,15 +29,16 @@ pub struct Keycloak {
 }
 
 impl Keycloak {
-    /// Starts Keycloak, which takes a minute or more.
-    pub fn start() -> Self {
+    /// Starts Keycloak, which takes a minute or more. Its realm also gets `second_client`.
+    pub fn start(second_client: &Value) -> Self {
         let folder = tempfile::tempdir().unwrap();
         // Keycloak writes into its own folder.
         let (source, home) = (target().join("tools/keycloak"), folder.path().join("home"));
         let copied = Command::new("cp").arg("-RL").args([&source, &home]).status().unwrap();
         assert!(copied.success(), "install Keycloak with: tests/run keycloak_program");
         fs::create_dir_all(home.join("data/import")).unwrap();
-        fs::write(home.join("data/import/test-realm.json"), realm().to_string()).unwrap();
+        fs::write(home.join("data/import/test-realm.json"), realm(second_client).to_string())
+            .unwrap();
         let mut log = String::new();
         let mut folder = Some(folder);
         // Another process may take the port between its choice and the start of the program.
@@ -93,7 +94,7 @@ impl Drop for Keycloak {
     }
 }
 
-fn realm() -> Value {
+fn realm(second_client: &Value) -> Value {
     let groups = json!({
         "name": "groups", "protocol": "openid-connect",
         "protocolMapper": "oidc-group-membership-mapper",
@@ -105,7 +106,7 @@ fn realm() -> Value {
             "clientId": CLIENT_ID, "secret": CLIENT_SECRET, "protocolMappers": [groups],
             "redirectUris": ["http://127.0.0.1/oidc/callback"],
             "attributes": {"pkce.code.challenge.method": "S256"},
-        }],
+        }, second_client],
         "users": [{
             "username": USER, "enabled": true, "groups": ["red"], "email": "ada@test.invalid",
             "firstName": "Test", "lastName": "User",

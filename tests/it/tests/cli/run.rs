@@ -11,7 +11,8 @@ use serde_json::json;
 use super::{Case, Terminal, fails, ok};
 use crate::{
     directory::{authority, secured},
-    page::Page,
+    integrate::all_steps,
+    page::{self, Page},
     support::{KillOnDrop, TestServer, binary, create_token, free_address, mount_kv},
 };
 
@@ -51,10 +52,10 @@ const CASES: &[Case] = &[
 #[tokio::test(flavor = "multi_thread")]
 async fn a_program_gets_usable_secrets_or_does_not_start() {
     let (server, root) = TestServer::dev().await;
-    Page::read("docs/secrets/run.md").follow("Walk-through", &server);
     mount_kv(&root).await;
     let two = r#"{"data": {"A": "two", "N": 1.50, "L": ["a", true]}}"#;
     for (path, data) in [
+        ("secret/data/app", json!({"data": {"DB_PASSWORD": "s3cret", "LOG_LEVEL": "debug"}})),
         ("kv/one", json!({"A": "one", "B": "$(id) 'x'\nü"})),
         ("secret/data/two", serde_json::from_str(two).unwrap()),
         ("kv/dash", json!({"a-b": "1"})),
@@ -138,8 +139,9 @@ async fn a_secret_sets_a_proxy_only_if_the_server_is_verified() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_agent_and_the_proxy_of_vault_work_as_the_manual_says() {
     let ((server, root), address) = (TestServer::dev().await, free_address());
-    let page = Page::read("docs/from-vault/agent.md").replace("127.0.0.1:8100", &address);
-    let folder = page.follow("Walk-through", &server);
+    let page = Page::read("docs/integrate/agent.md").replace("127.0.0.1:8100", &address);
+    let access = Page::read("docs/integrate/applications.md").steps("Give the application access");
+    let folder = page::run(&[access, all_steps(&page)].concat(), &server);
     let mut command = Command::new("vault");
     command.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", folder.path());
     command.env("VAULT_ADDR", server.url()).args(["proxy", "-config=proxy.hcl"]);

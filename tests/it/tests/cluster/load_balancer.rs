@@ -46,6 +46,11 @@ pub(crate) struct LoadBalancer {
 impl LoadBalancer {
     /// Starts a load balancer for nodes with these addresses, which need not exist yet.
     pub(crate) fn start<'a>(nodes: impl Iterator<Item = &'a str> + Clone) -> Self {
+        Self::start_with(nodes, "")
+    }
+
+    /// Starts a load balancer with options for its `bind` lines, such as a TLS certificate.
+    pub(crate) fn start_with<'a>(nodes: impl Iterator<Item = &'a str> + Clone, bind: &str) -> Self {
         let (any_node, active_node) = (free_address(), free_address());
         let mut text = "defaults\n mode http\n timeout connect 1s\n timeout client 60s\n \
                         timeout server 60s\n timeout check 10s\n retries 3\n option redispatch 1\n \
@@ -54,7 +59,8 @@ impl LoadBalancer {
         for (name, address, probe) in
             [("any", &any_node, ANY_NODE), ("active", &active_node, ACTIVE_NODE)]
         {
-            text += &format!("listen {name}\n bind {address}\n option httpchk GET {probe}\n");
+            text +=
+                &format!("listen {name}\n bind {address} {bind}\n option httpchk GET {probe}\n");
             for (number, node) in nodes.clone().enumerate() {
                 text += &format!(" server node{number} {node}\n");
             }

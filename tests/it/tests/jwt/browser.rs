@@ -10,11 +10,15 @@ use client::{ApiRequest, Client};
 use serde_json::{Value, json};
 use testkit::{
     keycloak::{CLIENT_ID, Keycloak, USER},
-    oidc::Provider,
+    oidc::{CLIENT_SECRET, Provider},
 };
 
 use super::enable_oidc;
-use crate::support::{FILE, KillOnDrop, TestServer, binary, free_address};
+use crate::{
+    integrate::{all_steps, block},
+    page::{self, Page},
+    support::{FILE, KillOnDrop, TestServer, binary, free_address},
+};
 
 /// Logs in with a command line and the browser of `provider`, and returns `auth` of the response.
 fn log_in(program: &Path, server: &TestServer, path: &str, provider: &Provider) -> Value {
@@ -97,19 +101,67 @@ async fn a_login_that_has_begun_survives_a_restart() {
     let begun = server.client(None).write("auth/oidc/oidc/auth_url", &start).await.unwrap();
     server.kill_and_restart().await;
     server.unseal(&keys).await;
-    let visit = json!({"url": begun.data().unwrap()["auth_url"], "user": "ada"});
-    let returned = provider.call("browse", &visit);
+    let user = complete_login(&server, &begun.data().unwrap()["auth_url"], &provider).await;
+    user.write("auth/token/renew-self", &json!({})).await.unwrap();
+}
+
+/// Visits the provider's URL, and calls the callback as the UI does. Returns the user's client.
+async fn complete_login(server: &TestServer, url: &Value, browser: &Provider) -> Client {
+    let returned = browser.call("browse", &json!({"url": url, "user": USER}));
     let value = |name: &str| returned["parameters"][name].as_str().unwrap();
     let request = ApiRequest::get("auth/oidc/oidc/callback").query("state", value("state"));
     let reply = server.client(None).send(&request.query("code", value("code"))).await.unwrap();
     let token = reply.check().unwrap().member("auth").unwrap()["client_token"].clone();
-    server.client(token.as_str()).write("auth/token/renew-self", &json!({})).await.unwrap();
+    server.client(token.as_str())
+}
+
+/// Returns the manual's page on SSO, for the client `basic` with callbacks on any loopback port.
+fn sso_page() -> Page {
+    Page::read("docs/integrate/sso.md")
+        .replace(r#""clientId": "strongroom""#, r#""clientId": "basic""#)
+        .replace("oidc_client_id=strongroom", "oidc_client_id=basic")
+        .replace("$CLIENT_SECRET", CLIENT_SECRET)
+        .replace("http://localhost:8250", "http://127.0.0.1")
+        .replace("https://strongroom.example.com:8200", "http://127.0.0.1")
+}
+
+/// Follows the page, and logs in through the callbacks of the UI and the CLI. Returns `auth` of the
+/// CLI's login.
+async fn follow_sso_page(issuer: &str, group: &str, browser: &Provider) -> Value {
+    let (server, _root) = TestServer::dev().await;
+    let page = sso_page()
+        .replace("https://keycloak.example.com/realms/acme", issuer)
+        .replace("/developers", group);
+    page::run(&all_steps(&page), &server);
+
+    let start = json!({"redirect_uri": "http://127.0.0.1/ui/vault/auth/oidc/oidc/callback"});
+    let begun = server.client(None).write("auth/oidc/oidc/auth_url", &start).await.unwrap();
+    let user = complete_login(&server, &begun.data().unwrap()["auth_url"], browser).await;
+    let secret = json!({"data": {"a": "b"}});
+    user.write("secret/data/dev/a", &secret).await.unwrap();
+    assert_eq!(user.write("secret/data/a", &secret).await.unwrap_err().status().unwrap(), 403);
+
+    let auth = log_in(&binary(), &server, "oidc", browser);
+    assert_eq!(auth["identity_policies"], json!(["dev-secrets"]), "{auth}");
+    auth
+}
+
+#[tokio::test]
+async fn sso_works_as_the_manual_says() {
+    let provider = Provider::start();
+    follow_sso_page(&provider.url(), "red", &provider).await;
 }
 
 #[tokio::test]
 #[ignore = "slow: tests/run full runs it"]
 async fn both_command_lines_log_in_at_keycloak() {
-    let (keycloak, browser) = (Keycloak::start(), Provider::start());
+    let mut client: Value =
+        block(&sso_page(), "Create the Keycloak client", "json").parse().unwrap();
+    client["secret"] = CLIENT_SECRET.into();
+    let (keycloak, browser) = (Keycloak::start(&client), Provider::start());
+    let auth = follow_sso_page(&keycloak.url(), "/red", &browser).await;
+    assert_eq!(auth["metadata"]["username"], USER);
+
     let (server, root) = TestServer::dev().await;
     for (path, mode) in [("oidc", "query"), ("form", "form_post")] {
         let config = json!({

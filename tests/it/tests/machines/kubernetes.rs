@@ -106,6 +106,7 @@ impl Cluster {
 #[tokio::test]
 async fn service_accounts_log_in() {
     let cluster = Cluster::start().await;
+    crate::integrate::kubernetes::follow_the_manual(&cluster).await;
     with_each_client(&cluster).await;
     within_the_bounds_of_a_role(&cluster).await;
     with_the_token_of_a_secret(&cluster).await;
