@@ -55,7 +55,6 @@ async fn a_program_gets_usable_secrets_or_does_not_start() {
     mount_kv(&root).await;
     let two = r#"{"data": {"A": "two", "N": 1.50, "L": ["a", true]}}"#;
     for (path, data) in [
-        ("secret/data/app", json!({"data": {"DB_PASSWORD": "s3cret", "LOG_LEVEL": "debug"}})),
         ("kv/one", json!({"A": "one", "B": "$(id) 'x'\nü"})),
         ("secret/data/two", serde_json::from_str(two).unwrap()),
         ("kv/dash", json!({"a-b": "1"})),
