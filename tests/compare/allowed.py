@@ -1,4 +1,4 @@
-"""The list of allowed differences, which is a table in the manual or in `releases.md`."""
+"""The list of allowed differences, which is a table in `allowed.md` or `releases.md`."""
 
 import re
 from collections.abc import Sequence
@@ -11,8 +11,8 @@ from .catalog import Endpoint
 from .connection import SetupError
 from .findings import Finding, Kind
 
-PAGE = Path(__file__).parents[2] / "docs" / "from-vault" / "comparison.md"
-HEADING = "## Allowed differences"
+PAGE = Path(__file__).with_name("allowed.md")
+HEADING = "# Allowed differences"
 
 
 @dataclass(frozen=True)

@@ -8,7 +8,7 @@ from .calls import Call
 
 
 class Kind(StrEnum):
-    """docs/from-vault/comparison.md explains the kinds."""
+    """README.md explains the kinds."""
 
     ALLOWED = "allowed"
     ACCEPTED = "accepted"

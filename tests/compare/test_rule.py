@@ -31,7 +31,7 @@ def rejection(text: str, status: int = 400) -> Response:
 
 
 def unlisted(call: Call, ours: Json, *theirs: Response) -> list[str]:
-    """Returns the findings that the manual does not allow, for a call that we serve. Vault repeats its last response."""
+    """Returns the findings that allowed.md does not list, for a call that we serve. Vault repeats its last response."""
     responses = [*theirs, theirs[-1], theirs[-1]], [Response(200, ours)]
     pair = Pair(*(Mock(send=Mock(side_effect=it), values={}) for it in responses))
     allowed = Allowed(PAGE.read_text())

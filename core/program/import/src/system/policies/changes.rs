@@ -1,6 +1,6 @@
 //! Finds the rules of a policy that Strongroom reads otherwise than Vault and OpenBao.
 //!
-//! `docs/from-vault/differences.md` lists these differences. A rule counts if some request may get another
+//! `docs/reference/vault/access.md` lists these differences. A rule counts if some request may get another
 //! decision, because the import does not know which requests the clients send.
 
 use policy::{Capability, Rule};
