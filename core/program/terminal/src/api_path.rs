@@ -35,11 +35,6 @@ pub fn trim(path: &str) -> &str {
     name(path).trim_start_matches(|c: char| c == '/' || c.is_whitespace()).trim_end_matches('/')
 }
 
-/// Reports whether a path is spelled like a folder: it ends in a slash, `.` or `..`.
-pub fn is_folder(path: &str) -> bool {
-    matches!(name(path).rsplit_once('/'), Some((_, "" | "." | "..")))
-}
-
 #[cfg(test)]
 mod tests {
     use super::{clean, trim};

@@ -117,12 +117,8 @@ async fn a_folder_is_not_taken_for_the_secret_of_its_name() {
     terminal.output("token create -id=limited -use-limit=1");
     let lines = [
         "kv metadata delete secret/shop/",
-        "kv metadata put -max-versions=1 secret/shop/",
         "kv delete -mount=secret shop/",
         "kv destroy -versions=1 secret/shop/.",
-        "kv rollback -version=1 secret/shop/",
-        "kv patch secret/shop/ k=v",
-        "kv put kv1/shop/ k=v",
         "delete secret/metadata/shop/",
         "write secret/destroy/shop/ versions=1",
         "STRONGROOM_TOKEN=limited delete kv1/shop//",
@@ -130,11 +126,21 @@ async fn a_folder_is_not_taken_for_the_secret_of_its_name() {
     terminal
         .check(&lines.map(|line| fails(1, line, &["shop/ is a folder", "remove the trailing"])));
     terminal.check(&[
-        ok("kv copy -overwrite kv1/shop secret/shop/.", &["-> secret/shop/shop"]),
         ok("kv get -field=k secret/shop/", &["kept"]),
         ok("STRONGROOM_TOKEN=limited read -field=k kv1/shop", &["kept"]),
-        ok("kv delete secret/other/", &["Success!"])
-            .err(&["no secret in the folder secret/other/"]),
+    ]);
+    terminal.output("token create -id=once -use-limit=1");
+    let writes = [
+        "kv put secret/shop/ k=v",
+        "kv patch secret/shop/ k=w",
+        "kv undelete -versions=1 secret/shop/",
+        "kv metadata put -max-versions=5 secret/shop/",
+        "STRONGROOM_TOKEN=once write kv1/shop/ k=new",
+    ];
+    terminal.check(&writes.map(|line| ok(line, &["/shop\n"]).err(&["slash is ignored"])));
+    terminal.check(&[
+        ok("kv rollback -version=1 -field=version secret/shop/", &["4"]).err(&["is ignored"]),
+        ok("read -field=k kv1/shop", &["new"]),
         ok("write secret/config/ max_versions=3", &["Success!"]),
         ok("delete sys/mounts/kv1/", &["Success!"]),
     ]);

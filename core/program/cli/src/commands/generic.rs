@@ -13,7 +13,10 @@ use terminal::{
 };
 
 use crate::{
-    commands::{kv::folder, lacking},
+    commands::{
+        kv::folder::{self, Effect},
+        lacking,
+    },
     session::Session,
 };
 
@@ -146,7 +149,7 @@ fn send_data(args: &Args, method: Method) -> Outcome {
     let request = ApiRequest::new(method, &path).body(Value::Object(data));
     let context = format!("Error writing data to {path}");
     let session = Session::open(args)?;
-    folder::check_api_path(args, &session)?;
+    folder::check_api_path(Effect::Write, args, &session)?;
     let reply = session.request_confirmed(args, &context, &request)?;
     print_write_reply(args, &path, &reply)
 }
@@ -160,7 +163,7 @@ fn delete(args: &Args) -> Outcome {
     let path = args.path(0);
     let request = with_parameters(ApiRequest::delete(&path), args.rest(1))?;
     let session = Session::open(args)?;
-    folder::check_api_path(args, &session)?;
+    folder::check_api_path(Effect::Delete, args, &session)?;
     let reply = session.request(&format!("Error deleting {path}"), &request)?;
     print_delete_reply(args, &path, &reply)
 }

@@ -269,7 +269,7 @@ impl SecretPath {
     /// Reports whether the first command-line argument names a folder: it ends in a slash, or names
     /// only the mount.
     fn is_folder(&self, args: &Args) -> bool {
-        self.rest.is_empty() || api_path::is_folder(args.argument(0))
+        self.rest.is_empty() || args.name(0).ends_with('/')
     }
 
     /// Returns the path as users write it, safe for a terminal.

@@ -136,13 +136,9 @@ fn carry(args: &Args, verb: &str, done: &str) -> Outcome {
 
 fn body(args: &Args, after: &str) -> Outcome<Value> {
     let mount = args.flags.text("mount").unwrap_or_default();
-    let path = |index| {
-        let name = args.name(index);
-        let slash = if api_path::is_folder(name) { "/" } else { "" };
-        match api_path::trim(mount) {
-            "" => api_path::clean(&format!("{}{slash}", name.trim_start())),
-            mount => api_path::clean(&format!("{mount}/{name}{slash}")),
-        }
+    let path = |index| match api_path::trim(mount) {
+        "" => api_path::clean(args.name(index).trim_start()),
+        mount => api_path::clean(&format!("{mount}/{}", args.name(index))),
     };
     Ok(json!({
         "source": path(0)?,

@@ -15,7 +15,10 @@ use terminal::{
 use crate::{
     commands::{
         generic,
-        kv::{MOUNT, SecretPath, expect_secret, print_members, print_path, write::write_context},
+        kv::{
+            MOUNT, SecretPath, expect_secret, folder::Effect, print_members, print_path,
+            write::write_context,
+        },
     },
     session::Session,
 };
@@ -150,7 +153,7 @@ fn patch(args: &Args) -> Outcome {
 
 fn change(args: &Args, method: Method) -> Outcome {
     let session = Session::open(args)?;
-    let path = path(&SecretPath::find_to_change(args, &session)?)?;
+    let path = path(&SecretPath::find_to(Effect::Write, args, &session)?)?;
     let request = ApiRequest::new(method, &path).body(Value::Object(settings(args)));
     let reply = session.request(&write_context(&path), &request)?;
     generic::print_write_reply(args, &path, &reply)
@@ -182,7 +185,7 @@ fn settings(args: &Args) -> Map<String, Value> {
 
 fn delete(args: &Args) -> Outcome {
     let session = Session::open(args)?;
-    let path = path(&SecretPath::find_to_change(args, &session)?)?;
+    let path = path(&SecretPath::find_to(Effect::Delete, args, &session)?)?;
     let reply = session.request(&format!("Error deleting {path}"), &ApiRequest::delete(&path))?;
     generic::print_delete_reply(args, &path, &reply)
 }

@@ -13,6 +13,7 @@ use crate::{
         generic,
         kv::{
             SecretPath,
+            folder::Effect,
             write::{pre_read, write_body, write_context},
         },
     },
@@ -21,7 +22,7 @@ use crate::{
 
 pub(super) fn delete(args: &Args) -> Outcome {
     let session = Session::open(args)?;
-    let secret_path = SecretPath::find_to_change(args, &session)?;
+    let secret_path = SecretPath::find_to(Effect::Delete, args, &session)?;
     let path = secret_path.api("data");
     let versions = args.flags.list("versions");
     if versions.is_empty() && args.flags.has("versions") {
@@ -53,10 +54,8 @@ fn change(args: &Args, operation: &str) -> Outcome {
         )));
     }
     let session = Session::open(args)?;
-    let secret_path = match operation {
-        "undelete" => SecretPath::find(args, &session)?,
-        _ => SecretPath::find_to_change(args, &session)?,
-    };
+    let effect = if operation == "undelete" { Effect::Write } else { Effect::Delete };
+    let secret_path = SecretPath::find_to(effect, args, &session)?;
     require_versions(&secret_path, operation)?;
     let path = secret_path.api(operation);
     let request = ApiRequest::put(&path, json!({ "versions": versions }));
@@ -71,7 +70,7 @@ pub(super) fn rollback(args: &Args) -> Outcome {
         ));
     };
     let session = Session::open(args)?;
-    let secret_path = SecretPath::find_to_change(args, &session)?;
+    let secret_path = SecretPath::find_to(Effect::Write, args, &session)?;
     require_versions(&secret_path, "rollback")?;
     let path = secret_path.api("data");
     let latest = pre_read(&session, &ApiRequest::get(&path))?;

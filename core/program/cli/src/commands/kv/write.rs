@@ -12,7 +12,7 @@ use terminal::{
 use crate::{
     commands::{
         generic,
-        kv::{SecretPath, expect_secret, print_members, print_path},
+        kv::{SecretPath, expect_secret, folder::Effect, print_members, print_path},
     },
     session::Session,
 };
@@ -20,7 +20,7 @@ use crate::{
 pub(super) fn put(args: &Args) -> Outcome {
     let data = data(args)?;
     let session = Session::open(args)?;
-    let secret_path = SecretPath::find_to_change(args, &session)?;
+    let secret_path = SecretPath::find_to(Effect::Write, args, &session)?;
     let path = secret_path.api("data");
     secret_path.warn_if_unversioned(cas(args).is_some(), "cas");
     let body =
@@ -36,7 +36,7 @@ pub(super) fn patch(args: &Args) -> Outcome {
         changes.insert(name.to_owned(), Value::Null);
     }
     let session = Session::open(args)?;
-    let secret_path = SecretPath::find_to_change(args, &session)?;
+    let secret_path = SecretPath::find_to(Effect::Write, args, &session)?;
     if !secret_path.versioned {
         let text = "K/V engine mount must be version 2 for patch support";
         return Err(Failure::remote(text));
