@@ -85,6 +85,8 @@ async fn reload(sys: &Services, cx: Context<'_>, input: Reload) -> Result<Reply<
     let mut mounts = table.routes().all().to_vec();
     mounts.retain(|mount| mount.record.kind == input.plugin);
     mounts.extend(input.mounts.iter().filter_map(|path| table.at(path.trim_matches('/'))));
+    let mut unknown = input.mounts.clone();
+    unknown.retain(|path| table.at(path.trim_matches('/')).is_none());
     let reply = Reply::new(&Reloaded { reload_id: cx.request.id.clone() })?;
     if mounts.is_empty() && !restart_database(sys, &input.plugin) {
         return Ok(reply.with_warning(
@@ -97,7 +99,12 @@ async fn reload(sys: &Services, cx: Context<'_>, input: Reload) -> Result<Reply<
             plugin.reload().await?;
         }
     }
-    Ok(reply)
+    if unknown.is_empty() {
+        return Ok(reply);
+    }
+    Ok(reply.with_warning(format!(
+        "These paths match no mount in this namespace: {unknown:?}. The other mounts were reloaded."
+    )))
 }
 
 /// Restarts a database plugin, which has no mount and serves all namespaces. Reports whether there is one.

@@ -26,6 +26,8 @@ async fn each_kind_of_denial_gets_its_remedy() {
             &["Code: 403", "strongroom policy explain list sys/policies/acl\n"],
         ),
         fails(2, "write secret/data/a␣b k=v", &["explain write 'secret/data/a b'\n"]),
+        fails(1, "pki verify-sign a/issuer/a b", &["explain read a/issuer/a\n"]),
+        fails(3, "transit import a/keys/b YWJj", &["explain read a/wrapping_key\n"]),
         fails(2, "kv get secret/a", &["No secrets engine", "explain read secret/a\n"]),
     ]);
     let last_line = |line: &str| {

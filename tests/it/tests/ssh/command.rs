@@ -20,6 +20,8 @@ async fn a_certificate_leads_to_a_login() {
         role='key_type=ca allow_user_certificates=true allowed_users=deploy,admin'
         strongroom write ssh/roles/wide $role 'allowed_extensions=*'
         strongroom write ssh/roles/narrow $role default_extensions=permit-pty=
+        strongroom write ssh/roles/templated $role default_extensions_template=true \
+          'default_extensions=login={{identity.entity.name}}'
         ssh-keygen -q -t ed25519 -N '' -f .ssh/id_rsa; mkdir tmp";
     host.prints(setup, "");
     let ssh = |rest: &str| format!("TMPDIR=$PWD/tmp strongroom ssh -mode=ca {rest}");
@@ -27,6 +29,7 @@ async fn a_certificate_leads_to_a_login() {
     host.prints(&ssh("-role=narrow -- -qp 22 -l admin host.test 'echo $USER'"), "admin");
     host.prints(&ssh("-role=wide host.test -o User=admin 'echo $USER'"), "admin");
     host.prints(&ssh("-role=wide ssh://deploy@host.test:22 'exit 7' || echo $?"), "7");
+    host.prints(&ssh("-role=templated deploy@host.test true 2>&1"), "lacks the default extensions");
     let show = "-no-exec -field=signed_key deploy@host.test | ssh-keygen -L -f - | xargs";
     host.prints(&ssh(&format!("-role=narrow {show}")), "Extensions: permit-pty\n");
     host.prints(&ssh(&format!("-role=wide {show}")), "permit-pty permit-user-rc\n");

@@ -125,7 +125,8 @@ fn step_down(args: &Args) -> Outcome {
 fn rotate(args: &Args) -> Outcome {
     let session = Session::open(args)?;
     session.request("Error rotating key", &ApiRequest::put("sys/rotate", json!({})))?;
-    let state = read_key_status(&session)?;
+    let state = read_key_status(&session)
+        .inspect_err(|_| out::warning("WARNING! The key was rotated, despite the error below."))?;
     if args.format == Format::Table {
         out::line("Success! Rotated key\n");
     }

@@ -157,6 +157,7 @@ fn with_certificate(args: &Args, session: &Session, target: &Target) -> Outcome 
     if args.flags.is("no-exec") {
         return show::reply(args, &reply);
     }
+    show::Secret::of(&reply).iter().for_each(show::warnings);
     let certificate = temporary_file(&member(&reply, "signed_key")?)?;
     let mut command = process::Command::new(program(args));
     command.args(["-i", &key, "-i"]).arg(certificate.path());

@@ -12,7 +12,7 @@ use terminal::{
     out, pairs, show,
 };
 
-use crate::session::Session;
+use crate::session::{Session, denial};
 
 /// Exit code if a request fails, as in Vault's commands of these names.
 const REQUEST_FAILED: u8 = 3;
@@ -57,7 +57,7 @@ pub(super) const COMMANDS: &[Command] = &[
 ];
 
 fn import(args: &Args, endpoint: &str) -> Outcome {
-    match send(args, endpoint) {
+    match send(args, endpoint).map_err(|failure| denial::with_hint(failure, &args.flags)) {
         Err(Failure::Remote(text)) => {
             out::error(&text);
             Err(Failure::Exit(REQUEST_FAILED))

@@ -109,7 +109,7 @@ pub(super) fn operation(request: &ApiRequest) -> &'static str {
 
 /// Appends the hint to the failure of a command that a denial has ended.
 pub(crate) fn with_hint(failure: Failure, flags: &FlagValues) -> Failure {
-    let (Failure::Remote(text), Some((error, hint))) = (&failure, LAST.take()) else {
+    let (Some(text), Some((error, hint))) = (failure.text(), LAST.take()) else {
         return failure;
     };
     if !text.trim_end().ends_with(error.trim_end()) {
@@ -124,5 +124,7 @@ pub(crate) fn with_hint(failure: Failure, flags: &FlagValues) -> Failure {
             format!("{lead}\n\n    strongroom policy explain{words}")
         }
     };
-    Failure::Remote(format!("{}\n\n{hint}", text.trim_end()))
+    let text = format!("{}\n\n{hint}", text.trim_end());
+    // The `pki` commands report a failed request with the exit code of a local failure.
+    if matches!(failure, Failure::Local(_)) { Failure::Local(text) } else { Failure::Remote(text) }
 }

@@ -139,7 +139,7 @@ fn table(result: &InitResult, request: &InitRequest) -> String {
     lines.push(String::new());
     let (shares, threshold) = (request.secret_shares, request.secret_threshold);
     lines.push(match (shares, threshold) {
-        (Some(shares), Some(threshold)) => format!(
+        (Some(shares), Some(threshold)) if !result.keys_base64.is_empty() => format!(
             "The server is initialized with {shares} key shares and a key threshold of {threshold}. \
              Give each\nkey to a different person. After each seal or restart, the server needs \
              {threshold} of these keys\nbefore it accepts requests.\n\nThe keys cannot be recovered: \
@@ -166,4 +166,19 @@ fn document(result: &InitResult, request: &InitRequest) -> Document {
         ("root_token", json!(result.root_token)),
     ];
     Document::Members(members.map(|(name, value)| (name.to_owned(), Document::Leaf(value))).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{InitRequest, InitResult, table};
+
+    #[test]
+    fn a_result_without_unseal_keys_describes_auto_unseal() {
+        let request = InitRequest {
+            secret_shares: Some(0),
+            secret_threshold: Some(0),
+            ..InitRequest::default()
+        };
+        assert!(table(&InitResult::default(), &request).contains("unseals itself"));
+    }
 }
