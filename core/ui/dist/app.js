@@ -821,6 +821,11 @@ function expire(token) {
   const current = session.value;
   if (current?.token === token && !current.isExpired) session.set({ ...current, isExpired: true });
 }
+function addDependent(token, source) {
+  const current = session.value;
+  if (!current || current.token !== token) return;
+  session.set({ ...current, dependents: { ...current.dependents, [source]: (current.dependents?.[source] ?? 0) + 1 } });
+}
 
 // web/parts/text.tsx
 var NAME_SHOWN_MAX = 300;
@@ -886,8 +891,8 @@ function Moment({ at }) {
 
 // web/lib/warnings.ts
 var serverWarnings = new Store([]);
-function dismissWarnings(matches2 = () => true) {
-  if (serverWarnings.value.some(matches2)) serverWarnings.set(serverWarnings.value.filter((it) => !matches2(it)));
+function dismissWarnings(matches3 = () => true) {
+  if (serverWarnings.value.some(matches3)) serverWarnings.set(serverWarnings.value.filter((it) => !matches3(it)));
 }
 function reportWarnings(path, texts) {
   const added = [...new Set(texts)].filter((text2) => !serverWarnings.value.some((it) => it.text === text2));
@@ -1200,6 +1205,92 @@ function Choice({ label, options, value, onChange }) {
   )) });
 }
 
+// web/lib/api.ts
+async function checkToken({ token, namespace: namespace2 }) {
+  await send("GET", "sys/internal/ui/mounts", { token, namespace: namespace2 }).catch((error) => {
+    if (hasStatus(error, 403)) expire(token);
+  });
+}
+async function raw(method, path, options = {}) {
+  const current = session.value;
+  try {
+    return await send(method, path, { token: current?.token, namespace: route.value.namespace, ...options });
+  } catch (error) {
+    if (hasStatus(error, 403) && current && options.token === void 0) {
+      await checkToken(current);
+      if (session.value?.isExpired) throw new ApiError(403, "The token had expired or was revoked. Try again.");
+    }
+    if (hasStatus(error, 0, 502, 503) && !options.signal?.aborted) void refreshStatus();
+    throw error;
+  }
+}
+function warningsOf(body, headers) {
+  const ignored = headers?.get("X-Strongroom-Ignored-Parameters");
+  return [
+    ...isObject(body) && Array.isArray(body.warnings) ? body.warnings : [],
+    headers?.get("X-Strongroom-Warning"),
+    ignored && `The server ignored these unrecognized parameters: ${ignored}`
+  ].filter((it) => typeof it === "string");
+}
+async function call(method, path, options = {}) {
+  const page = route.value;
+  const token = options.token ?? session.value?.token;
+  const source = [options.namespace ?? page.namespace, path].filter(Boolean).join("/");
+  const settle = (warnings2) => {
+    const isRelevant = method !== "GET" || route.value === page;
+    if (isRelevant && session.value && !options.isQuiet) reportWarnings(source, warnings2);
+    if (options.namespace === void 0 && route.value.namespace !== page.namespace)
+      throw new Error("The namespace changed during the request.");
+  };
+  const response = await raw(method, path, options).catch((error) => {
+    settle(warningsOf(error instanceof ApiError && error.body));
+    throw error;
+  });
+  const answer = await jsonOf(response);
+  const { auth, lease_id } = answer ?? {};
+  if (path.startsWith("auth/token/create") && auth?.orphan === false) addDependent(token, `Tokens from ${source}`);
+  if (lease_id && !path.startsWith("sys/")) addDependent(token, `Credentials from ${source}`);
+  const warnings = warningsOf(answer, response.headers);
+  if (method !== "GET" && !options.isQuiet) dismissWarnings((it) => it.path === source);
+  settle(warnings);
+  return warnings.length > 0 ? { ...answer, warnings } : answer;
+}
+async function read(path, options) {
+  return (await call("GET", path, options)).data;
+}
+async function list(path, options = {}) {
+  try {
+    const data = await read(path, { ...options, query: { list: "true", ...options.query } });
+    return { ...data, keys: data.keys ?? [] };
+  } catch (error) {
+    if (hasStatus(error, 404) && JSON.stringify(error.body) === '{"errors":[]}') return { keys: [] };
+    throw error;
+  }
+}
+function write(path, body = {}, options) {
+  return call("POST", path, { ...options, body });
+}
+async function remove(path, options) {
+  await call("DELETE", path, options);
+}
+var api = { raw, call, read, list, write, remove };
+
+// web/access/token-api.ts
+function tokenTitle({ display_name, path, meta }) {
+  const role = !path.includes("auth/token/") && meta?.role_name;
+  return role ? `${role} (${display_name})` : display_name;
+}
+function endpoint(verb, { accessor, token }) {
+  return `auth/token/${verb}${accessor !== void 0 ? "-accessor" : token !== void 0 ? "" : "-self"}`;
+}
+function readOwnToken() {
+  return api.read("auth/token/lookup-self", { namespace: session.value?.namespace ?? "" });
+}
+async function readToken(name) {
+  const path = endpoint("lookup", name);
+  return path.endsWith("-self") ? readOwnToken() : (await api.write(path, name)).data;
+}
+
 // web/lib/command.ts
 function quote(word) {
   if (/^[\w@%+=:,./-]+$/.test(word)) return word;
@@ -1227,7 +1318,7 @@ async function askForUrl({ mount, role, namespace: namespace2, signal }, nonce, 
     { body: { role, redirect_uri: callback.href, client_nonce: nonce }, namespace: namespace2, signal }
   );
   if (/^https?:\/\//.test(data.auth_url)) return new URL(data.auth_url);
-  const reason = warnings?.join(" ") ?? "The server has returned no address of the provider.";
+  const reason = warnings?.join(" ") ?? "The server did not return the provider's URL.";
   return new Error(data.auth_url ? reason : `${reason}
 ${callback.origin}${callback.pathname}`);
 }
@@ -1269,7 +1360,7 @@ async function logInWithBrowser(login) {
     const state = bare(url.searchParams.get("state") ?? "");
     popup.location.href = url.href;
     const { code, error } = await answerFor(state, login.signal);
-    if (error) throw new Error(`The provider has refused the login: ${error}`);
+    if (error) throw new Error(`The provider rejected the login: ${error}`);
     const query = { state, code, client_nonce: nonce };
     return await sendJson("GET", `auth/${login.mount}/oidc/callback`, { query, namespace: login.namespace });
   } finally {
@@ -1313,7 +1404,7 @@ var CREDENTIALS = /* @__PURE__ */ new Map([
       { name: "secret_id", label: "Secret ID", type: "password", argument: "@FILE" }
     ]
   ],
-  ["cert", [{ name: "name", label: "Role", placeholder: "The first role that admits your certificate" }]]
+  ["cert", [{ name: "name", label: "Role", placeholder: "The first role that matches your certificate" }]]
 ]);
 var trimSlashes = (path) => path.trim().replace(/^\/+|\/+$/g, "");
 function commandOf({ type, mount, namespace: namespace2, values }) {
@@ -1327,12 +1418,8 @@ function commandOf({ type, mount, namespace: namespace2, values }) {
 }
 async function describe(token, namespace2) {
   try {
-    const { data } = await sendJson(
-      "GET",
-      "auth/token/lookup-self",
-      { token, namespace: namespace2 }
-    );
-    return { name: data.display_name || "token", namespace: trimSlashes(data.namespace_path ?? "") };
+    const { data } = await sendJson("GET", "auth/token/lookup-self", { token, namespace: namespace2 });
+    return { name: tokenTitle(data) || "token", namespace: trimSlashes(data.namespace_path ?? "") };
   } catch (error) {
     if (hasStatus(error, 403)) return void 0;
     throw error;
@@ -1362,7 +1449,7 @@ async function request({ type, mount, namespace: namespace2, values }, signal) {
   } catch (error) {
     if (!hasStatus(error, 403) || error.message !== "permission denied") throw error;
     throw new Error(
-      "Permission denied. Check the path and the namespace. Failed logins also lock a user out for a while."
+      "Permission denied. Check the path and the namespace. Repeated failed logins also lock a user out temporarily."
     );
   }
 }
@@ -1373,7 +1460,8 @@ async function logIn(attempt, signal) {
   return answer.auth?.mfa_requirement ?? userOf(answer, attempt);
 }
 async function userOf({ auth, warnings }, { mount, namespace: namespace2 }) {
-  if (!auth?.client_token) throw new Error(warnings?.join("\n") || "The server has returned no token. Check the path.");
+  if (!auth?.client_token)
+    throw new Error(warnings?.join("\n") || "The server did not return a token. Check the path.");
   const token = auth.client_token;
   const name = auth.metadata?.username ?? (await describe(token, namespace2).catch(() => void 0))?.name ?? mount;
   return { token, namespace: namespace2, name, isOwn: true };
@@ -1422,10 +1510,10 @@ function watchToken() {
 }
 session.watch(watchToken);
 watchToken();
-async function logOut() {
+async function logOut({ revokeDependents = false } = {}) {
   const user = session.value;
   session.set(void 0);
-  if (!user?.isOwn) return;
+  if (!user?.isOwn || user.dependents && !user.isExpired && !revokeDependents) return;
   await send("POST", "auth/token/revoke-self", { token: user.token, namespace: user.namespace }).catch((error) => {
     if (user.isExpired && hasStatus(error, 403)) return;
     toast(`You are logged out, but the token was not revoked: ${messageOf(error)}`);
@@ -1473,7 +1561,7 @@ function Login() {
       "Namespace: ",
       /* @__PURE__ */ a3(Name, { children: namespace2 || "root" })
     ] }),
-    /* @__PURE__ */ a3(TextField, { label: "Path of the namespace", placeholder: "root", value: typed, onChange: setTyped })
+    /* @__PURE__ */ a3(TextField, { label: "Namespace path", placeholder: "root", value: typed, onChange: setTyped })
   ] });
   const problem = error !== void 0 && /* @__PURE__ */ a3(Notice, { tone: "warning", children: /* @__PURE__ */ a3("span", { class: "message", children: messageOf(error) }) });
   return /* @__PURE__ */ a3(LoginForm, { namespace: namespace2, mounts, children: [
@@ -1516,14 +1604,14 @@ function LoginForm({ namespace: namespace2, mounts, children }) {
     Panel,
     {
       title: isAgain ? "Log in again" : "Log in",
-      intro: isAgain && "Your token has expired or was revoked. What you have typed is still on the page.",
+      intro: isAgain && "Your token has expired or was revoked. Your unsaved input is still on the page.",
       command: commandOf(attempt),
       children: [
         children,
         /* @__PURE__ */ a3(Choice, { label: "Method", options, value: choice, onChange: choose }),
         /* @__PURE__ */ a3("div", { class: "stack", ref: useFocus(wanted), children: [
           mounts[choice]?.description && /* @__PURE__ */ a3("p", { class: "muted", children: /* @__PURE__ */ a3(Name, { children: mounts[choice].description }) }),
-          fields ? /* @__PURE__ */ a3(Form, { action, submit: type === "oidc" ? "Log in at the provider" : "Log in", actions: buttons, children: [
+          fields ? /* @__PURE__ */ a3(Form, { action, submit: type === "oidc" ? "Log in with OIDC provider" : "Log in", actions: buttons, children: [
             choice === "other" && /* @__PURE__ */ a3(OtherMethod, { value: other, onChange: setOther }),
             fields.map(({ name, argument: _3, ...field2 }) => /* @__PURE__ */ a3(
               TextField,
@@ -1535,8 +1623,8 @@ function LoginForm({ namespace: namespace2, mounts, children }) {
               name
             )),
             /* @__PURE__ */ a3(CheckField, { label: "Stay logged in when this tab reloads", value: isKept, onChange: setKept }),
-            isWaiting && /* @__PURE__ */ a3(Notice, { children: "Continue in the window of the provider." })
-          ] }) : /* @__PURE__ */ a3(Notice, { children: "A browser cannot use this method. Log in with the command line, and enter that token here." })
+            isWaiting && /* @__PURE__ */ a3(Notice, { children: "Continue in the provider's window." })
+          ] }) : /* @__PURE__ */ a3(Notice, { children: "The UI does not support this auth method. Log in with the CLI, then enter the token here." })
         ] })
       ]
     }
@@ -1594,7 +1682,7 @@ function Secondary() {
     /* @__PURE__ */ a3("p", { children: [
       "If the primary is lost, promote this cluster with ",
       /* @__PURE__ */ a3("code", { children: "strongroom operator replication promote" }),
-      " and an operation token. This page then continues by itself."
+      " and an operation token. This page then updates automatically."
     ] })
   ] });
 }
@@ -1676,7 +1764,7 @@ function Callback() {
     return () => channel.close();
   }, []);
   return /* @__PURE__ */ a3(Panel, { title: "Return to the first tab", command: "strongroom login -method=oidc", children: [
-    /* @__PURE__ */ a3("p", { children: "The login continues in the tab where you began it. If you have closed or reloaded that tab, log in again." }),
+    /* @__PURE__ */ a3("p", { children: "The login continues in the tab where you started it. If you have closed or reloaded that tab, log in again." }),
     /* @__PURE__ */ a3("div", { class: "row", children: /* @__PURE__ */ a3(Button, { href: uiUrl.href, children: "Log in again" }) })
   ] });
 }
@@ -1727,9 +1815,9 @@ function SaveKeys({ created }) {
       intro: purposeOf(created),
       command: isEncrypted ? "base64 -d | gpg -d" : "strongroom operator init",
       children: [
-        /* @__PURE__ */ a3(Notice, { tone: "warning", title: "You see them only this once", children: [
+        /* @__PURE__ */ a3(Notice, { tone: "warning", title: "These keys are shown only once", children: [
           keys.length > 1 ? "Give each key to a different person." : "Store the key away from this server.",
-          isEncrypted && " The command below decrypts what PGP has encrypted."
+          isEncrypted && " Use the command below to decrypt the PGP-encrypted values."
         ] }),
         /* @__PURE__ */ a3(Facts, { facts: [...rows, ["Root token", /* @__PURE__ */ a3(Masked, { value: rootToken, what: "root token" }, "token")]] }),
         /* @__PURE__ */ a3("div", { class: "row", children: /* @__PURE__ */ a3(Button, { icon: "download", onClick: () => download("strongroom-keys.txt", fileOf(created)), children: "Download all" }) }),
@@ -1739,92 +1827,25 @@ function SaveKeys({ created }) {
   );
 }
 
-// web/lib/api.ts
-async function checkToken({ token, namespace: namespace2 }) {
-  await send("GET", "sys/internal/ui/mounts", { token, namespace: namespace2 }).catch((error) => {
-    if (hasStatus(error, 403)) expire(token);
-  });
+// web/access/parent.tsx
+function OwnExpiry() {
+  const token = useLoad(readOwnToken, []).data;
+  if (!token?.expire_time) return null;
+  return /* @__PURE__ */ a3($, { children: [
+    "Your token expires ",
+    /* @__PURE__ */ a3(Time, { at: token.expire_time }),
+    token.renewable && " unless it is renewed",
+    "."
+  ] });
 }
-async function raw(method, path, options = {}) {
-  const current = session.value;
-  try {
-    return await send(method, path, { token: current?.token, namespace: route.value.namespace, ...options });
-  } catch (error) {
-    if (hasStatus(error, 403) && current && options.token === void 0) {
-      await checkToken(current);
-      if (session.value?.isExpired) throw new ApiError(403, "The token had expired or was revoked. Try again.");
-    }
-    if (hasStatus(error, 0, 502, 503) && !options.signal?.aborted) void refreshStatus();
-    throw error;
-  }
-}
-function warningsOf(body, headers) {
-  const ignored = headers?.get("X-Strongroom-Ignored-Parameters");
-  return [
-    ...isObject(body) && Array.isArray(body.warnings) ? body.warnings : [],
-    headers?.get("X-Strongroom-Warning"),
-    ignored && `The server ignored these unrecognized parameters: ${ignored}`
-  ].filter((it) => typeof it === "string");
-}
-async function call(method, path, options = {}) {
-  const page = route.value;
-  const source = [options.namespace ?? page.namespace, path].filter(Boolean).join("/");
-  const settle = (warnings2) => {
-    const isRelevant = method !== "GET" || route.value === page;
-    if (isRelevant && session.value && !options.isQuiet) reportWarnings(source, warnings2);
-    if (options.namespace === void 0 && route.value.namespace !== page.namespace)
-      throw new Error("The namespace changed during the request.");
-  };
-  const response = await raw(method, path, options).catch((error) => {
-    settle(warningsOf(error instanceof ApiError && error.body));
-    throw error;
-  });
-  const answer = await jsonOf(response);
-  const warnings = warningsOf(answer, response.headers);
-  if (method !== "GET" && !options.isQuiet) dismissWarnings((it) => it.path === source);
-  settle(warnings);
-  return warnings.length > 0 ? { ...answer, warnings } : answer;
-}
-async function read(path, options) {
-  return (await call("GET", path, options)).data;
-}
-async function list(path, options = {}) {
-  try {
-    const data = await read(path, { ...options, query: { list: "true", ...options.query } });
-    return { ...data, keys: data.keys ?? [] };
-  } catch (error) {
-    if (hasStatus(error, 404) && JSON.stringify(error.body) === '{"errors":[]}') return { keys: [] };
-    throw error;
-  }
-}
-function write(path, body = {}, options) {
-  return call("POST", path, { ...options, body });
-}
-async function remove(path, options) {
-  await call("DELETE", path, options);
-}
-var api = { raw, call, read, list, write, remove };
-
-// web/lib/capabilities.ts
-async function loadCapabilities(paths, namespace2) {
-  if (paths.length === 0) return () => false;
-  try {
-    const options = namespace2 === void 0 ? {} : { namespace: namespace2 };
-    const { data } = await api.write("sys/capabilities-self", { paths }, options);
-    const granted = new Map(Object.entries(data));
-    return (path, ...needed) => {
-      const given = granted.get(path) ?? [];
-      return given.includes("root") || needed.every((capability) => given.includes(capability));
-    };
-  } catch (error) {
-    if (hasStatus(error, 403)) return () => true;
-    throw error;
-  }
-}
-function useCan(paths, namespace2) {
-  const { data, error } = useLoad(() => loadCapabilities(paths, namespace2), [paths, namespace2]);
-  const can = (path, ...needed) => data?.(path, ...needed) ?? error !== void 0;
-  return Object.assign(can, { isKnown: data !== void 0 || error !== void 0 });
+function ParentNotice({ subject }) {
+  return /* @__PURE__ */ a3(Notice, { children: [
+    subject,
+    " will stop working as soon as your own token expires or is revoked. ",
+    /* @__PURE__ */ a3(OwnExpiry, {}),
+    " ",
+    session.value?.isOwn && "When you log out, you can choose whether to revoke your token."
+  ] });
 }
 
 // web/parts/dialog.tsx
@@ -1901,6 +1922,51 @@ function ConfirmDialog(props) {
   ] }) });
 }
 
+// web/start/logout.tsx
+function LogoutDialog({ user, onClose }) {
+  return /* @__PURE__ */ a3(Dialog, { title: "Revoke what you created in this session?", onClose, children: [
+    /* @__PURE__ */ a3("p", { children: "Logging out normally revokes your token. That also revokes any of these that are still valid:" }),
+    /* @__PURE__ */ a3("ul", { children: Object.entries(user.dependents ?? {}).map(([source, number]) => /* @__PURE__ */ a3("li", { children: [
+      /* @__PURE__ */ a3(Name, { children: source }),
+      " (",
+      number,
+      ")"
+    ] }, source)) }),
+    /* @__PURE__ */ a3("p", { children: [
+      "If you keep them, this browser discards your token without revoking it. They cannot outlive your token.",
+      " ",
+      /* @__PURE__ */ a3(OwnExpiry, {})
+    ] }),
+    /* @__PURE__ */ a3("div", { class: "row", children: [
+      /* @__PURE__ */ a3(Button, { kind: "primary", onClick: () => logOut(), children: "Log out and keep them" }),
+      /* @__PURE__ */ a3(Button, { kind: "danger", onClick: () => logOut({ revokeDependents: true }), children: "Log out and revoke them" }),
+      /* @__PURE__ */ a3(Button, { onClick: onClose, children: "Cancel" })
+    ] })
+  ] });
+}
+
+// web/lib/capabilities.ts
+async function loadCapabilities(paths, namespace2) {
+  if (paths.length === 0) return () => false;
+  try {
+    const options = namespace2 === void 0 ? {} : { namespace: namespace2 };
+    const { data } = await api.write("sys/capabilities-self", { paths }, options);
+    const granted = new Map(Object.entries(data));
+    return (path, ...needed) => {
+      const given = granted.get(path) ?? [];
+      return given.includes("root") || needed.every((capability) => given.includes(capability));
+    };
+  } catch (error) {
+    if (hasStatus(error, 403)) return () => true;
+    throw error;
+  }
+}
+function useCan(paths, namespace2) {
+  const { data, error } = useLoad(() => loadCapabilities(paths, namespace2), [paths, namespace2]);
+  const can = (path, ...needed) => data?.(path, ...needed) ?? error !== void 0;
+  return Object.assign(can, { isKnown: data !== void 0 || error !== void 0 });
+}
+
 // web/parts/table.tsx
 function Table({ label, columns, rows, rowKey, pageSize = 50 }) {
   const [wanted, setPage] = s2(0);
@@ -1966,7 +2032,7 @@ function Namespaces() {
     {
       title: namespace2 ? `Namespaces in ${namespace2.split("/").at(-1)}` : "Namespaces",
       trail,
-      intro: "Each namespace has its own secrets, policies and logins.",
+      intro: "Each namespace has its own secrets, policies and auth methods.",
       actions,
       command: command("namespace list"),
       children: [
@@ -2021,7 +2087,7 @@ function Delete({ child: { name }, onDeleted }) {
       label: `Delete ${name}`,
       title: `Delete the namespace ${name}?`,
       onConfirm: remove2,
-      children: "This deletes all its secrets, policies and logins, and revokes its tokens and leases. You cannot undo it."
+      children: "This deletes all its secrets, policies and auth methods, and revokes its tokens and leases. This cannot be undone."
     }
   );
 }
@@ -2030,7 +2096,8 @@ function Create({ existing, onCreated, onClose }) {
   const action = useAction(async () => {
     const name = trimSlashes(typed);
     const stored = await api.read(`sys/namespaces/${name}`).catch(() => void 0);
-    if (stored || existing.some((child) => child.name === name)) throw new Error("A namespace with this name exists.");
+    if (stored || existing.some((child) => child.name === name))
+      throw new Error("A namespace with this name already exists.");
     await api.write(`sys/namespaces/${name}`);
     toast(`Created the namespace ${name}`);
     onCreated();
@@ -2066,11 +2133,11 @@ function decode2(base642) {
 }
 
 // web/start/initialize.tsx
-var NO_ANSWER = "The answer did not arrive. Try again. If the server is initialized by then, its keys are lost: stop it, delete its new storage, and start again.";
+var NO_ANSWER = "The server did not respond. Try again. If the server is initialized by then, its keys are lost: stop it, delete its new storage, and start again.";
 async function requestOf(plan, isAuto) {
   const [shares, threshold] = [Number(plan.shares), Number(plan.threshold)];
   if (!(shares >= 1 && threshold >= 1 && threshold <= shares)) {
-    throw new Error("The number of needed keys must be at least 1, and at most the number of keys.");
+    throw new Error("The key threshold must be between 1 and the number of keys.");
   }
   if (plan.keyFiles.length > 0 && plan.keyFiles.length !== shares) {
     throw new Error(`Choose ${count(shares, "PGP file")}, one for each key. You have chosen ${plan.keyFiles.length}.`);
@@ -2114,7 +2181,7 @@ function Initialize({ seal, children }) {
   const isAuto = seal.recovery_seal;
   const action = useAction(() => initialize(plan, isAuto));
   useUnsaved(action.isBusy);
-  const intro = isAuto ? `The seal ${seal.type} unseals this server. Recovery keys let several people act together in an emergency.` : "The key of this server is split, so that several people are needed to unseal it.";
+  const intro = isAuto ? `The ${seal.type} seal unseals this server automatically. Recovery keys authorize operations such as generating a root token.` : "The unseal key is split into shares. The threshold is the number of shares required to unseal the server.";
   return /* @__PURE__ */ a3(Panel, { title: "Set up this server", intro, command: commandOf2(plan, isAuto), children: [
     children,
     /* @__PURE__ */ a3(Form, { action, submit: "Initialize", children: [
@@ -2132,7 +2199,7 @@ function Initialize({ seal, children }) {
         /* @__PURE__ */ a3(
           TextField,
           {
-            label: "Needed together",
+            label: "Key threshold",
             type: "number",
             required: true,
             value: plan.threshold,
@@ -2143,7 +2210,7 @@ function Initialize({ seal, children }) {
       /* @__PURE__ */ a3("details", { children: [
         /* @__PURE__ */ a3("summary", { children: "Encrypt with PGP" }),
         /* @__PURE__ */ a3("div", { class: "stack", children: [
-          /* @__PURE__ */ a3(FileField, { label: "Public keys of the key holders", multiple: true, onChange: (keyFiles) => change({ keyFiles }) }),
+          /* @__PURE__ */ a3(FileField, { label: "Key holders' public keys", multiple: true, onChange: (keyFiles) => change({ keyFiles }) }),
           /* @__PURE__ */ a3(FileField, { label: "Public key for the root token", onChange: (tokenFiles) => change({ tokenFiles }) })
         ] })
       ] })
@@ -2157,16 +2224,16 @@ function FileField(props) {
 
 // web/start/join.tsx
 var PEM_FIELDS = [
-  ["leader_ca_cert", "Certificate authority", "-leader-ca-cert=@ca.pem"],
+  ["leader_ca_cert", "CA certificate", "-leader-ca-cert=@ca.pem"],
   ["leader_client_cert", "Client certificate", "-leader-client-cert=@cert.pem"],
-  ["leader_client_key", "Private key of the client certificate", "-leader-client-key=@key.pem"]
+  ["leader_client_key", "Client private key", "-leader-client-key=@key.pem"]
 ];
 function Join({ children }) {
   const [address, setAddress] = s2("");
   const [tls, setTls] = s2({});
   const [isNonVoter, setNonVoter] = s2(false);
   const [retries, setRetries] = s2(false);
-  const [result, setResult] = s2();
+  const [result, setResult] = useResult([address, tls, isNonVoter, retries]);
   const leader = address.trim().replace(/\/ui(\/.*)?$|\/$/, "");
   const action = useAction(async () => {
     setResult(void 0);
@@ -2188,7 +2255,7 @@ function Join({ children }) {
     Panel,
     {
       title: "Set up this server",
-      intro: "This server gets the data of a cluster, and uses the keys of that cluster.",
+      intro: "This node will replicate an existing cluster's data and use that cluster's keys.",
       command: rootCommand("operator raft join", ...flags, leader || "ADDRESS"),
       children: [
         children,
@@ -2196,7 +2263,7 @@ function Join({ children }) {
           /* @__PURE__ */ a3("div", { ref: useFocus(), children: /* @__PURE__ */ a3(
             TextField,
             {
-              label: "Address of a node of the cluster",
+              label: "Leader API address",
               placeholder: "https://node-1.example.com:8200",
               required: true,
               value: address,
@@ -2207,9 +2274,9 @@ function Join({ children }) {
             /* @__PURE__ */ a3("summary", { children: "TLS and more options" }),
             /* @__PURE__ */ a3("div", { class: "stack", children: [
               PEM_FIELDS.map(([name, label]) => /* @__PURE__ */ a3(TextField, { label, rows: 2, placeholder: "PEM", ...bind(name) }, name)),
-              /* @__PURE__ */ a3(TextField, { label: "Name in the certificate of that node", ...bind("leader_tls_servername") }),
-              /* @__PURE__ */ a3(CheckField, { label: "Never vote in elections", value: isNonVoter, onChange: setNonVoter }),
-              /* @__PURE__ */ a3(CheckField, { label: "Keep trying until the cluster answers", value: retries, onChange: setRetries })
+              /* @__PURE__ */ a3(TextField, { label: "TLS server name", ...bind("leader_tls_servername") }),
+              /* @__PURE__ */ a3(CheckField, { label: "Join as a non-voter", value: isNonVoter, onChange: setNonVoter }),
+              /* @__PURE__ */ a3(CheckField, { label: "Retry until the cluster responds", value: retries, onChange: setRetries })
             ] })
           ] }),
           result && /* @__PURE__ */ a3(Notice, { tone: result.warnings ? "warning" : "info", children: /* @__PURE__ */ a3("span", { class: "message", children: result.warnings?.join("\n") ?? "The cluster has accepted this node." }) })
@@ -2226,9 +2293,9 @@ async function sendKeys(keys, name, migrate) {
   return answer.progress > 0 && others.length > 0 ? sendKeys(others, name, migrate) : answer;
 }
 function introOf(seal) {
-  if (seal.migration) return "The configuration has a new seal. Enter the present keys to migrate to it.";
+  if (seal.migration) return "The configuration has a new seal. Enter the current keys to migrate to it.";
   if (!seal.recovery_seal) return "Each key holder enters a key, here or on any other machine.";
-  return `The seal ${seal.type} unseals this node after a start. If an operator has sealed it, enter recovery keys.`;
+  return `The ${seal.type} seal unseals this node automatically at startup. If an operator has sealed it, enter recovery keys.`;
 }
 function Unseal({ seal }) {
   const [text2, setText] = s2("");
@@ -2245,11 +2312,12 @@ function Unseal({ seal }) {
     setNamed(void 0);
     const answer = await sendKeys(keysIn(text2), name, migrates).finally(refreshStatus);
     if (name) setNamed(answer);
-    if (answer.sealed && answer.progress === 0) setNote("The node has enough keys, and waits for its cluster.");
+    if (answer.sealed && answer.progress === 0) setNote("The node has enough keys and is waiting for its cluster.");
     else if (answer.sealed && answer.progress === attempt?.progress) setNote("The node already has this key.");
   });
   const choose = (chosen) => {
     setName(chosen);
+    setNote(void 0);
     setNamed(void 0);
   };
   const reset = async () => {
@@ -2258,8 +2326,8 @@ function Unseal({ seal }) {
     setNote(void 0);
     await refreshStatus();
   };
-  const startAgain = attempt && attempt.progress > 0 && /* @__PURE__ */ a3(ConfirmButton, { verb: "Start again", title: "Discard the entered keys?", onConfirm: reset, children: "All key holders must then enter their keys again." });
-  const keyLabel = name || !(seal.recovery_seal || migrates) ? "Unseal key" : migrates ? "Present key" : "Recovery key";
+  const startAgain = attempt && attempt.progress > 0 && /* @__PURE__ */ a3(ConfirmButton, { verb: "Start over", title: "Discard the entered keys?", onConfirm: reset, children: "All key holders must then enter their keys again." });
+  const keyLabel = name || !(seal.recovery_seal || migrates) ? "Unseal key" : migrates ? "Current key" : "Recovery key";
   const command2 = rootCommand("operator unseal", migrates && "-migrate", name && `-seal=${name}`);
   return /* @__PURE__ */ a3(Panel, { title: "This node is sealed", intro: introOf(seal), command: command2, children: [
     backends.map((backend) => !backend.healthy && /* @__PURE__ */ a3(FailingSeal, { backend }, backend.name)),
@@ -2269,7 +2337,7 @@ function Unseal({ seal }) {
       backends.length > 1 && /* @__PURE__ */ a3(
         SelectField,
         {
-          label: "Seal of this key",
+          label: "Seal for this key",
           value: name,
           onChange: choose,
           options: [["", "The main seal"], ...backends.map((backend) => backend.name)]
@@ -2291,9 +2359,9 @@ function FailingSeal({ backend }) {
     /* @__PURE__ */ a3(Name, { children: backend.name })
   ] });
   return /* @__PURE__ */ a3(Notice, { tone: "warning", title, children: [
-    "It began to fail ",
+    "The seal started failing ",
     /* @__PURE__ */ a3(Time, { at: backend.unhealthy_since }),
-    ". The log of this node has the cause. The node keeps trying, and recovery keys cannot replace the seal."
+    ". Check this node's log for the cause. The node keeps retrying, and recovery keys cannot replace the seal."
   ] });
 }
 
@@ -2308,7 +2376,7 @@ function Setup() {
   if (seal.witness) return /* @__PURE__ */ a3(Witness, {});
   return /* @__PURE__ */ a3($, { children: [
     seal.initialized && !isHeld ? /* @__PURE__ */ a3(Unseal, { seal }) : /* @__PURE__ */ a3(NewServer, { seal }),
-    !isReachable && /* @__PURE__ */ a3("div", { class: "start-below", children: /* @__PURE__ */ a3(Notice, { tone: "warning", children: "This node does not answer. The page continues when it is back." }) })
+    !isReachable && /* @__PURE__ */ a3("div", { class: "start-below", children: /* @__PURE__ */ a3(Notice, { tone: "warning", children: "This node is not responding. The page updates when the node is back." }) })
   ] });
 }
 function NewServer({ seal }) {
@@ -2325,9 +2393,136 @@ function Witness() {
 }
 function Removed() {
   return /* @__PURE__ */ a3(Panel, { title: "This node was removed", command: "strongroom status", children: [
-    /* @__PURE__ */ a3("p", { children: "It no longer belongs to its cluster, and its data is outdated. Open the address of another node." }),
-    /* @__PURE__ */ a3("p", { children: "To let it join again, stop it, delete the folder of its storage, and start it." })
+    /* @__PURE__ */ a3("p", { children: "It no longer belongs to its cluster, and its data is stale. Open the address of another node." }),
+    /* @__PURE__ */ a3("p", { children: "To rejoin the cluster, stop the node, delete its data directory, and start it again." })
   ] });
+}
+
+// web/kv/mount.ts
+function apiPath(mount, endpoint2, path) {
+  return mount.version === 2 ? `${mount.path}${endpoint2}/${path}` : mount.path + path;
+}
+function isFolder(path) {
+  return path === "" || path.endsWith("/");
+}
+function folderOf(path) {
+  return path.slice(0, path.lastIndexOf("/", path.length - 2) + 1);
+}
+function nameOf2(path) {
+  return path.slice(folderOf(path).length).replace(/\/$/, "");
+}
+function pathProblem(path) {
+  if (path === "") return "Enter a name.";
+  if (path.endsWith("/")) return "A secret name cannot end in a slash.";
+  if (path.split("/").some((part) => part === "" || part === "." || part === "..")) {
+    return 'A path segment cannot be empty, "." or "..".';
+  }
+  return void 0;
+}
+
+// web/secrets/rules.ts
+function parsePattern(text2) {
+  const isGlob = text2.endsWith("*");
+  return { parts: (isGlob ? text2.slice(0, -1) : text2).split("/"), isGlob };
+}
+function below(patterns, folder) {
+  const names2 = folder.split("/").slice(0, -1);
+  return patterns.flatMap((pattern) => {
+    const { parts, isGlob } = pattern;
+    for (const [at, name] of names2.entries()) {
+      const part = parts[at];
+      if (part === void 0) return [];
+      if (isGlob && at === parts.length - 1) {
+        return part === "+" || name.startsWith(part) ? [{ ...pattern, parts: [""] }] : [];
+      }
+      if (part !== "+" && part !== name) return [];
+    }
+    return [{ ...pattern, parts: parts.slice(names2.length) }];
+  });
+}
+function rulesOfListing({ mount, rules: rules2 = [] }, folder) {
+  const path = apiPath(mount, "metadata", folder).slice(mount.path.length);
+  return below(rules2, path).filter(({ parts }) => ["", "+"].includes(parts.join("/")));
+}
+function mayTry(reach, capability, folder) {
+  if (capability === "scan" && reach.mount.isCubbyhole) return false;
+  if (!reach.rules) return true;
+  return rulesOfListing(reach, folder).some((rule) => rule.capabilities.includes(capability));
+}
+function pageLimit(reach, folder) {
+  return Math.min(...rulesOfListing(reach, folder).map((rule) => rule.pageLimit ?? Infinity));
+}
+function patternsIn({ mount, rules: rules2 = [] }, folder) {
+  const endpoints = mount.version === 2 ? ["data/", "metadata/"] : [""];
+  const found = endpoints.flatMap((endpoint2) => below(rules2, endpoint2 + folder));
+  return found.flatMap(({ parts, isGlob, capabilities }) => {
+    const lists = (name) => name === "list" || name === "scan";
+    const namesFolder = !isGlob && parts.at(-1) !== "" && capabilities.every(lists);
+    return parts.length === 0 ? [] : [{ parts: namesFolder ? [...parts, ""] : parts, isGlob }];
+  });
+}
+function hintsIn(reach, folder) {
+  const [names2, patterns] = [/* @__PURE__ */ new Set(), /* @__PURE__ */ new Set()];
+  for (const { parts, isGlob } of patternsIn(reach, folder)) {
+    const [first = "", ...rest] = parts;
+    if (first === "+" || isGlob && rest.length === 0) {
+      patterns.add(parts.join("/") + (isGlob ? "*" : ""));
+    } else if (first !== "") {
+      names2.add(rest.length > 0 ? `${first}/` : first);
+    }
+  }
+  return { names: [...names2].sort(), patterns: [...patterns].sort() };
+}
+function startingPoints(reach, folder = "") {
+  const { names: names2, patterns } = hintsIn(reach, folder);
+  if (mayTry(reach, "list", folder) || patterns.length > 0 || names2.length === 0) return [folder];
+  return names2.flatMap((name) => isFolder(name) ? startingPoints(reach, folder + name) : [folder + name]);
+}
+function mayCreateSome({ mount, rules: rules2 = [] }, folder) {
+  return below(rules2, (mount.version === 2 ? "data/" : "") + folder).some(
+    ({ parts, capabilities }) => parts.length === 1 && !["", "+"].includes(parts.join()) && capabilities.includes("create")
+  );
+}
+
+// web/secrets/reach.ts
+function unlessDenied(error) {
+  if (!hasStatus(error, 403)) throw error;
+  return void 0;
+}
+async function tokenNamespace() {
+  if (route.value.namespace === "") return "";
+  const token = await api.read("auth/token/lookup-self").catch(unlessDenied);
+  return (token ? token.namespace_path ?? "" : session.value?.namespace ?? "").replace(/\/$/, "");
+}
+function rulesOf(acl) {
+  const read2 = (paths = {}, end = "") => Object.entries(paths).map(([path, { capabilities, pagination_limit }]) => ({
+    ...parsePattern(path + end),
+    capabilities,
+    pageLimit: pagination_limit
+  }));
+  const all = [...read2(acl.exact_paths), ...read2(acl.glob_paths, "*"), ...read2(acl.wildcard_paths)];
+  return all.filter(({ capabilities }) => capabilities.length > 0 && !capabilities.includes("deny"));
+}
+function kvMounts(mounts) {
+  return Object.entries(mounts).flatMap(([path, { type, description = "", options }]) => {
+    const isCubbyhole = type.endsWith("cubbyhole");
+    if (!isCubbyhole && type !== "kv" && type !== "generic") return [];
+    return [{ path, version: options?.version === "2" ? 2 : 1, isCubbyhole, description }];
+  });
+}
+async function loadRules(folder = "") {
+  const page = route.value.namespace;
+  const namespace2 = await tokenNamespace();
+  const prefix = `${page}/`.slice(namespace2.length).replace(/^\//, "");
+  const acl = await api.read("sys/internal/ui/resultant-acl", { namespace: namespace2 }).catch(unlessDenied);
+  return { rules: acl && !acl.root ? below(rulesOf(acl), prefix + folder) : void 0, isRoot: acl?.root === true };
+}
+async function loadReach() {
+  const [{ secret }, { rules: rules2, isRoot }] = await Promise.all([
+    api.read("sys/internal/ui/mounts"),
+    loadRules()
+  ]);
+  return kvMounts(secret).sort((one, other) => Number(one.isCubbyhole) - Number(other.isCubbyhole)).map((mount) => ({ mount, rules: rules2 && below(rules2, mount.path), isRoot }));
 }
 
 // web/access/identity-api.ts
@@ -2341,6 +2536,19 @@ var identityTrail = (kind) => [{ label: KINDS[kind].title, href: link(KINDS[kind
 function aliasesOf({ aliases: aliases2, alias }) {
   return aliases2 ?? (alias?.id ? [alias] : []);
 }
+function loginName({ name, mount_type, metadata }) {
+  if (mount_type === "kubernetes" && metadata?.service_account_name) {
+    return `${metadata.service_account_namespace}/${metadata.service_account_name}`;
+  }
+  return mount_type === "approle" && metadata?.role_name || name;
+}
+function loginLabel(alias) {
+  return `${loginName(alias)} (${alias.mount_path?.replace(/^auth\/|\/$/g, "") || "disabled auth method"})`;
+}
+function displayName(identity) {
+  const isGenerated = /^(entity|group)[_-][\da-f]{8}/.test(identity.name);
+  return isGenerated && aliasesOf(identity).map(loginLabel).join(", ") || identity.name;
+}
 var isSameName = (one, other) => one.toLowerCase() === other.toLowerCase();
 function readIdentity(kind, id) {
   return api.read(identityPath(kind, id));
@@ -2348,27 +2556,36 @@ function readIdentity(kind, id) {
 async function listIdentities(kind) {
   const { keys, key_info } = await api.list(identityPath(kind, ""));
   const { compare } = new Intl.Collator("en", { numeric: true });
-  return keys.map((id) => ({ id, name: id, ...key_info?.[id] })).sort((one, other) => compare(one.name, other.name));
+  const all = keys.map((id) => ({ id, name: id, ...key_info?.[id] }));
+  const opaque = all.flatMap(aliasesOf).filter(({ mount_type }) => mount_type === "approle" || mount_type === "kubernetes");
+  if (opaque.length > 0) {
+    const details = await api.list(`identity/${kind}-alias/id/`).catch(unlessDenied);
+    for (const alias of opaque) alias.metadata = details?.key_info?.[alias.id]?.metadata;
+  }
+  const named = all.map((identity) => ({ identity, name: displayName(identity) }));
+  return named.sort((one, other) => compare(one.name, other.name)).map(({ identity }) => identity);
 }
 function listIfAllowed(kind) {
   return listIdentities(kind).catch((error) => hasStatus(error, 403) ? [] : Promise.reject(error));
 }
 async function findByName(kind, name) {
   const listed = (await listIfAllowed(kind)).find((other) => isSameName(other.name, name));
-  if (listed) return listed;
+  return listed ?? readByName(kind, name);
+}
+function readByName(kind, name) {
   return api.read(`identity/${kind}/name/${name}`).catch((error) => hasStatus(error, 400, 403, 404, 405) ? void 0 : Promise.reject(error));
 }
 
 // web/access/aliases.tsx
 var TEXTS = {
   entity: {
-    none: "No aliases. Add one, so that a login with that name gets this entity.",
-    help: "The name with which the user logs in.",
-    loss: "The next login with this name gets a new entity, without the policies and groups of this one."
+    none: "No aliases. Add one to link a login to this entity.",
+    help: "The username in the auth method. For AppRole, enter the role ID.",
+    loss: "The next login with this name creates a new entity, without this entity's policies, groups and MFA keys."
   },
   group: {
     none: "No alias. Add the name that the auth method reports for this group.",
-    help: "The name of the group in the auth method.",
+    help: "The group name that the auth method reports.",
     loss: "The group loses all its members."
   }
 };
@@ -2390,16 +2607,19 @@ function Aliases({ kind, owner, onChange }) {
     ConfirmButton,
     {
       verb: "Delete",
-      name: alias.name,
+      name: loginName(alias),
       kind: "quiet",
-      label: `Delete the alias ${visible(alias.name)}`,
-      title: `Delete the alias ${alias.name}?`,
+      label: `Delete the alias ${visible(loginName(alias))}`,
+      title: `Delete the alias ${loginName(alias)}?`,
       onConfirm: () => api.remove(pathOf(alias)).then(onChange),
       children: TEXTS[kind].loss
     }
   );
   const columns = [
-    { title: "Name", cell: ({ name }) => /* @__PURE__ */ a3(Name, { children: name }) },
+    {
+      title: "Name",
+      cell: (alias) => /* @__PURE__ */ a3(Name, { children: loginName(alias) === alias.name ? alias.name : `${loginName(alias)} (${alias.name})` })
+    },
     {
       title: "Auth method",
       cell: ({ mount_path }) => mount_path ? /* @__PURE__ */ a3(Name, { children: mount_path }) : /* @__PURE__ */ a3(Badge, { children: "Disabled" })
@@ -2436,15 +2656,16 @@ function AddAlias(props) {
   const add = async () => {
     const isTaken = (alias) => alias.mount_accessor === accessor && isSameName(alias.name, name);
     const holder = (await listIfAllowed(kind)).find((other) => aliasesOf(other).some(isTaken));
-    if (holder) throw new Error(`This alias belongs to the ${kind} ${visible(holder.name)}. Delete it there first.`);
+    if (holder)
+      throw new Error(`This alias belongs to the ${kind} ${visible(displayName(holder))}. Delete it there first.`);
     await api.write(path, { name, mount_accessor: accessor, canonical_id: owner.id });
     toast(`Added the alias ${name}`);
     onChange();
   };
-  const help = "Your token sees no auth method for logins. Enable one, or enter its accessor.";
+  const help = "Your token cannot see any auth methods. Enable one, or enter its accessor.";
   return /* @__PURE__ */ a3(ConfirmDialog, { harmless: true, verb: "Add alias", title: "New alias", onConfirm: add, onClose, children: /* @__PURE__ */ a3("div", { class: "stack", children: [
     /* @__PURE__ */ a3(TextField, { label: "Name", required: true, help: TEXTS[kind].help, value: name, onChange: setName }),
-    hasChoice ? /* @__PURE__ */ a3(SelectField, { label: "Auth method", options: methods, value: accessor, onChange: setChosen }) : /* @__PURE__ */ a3(TextField, { label: "Accessor of the auth method", required: true, help, value: accessor, onChange: setChosen }),
+    hasChoice ? /* @__PURE__ */ a3(SelectField, { label: "Auth method", options: methods, value: accessor, onChange: setChosen }) : /* @__PURE__ */ a3(TextField, { label: "Auth method accessor", required: true, help, value: accessor, onChange: setChosen }),
     /* @__PURE__ */ a3(
       Command,
       {
@@ -2545,16 +2766,75 @@ function searchFault(message, lines) {
 function Identifier(props) {
   return /* @__PURE__ */ a3("span", { class: "access-fit", children: /* @__PURE__ */ a3(Copyable, { ...props }) });
 }
-function PolicyLinks({ names: names2 }) {
+function PolicyLinks({
+  names: names2,
+  ns = route.value.namespace
+}) {
   const all = names2 ?? [];
-  const can = useCan(all.map(policyPath));
-  const item = (name) => /* @__PURE__ */ a3(NameLink, { name, href: can(policyPath(name), "read") && link(`policies/acl/${name}`) });
+  const can = useCan(all.map(policyPath), ns);
+  const item = (name) => /* @__PURE__ */ a3(NameLink, { name, href: can(policyPath(name), "read") && link(`policies/acl/${name}`, { ns }) });
   return /* @__PURE__ */ a3($, { children: commas(all.map(item)) });
 }
 function MetadataCard({ metadata }) {
   const pairs = Object.entries(metadata ?? {});
   if (pairs.length === 0) return null;
   return /* @__PURE__ */ a3(Card, { title: "Metadata", children: /* @__PURE__ */ a3(Facts, { facts: pairs.map(([key, value]) => [key, /* @__PURE__ */ a3(Value, { children: value }, key)]) }) });
+}
+
+// web/engines/mounts.ts
+var ENGINES = {
+  section: "engines",
+  title: "Secrets engines",
+  noun: "secrets engine",
+  member: "secret",
+  prefix: "",
+  table: "sys/mounts",
+  program: "secrets",
+  needs: [],
+  loss: "This deletes all its secrets, keys and settings, and revokes its leases."
+};
+var AUTH_METHODS = {
+  section: "auth",
+  title: "Auth methods",
+  noun: "auth method",
+  member: "auth",
+  prefix: "auth/",
+  table: "sys/auth",
+  program: "auth",
+  needs: ["sudo"],
+  loss: "This deletes all its users, roles and settings, and revokes the tokens that it has issued."
+};
+async function loadMounts({ member, table }) {
+  const mounts = (await loadCapabilities([table]))(table, "read") ? await api.read(table).catch((error) => hasStatus(error, 403) ? void 0 : Promise.reject(error)) : void 0;
+  return Object.entries(mounts ?? (await api.read("sys/internal/ui/mounts"))[member] ?? {}).map(([name, mount]) => ({ ...mount, name })).filter(({ type }) => !/^(ns_)?(system|identity)$/.test(type));
+}
+function entryPath(kind, { name }) {
+  return `${kind.table}/${name.slice(0, -1)}`;
+}
+function holdsSecrets({ type }) {
+  return /^(kv|generic|(ns_)?cubbyhole)$/.test(type);
+}
+function isBuiltIn({ type }) {
+  return /^(ns_)?(cubbyhole|token)$/.test(type);
+}
+function isTunable({ type }) {
+  return !type.endsWith("cubbyhole");
+}
+function typeText({ type, options }) {
+  return type === "kv" ? `kv ${options?.version ?? 1}` : type.replace(/^ns_/, "");
+}
+
+// web/mfa/api.ts
+var METHODS = "identity/mfa/method/totp";
+var ENFORCEMENTS = "identity/mfa/login-enforcement";
+var titleOf = ({ name, issuer }) => name || issuer;
+async function listAll(path) {
+  const listed = await api.list(`${path}/`).catch(unlessDenied);
+  return listed && Object.values(listed.key_info ?? {});
+}
+async function authMethods() {
+  const mounts = await loadMounts(AUTH_METHODS);
+  return new Map(mounts.flatMap(({ name, accessor }) => name === "token/" ? [] : [[accessor, name]]));
 }
 
 // web/access/fields.tsx
@@ -2599,7 +2879,7 @@ function PoliciesField({
   };
   const input = (event) => setTyped(event.currentTarget.value);
   const missing = known ? value.filter((name) => !known.includes(name)) : [];
-  const note = missing.length > 0 ? `No policy has this name yet: ${missing.map(visible).join(", ")}.` : help;
+  const note = missing.length > 0 ? `These policies do not exist yet: ${missing.map(visible).join(", ")}.` : help;
   return /* @__PURE__ */ a3(Field, { label, help: note, children: (control) => /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Chips, { names: value, onChange }),
     /* @__PURE__ */ a3("div", { class: "access-entry", children: [
@@ -2609,7 +2889,7 @@ function PoliciesField({
           ...PRIVATE_INPUT,
           ...control,
           ref: element,
-          placeholder: known ? "Pick below, or type to search" : "Name of a policy",
+          placeholder: known ? "Pick below, or type to search" : "Policy name",
           value: typed,
           onInput: input,
           onKeyDown: press
@@ -2640,7 +2920,7 @@ function Chips({ names: names2, onChange }) {
 function toMetadata(pairs) {
   const filled = pairs.filter(([key, value]) => key || value);
   const keys = filled.map(([key]) => key);
-  if (keys.includes("")) throw new Error("A value of the metadata has no key.");
+  if (keys.includes("")) throw new Error("Each metadata value needs a key.");
   const twice = keys.find((key, at) => keys.indexOf(key) !== at);
   if (twice) throw new Error(`The metadata has the key "${visible(twice)}" twice.`);
   return Object.fromEntries(filled);
@@ -2680,14 +2960,70 @@ function MetadataField({ value, onChange }) {
   ] });
 }
 
+// web/access/names.tsx
+var READS_MAX = 20;
+var CANDIDATES_SHOWN_MAX = 5;
+var LOOKUP = "identity/lookup/entity";
+var isUuid = (text2) => /^[\da-f-]{36}$/.test(text2);
+async function loadNames(kind, ids) {
+  if (ids.length === 0) return /* @__PURE__ */ new Map();
+  const first = ids.slice(0, READS_MAX);
+  const can = await loadCapabilities(["", ...first].map((id) => identityPath(kind, id)));
+  const readable = first.filter((id) => can(identityPath(kind, id), "read"));
+  const found = readable.length < ids.length && can(identityPath(kind, ""), "list") ? await listIfAllowed(kind) : await Promise.all(readable.map((id) => readIdentity(kind, id).catch(() => void 0)));
+  return new Map(found.flatMap((identity) => identity ? [[identity.id, displayName(identity)]] : []));
+}
+function useNames(kind, ids) {
+  const wanted = [...new Set(ids?.flatMap((id) => id || []))];
+  const last = _2(/* @__PURE__ */ new Map());
+  last.current = useLoad(() => loadNames(kind, wanted), [kind, wanted]).data ?? last.current;
+  return last.current;
+}
+async function lookUpLogin(alias_name) {
+  if (!(await loadCapabilities([LOOKUP]))(LOOKUP, "update")) return [];
+  const lookUp2 = async (alias_mount_accessor) => (await api.write(LOOKUP, { alias_name, alias_mount_accessor }).catch(unlessDenied))?.data;
+  return Promise.all([...(await authMethods()).keys()].map(lookUp2));
+}
+function hasName(identity, text2) {
+  const logins = aliasesOf(identity).flatMap((alias) => [alias.name, loginName(alias), loginLabel(alias)]);
+  return [identity.name, displayName(identity), ...logins].some((name) => isSameName(name, text2));
+}
+async function resolveIdentity(kind, typed) {
+  const [text2, all] = [typed.trim(), await listIfAllowed(kind)];
+  const byId = all.find(({ id }) => id === text2);
+  if (byId) return byId;
+  let found = all.filter((identity) => hasName(identity, text2));
+  if (found.length === 0 && text2) {
+    const others = [await readByName(kind, text2), ...kind === "entity" ? await lookUpLogin(text2) : []];
+    found = [...new Map(others.flatMap((it) => it ? [[it.id, it]] : [])).values()];
+  }
+  if (found.length > 1) {
+    const choices = found.slice(0, CANDIDATES_SHOWN_MAX).map((it) => `${visible(displayName(it))}: ${it.id}`);
+    throw new Error(`More than one ${kind} matches. Enter the full name or the ID:
+${choices.join("\n")}`);
+  }
+  if (found[0]) return found[0];
+  if (isUuid(text2)) return { id: text2, name: text2 };
+  const hint = kind === "entity" ? " Users get an entity at their first login." : "";
+  throw new Error(
+    `Your token cannot find any ${kind} named "${visible(text2)}". Check the name, or enter the ID.${hint}`
+  );
+}
+function IdentityField({
+  kind,
+  ...field2
+}) {
+  const all = useLoad(() => listIfAllowed(kind), [kind]).data;
+  const names2 = A2(
+    () => [...new Set(all?.flatMap((it) => [displayName(it), ...aliasesOf(it).map(loginLabel)]))],
+    [all]
+  );
+  const help = kind === "entity" ? "A username, AppRole role name, entity name or entity ID." : "A group name, alias or ID.";
+  return /* @__PURE__ */ a3(NameField, { ...field2, help, names: names2 });
+}
+
 // web/access/members.tsx
 var PAGE_SIZE = 20;
-function useNames(kind, key) {
-  const last = _2([]);
-  last.current = useLoad(() => listIfAllowed(kind), [kind, key]).data ?? last.current;
-  const all = last.current;
-  return A2(() => new Map(all.map(({ id, name }) => [id, name])), [all]);
-}
 async function setMember(groupId, { kind, id }, isMember) {
   const field2 = `member_${kind}_ids`;
   const others = ((await readIdentity("group", groupId))[field2] ?? []).filter((other) => other !== id);
@@ -2700,8 +3036,8 @@ function membersOf(group, kind, names2) {
 }
 function Members({ group, mayChange, onChange }) {
   const names2 = {
-    entity: useNames("entity", group.last_update_time),
-    group: useNames("group", group.last_update_time)
+    entity: useNames("entity", group.member_entity_ids),
+    group: useNames("group", group.member_group_ids)
   };
   const [isAdding, setAdding] = s2(false);
   const [wanted, setWanted] = s2("");
@@ -2724,7 +3060,7 @@ function Members({ group, mayChange, onChange }) {
   const none = group.type === "external" ? "No members. Users join when they log in and the auth method reports the alias." : "No members. Add entities or other groups.";
   return /* @__PURE__ */ a3(Card, { flush: true, title: "Members", actions, children: [
     found.length > 0 ? /* @__PURE__ */ a3(Table, { label: "Members", rows: found, rowKey: ({ id }) => id, columns, pageSize: PAGE_SIZE }) : /* @__PURE__ */ a3("p", { class: "access-none", children: all.length > 0 ? "No members match. Change the filter." : none }),
-    isAdding && /* @__PURE__ */ a3(AddMember, { group, names: names2, onChange, onClose: () => setAdding(false) })
+    isAdding && /* @__PURE__ */ a3(AddMember, { group, onChange, onClose: () => setAdding(false) })
   ] });
 }
 function Remove({ group, member, onChange }) {
@@ -2739,7 +3075,7 @@ function Remove({ group, member, onChange }) {
       children: [
         "The ",
         member.kind,
-        " loses the policies of this group with its next request."
+        " immediately loses this group's policies, including deny rules."
       ]
     }
   );
@@ -2748,11 +3084,9 @@ function AddMember(props) {
   const [kind, setKind] = s2("entity");
   const [typed, setTyped] = s2("");
   const add = async () => {
-    const isId = /^[\da-f-]{36}$/.test(typed);
-    const id = (await findByName(kind, typed))?.id ?? (isId && typed);
-    if (!id) throw new Error(`No ${kind} that you may see has this name. Check the name, or enter the ID.`);
-    await setMember(props.group.id, { kind, id }, true);
-    toast(`Added ${typed}`);
+    const member = await resolveIdentity(kind, typed);
+    await setMember(props.group.id, { kind, id: member.id }, true);
+    toast(`Added ${displayName(member)}`);
     props.onChange();
   };
   const kinds = [
@@ -2760,15 +3094,15 @@ function AddMember(props) {
     ["group", "Group"]
   ];
   return /* @__PURE__ */ a3(ConfirmDialog, { harmless: true, verb: "Add member", title: "New member", onConfirm: add, onClose: props.onClose, children: /* @__PURE__ */ a3("div", { class: "stack", children: [
-    /* @__PURE__ */ a3(NameField, { label: "Name or ID", names: [...props.names[kind].values()], value: typed, onChange: setTyped }),
+    /* @__PURE__ */ a3(IdentityField, { label: "Name or ID", kind, value: typed, onChange: setTyped }),
     /* @__PURE__ */ a3(SelectField, { label: "Type", options: kinds, value: kind, onChange: setKind })
   ] }) });
 }
 
 // web/access/identity.tsx
 var LOSSES = {
-  entity: "Its aliases are deleted, and its tokens stop working. The next login creates a new entity.",
-  group: "Its members lose its policies with their next request."
+  entity: "This deletes the entity's aliases and MFA keys, and its tokens stop working. The user can still log in, and gets a new entity. To block the user, disable the entity instead.",
+  group: "All members immediately lose the group's policies, including deny rules."
 };
 function IdentityPage({ kind, id }) {
   const path = identityPath(kind, id);
@@ -2777,12 +3111,12 @@ function IdentityPage({ kind, id }) {
   return /* @__PURE__ */ a3(
     Page,
     {
-      title: loaded.data?.name ?? (kind === "entity" ? "Entity" : "Group"),
+      title: loaded.data ? displayName(loaded.data) : kind === "entity" ? "Entity" : "Group",
       trail: identityTrail(kind),
       actions: loaded.data && /* @__PURE__ */ a3(Actions, { kind, identity: loaded.data, can }),
       command: command("read", path),
       children: /* @__PURE__ */ a3(Await, { loaded, children: (identity) => /* @__PURE__ */ a3($, { children: [
-        identity.disabled && /* @__PURE__ */ a3(Notice, { tone: "warning", title: "This entity is disabled", children: "Its tokens and logins are refused." }),
+        identity.disabled && /* @__PURE__ */ a3(Notice, { tone: "warning", title: "This entity is disabled", children: "The entity's tokens and logins are rejected." }),
         /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(IdentityFacts, { kind, identity }) }),
         identity.type !== "internal" && /* @__PURE__ */ a3(Aliases, { kind, owner: identity, onChange: loaded.reload }),
         kind === "group" && /* @__PURE__ */ a3(Members, { group: identity, mayChange: can(path, "update"), onChange: loaded.reload }),
@@ -2792,7 +3126,8 @@ function IdentityPage({ kind, id }) {
   );
 }
 function IdentityFacts({ kind, identity }) {
-  const names2 = useNames("group");
+  const direct = identity.direct_group_ids ?? identity.parent_group_ids ?? [];
+  const names2 = useNames("group", [...direct, ...identity.inherited_group_ids ?? []]);
   const groups = (ids) => commas(
     (ids ?? []).map((id) => /* @__PURE__ */ a3(NameLink, { name: names2.get(id) ?? id, href: names2.has(id) && identityLink("group", id) }, id))
   );
@@ -2802,16 +3137,21 @@ function IdentityFacts({ kind, identity }) {
       facts: [
         kind === "group" && ["Type", identity.type === "external" ? "External" : "Internal"],
         ["Policies", /* @__PURE__ */ a3(PolicyLinks, { names: identity.policies }, "policies")],
-        ["Member of", groups(identity.direct_group_ids ?? identity.parent_group_ids)],
+        ["Member of", groups(direct)],
         !!identity.inherited_group_ids?.length && ["Indirect member of", groups(identity.inherited_group_ids)],
         ["Created", /* @__PURE__ */ a3(Time, { at: identity.creation_time }, "created")],
-        ["Changed", /* @__PURE__ */ a3(Time, { at: identity.last_update_time }, "changed")],
+        ["Updated", /* @__PURE__ */ a3(Time, { at: identity.last_update_time }, "changed")],
+        displayName(identity) !== identity.name && [
+          "Generated name",
+          /* @__PURE__ */ a3(Identifier, { value: identity.name, what: "name" }, "name")
+        ],
         ["ID", /* @__PURE__ */ a3(Identifier, { value: identity.id, what: "ID" }, "id")]
       ]
     }
   );
 }
-function Actions({ kind, identity: { id, name }, can }) {
+function Actions({ kind, identity, can }) {
+  const [id, name] = [identity.id, displayName(identity)];
   const [path, { section }] = [identityPath(kind, id), KINDS[kind]];
   const remove2 = async () => {
     await api.remove(path);
@@ -2819,7 +3159,7 @@ function Actions({ kind, identity: { id, name }, can }) {
     go(link(section));
   };
   return /* @__PURE__ */ a3($, { children: [
-    kind === "entity" && /* @__PURE__ */ a3(Button, { href: link("policies/explain", { for: "entity", name }), children: "Explain a request" }),
+    kind === "entity" && /* @__PURE__ */ a3(Button, { href: link("policies/explain", { for: "entity", name: id }), children: "Explain a request" }),
     can(path, "delete") && /* @__PURE__ */ a3(ConfirmButton, { verb: "Delete", icon: "trash", name, title: `Delete the ${kind} ${name}?`, onConfirm: remove2, children: [
       LOSSES[kind],
       " This cannot be undone."
@@ -2901,9 +3241,9 @@ function IdentityForm({ kind, stored }) {
     onChange: (value) => setValues({ ...values, [key]: value })
   });
   const back = stored ? identityLink(kind, stored.id) : link(KINDS[kind].section);
-  const trail = [...identityTrail(kind), ...stored ? [{ label: stored.name, href: back }] : []];
+  const trail = [...identityTrail(kind), ...stored ? [{ label: displayName(stored), href: back }] : []];
   const path = id ? identityPath(kind, id) : `identity/${kind}`;
-  const help = `${kind === "entity" ? "All tokens of the entity" : "All members"} get them with their next request.`;
+  const help = `${kind === "entity" ? "The entity's tokens" : "All members"} get these policies immediately.`;
   return /* @__PURE__ */ a3(Page, { title: `${stored ? "Edit" : "New"} ${kind}`, trail, command: toCommand(path, changed), children: /* @__PURE__ */ a3("div", { class: "access-form", children: /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
     Form,
     {
@@ -2913,14 +3253,22 @@ function IdentityForm({ kind, stored }) {
       actions: /* @__PURE__ */ a3(Button, { href: back, children: "Cancel" }),
       children: [
         /* @__PURE__ */ a3(TextField, { label: "Name", required: true, ...bind("name") }),
-        kind === "group" && !id && /* @__PURE__ */ a3(SelectField, { label: "Type", options: TYPES, help: "It cannot be changed later.", ...bind("type") }),
+        kind === "group" && !id && /* @__PURE__ */ a3(
+          SelectField,
+          {
+            label: "Type",
+            options: TYPES,
+            help: "You cannot change the type later.",
+            ...bind("type")
+          }
+        ),
         /* @__PURE__ */ a3(PoliciesField, { help, ...bind("policies") }),
         /* @__PURE__ */ a3(MetadataField, { ...bind("metadata") }),
         kind === "entity" && /* @__PURE__ */ a3(
           CheckField,
           {
             label: "Disabled",
-            help: "Its tokens and logins are refused until you enable it again.",
+            help: "The entity's tokens and logins are rejected until you enable it again.",
             ...bind("disabled")
           }
         )
@@ -2932,11 +3280,11 @@ function IdentityForm({ kind, stored }) {
 // web/access/identities.tsx
 var TEXTS2 = {
   entity: {
-    intro: "People and applications, with their names in the auth methods.",
-    empty: "The first login of a user creates an entity. Create one earlier to give it policies in advance."
+    intro: "People and applications, and the logins (aliases) that belong to them.",
+    empty: "A user's first login creates an entity. You can also create one in advance and assign policies to it."
   },
   group: {
-    intro: "Members get the policies of their groups.",
+    intro: "Members inherit the policies of their groups.",
     empty: "Create a group to give the same policies to several entities."
   }
 };
@@ -2949,16 +3297,16 @@ function Section({ kind }) {
   if (view === "edit" && id) return /* @__PURE__ */ a3(EditIdentity, { kind, id }, id);
   return /* @__PURE__ */ a3(IdentityList, { kind });
 }
-var searchText = (row) => [row.name, row.id, ...aliasesOf(row).map(({ name }) => name)].join("\n");
+var searchText = (row) => [row.name, row.id, ...aliasesOf(row).flatMap((alias) => [alias.name, loginLabel(alias)])].join("\n");
 function aliases(row) {
-  return aliasesOf(row).map(({ id, name, mount_path }) => /* @__PURE__ */ a3("div", { children: [
-    /* @__PURE__ */ a3(Name, { children: name }),
+  return aliasesOf(row).map((alias) => /* @__PURE__ */ a3("div", { children: [
+    /* @__PURE__ */ a3(Name, { children: loginName(alias) }),
     " ",
     /* @__PURE__ */ a3("span", { class: "muted", children: [
       "in ",
-      /* @__PURE__ */ a3(Name, { children: mount_path || "a disabled method" })
+      /* @__PURE__ */ a3(Name, { children: alias.mount_path || "a disabled auth method" })
     ] })
-  ] }, id));
+  ] }, alias.id));
 }
 function IdentityList({ kind }) {
   const { section, title, icon } = KINDS[kind];
@@ -2968,7 +3316,7 @@ function IdentityList({ kind }) {
     kind
   ] });
   const columns = [
-    { title: "Name", cell: ({ id, name }) => /* @__PURE__ */ a3(Item, { icon, name, href: identityLink(kind, id) }) },
+    { title: "Name", cell: (row) => /* @__PURE__ */ a3(Item, { icon, name: displayName(row), href: identityLink(kind, row.id) }) },
     kind === "group" && { title: "Entities", cell: (row) => (row.num_member_entities ?? 0).toLocaleString("en") },
     { title: kind === "group" ? "Alias" : "Aliases", kind: kind === "group" ? "optional" : void 0, cell: aliases }
   ];
@@ -2983,10 +3331,10 @@ function RenewButton({ what, path, namespace: namespace2 = route.value.namespace
   const renew = async () => {
     const answer = await api.write(path, { ...body, increment: increment.trim() || void 0 }, { namespace: namespace2 });
     const seconds = toNumber(answer.auth?.lease_duration ?? answer.lease_duration);
-    toast([`Renewed for ${duration(seconds)}.`, ...answer.warnings ?? []].join(" "));
+    toast(`Renewed for ${duration(seconds)}`);
     onRenewed();
   };
-  const help = "Such as 30m or 24h. If it is empty, the usual lifetime applies. The server may grant less.";
+  const help = "Counted from now, such as 30m or 24h. Leave empty for the default TTL. The server may grant less.";
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Button, { icon: "clock", onClick: () => setOpen(true), children: "Renew" }),
     isOpen && /* @__PURE__ */ a3(
@@ -2997,7 +3345,7 @@ function RenewButton({ what, path, namespace: namespace2 = route.value.namespace
         title: `Renew the ${what}`,
         onConfirm: renew,
         onClose: () => setOpen(false),
-        children: /* @__PURE__ */ a3(TextField, { label: "Lifetime from now", value: increment, onChange: setIncrement, help })
+        children: /* @__PURE__ */ a3(TextField, { label: "New TTL", value: increment, onChange: setIncrement, help })
       }
     )
   ] });
@@ -3019,7 +3367,7 @@ function LeasePage({ id }) {
   return /* @__PURE__ */ a3(
     Page,
     {
-      title: isOfToken(id) ? "Lease of a token" : "Lease",
+      title: isOfToken(id) ? "Token lease" : "Lease",
       trail: leaseTrail(id),
       actions: loaded.data && /* @__PURE__ */ a3(Actions2, { lease: loaded.data, onRenewed: loaded.reload }),
       command: command("lease lookup", ...operand(id)),
@@ -3030,9 +3378,9 @@ function LeasePage({ id }) {
 function Details({ lease }) {
   const renewal = isOfToken(lease.id) ? "Yes, by renewing the token" : "Yes";
   return /* @__PURE__ */ a3($, { children: [
-    lease.revoke_error && /* @__PURE__ */ a3(Notice, { tone: "bad", title: "The revocation has failed", children: [
+    lease.revoke_error && /* @__PURE__ */ a3(Notice, { tone: "bad", title: "Revocation failed", children: [
       /* @__PURE__ */ a3("span", { class: "message", children: lease.revoke_error }),
-      "The secret may still work. Remove the cause, and revoke the lease again."
+      "The secret may still work. Fix the cause, then revoke the lease again."
     ] }),
     /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
       Facts,
@@ -3061,8 +3409,9 @@ function Actions2({ lease: { id, renewable }, onRenewed }) {
   return /* @__PURE__ */ a3($, { children: [
     renew && renewable && !isOfToken(id) && /* @__PURE__ */ a3(RenewButton, { what: "lease", path: renew, body: body(renew), onRenewed }),
     revoke && /* @__PURE__ */ a3(ConfirmButton, { verb: "Revoke", icon: "trash", title: "Revoke this lease?", onConfirm: () => end(revoke), children: [
-      isOfToken(id) ? "Its token, the child tokens and their leases end." : "Its secret stops working.",
-      " This cannot be undone."
+      isOfToken(id) ? "This revokes the token, its child tokens and their leases." : "The credentials will stop working.",
+      " ",
+      "This cannot be undone."
     ] })
   ] });
 }
@@ -3077,7 +3426,7 @@ function RevokePrefix({ prefix }) {
     toast(warnings?.join(" ") || `Revoked the leases below ${prefix}`);
     openParent(prefix);
   };
-  const loss = isOfToken(prefix) ? "Their tokens end, and your own token may be one of them." : "Their secrets stop working.";
+  const loss = isOfToken(prefix) ? "It revokes their tokens, possibly including yours, with all child tokens and leases." : "Their credentials will stop working.";
   return /* @__PURE__ */ a3(
     ConfirmButton,
     {
@@ -3088,7 +3437,7 @@ function RevokePrefix({ prefix }) {
       onConfirm: revoke,
       children: /* @__PURE__ */ a3("div", { class: "stack", children: [
         /* @__PURE__ */ a3("p", { children: [
-          "This includes the leases that a filter hides. ",
+          "This includes leases hidden by the filter. ",
           loss,
           " This cannot be undone."
         ] }),
@@ -3107,35 +3456,67 @@ function RevokePrefix({ prefix }) {
   );
 }
 
-// web/access/leases.tsx
+// web/access/lease-folders.ts
 var BROWSE = "sys/leases/lookup/";
-var LOOKUP = "sys/leases/lookup";
+var CHECKED_MAX = 50;
+async function grantedPrefixes() {
+  const { rules: rules2 = [] } = await loadRules(BROWSE);
+  return rules2.flatMap(({ parts, isGlob, capabilities }) => {
+    const names2 = (isGlob ? parts.slice(0, -1) : parts).filter(Boolean);
+    const mayList = capabilities.includes("list") && capabilities.includes("sudo");
+    return mayList && names2.length > 0 && !names2.includes("+") ? [`${names2.join("/")}/`] : [];
+  });
+}
+async function loadTopFolders() {
+  const list2 = async (prefix) => (await api.list(BROWSE + prefix).catch(unlessDenied))?.keys;
+  const all = (await loadCapabilities([BROWSE]))(BROWSE, "list") && await list2("");
+  if (all) return all;
+  const [mounts, granted] = await Promise.all([loadMounts(ENGINES), grantedPrefixes()]);
+  const known = [.../* @__PURE__ */ new Set(["auth/", ...mounts.map(({ name }) => name), ...granted])].sort();
+  const can = await loadCapabilities(known.map((prefix) => BROWSE + prefix));
+  const allowed2 = known.filter((prefix) => can(BROWSE + prefix, "list", "sudo"));
+  const highest = allowed2.filter((prefix) => !allowed2.some((other) => other !== prefix && prefix.startsWith(other)));
+  if (highest.length > CHECKED_MAX) return highest;
+  const contents = await Promise.all(highest.map(list2));
+  return contents.some(Boolean) ? highest.filter((_3, at) => contents[at]?.length) : null;
+}
+
+// web/access/leases.tsx
+var LOOKUP2 = "sys/leases/lookup";
 var FAILED = "sys/leases";
 function LeasesPage() {
-  const { path, query } = useRoute();
-  const can = useCan([BROWSE, LOOKUP, FAILED]);
-  if (path.endsWith("/")) return /* @__PURE__ */ a3(Folder, { prefix: path, can }, path);
-  if (path) return /* @__PURE__ */ a3(LeasePage, { id: path }, path);
-  if (query.get("view") === "failed") return /* @__PURE__ */ a3(Failed, { can });
-  if (query.get("view") === "lookup" || can.isKnown && !can(BROWSE, "list")) return /* @__PURE__ */ a3(Lookup, { can });
-  return /* @__PURE__ */ a3(Folder, { prefix: "", can });
+  const { path } = useRoute();
+  const can = useCan([BROWSE, LOOKUP2, FAILED]);
+  if (path.endsWith("/")) return /* @__PURE__ */ a3(Prefix, { prefix: path, can }, path);
+  return path ? /* @__PURE__ */ a3(LeasePage, { id: path }, path) : /* @__PURE__ */ a3(Overview, { can });
 }
-function Views({ can, current }) {
-  const tabs = [
-    can(BROWSE, "list") && { label: "Browse", href: link("leases") },
-    can(LOOKUP, "update") && { label: "Look up", href: link("leases", { view: "lookup" }) },
+function Overview({ can }) {
+  const view = useRoute().query.get("view");
+  const loaded = useLoad(loadTopFolders, [view]);
+  const mayBrowse = loaded.data !== null;
+  const views = [
+    mayBrowse && { label: "Browse", href: link("leases") },
+    can(LOOKUP2, "update") && { label: "Look up", href: link("leases", { view: "lookup" }) },
     can(FAILED, "read", "sudo") && { label: "Failed revocations", href: link("leases", { view: "failed" }) }
   ];
-  return /* @__PURE__ */ a3(Tabs, { current, tabs });
+  const tabs = (current) => /* @__PURE__ */ a3(Tabs, { current, tabs: views });
+  if (view === "failed") return /* @__PURE__ */ a3(Failed, { tabs: tabs("Failed revocations") });
+  if (view === "lookup" || !mayBrowse) return /* @__PURE__ */ a3(Lookup, { tabs: tabs("Look up") });
+  return /* @__PURE__ */ a3(Folder, { prefix: "", can, loaded, tabs: tabs("Browse") });
+}
+function Prefix({ prefix, can }) {
+  const loaded = useLoad(async () => (await api.list(BROWSE + prefix)).keys, [prefix]);
+  return /* @__PURE__ */ a3(Folder, { prefix, can, loaded });
 }
 function Expiry({ id }) {
   const lease = useLoad(() => readLease(id), [id]).data;
   return lease?.revoke_error ? /* @__PURE__ */ a3(Badge, { tone: "bad", children: "Revocation failed" }) : /* @__PURE__ */ a3(Time, { at: lease?.expire_time });
 }
-function Folder({ prefix, can }) {
-  const loaded = useLoad(() => api.list(BROWSE + prefix), [prefix]);
+function Folder(props) {
+  const { prefix, can, loaded, tabs } = props;
+  const isPartial = !prefix && !can(BROWSE, "list");
   const isFolder2 = (key) => key.endsWith("/");
-  const mayLookUp = can(LOOKUP, "update");
+  const mayLookUp = can(LOOKUP2, "update");
   const item = (key) => /* @__PURE__ */ a3(
     Item,
     {
@@ -3144,7 +3525,7 @@ function Folder({ prefix, can }) {
       href: (isFolder2(key) || mayLookUp) && link(`leases/${prefix}${key}`)
     }
   );
-  const hasLeases = mayLookUp && loaded.data?.keys.some((key) => !isFolder2(key)) === true;
+  const hasLeases = mayLookUp && loaded.data?.some((key) => !isFolder2(key)) === true;
   const columns = [
     { title: "Name", cell: item },
     hasLeases && { title: "Expires", cell: (key) => !isFolder2(key) && /* @__PURE__ */ a3(Expiry, { id: prefix + key }) }
@@ -3155,7 +3536,7 @@ function Folder({ prefix, can }) {
       icon: "clock",
       title: prefix ? "No leases below this prefix" : "No leases",
       actions: prefix && /* @__PURE__ */ a3(Button, { href: link("leases"), children: "Open all leases" }),
-      children: "A lease appears when a user logs in or an engine generates a secret, such as a database user."
+      children: "A lease appears when a user logs in or a secrets engine issues dynamic credentials."
     }
   );
   return /* @__PURE__ */ a3(
@@ -3163,25 +3544,26 @@ function Folder({ prefix, can }) {
     {
       title: prefix ? prefix.split("/").at(-2) ?? prefix : "Leases",
       trail: prefix ? leaseTrail(prefix) : [],
-      actions: prefix && !!loaded.data?.keys.length && /* @__PURE__ */ a3(RevokePrefix, { prefix }),
-      command: command("list", BROWSE + prefix),
+      actions: prefix && !!loaded.data?.length && /* @__PURE__ */ a3(RevokePrefix, { prefix }),
+      command: command("list", BROWSE + (isPartial ? loaded.data?.[0] ?? "auth/" : prefix)),
       children: [
-        !prefix && /* @__PURE__ */ a3(Views, { can, current: "Browse" }),
-        /* @__PURE__ */ a3(Await, { loaded, children: ({ keys }) => /* @__PURE__ */ a3(List, { what: "leases", rows: keys, rowKey: String, pageSize: 20, columns, empty }) })
+        tabs,
+        /* @__PURE__ */ a3(Await, { loaded, children: (keys) => /* @__PURE__ */ a3(List, { what: "leases", rows: keys ?? [], rowKey: String, pageSize: 20, columns, empty }) }),
+        isPartial && loaded.data && /* @__PURE__ */ a3("p", { class: "muted", children: "This list covers only the mounts that your token can see. To open another prefix, use Look up." })
       ]
     }
   );
 }
-function Lookup({ can }) {
+function Lookup({ tabs }) {
   const [typed, setTyped] = s2("");
   const action = useAction(async () => {
     const id = typed.trim();
     if (!id.endsWith("/")) await readLease(id);
     go(link(`leases/${id}`));
   });
-  const help = "The answer with a generated secret contains it. A prefix that ends with a slash opens its folder.";
+  const help = "The lease_id returned with dynamic credentials. To browse a prefix, enter it with a trailing slash.";
   return /* @__PURE__ */ a3(Page, { title: "Leases", command: command("lease lookup", typed.trim() || "ID"), children: [
-    /* @__PURE__ */ a3(Views, { can, current: "Look up" }),
+    tabs,
     /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action, submit: "Look up", children: /* @__PURE__ */ a3(
       TextField,
       {
@@ -3195,7 +3577,7 @@ function Lookup({ can }) {
     ) }) })
   ] });
 }
-function Failed({ can }) {
+function Failed({ tabs }) {
   const loaded = useLoad(
     () => api.read(FAILED, { query: { type: "irrevocable", limit: "none" } }),
     []
@@ -3206,9 +3588,9 @@ function Failed({ can }) {
   ];
   const empty = /* @__PURE__ */ a3(Empty, { icon: "check", title: "No failed revocations", children: "A lease appears here when the server gives up revoking its secret." });
   return /* @__PURE__ */ a3(Page, { title: "Leases", command: command("read", FAILED, "type=irrevocable"), children: [
-    /* @__PURE__ */ a3(Views, { can, current: "Failed revocations" }),
+    tabs,
     /* @__PURE__ */ a3(Await, { loaded, children: ({ leases }) => /* @__PURE__ */ a3($, { children: [
-      leases.length > 0 && /* @__PURE__ */ a3(Notice, { tone: "warning", title: `The server has given up revoking ${count(leases.length, "lease")}`, children: "The secrets may still work. Remove the cause, and revoke each lease again." }),
+      leases.length > 0 && /* @__PURE__ */ a3(Notice, { tone: "warning", title: `The server has given up revoking ${count(leases.length, "lease")}`, children: "The secrets may still work. Fix the cause, then revoke each lease again." }),
       /* @__PURE__ */ a3(List, { what: "leases", rows: leases, rowKey: ({ lease_id }) => lease_id, columns, empty })
     ] }) })
   ] });
@@ -3267,30 +3649,18 @@ function Explanation({ decision }) {
     ] }) }),
     rules2.length > 0 && /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(Table, { label: "Rules", rows: rules2, rowKey: (rule) => String(rules2.indexOf(rule)), columns }) }),
     /* @__PURE__ */ a3(Hints, { notes: decision }),
-    /* @__PURE__ */ a3("p", { class: "muted", children: "This answer covers policies only. Bound networks, quotas and the engine can still refuse." })
+    /* @__PURE__ */ a3("p", { class: "muted", children: "This result covers policies only. Bound CIDRs, quotas or the secrets engine can still reject the request." })
   ] });
 }
 function Hints({ notes }) {
-  const hidden = "Policies, entities and groups that you may not read are left out.";
+  const hidden = "Policies, entities and groups that you cannot read are omitted.";
   return /* @__PURE__ */ a3($, { children: [...notes.hints, ...notes.incomplete ? [hidden] : []].map((hint) => /* @__PURE__ */ a3(Notice, { children: hint }, hint)) });
-}
-
-// web/access/token-api.ts
-function endpoint(verb, { accessor, token }) {
-  return `auth/token/${verb}${accessor !== void 0 ? "-accessor" : token !== void 0 ? "" : "-self"}`;
-}
-function readOwnToken() {
-  return api.read("auth/token/lookup-self", { namespace: session.value?.namespace ?? "" });
-}
-async function readToken(name) {
-  const path = endpoint("lookup", name);
-  return path.endsWith("-self") ? readOwnToken() : (await api.write(path, name)).data;
 }
 
 // web/access/explain.tsx
 var OPERATIONS = ["read", "list", "scan", "create", "update", "patch", "delete"];
 var FOR_ACCESSOR = ["sys/capabilities-accessor", "auth/token/lookup-accessor"];
-var PATH_HELP = "An API path. For KV version 2, it has data/ or metadata/ after the mount.";
+var PATH_HELP = "An API path. For KV version 2, include data/ or metadata/ after the mount.";
 function fromQuery(query) {
   const text2 = (name) => query.get(name) ?? "";
   const [operation, subject] = [text2("operation") || "read", text2("for") || "me"];
@@ -3323,16 +3693,18 @@ function toCommand2({ path, operation, subject, name, policies, wrap: wrap2 }, p
 async function ask(question, parameters) {
   const { path, operation, subject, name, policies, wrap: wrap2 } = question;
   if (!path) return null;
+  const entity = subject === "entity" ? await resolveIdentity("entity", name) : void 0;
   const { data } = await api.write("sys/policies/explain", {
     path,
     operation,
     parameters,
     wrap_ttl: wrap2 || void 0,
     accessor: subject === "token" ? name : void 0,
-    entity_name: subject === "entity" ? name : void 0,
+    // The server requires read access to the entity by whichever of the two the request uses.
+    ...entity?.name === name && entity.id !== name ? { entity_name: name } : { entity_id: entity?.id },
     policies: policies.length > 0 ? policies : void 0
   });
-  return data;
+  return { ...data, entity };
 }
 function parseParameters(text2) {
   if (!text2.trim()) return void 0;
@@ -3345,43 +3717,55 @@ function Explain({ tabs }) {
   const asked = fromQuery(query);
   const [question, setQuestion] = s2(asked);
   const [parameterText, setParameterText] = s2("");
-  const [sent, setSent] = s2({ attempt: 0 });
+  const [sent, setSent] = s2({
+    text: "",
+    attempt: 0
+  });
   d2(() => setQuestion(fromQuery(query)), [String(query)]);
   const loaded = useLoad(() => ask(asked, sent.parameters), [asked, sent]);
   const submit = useAction(async () => {
     const parameters = parseParameters(parameterText);
     if (question.subject === "policies" && question.policies.length === 0) throw new Error("Add at least one policy.");
     if (question.subject === "token") await readToken({ accessor: question.name.trim() });
-    setSent({ parameters, attempt: sent.attempt + 1 });
+    setSent({ parameters, text: parameterText, attempt: sent.attempt + 1 });
     go(toLink(question));
   });
   const change = (part) => setQuestion({ ...question, ...part });
-  return /* @__PURE__ */ a3(Page, { title: "Policies", command: toCommand2(asked, sent.parameters), children: [
-    tabs,
-    /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action: submit, submit: "Explain", children: [
-      /* @__PURE__ */ a3(QuestionFields, { question, change }),
-      /* @__PURE__ */ a3("details", { open: asked.wrap !== "" || void 0, children: [
-        /* @__PURE__ */ a3("summary", { children: "Parameters and wrapping" }),
-        /* @__PURE__ */ a3("div", { class: "columns", children: [
-          /* @__PURE__ */ a3(TextField, { label: "Parameters as JSON", rows: 3, value: parameterText, onChange: setParameterText }),
-          /* @__PURE__ */ a3(
-            TextField,
-            {
-              label: "Wrapping time",
-              help: "Such as 5m.",
-              value: question.wrap,
-              onChange: (wrap2) => change({ wrap: wrap2 })
-            }
-          )
-        ] })
-      ] })
-    ] }) }),
-    asked.path ? /* @__PURE__ */ a3(Await, { loaded, children: (decision) => decision && /* @__PURE__ */ a3(Explanation, { decision }) }) : /* @__PURE__ */ a3("p", { class: "muted", children: "Enter a path to see which rule allows or denies the request. The request is not sent." })
-  ] });
+  const isCurrent = toLink(question) === toLink(asked) && parameterText === sent.text;
+  return /* @__PURE__ */ a3(
+    Page,
+    {
+      title: "Policies",
+      command: toCommand2({ ...asked, name: loaded.data?.entity?.name ?? asked.name }, sent.parameters),
+      children: [
+        tabs,
+        /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action: submit, submit: "Explain", children: [
+          /* @__PURE__ */ a3(QuestionFields, { question, change }),
+          /* @__PURE__ */ a3("details", { open: asked.wrap !== "" || void 0, children: [
+            /* @__PURE__ */ a3("summary", { children: "Parameters and wrapping" }),
+            /* @__PURE__ */ a3("div", { class: "columns", children: [
+              /* @__PURE__ */ a3(TextField, { label: "Parameters as JSON", rows: 3, value: parameterText, onChange: setParameterText }),
+              /* @__PURE__ */ a3(
+                TextField,
+                {
+                  label: "Wrap TTL",
+                  help: "For example, 5m.",
+                  value: question.wrap,
+                  onChange: (wrap2) => change({ wrap: wrap2 })
+                }
+              )
+            ] })
+          ] })
+        ] }) }),
+        asked.path && isCurrent ? /* @__PURE__ */ a3(Await, { loaded, children: (decision) => decision && /* @__PURE__ */ a3(Explanation, { decision }) }) : /* @__PURE__ */ a3("p", { class: "muted", children: "Enter a path and select Explain to see which rule allows or denies the request. The request is not sent." })
+      ]
+    }
+  );
 }
 function QuestionFields({ question, change }) {
   const { path, operation, subject, name, policies } = question;
   const can = useCan(FOR_ACCESSOR);
+  const names2 = useNames("entity", subject === "entity" && isUuid(name) ? [name] : []);
   const hasAccessor = subject === "token" || FOR_ACCESSOR.every((needed) => can(needed, "update"));
   const subjects = [
     ["me", "My token"],
@@ -3421,19 +3805,20 @@ function QuestionFields({ question, change }) {
         }
       )
     ] }),
-    takesName(question) && /* @__PURE__ */ a3(
-      TextField,
+    subject === "token" && /* @__PURE__ */ a3(TextField, { label: "Accessor", required: true, value: name, onChange: (name2) => change({ name: name2 }) }),
+    subject === "entity" && /* @__PURE__ */ a3(
+      IdentityField,
       {
-        label: subject === "token" ? "Accessor" : "Name of the entity",
-        required: true,
-        value: name,
+        kind: "entity",
+        label: "Entity",
+        value: names2.get(name) ?? name,
         onChange: (name2) => change({ name: name2 })
       }
     ),
     takesPolicies(question) && /* @__PURE__ */ a3(
       PoliciesField,
       {
-        help: `${subject === "entity" ? "Optional: the policies of the entity's token. " : ""}The policy default counts only if you add it.`,
+        help: `${subject === "entity" ? "Optional: the policies of the entity's token. " : ""}The default policy applies only if you add it.`,
         value: policies,
         onChange: (policies2) => change({ policies: policies2 })
       }
@@ -3446,7 +3831,6 @@ var KINDS2 = ["comment", "text", "word", "space", "sign"];
 var TOKEN = /(#.*|\/\/.*|\/\*[\s\S]*?(?:\*\/|$))|("(?:[^"\\\n]|\\.)*"?)|([\w.-]+)|(\s+)|([\s\S])/g;
 var CAPABILITY = /^"(create|read|update|patch|delete|list|scan|sudo|deny|subscribe|recover)"$/;
 var RULE_KEY = /^((allowed|denied|required)_parameters|capabilities|comment|expiration|list_scan_response_keys_filter_path|(max|min)_wrapping_ttl|mfa_methods|pagination_limit|policy|subscribe_event_types)$/;
-var KV_ENDPOINTS = "config data/ delete/ destroy/ detailed-metadata/ metadata/ subkeys/ undelete/".split(" ");
 function tokensOf(text2) {
   let line = 1;
   return Array.from(text2.matchAll(TOKEN), (match) => {
@@ -3476,32 +3860,20 @@ function mistakeAt(code, at, open2) {
   const closer = { "{": "}", "[": "]" }[textAt(inner)];
   if (kind === "text" && !/^"(?:[^"\\]|\\.)*"$/.test(text2)) return "The closing quote is missing.";
   if ((text2 === "}" || text2 === "]") && text2 !== closer) {
-    return closer ? `A ${closer} is missing before this ${text2}.` : `This ${text2} closes nothing.`;
+    return closer ? `A ${closer} is missing before this ${text2}.` : `This ${text2} has no opening bracket.`;
   }
   if (kind === "text" && closer === "]") {
     if (code[at - 1]?.kind === "text") return `A comma is missing before ${text2}.`;
     const isCapability = open2.length === 2 && textAt(inner - 2) === "capabilities";
-    if (isCapability && !CAPABILITY.test(text2)) return `${text2} is no capability.`;
+    if (isCapability && !CAPABILITY.test(text2)) return `${text2} is not a valid capability.`;
   }
   if (kind !== "word" || !/^[={"]/.test(textAt(at + 1)) || textAt(at - 1) === "=") return void 0;
   if (open2.length === 0 && !/^(path|name)$/.test(text2) && textAt(at - 1) !== "path") {
-    return `A rule begins with path, not with ${text2}.`;
+    return `A rule must begin with path, not ${text2}.`;
   }
   const isInRule = open2.length === 1 && textAt(inner - 2) === "path" && textAt(inner - 1) !== "=";
   if (isInRule && text2 === "path") return "A } is missing before this rule.";
-  return isInRule && !RULE_KEY.test(text2) ? `A rule has no setting ${text2}.` : void 0;
-}
-function deadRules(text2, mounts) {
-  const code = codeOf(text2);
-  return code.flatMap((token, at) => {
-    if (token.kind !== "text" || code[at - 1]?.text !== "path" || !/.+"$/.test(token.text)) return [];
-    const path = token.text.slice(1, -1).replace(/^\//, "");
-    const mount = mounts.find((it) => path.startsWith(it));
-    const rest = path.slice(mount?.length);
-    if (!mount || /^(\+|\{\{|$)/.test(rest)) return [];
-    const reaches = (endpoint2) => rest.endsWith("*") && endpoint2.startsWith(rest.slice(0, -1)) ? true : endpoint2.endsWith("/") ? `${rest}/`.startsWith(endpoint2) : rest === endpoint2;
-    return KV_ENDPOINTS.some(reaches) ? [] : [{ token, path, meant: `${mount}data/${rest}` }];
-  });
+  return isInRule && !RULE_KEY.test(text2) ? `Unknown rule setting: ${text2}.` : void 0;
 }
 
 // web/access/policy-text.tsx
@@ -3598,10 +3970,10 @@ function Summary({ policy }) {
 }
 function Content({ policy, line }) {
   if (policy.name === "root") {
-    return /* @__PURE__ */ a3(Empty, { icon: "policy", title: "This policy allows everything", children: "It has no text and cannot be changed. Use tokens with other policies for daily work." });
+    return /* @__PURE__ */ a3(Empty, { icon: "policy", title: "This policy allows everything", children: "The root policy has no rules and cannot be changed. Use tokens with other policies for daily work." });
   }
   return /* @__PURE__ */ a3($, { children: [
-    policy.warnings.map((warning) => /* @__PURE__ */ a3(Notice, { tone: "warning", children: warning }, warning)),
+    /* @__PURE__ */ a3(Warnings, { warnings: policy.warnings }),
     /* @__PURE__ */ a3(PolicyText, { text: policy.policy, line })
   ] });
 }
@@ -3615,7 +3987,7 @@ function Actions3({ name }) {
   };
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Button, { href: link("policies/explain", { for: "policies", policy: name }), children: "Explain a request" }),
-    name !== "default" && can(path, "delete") && /* @__PURE__ */ a3(ConfirmButton, { verb: "Delete", icon: "trash", name, title: `Delete the policy ${name}?`, onConfirm: remove2, children: "Tokens, entities and groups with this policy lose its rules at once, also those that deny. This cannot be undone." }),
+    name !== "default" && can(path, "delete") && /* @__PURE__ */ a3(ConfirmButton, { verb: "Delete", icon: "trash", name, title: `Delete the policy ${name}?`, onConfirm: remove2, children: "Tokens, entities and groups with this policy immediately lose its rules, including deny rules. This cannot be undone." }),
     can(path, "update") && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "edit", href: link(`policies/edit/${name}`), children: "Edit" })
   ] });
 }
@@ -3626,52 +3998,9 @@ function MissingPolicy() {
       icon: "policy",
       title: "This policy does not exist",
       actions: /* @__PURE__ */ a3(Button, { href: link("policies"), children: "Open policies" }),
-      children: "Its name grants nothing until a policy with this name is created."
+      children: "Tokens that refer to this policy gain nothing from it until you create it."
     }
   );
-}
-
-// web/engines/mounts.ts
-var ENGINES = {
-  section: "engines",
-  title: "Secrets engines",
-  noun: "secrets engine",
-  member: "secret",
-  prefix: "",
-  table: "sys/mounts",
-  program: "secrets",
-  needs: [],
-  loss: "This deletes all its secrets, keys and settings, and revokes its leases."
-};
-var AUTH_METHODS = {
-  section: "auth",
-  title: "Auth methods",
-  noun: "auth method",
-  member: "auth",
-  prefix: "auth/",
-  table: "sys/auth",
-  program: "auth",
-  needs: ["sudo"],
-  loss: "This deletes all its users, roles and settings, and revokes the tokens that it has issued."
-};
-async function loadMounts({ member, table }) {
-  const mounts = (await loadCapabilities([table]))(table, "read") ? await api.read(table).catch((error) => hasStatus(error, 403) ? void 0 : Promise.reject(error)) : void 0;
-  return Object.entries(mounts ?? (await api.read("sys/internal/ui/mounts"))[member] ?? {}).map(([name, mount]) => ({ ...mount, name })).filter(({ type }) => !/^(ns_)?(system|identity)$/.test(type));
-}
-function entryPath(kind, { name }) {
-  return `${kind.table}/${name.slice(0, -1)}`;
-}
-function holdsSecrets({ type }) {
-  return /^(kv|generic|(ns_)?cubbyhole)$/.test(type);
-}
-function isBuiltIn({ type }) {
-  return /^(ns_)?(cubbyhole|token)$/.test(type);
-}
-function isTunable({ type }) {
-  return !type.endsWith("cubbyhole");
-}
-function typeText({ type, options }) {
-  return type === "kv" ? `kv ${options?.version ?? 1}` : type.replace(/^ns_/, "");
 }
 
 // web/lib/diff.ts
@@ -3750,6 +4079,112 @@ function Diff({ before, after }) {
   ] });
 }
 
+// web/access/policy-kv.ts
+var PREFIXES = {
+  "data/": [],
+  "metadata/": ["delete", "patch", "update"],
+  "delete/": ["update"],
+  "undelete/": ["update"],
+  "destroy/": ["update"],
+  "subkeys/": [],
+  "detailed-metadata/": []
+};
+var FINDINGS_MAX = 5;
+var DENIALS_MAX = 200;
+function rulesOf2(text2) {
+  const [code, rules2] = [codeOf(text2), []];
+  let [depth, key, capabilities] = [0, "", []];
+  let pathToken;
+  for (const [at, token] of code.entries()) {
+    const value = token.text.replace(/^"|"$/g, "");
+    if (depth === 0 && token.kind === "text" && code[at - 1]?.text === "path") [pathToken, capabilities] = [token, []];
+    if (depth === 1 && code[at + 1]?.text === "=") key = value;
+    else if (depth === 1 && token.kind === "text" && /^(capabilities|policy)$/.test(key)) {
+      capabilities.push(key === "policy" && /^(write|sudo)$/.test(value) ? "update" : value);
+    }
+    if (token.text === "{") depth++;
+    if (token.text !== "}" || --depth !== 0 || !pathToken) continue;
+    rules2.push({
+      path: pathToken.text.slice(1, -1).replace(/^\//, ""),
+      pathToken,
+      end: token.offset + 1,
+      capabilities
+    });
+    pathToken = void 0;
+  }
+  return rules2;
+}
+function matches(pattern, path) {
+  if (!pattern.includes("+")) return pattern.endsWith("*") ? path.startsWith(pattern.slice(0, -1)) : path === pattern;
+  const [parts, names2] = [pattern.split("/"), path.split("/")];
+  const filled = parts.map((part, at) => part === "+" ? names2[at] : part).join("/");
+  return pattern.endsWith("*") ? path.startsWith(filled.slice(0, -1)) : path === filled;
+}
+function capabilitiesOn(rules2, path) {
+  const rank = (it) => [
+    `${it}.*`.search(/[+*]/),
+    -it.endsWith("*"),
+    -it.split("+").length,
+    it.length
+  ];
+  const compare = (one, other) => rank(other.path).map((value, at) => value - (rank(one.path)[at] ?? 0)).find(Boolean) ?? 0;
+  const found = rules2.filter((rule) => matches(rule.path, path)).sort(compare);
+  return found.filter((rule) => rule.path === found[0]?.path).flatMap((rule) => rule.capabilities);
+}
+function lacksPrefix(rest) {
+  if (/^(\+|\{\{|$)/.test(rest) || matches(rest, "config")) return false;
+  return !Object.keys(PREFIXES).some((prefix) => matches(rest, prefix) || `${rest}/`.startsWith(prefix));
+}
+function checkGrant(text2, { path, pathToken }, mount) {
+  const [rest, { line, offset }] = [path.slice(mount.length), pathToken];
+  if (!lacksPrefix(rest)) return void 0;
+  const meant = `${mount}data/${rest}`;
+  return {
+    line,
+    title: `Line ${line} matches no secret`,
+    explanation: `In KV version 2, the API path for ${path} is ${meant}. Listing requires a rule for metadata/.`,
+    remedy: "Insert data/",
+    corrected: `${text2.slice(0, offset)}"${meant}"${text2.slice(offset + pathToken.text.length)}`
+  };
+}
+function checkDenial(text2, { path, pathToken, end }, mount, rules2) {
+  const [rest, { line, offset }] = [path.slice(mount.length), pathToken];
+  const isDead = lacksPrefix(rest);
+  const secrets = isDead ? rest : /^(?:data|\+)\/(.+)/.exec(rest)?.[1];
+  if (!secrets) return void 0;
+  const open2 = Object.entries(PREFIXES).map(([prefix, writes]) => ({ prefix, writes, granted: capabilitiesOn(rules2, mount + prefix + secrets) })).filter(({ granted }) => !granted.includes("deny"));
+  const isForOthers = !rules2.some(
+    (it) => !it.capabilities.includes("deny") && (matches(it.path, path) || matches(path, it.path))
+  );
+  const missesData = open2[0]?.prefix === "data/";
+  const risky = open2.filter(
+    ({ writes, granted }) => writes.some((it) => granted.includes(it) || isForOthers && granted.length === 0)
+  );
+  if (!missesData && (isDead || risky.length === 0)) return void 0;
+  const body = text2.slice(offset + pathToken.text.length, end);
+  const copies = open2.map(({ prefix }) => `"${mount}${prefix}${secrets}"${body}`);
+  const kept = isDead ? [] : [text2.slice(offset, end)];
+  const missed = (missesData ? open2 : risky).map(({ prefix }) => prefix).join(", ");
+  return {
+    line,
+    title: `Line ${line} ${isDead ? "matches no secret" : "does not fully protect these secrets"}`,
+    explanation: `A secret in KV version 2 has several API paths, and this rule does not block ${missed}. A token with access to them can still ${missesData ? "read, " : ""}delete or destroy ${mount}${secrets}.`,
+    remedy: "Deny all KV paths",
+    corrected: text2.slice(0, offset) + [...kept, ...copies].join("\npath ") + text2.slice(end)
+  };
+}
+function checkKvRules(text2, mounts) {
+  const [rules2, findings] = [rulesOf2(text2), []];
+  let denials = 0;
+  for (const rule of rules2) {
+    const [mount, denies] = [mounts.find((it) => rule.path.startsWith(it)), rule.capabilities.includes("deny")];
+    if (!mount || denies && ++denials > DENIALS_MAX) continue;
+    const finding = denies ? checkDenial(text2, rule, mount, rules2) : checkGrant(text2, rule, mount);
+    if (finding && findings.push(finding) === FINDINGS_MAX) break;
+  }
+  return findings;
+}
+
 // web/access/policy-editor.tsx
 var EXAMPLE = `# Read the secrets below app/ in the KV mount secret/.
 path "secret/data/app/*" {
@@ -3760,7 +4195,6 @@ path "secret/metadata/app/*" {
   capabilities = ["list"]
 }
 `;
-var WARNINGS_MAX = 5;
 var writeCommand = (name) => command("policy write", ...operand(name), "policy.hcl");
 function useDraft(initial) {
   const [text2, setText] = s2(initial);
@@ -3770,7 +4204,7 @@ function useDraft(initial) {
     text: text2,
     input: /* @__PURE__ */ a3($, { children: [
       /* @__PURE__ */ a3(PolicyInput, { value: text2, onChange: setText, fault }),
-      /* @__PURE__ */ a3(DeadRules, { text: text2, onChange: setText })
+      /* @__PURE__ */ a3(KvFindings, { text: text2, onChange: setText })
     ] }),
     /** The error for the end of the form, if it is not shown at its line. */
     error: fault ? void 0 : refusal?.error,
@@ -3783,24 +4217,14 @@ function useDraft(initial) {
     refuse: (error) => setRefusal({ error, text: text2, fault: locateFault(error, text2) })
   };
 }
-function DeadRules({ text: text2, onChange }) {
+function KvFindings({ text: text2, onChange }) {
   const mounts = useLoad(() => loadMounts(ENGINES), []).data ?? [];
   const versioned = mounts.filter((it) => typeText(it) === "kv 2").map(({ name }) => name);
-  const notices = deadRules(text2, versioned).map(({ token: { line, offset, text: old }, path, meant }) => {
-    const correct = () => onChange(`${text2.slice(0, offset)}"${meant}"${text2.slice(offset + old.length)}`);
-    const action = /* @__PURE__ */ a3(Button, { label: `Insert data/ in line ${line}`, onClick: correct, children: "Insert data/" });
-    return /* @__PURE__ */ a3(Notice, { tone: "warning", title: `Line ${line} matches no secret`, actions: action, children: [
-      "In KV version 2, the API path of ",
-      /* @__PURE__ */ a3("code", { children: path }),
-      " is ",
-      /* @__PURE__ */ a3("code", { children: meant }),
-      ". Listing needs a rule with",
-      " ",
-      /* @__PURE__ */ a3("code", { children: "metadata/" }),
-      "."
-    ] }, offset);
+  const notices = checkKvRules(text2, versioned).map(({ line, title, explanation, remedy, corrected }, at) => {
+    const action = /* @__PURE__ */ a3(Button, { label: `${remedy} in line ${line}`, onClick: () => onChange(corrected), children: remedy });
+    return /* @__PURE__ */ a3(Notice, { tone: "warning", title, actions: action, children: explanation }, at);
   });
-  return /* @__PURE__ */ a3($, { children: notices.slice(0, WARNINGS_MAX) });
+  return /* @__PURE__ */ a3($, { children: notices });
 }
 function NewPolicy() {
   const [typed, setTyped] = s2("");
@@ -3814,7 +4238,7 @@ function NewPolicy() {
     try {
       await writePolicy(name, draft.text, base);
     } catch (error) {
-      const reason = base ? "Somebody has changed the policy meanwhile." : "A policy with this name exists.";
+      const reason = base ? "Someone else has changed the policy." : "A policy with this name already exists.";
       return draft.refuse(isConflict(error) ? new Error(`${reason} Choose another name.`) : error);
     }
     if (finish(`Created the policy ${name}`, link(`policies/acl/${name}`))) return;
@@ -3822,7 +4246,16 @@ function NewPolicy() {
   });
   const cancel = /* @__PURE__ */ a3(Button, { href: link("policies"), children: "Cancel" });
   return /* @__PURE__ */ a3(Page, { title: "New policy", trail: policiesTrail(), command: writeCommand(name || "NAME"), children: /* @__PURE__ */ a3(Form, { action: { ...create2, error: draft.error }, submit: base ? "Save policy" : "Create policy", actions: cancel, children: [
-    /* @__PURE__ */ a3("div", { class: "access-filter", children: /* @__PURE__ */ a3(TextField, { label: "Name", required: true, value: typed, onChange: setTyped, help: "It is stored in lower case." }) }),
+    /* @__PURE__ */ a3("div", { class: "access-filter", children: /* @__PURE__ */ a3(
+      TextField,
+      {
+        label: "Name",
+        required: true,
+        value: typed,
+        onChange: setTyped,
+        help: "Policy names are converted to lowercase."
+      }
+    ) }),
     draft.input
   ] }) });
 }
@@ -3874,14 +4307,21 @@ function Editor({ first }) {
   ] });
 }
 function Conflict({ current }) {
-  return /* @__PURE__ */ a3("div", { role: "alert", children: /* @__PURE__ */ a3(Notice, { tone: "warning", title: `Not saved: the policy was ${current ? "changed" : "deleted"} meanwhile`, children: current ? `The differences now compare your text with version ${current.version}. Save again to replace that version.` : "Save again to create it with your text." }) });
+  return /* @__PURE__ */ a3("div", { role: "alert", children: /* @__PURE__ */ a3(
+    Notice,
+    {
+      tone: "warning",
+      title: `Not saved: the policy was ${current ? "changed" : "deleted"} while you were editing`,
+      children: current ? `The diff now compares your text with version ${current.version}. Save again to replace that version.` : "Save again to create it with your text."
+    }
+  ) });
 }
 function Review(props) {
   const action = useAction(props.save);
   const close2 = () => action.isBusy ? void 0 : props.onClose();
   return /* @__PURE__ */ a3(Dialog, { wide: true, title: "Review changes", onClose: close2, children: /* @__PURE__ */ a3(Form, { action, submit: "Save policy", actions: /* @__PURE__ */ a3(Button, { onClick: close2, children: "Keep editing" }), children: [
     props.children,
-    /* @__PURE__ */ a3("p", { class: "muted", children: "The policy applies at once, also to existing tokens." })
+    /* @__PURE__ */ a3("p", { class: "muted", children: "Changes take effect immediately, even for existing tokens." })
   ] }) });
 }
 
@@ -3911,19 +4351,23 @@ function WhoCan({ tabs }) {
         onChange: setTyped
       }
     ) }) }),
-    /* @__PURE__ */ a3(Await, { loaded, children: (found) => found && /* @__PURE__ */ a3(Result, { found }) })
+    typed.trim() === path && /* @__PURE__ */ a3(Await, { loaded, children: (found) => found && /* @__PURE__ */ a3(Result, { found }) })
   ] });
 }
 function Result({ found }) {
+  const names2 = useNames(
+    "entity",
+    found.policies.flatMap(({ entities }) => entities.map(({ id }) => id))
+  );
   const columns = [
     { title: "Rules", cell: rules },
     { title: "Access", cell: access },
-    { title: "Held by", cell: holders }
+    { title: "Attached to", cell: (reach) => holders(reach, names2) }
   ];
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Card, { flush: true, children: found.policies.length > 0 ? /* @__PURE__ */ a3(Table, { label: "Access", rows: found.policies, rowKey: ({ name }) => name, columns }) : /* @__PURE__ */ a3(Empty, { icon: "policy", title: "No policy has a rule for this path", children: "Root tokens can always reach it. Add a rule to a policy to give others access." }) }),
     /* @__PURE__ */ a3(Hints, { notes: found }),
-    /* @__PURE__ */ a3("p", { class: "muted", children: "Each policy is judged alone. Members of a group have its policies. Tokens, roles of auth methods and policies of other namespaces are not listed." })
+    /* @__PURE__ */ a3("p", { class: "muted", children: "Each policy is evaluated separately. Group members inherit the group's policies. Tokens, auth method roles and policies in other namespaces are not listed." })
   ] });
 }
 function rules(reach) {
@@ -3936,10 +4380,10 @@ function access({ allows: allows2, may_allow, denies }) {
     denies && /* @__PURE__ */ a3(Badge, { tone: "bad", children: "Denies" })
   ] });
 }
-function holders({ groups, entities, truncated }) {
+function holders({ groups, entities, truncated }, names2) {
   const all = [
     ...groups.map(({ id, name }) => /* @__PURE__ */ a3(Item, { icon: "group", name, href: link(`groups/id/${id}`) }, id)),
-    ...entities.map(({ id, name }) => /* @__PURE__ */ a3(Item, { icon: "user", name, href: link(`entities/id/${id}`) }, id))
+    ...entities.map(({ id, name }) => /* @__PURE__ */ a3(Item, { icon: "user", name: names2.get(id) ?? name, href: link(`entities/id/${id}`) }, id))
   ];
   if (all.length === 0) return /* @__PURE__ */ a3("span", { class: "muted", children: "No entity or group" });
   return /* @__PURE__ */ a3($, { children: [
@@ -3950,7 +4394,7 @@ function holders({ groups, entities, truncated }) {
         " more"
       ] }),
       all.slice(HOLDERS_SHOWN),
-      truncated && /* @__PURE__ */ a3("span", { class: "muted", children: "The server lists no more." })
+      truncated && /* @__PURE__ */ a3("span", { class: "muted", children: "The list is truncated." })
     ] })
   ] });
 }
@@ -3981,7 +4425,7 @@ function PoliciesPage() {
   if (view === "who") return /* @__PURE__ */ a3(WhoCan, { tabs: tabs("Who has access") });
   return /* @__PURE__ */ a3(PolicyList, { tabs: tabs("Policies") });
 }
-async function loadNames() {
+async function loadNames2() {
   try {
     return { names: (await api.list(policyPath(""))).keys, isOwn: false };
   } catch (error) {
@@ -3991,7 +4435,7 @@ async function loadNames() {
   }
 }
 function PolicyList({ tabs }) {
-  const loaded = useLoad(loadNames, []);
+  const loaded = useLoad(loadNames2, []);
   const own = loaded.data?.isOwn ? loaded.data.names : [];
   const anyName = policyPath("new");
   const can = useCan([anyName, ...own.map(policyPath)]);
@@ -4008,7 +4452,7 @@ function PolicyList({ tabs }) {
   const empty = /* @__PURE__ */ a3(Empty, { icon: "policy", title: "No policies", children: "A policy lists the paths that a token may use. Everything else is denied." });
   return /* @__PURE__ */ a3(Page, { title: "Policies", actions: mayCreate && create2, command: command(own.length ? "token lookup" : "policy list"), children: [
     tabs,
-    loaded.data?.isOwn && /* @__PURE__ */ a3(Notice, { children: "Your token may not list all policies. These are its own." }),
+    loaded.data?.isOwn && /* @__PURE__ */ a3(Notice, { children: "Your token cannot list all policies. Only the policies attached to it are shown." }),
     /* @__PURE__ */ a3(Await, { loaded, children: ({ names: names2 }) => /* @__PURE__ */ a3(List, { what: "policies", rows: names2, rowKey: String, columns, empty }) })
   ] });
 }
@@ -4020,7 +4464,7 @@ function TokenDetails({ name, onRevoked }) {
     /* @__PURE__ */ a3(
       Card,
       {
-        title: /* @__PURE__ */ a3(Name, { children: token.display_name }),
+        title: /* @__PURE__ */ a3(Name, { children: tokenTitle(token) }),
         actions: /* @__PURE__ */ a3(Actions4, { token, name, onRenewed: loaded.reload, onRevoked }),
         children: /* @__PURE__ */ a3(TokenFacts, { token })
       }
@@ -4032,33 +4476,36 @@ function Expiry2({ token }) {
   return token.expire_time ? /* @__PURE__ */ a3(Time, { at: token.expire_time }) : /* @__PURE__ */ a3(Badge, { tone: "warning", children: "Never" });
 }
 function TokenFacts({ token }) {
-  const kind = [token.type, token.orphan && "without a parent", token.renewable ? "renewable" : "not renewable"];
+  const ns = (token.namespace_path ?? "").replace(/\/$/, "");
+  const kind = [token.type, token.orphan && "orphan", token.renewable ? "renewable" : "not renewable"];
   return /* @__PURE__ */ a3(
     Facts,
     {
       facts: [
-        ["Policies", /* @__PURE__ */ a3(PolicyLinks, { names: token.policies }, "own")],
+        ["Policies", /* @__PURE__ */ a3(PolicyLinks, { ns, names: token.policies }, "own")],
         !!token.identity_policies?.length && [
-          "From its entity",
-          /* @__PURE__ */ a3(PolicyLinks, { names: token.identity_policies }, "more")
+          "Identity policies",
+          /* @__PURE__ */ a3(PolicyLinks, { ns, names: token.identity_policies }, "more")
         ],
-        !!token.entity_id && ["Entity", /* @__PURE__ */ a3(EntityLink, { id: token.entity_id }, "entity")],
+        !!token.entity_id && ["Entity", /* @__PURE__ */ a3(EntityLink, { ns, id: token.entity_id }, "entity")],
+        !!token.role && ["Role", /* @__PURE__ */ a3(Name, { children: token.role }, "role")],
         ["Expires", /* @__PURE__ */ a3(Expiry2, { token }, "end")],
         !!token.period && ["Period", duration(token.period)],
-        token.explicit_max_ttl > 0 && ["Maximum lifetime", duration(token.explicit_max_ttl)],
+        token.explicit_max_ttl > 0 && ["Explicit max TTL", duration(token.explicit_max_ttl)],
         token.num_uses > 0 && ["Uses left", String(token.num_uses)],
-        !!token.bound_cidrs?.length && ["Networks", token.bound_cidrs.join(", ")],
+        !!token.bound_cidrs?.length && ["Bound CIDRs", token.bound_cidrs.join(", ")],
         ["Created", /* @__PURE__ */ a3(Time, { at: token.creation_time }, "start")],
-        ["Created by", /* @__PURE__ */ a3(Name, { children: token.path }, "path")],
+        ["Creation path", /* @__PURE__ */ a3(Name, { children: token.path }, "path")],
         ["Type", kind.filter(Boolean).join(", ")],
-        !!token.accessor && ["Accessor", /* @__PURE__ */ a3(Identifier, { value: token.accessor, what: "accessor" }, "accessor")]
+        !!token.accessor && ["Accessor", /* @__PURE__ */ a3(Identifier, { value: token.accessor, what: "accessor" }, "accessor")],
+        !token.orphan && ["Parent", "This token is revoked when its parent token expires or is revoked."]
       ]
     }
   );
 }
-function EntityLink({ id }) {
-  const entity = useLoad(() => readIdentity("entity", id), [id]).data;
-  return /* @__PURE__ */ a3(NameLink, { name: entity?.name ?? id, href: !!entity && link(`entities/id/${id}`) });
+function EntityLink({ id, ns }) {
+  const entity = useLoad(() => api.read(identityPath("entity", id), { namespace: ns }), [id, ns]).data;
+  return /* @__PURE__ */ a3(NameLink, { name: entity ? displayName(entity) : id, href: !!entity && link(`entities/id/${id}`, { ns }) });
 }
 function Actions4({ token, name, onRenewed, onRevoked }) {
   const [renew, revoke] = [endpoint("renew", name), endpoint("revoke", name)];
@@ -4066,6 +4513,10 @@ function Actions4({ token, name, onRenewed, onRevoked }) {
   const explain2 = isOwn ? "sys/capabilities-self" : "sys/capabilities-accessor";
   const namespace2 = isOwn ? session.value?.namespace ?? "" : route.value.namespace;
   const can = useCan([renew, revoke, explain2], namespace2);
+  const logsOut = useLoad(
+    async () => isOwn || (await readOwnToken()).accessor === token.accessor,
+    [token.accessor]
+  ).data;
   const end = async () => {
     const { warnings } = await api.write(revoke, name, { namespace: namespace2 });
     toast(warnings?.join(" ") || "Revoked the token");
@@ -4079,11 +4530,12 @@ function Actions4({ token, name, onRenewed, onRevoked }) {
       {
         verb: "Revoke",
         icon: "trash",
-        title: isOwn ? "Revoke your token?" : `Revoke ${token.display_name}?`,
+        title: logsOut ? "Revoke your token?" : `Revoke ${tokenTitle(token)}?`,
         onConfirm: end,
         children: [
-          "The token, its child tokens and all their leases end at once. ",
-          isOwn && "You are logged out. ",
+          "This immediately revokes the token, its child tokens and all their leases.",
+          " ",
+          logsOut && "You will be logged out. ",
           "This cannot be undone."
         ]
       }
@@ -4108,11 +4560,39 @@ var EMPTY = {
   hasDefault: true,
   metadata: []
 };
+async function loadRoles() {
+  const listed = (await api.list("auth/token/roles/").catch(unlessDenied))?.keys;
+  const rules2 = listed ? [] : (await loadRules(`${CREATE}/`)).rules ?? [];
+  const granted = rules2.filter(({ parts, capabilities }) => parts.length === 1 && capabilities.includes("update")).flatMap(({ parts: [name], isGlob }) => name === "+" ? "*" : isGlob ? `${name}*` : name || []);
+  const names2 = listed ?? [...new Set(granted)].sort();
+  const can = await loadCapabilities(names2.map((name) => `${CREATE}/${name}`));
+  const usable = names2.filter((name) => can(`${CREATE}/${name}`, "update"));
+  return { roles: usable.filter((it) => !it.endsWith("*")), patterns: usable.filter((it) => it.endsWith("*")) };
+}
 function useTokenCreation() {
-  const all = useLoad(() => api.list("auth/token/roles/"), []).data?.keys ?? [];
-  const can = useCan([CREATE, CREATE_ORPHAN, ...all.map((role) => `${CREATE}/${role}`)]);
-  const roles = all.filter((role) => can(`${CREATE}/${role}`, "update"));
-  return { can, roles, isPossible: can(CREATE, "update") || can(CREATE_ORPHAN, "update") || roles.length > 0 };
+  const { roles = [], patterns = [] } = useLoad(loadRoles, []).data ?? {};
+  const can = useCan([CREATE, CREATE_ORPHAN]);
+  const isFree = can(CREATE, "update") || can(CREATE_ORPHAN, "update");
+  return {
+    can,
+    roles,
+    patterns,
+    needsRole: can.isKnown && !isFree,
+    isPossible: isFree || roles.length + patterns.length > 0
+  };
+}
+function RoleField({
+  roles,
+  patterns,
+  required,
+  ...field2
+}) {
+  if (patterns.length > 0) {
+    const help = `Your policies allow these token roles: ${[...roles, ...patterns].join(", ")}`;
+    return /* @__PURE__ */ a3(SuggestField, { label: "Role", help, required, suggestions: roles, ...field2 });
+  }
+  const options = required ? roles : [["", "None"], ...roles];
+  return roles.length > 0 ? /* @__PURE__ */ a3(SelectField, { label: "Role", options, ...field2 }) : null;
 }
 function toCommand3(settings) {
   const { name, policies, ttl, role, type, maxTtl, period, uses, metadata } = settings;
@@ -4127,9 +4607,10 @@ function toCommand3(settings) {
     !settings.hasDefault && "-no-default-policy"
   );
 }
-function create(settings) {
+function create(settings, can) {
   const given = (text2) => text2.trim() || void 0;
-  const path = settings.role ? `${CREATE}/${settings.role}` : settings.isOrphan ? CREATE_ORPHAN : CREATE;
+  const ownPath = settings.isOrphan && can(CREATE_ORPHAN, "update") ? CREATE_ORPHAN : CREATE;
+  const path = settings.role ? `${CREATE}/${settings.role}` : ownPath;
   return api.write(path, {
     display_name: given(settings.name),
     policies: settings.policies,
@@ -4138,6 +4619,7 @@ function create(settings) {
     explicit_max_ttl: given(settings.maxTtl),
     period: given(settings.period),
     num_uses: given(settings.uses),
+    no_parent: settings.isOrphan && path === CREATE || void 0,
     renewable: settings.isRenewable,
     no_default_policy: !settings.hasDefault,
     meta: toMetadata(settings.metadata)
@@ -4146,22 +4628,28 @@ function create(settings) {
 function NewToken() {
   const [chosen, setChosen] = s2(EMPTY);
   const [answer, setAnswer] = s2();
-  const { can, roles } = useTokenCreation();
-  const needsRole = !can(CREATE, "update") && !can(CREATE_ORPHAN, "update");
-  const role = chosen.role || needsRole && roles[0] || "";
-  const isOrphan = !role && can(CREATE_ORPHAN, "update") && (chosen.isOrphan || !can(CREATE, "update"));
+  const { can, roles, patterns, needsRole } = useTokenCreation();
+  const role = chosen.role || needsRole && patterns.length === 0 && roles[0] || "";
+  const offersOrphan = !role && (can(CREATE_ORPHAN, "update") || can(CREATE, "update", "sudo"));
+  const isOrphan = offersOrphan && (chosen.isOrphan || !can(CREATE, "update"));
   const settings = { ...chosen, role, isOrphan };
-  const action = useAction(async () => setAnswer(await create(settings)));
+  const action = useAction(async () => setAnswer(await create(settings, can)));
   useUnsaved(!answer && chosen !== EMPTY);
   const bind = (key) => ({ value: settings[key], onChange: (value) => setChosen({ ...chosen, [key]: value }) });
-  const roleOptions = needsRole ? roles : [["", "None"], ...roles];
   return /* @__PURE__ */ a3(Page, { title: "New token", trail: [{ label: "Tokens", href: link("tokens") }], command: toCommand3(settings), children: /* @__PURE__ */ a3("div", { class: "access-form stack", children: answer ? /* @__PURE__ */ a3(Result2, { answer }) : /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action, submit: "Create token", actions: /* @__PURE__ */ a3(Button, { href: link("tokens"), children: "Cancel" }), children: [
-    /* @__PURE__ */ a3(TextField, { label: "Name", help: "It appears in lists and in the audit log.", ...bind("name") }),
-    roles.length > 0 && /* @__PURE__ */ a3(SelectField, { label: "Role", options: roleOptions, ...bind("role") }),
+    /* @__PURE__ */ a3(
+      TextField,
+      {
+        label: "Name",
+        help: "The display name, shown in token lists and the audit log.",
+        ...bind("name")
+      }
+    ),
+    /* @__PURE__ */ a3(RoleField, { roles, patterns, required: needsRole, ...bind("role") }),
     /* @__PURE__ */ a3(
       PoliciesField,
       {
-        help: "Without any, the token gets all policies of your token, or those of the role.",
+        help: "Leave empty to inherit all of your token's policies, or the role's allowed policies.",
         ...bind("policies")
       }
     ),
@@ -4169,14 +4657,23 @@ function NewToken() {
       TextField,
       {
         label: "Lifetime",
-        help: "Such as 30m or 24h. If it is empty, the server's default applies.",
+        help: "The token's TTL, such as 30m or 24h. Leave empty for the default.",
         ...bind("ttl")
       }
     ),
-    /* @__PURE__ */ a3(MoreSettings, { bind, offersOrphan: !role && can(CREATE_ORPHAN, "update") })
+    offersOrphan && /* @__PURE__ */ a3(
+      CheckField,
+      {
+        label: "Orphan token",
+        help: "An orphan outlives your own token. Use one for an application.",
+        ...bind("isOrphan")
+      }
+    ),
+    !isOrphan && /* @__PURE__ */ a3(ParentNotice, { subject: role ? "Unless the role creates orphans, the new token" : "The new token" }),
+    /* @__PURE__ */ a3(MoreSettings, { bind })
   ] }) }) }) });
 }
-function MoreSettings({ bind, offersOrphan }) {
+function MoreSettings({ bind }) {
   const types = [
     ["", "Default"],
     ["service", "Service"],
@@ -4186,12 +4683,18 @@ function MoreSettings({ bind, offersOrphan }) {
     /* @__PURE__ */ a3("summary", { children: "More settings" }),
     /* @__PURE__ */ a3("div", { class: "stack", children: [
       /* @__PURE__ */ a3(SelectField, { label: "Type", options: types, ...bind("type") }),
-      /* @__PURE__ */ a3(TextField, { label: "Maximum lifetime", help: "Renewals cannot exceed it.", ...bind("maxTtl") }),
-      /* @__PURE__ */ a3(TextField, { label: "Period", help: "A token that is renewed in each period does not expire.", ...bind("period") }),
-      /* @__PURE__ */ a3(TextField, { label: "Number of uses", type: "number", help: "If it is empty, there is no limit.", ...bind("uses") }),
+      /* @__PURE__ */ a3(TextField, { label: "Explicit max TTL", help: "A hard limit that renewals cannot extend.", ...bind("maxTtl") }),
+      /* @__PURE__ */ a3(
+        TextField,
+        {
+          label: "Period",
+          help: "A periodic token stays valid as long as it is renewed within each period.",
+          ...bind("period")
+        }
+      ),
+      /* @__PURE__ */ a3(TextField, { label: "Number of uses", type: "number", help: "Leave empty for unlimited uses.", ...bind("uses") }),
       /* @__PURE__ */ a3(CheckField, { label: "Renewable", ...bind("isRenewable") }),
-      /* @__PURE__ */ a3(CheckField, { label: "Add the policy default", ...bind("hasDefault") }),
-      offersOrphan && /* @__PURE__ */ a3(CheckField, { label: "Without a parent", help: "It stays valid when your token ends.", ...bind("isOrphan") }),
+      /* @__PURE__ */ a3(CheckField, { label: "Attach the default policy", ...bind("hasDefault") }),
       /* @__PURE__ */ a3(MetadataField, { ...bind("metadata") })
     ] })
   ] });
@@ -4200,7 +4703,8 @@ function Result2({ answer }) {
   const token = answer.auth;
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3("div", { role: "status", children: /* @__PURE__ */ a3(Notice, { tone: "good", title: "Copy the token now", children: "It cannot be shown again after you leave this page." }) }),
-    answer.warnings?.map((warning) => /* @__PURE__ */ a3(Notice, { tone: "warning", children: warning }, warning)),
+    !token.orphan && /* @__PURE__ */ a3(ParentNotice, { subject: "This token" }),
+    /* @__PURE__ */ a3(Warnings, { warnings: answer.warnings }),
     /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
       Facts,
       {
@@ -4211,7 +4715,9 @@ function Result2({ answer }) {
           ],
           !!token.accessor && ["Accessor", /* @__PURE__ */ a3(Identifier, { value: token.accessor, what: "accessor" }, "accessor")],
           ["Policies", /* @__PURE__ */ a3(Name, { children: token.policies.join(", ") }, "policies")],
-          ["Lifetime", token.lease_duration ? duration(token.lease_duration) : "Unlimited"]
+          ["Lifetime", token.lease_duration ? duration(token.lease_duration) : "Unlimited"],
+          ["Type", `${token.token_type}, ${token.orphan ? "orphan" : "child of your token"}`],
+          token.num_uses > 0 && ["Number of uses", String(token.num_uses)]
         ]
       }
     ) }),
@@ -4223,6 +4729,8 @@ function Result2({ answer }) {
 var ALL = "auth/token/accessors/";
 var BY_ACCESSOR = "auth/token/lookup-accessor";
 var BY_TOKEN = "auth/token/lookup";
+var SEARCHED_MAX = 1e3;
+var CONCURRENT_LOOKUPS = 4;
 function TokensPage() {
   const [view, accessor] = useRoute().path.split("/");
   const can = useCan([ALL, BY_ACCESSOR, BY_TOKEN]);
@@ -4241,12 +4749,12 @@ function TokensPage() {
     );
   }
   if (view === "all") {
-    return /* @__PURE__ */ a3(Overview, { can, tab: "All tokens", command: command("list", ALL), children: /* @__PURE__ */ a3(AllTokens, { mayLookUp: can(BY_ACCESSOR, "update") }) });
+    return /* @__PURE__ */ a3(Overview2, { can, tab: "All tokens", command: command("list", ALL), children: /* @__PURE__ */ a3(AllTokens, { mayLookUp: can(BY_ACCESSOR, "update") }) });
   }
   if (view === "lookup") return /* @__PURE__ */ a3(Lookup2, { can });
-  return /* @__PURE__ */ a3(Overview, { can, tab: "My token", command: command("token lookup"), children: /* @__PURE__ */ a3(TokenDetails, { name: {}, onRevoked: () => session.set(void 0) }) });
+  return /* @__PURE__ */ a3(Overview2, { can, tab: "My token", command: command("token lookup"), children: /* @__PURE__ */ a3(TokenDetails, { name: {}, onRevoked: () => session.set(void 0) }) });
 }
-function Overview(props) {
+function Overview2(props) {
   const { can, tab } = props;
   const create2 = useTokenCreation().isPossible && /* @__PURE__ */ a3(Button, { kind: tab === "Look up" ? void 0 : "primary", icon: "plus", href: link("tokens/new"), children: "New token" });
   const others = [
@@ -4272,11 +4780,25 @@ function Detail({ read: read2, accessor, show: show2 }) {
   if (data) return show2(data);
   return /* @__PURE__ */ a3("span", { class: "muted", children: error === void 0 ? "…" : messageOf(error) });
 }
+async function loadTitles(accessors, read2, signal) {
+  const [queue, titles] = [accessors.slice(0, SEARCHED_MAX), /* @__PURE__ */ new Map()];
+  const add = (accessor) => read2(accessor).then(
+    (token) => titles.set(accessor, tokenTitle(token)),
+    // The token may have expired since the list was loaded.
+    (error) => hasStatus(error, 400, 403, 404) || Promise.reject(error)
+  );
+  while (queue.length > 0 && !signal.aborted) await Promise.all(queue.splice(0, CONCURRENT_LOOKUPS).map(add));
+  return titles;
+}
 function AllTokens({ mayLookUp }) {
   const loaded = useLoad(() => api.list(ALL), []);
   const own = useLoad(readOwnToken, []).data?.accessor;
   const filter = s2("");
   const read2 = A2(sharedLookup, []);
+  const searched = mayLookUp && filter[0] && loaded.data?.keys || [];
+  const titles = useLoad((signal) => loadTitles(searched, read2, signal), [searched.length, loaded.loadedAt]);
+  const text2 = (accessor) => `${accessor}
+${titles.data?.get(accessor) ?? ""}`;
   const detail = (title, show2, kind) => mayLookUp && { title, kind, cell: (accessor) => /* @__PURE__ */ a3(Detail, { read: read2, accessor, show: show2 }) };
   const first = (accessor) => /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3("span", { class: "mono", children: /* @__PURE__ */ a3(NameLink, { name: accessor, href: mayLookUp && link(`tokens/accessor/${accessor}`) }) }),
@@ -4284,13 +4806,20 @@ function AllTokens({ mayLookUp }) {
     accessor === own && /* @__PURE__ */ a3(Badge, { tone: "info", children: "Yours" })
   ] });
   const columns = [
+    detail("Name", (token) => /* @__PURE__ */ a3(Name, { children: tokenTitle(token) })),
     { title: "Accessor", cell: first },
-    detail("Name", (token) => /* @__PURE__ */ a3(Name, { children: token.display_name })),
     detail("Policies", (token) => /* @__PURE__ */ a3(Name, { children: (token.policies ?? []).join(", ") }), "optional"),
     detail("Expires", (token) => /* @__PURE__ */ a3(Expiry2, { token }), "optional")
   ];
   const empty = /* @__PURE__ */ a3(Empty, { icon: "token", title: "No tokens in this namespace", children: 'A login or "New token" creates one. Batch tokens are not listed.' });
-  return /* @__PURE__ */ a3(Await, { loaded, children: ({ keys }) => /* @__PURE__ */ a3(List, { what: "accessors", rows: keys, rowKey: String, pageSize: 20, ...{ columns, filter, empty } }) });
+  return /* @__PURE__ */ a3(Await, { loaded, children: ({ keys }) => /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(List, { what: "tokens", rows: keys, rowKey: String, pageSize: 20, ...{ columns, filter, empty, text: text2 } }),
+    /* @__PURE__ */ a3(Await, { loaded: titles, children: () => searched.length > SEARCHED_MAX && /* @__PURE__ */ a3(Notice, { tone: "warning", children: [
+      "The filter searches all accessors, but only the names of the first ",
+      SEARCHED_MAX,
+      " tokens."
+    ] }) })
+  ] }) });
 }
 function Lookup2({ can }) {
   const kinds = [can(BY_ACCESSOR, "update") && "Accessor", can(BY_TOKEN, "update") && "Token"].filter(
@@ -4308,12 +4837,12 @@ function Lookup2({ can }) {
     if (isToken) setToken(text2);
     else go(link(`tokens/accessor/${found.accessor}`));
   });
-  return /* @__PURE__ */ a3(Overview, { can, tab: "Look up", command: command("token lookup", !isToken && "-accessor", kind.toUpperCase()), children: [
+  return /* @__PURE__ */ a3(Overview2, { can, tab: "Look up", command: command("token lookup", !isToken && "-accessor", kind.toUpperCase()), children: [
     /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action, submit: "Look up", children: /* @__PURE__ */ a3("div", { class: "columns", children: [
       kinds.length > 1 && /* @__PURE__ */ a3(SelectField, { label: "Find by", options: kinds, value: kind, onChange: setChosen }),
       /* @__PURE__ */ a3(TextField, { label: kind, type: isToken ? "password" : "text", required: true, value: typed, onChange: setTyped })
     ] }) }) }),
-    token && /* @__PURE__ */ a3(TokenDetails, { name: { token }, onRevoked: () => setToken(void 0) })
+    isToken && token === typed.trim() && token && /* @__PURE__ */ a3(TokenDetails, { name: { token }, onRevoked: () => setToken(void 0) })
   ] });
 }
 
@@ -4321,7 +4850,7 @@ function Lookup2({ can }) {
 function hostOf(address) {
   return address.replace(/^https?:\/\//, "");
 }
-function nameOf2(node, all) {
+function nameOf3(node, all) {
   const isUnique = all.every((other) => other === node || other.hostname !== node.hostname);
   return node.node_id || isUnique && node.hostname || hostOf(node.api_address || node.cluster_address) || "This node";
 }
@@ -4522,7 +5051,7 @@ function NoSuccessor({ cluster: { report, leader } }) {
 function Differences({ cluster: { report } }) {
   const nodes = report.data?.nodes ?? [];
   const lines = nodes.flatMap(
-    (node) => (node.readiness?.differences ?? []).map(({ message }) => `${nameOf2(node, nodes)}: ${message}`)
+    (node) => (node.readiness?.differences ?? []).map(({ message }) => `${nameOf3(node, nodes)}: ${message}`)
   );
   return /* @__PURE__ */ a3($, { children: lines.map((line) => /* @__PURE__ */ a3(Notice, { tone: "warning", children: line }, line)) });
 }
@@ -4574,7 +5103,7 @@ function useChanges(report) {
   const known = _2(void 0);
   y2(() => {
     if (!report || report.isLocal && !report.nodes[0]?.node_id) return;
-    const roles = new Map(report.nodes.map((node) => [nameOf2(node, report.nodes), roleOf(node)]));
+    const roles = new Map(report.nodes.map((node) => [nameOf3(node, report.nodes), roleOf(node)]));
     const before = known.current ?? roles;
     known.current = roles;
     const names2 = [.../* @__PURE__ */ new Set([...before.keys(), ...roles.keys()])];
@@ -4651,7 +5180,7 @@ function ofReport({ report, leader }) {
   const { nodes, conditions = [], problems, notes } = report.data;
   const hasHa = leader.data.ha_enabled;
   const ofNode = (node) => {
-    const name = hasHa ? nameOf2(node, nodes) : void 0;
+    const name = hasHa ? nameOf3(node, nodes) : void 0;
     return merged(node.conditions ?? [], hasHa ? node.problems : [], isSilent(node) ? "bad" : "warning", name);
   };
   return [
@@ -4904,7 +5433,7 @@ function Picture({ nodes, isOld, isSingle }) {
   const active = nodes.find(({ role }) => role === "active");
   const others = nodes.filter((node) => node !== active);
   const box = (node) => {
-    const name = nameOf2(node, nodes);
+    const name = nameOf3(node, nodes);
     return /* @__PURE__ */ a3(NodeBox, { node, name, isWell: isSingle || node.problems.length === 0 }, name);
   };
   if (!active || others.length === 0)
@@ -4914,7 +5443,7 @@ function Picture({ nodes, isOld, isSingle }) {
     /* @__PURE__ */ a3("ul", { children: others.map((node) => /* @__PURE__ */ a3("li", { class: node.connection_error ? "broken" : void 0, children: [
       /* @__PURE__ */ a3("span", { class: "cluster-wire", children: roundTrip(node) }),
       box(node)
-    ] }, nameOf2(node, nodes))) })
+    ] }, nameOf3(node, nodes))) })
   ] });
 }
 function roundTrip({ round_trip_ms }) {
@@ -4954,7 +5483,7 @@ function NodeBox({ node, name, isWell }) {
 
 // web/cluster/overview.tsx
 var ICONS2 = { good: "check", info: "info", warning: "alert", bad: "alert" };
-function Overview2({ cluster }) {
+function Overview3({ cluster }) {
   const { report, leader } = cluster;
   const findings = findingsOf(cluster);
   const { tone, title, text: text2 } = verdictOf(cluster, findings);
@@ -5113,7 +5642,7 @@ function ClusterPage() {
       command: rootCommand(hasReport ? "operator connectivity" : "status"),
       children: [
         /* @__PURE__ */ a3(ErrorNotice, { error: snapshot.error }),
-        /* @__PURE__ */ a3(Overview2, { cluster }),
+        /* @__PURE__ */ a3(Overview3, { cluster }),
         /* @__PURE__ */ a3(Changes, { report: cluster.report.data }),
         /* @__PURE__ */ a3("div", { class: "columns", children: [
           /* @__PURE__ */ a3(SealsCard, { cluster }),
@@ -5305,7 +5834,7 @@ var COMMON = `common_name alt_names type key_type plugin_name role_type db_name 
 var SECRET = /(^|_)(password|bindpass|private_key|secret|secret_id|token|plaintext|backup|otp|jwt)$/;
 var SECRET_RESULT = /^(key|keys|code|url|barcode|random_bytes|id)$/;
 var CREDENTIAL_IN_TEXT = /PRIVATE KEY|:\/\/[^/\s]*:[^@{]+@|^[^/\s:]+:[^@{/]+@|password=[^{]/i;
-function titleOf(name) {
+function titleOf2(name) {
   const segments = name.split("/").filter((segment) => !isParameter(segment));
   const words = segments.join(" ").replace(/[-_]/g, " ");
   const text2 = words.replace(ACRONYMS, (_3, word, end) => word.toUpperCase() + end);
@@ -5345,7 +5874,7 @@ function wholeLoss({ description }) {
   return /\bdeletes (all [^.,]+)/i.exec(description)?.[1];
 }
 function actionTitle(endpoint2, path = endpoint2.template) {
-  const title = titleOf(path);
+  const title = titleOf2(path);
   const onlyDeletes = endpoint2.delete && !endpoint2.write && !endpoint2.read && !endpoint2.list;
   return onlyDeletes && !/delete|destroy/i.test(title) ? `Delete ${wholeLoss(endpoint2) ?? lowered(title)}` : title;
 }
@@ -5406,7 +5935,7 @@ function Description({ text: text2 = "" }) {
 }
 function Input(props) {
   const { property, kind, draft, error, onChange } = props;
-  const label = property.schema.title ?? titleOf(property.name);
+  const label = property.schema.title ?? titleOf2(property.name);
   const help = /* @__PURE__ */ a3(Description, { text: `${property.schema.description ?? ""} ${NOTES2[kind] ?? ""}`.trim() });
   const labelled = { label, help, error };
   if (typeof draft !== "string") return /* @__PURE__ */ a3(Rows, { ...labelled, rows: draft, isMap: kind === "map", onChange });
@@ -5437,7 +5966,7 @@ function OptionalFlag({ property, draft, isUnknown, onChange }) {
     ["false", "No"]
   ];
   const help = /* @__PURE__ */ a3(Description, { text: property.schema.description });
-  const label = titleOf(property.name);
+  const label = titleOf2(property.name);
   return /* @__PURE__ */ a3(SelectField, { label, help, value: String(draft), options, onChange });
 }
 function placeholderOf({ property: { schema }, kind, isUnknown }) {
@@ -5463,7 +5992,7 @@ function Text(props) {
     onInput: (event) => onChange(event.currentTarget.value)
   };
   const rows = Math.min(10, Math.max(kind === "list" ? 2 : 3, draft.split("\n", 10).length));
-  const toggle = `${isShown ? "Hide" : "Show"} ${lowered(titleOf(property.name))}`;
+  const toggle = `${isShown ? "Hide" : "Show"} ${lowered(titleOf2(property.name))}`;
   return /* @__PURE__ */ a3("div", { class: "input-row", children: [
     ["pem", "data", "list", "json"].includes(kind) ? /* @__PURE__ */ a3("textarea", { ...common, rows, class: hides && draft ? "concealed" : void 0 }) : hides ? /* @__PURE__ */ a3("input", { ...common, type: "password", autocomplete: "new-password" }) : /* @__PURE__ */ a3("input", { ...common, type: "text", list: suggestions.length > 0 ? `${control.id}-list` : void 0 }),
     suggestions.length > 0 && /* @__PURE__ */ a3("datalist", { id: `${control.id}-list`, children: suggestions.map((it) => /* @__PURE__ */ a3("option", { value: it }, it)) }),
@@ -5529,7 +6058,7 @@ function useFields(properties, stored) {
   const changes2 = Object.fromEntries(
     entries.flatMap((it) => it.value === void 0 ? [] : [[it.property.name, it.value]])
   );
-  const wrong = entries.filter((it) => it.error).map((it) => lowered(titleOf(it.property.name)));
+  const wrong = entries.filter((it) => it.error).map((it) => lowered(titleOf2(it.property.name)));
   const input = ({ property, kind, initial, draft, error }) => {
     const { name } = property;
     const Control = kind === "flag" && initial === "" ? OptionalFlag : Input;
@@ -5564,132 +6093,6 @@ function useFields(properties, stored) {
     if (wrong.length > 0) throw new Error(`Correct these fields: ${wrong.join(", ")}.`);
   };
   return { changes: changes2, typed: [...typed], isChanged: wrong.length > 0 || Object.keys(changes2).length > 0, check: check4, view };
-}
-
-// web/kv/mount.ts
-function apiPath(mount, endpoint2, path) {
-  return mount.version === 2 ? `${mount.path}${endpoint2}/${path}` : mount.path + path;
-}
-function isFolder(path) {
-  return path === "" || path.endsWith("/");
-}
-function folderOf(path) {
-  return path.slice(0, path.lastIndexOf("/", path.length - 2) + 1);
-}
-function nameOf3(path) {
-  return path.slice(folderOf(path).length).replace(/\/$/, "");
-}
-function pathProblem(path) {
-  if (path === "") return "Enter a name.";
-  if (path.endsWith("/")) return "The name of a secret cannot end in a slash.";
-  if (path.split("/").some((part) => part === "" || part === "." || part === "..")) {
-    return 'A part between slashes cannot be empty, "." or "..".';
-  }
-  return void 0;
-}
-
-// web/secrets/rules.ts
-function parsePattern(text2) {
-  const isGlob = text2.endsWith("*");
-  return { parts: (isGlob ? text2.slice(0, -1) : text2).split("/"), isGlob };
-}
-function below(patterns, folder) {
-  const names2 = folder.split("/").slice(0, -1);
-  return patterns.flatMap((pattern) => {
-    const { parts, isGlob } = pattern;
-    for (const [at, name] of names2.entries()) {
-      const part = parts[at];
-      if (part === void 0) return [];
-      if (isGlob && at === parts.length - 1) {
-        return part === "+" || name.startsWith(part) ? [{ ...pattern, parts: [""] }] : [];
-      }
-      if (part !== "+" && part !== name) return [];
-    }
-    return [{ ...pattern, parts: parts.slice(names2.length) }];
-  });
-}
-function rulesOfListing({ mount, rules: rules2 = [] }, folder) {
-  const path = apiPath(mount, "metadata", folder).slice(mount.path.length);
-  return below(rules2, path).filter(({ parts }) => ["", "+"].includes(parts.join("/")));
-}
-function mayTry(reach, capability, folder) {
-  if (capability === "scan" && reach.mount.isCubbyhole) return false;
-  if (!reach.rules) return true;
-  return rulesOfListing(reach, folder).some((rule) => rule.capabilities.includes(capability));
-}
-function pageLimit(reach, folder) {
-  return Math.min(...rulesOfListing(reach, folder).map((rule) => rule.pageLimit ?? Infinity));
-}
-function patternsIn({ mount, rules: rules2 = [] }, folder) {
-  const endpoints = mount.version === 2 ? ["data/", "metadata/"] : [""];
-  const found = endpoints.flatMap((endpoint2) => below(rules2, endpoint2 + folder));
-  return found.flatMap(({ parts, isGlob, capabilities }) => {
-    const lists = (name) => name === "list" || name === "scan";
-    const namesFolder = !isGlob && parts.at(-1) !== "" && capabilities.every(lists);
-    return parts.length === 0 ? [] : [{ parts: namesFolder ? [...parts, ""] : parts, isGlob }];
-  });
-}
-function hintsIn(reach, folder) {
-  const [names2, patterns] = [/* @__PURE__ */ new Set(), /* @__PURE__ */ new Set()];
-  for (const { parts, isGlob } of patternsIn(reach, folder)) {
-    const [first = "", ...rest] = parts;
-    if (first === "+" || isGlob && rest.length === 0) {
-      patterns.add(parts.join("/") + (isGlob ? "*" : ""));
-    } else if (first !== "") {
-      names2.add(rest.length > 0 ? `${first}/` : first);
-    }
-  }
-  return { names: [...names2].sort(), patterns: [...patterns].sort() };
-}
-function startingPoints(reach, folder = "") {
-  const { names: names2, patterns } = hintsIn(reach, folder);
-  if (mayTry(reach, "list", folder) || patterns.length > 0 || names2.length === 0) return [folder];
-  return names2.flatMap((name) => isFolder(name) ? startingPoints(reach, folder + name) : [folder + name]);
-}
-function mayCreateSome({ mount, rules: rules2 = [] }, folder) {
-  return below(rules2, (mount.version === 2 ? "data/" : "") + folder).some(
-    ({ parts, capabilities }) => parts.length === 1 && !["", "+"].includes(parts.join()) && capabilities.includes("create")
-  );
-}
-
-// web/secrets/reach.ts
-function unlessDenied(error) {
-  if (!hasStatus(error, 403)) throw error;
-  return void 0;
-}
-async function tokenNamespace() {
-  if (route.value.namespace === "") return "";
-  const token = await api.read("auth/token/lookup-self").catch(unlessDenied);
-  return (token ? token.namespace_path ?? "" : session.value?.namespace ?? "").replace(/\/$/, "");
-}
-function rulesOf(acl) {
-  const read2 = (paths = {}, end = "") => Object.entries(paths).map(([path, { capabilities, pagination_limit }]) => ({
-    ...parsePattern(path + end),
-    capabilities,
-    pageLimit: pagination_limit
-  }));
-  const all = [...read2(acl.exact_paths), ...read2(acl.glob_paths, "*"), ...read2(acl.wildcard_paths)];
-  return all.filter(({ capabilities }) => capabilities.length > 0 && !capabilities.includes("deny"));
-}
-function kvMounts(mounts) {
-  return Object.entries(mounts).flatMap(([path, { type, description = "", options }]) => {
-    const isCubbyhole = type.endsWith("cubbyhole");
-    if (!isCubbyhole && type !== "kv" && type !== "generic") return [];
-    return [{ path, version: options?.version === "2" ? 2 : 1, isCubbyhole, description }];
-  });
-}
-async function loadRules() {
-  const namespace2 = await tokenNamespace();
-  const prefix = `${route.value.namespace}/`.slice(namespace2.length).replace(/^\//, "");
-  const acl = await api.read("sys/internal/ui/resultant-acl", { namespace: namespace2 }).catch(unlessDenied);
-  return { rules: acl && !acl.root ? below(rulesOf(acl), prefix) : void 0, isRoot: acl?.root === true };
-}
-async function loadReach() {
-  const [{ secret }, { rules: rules2, isRoot }] = await Promise.all([
-    api.read("sys/internal/ui/mounts"),
-    loadRules()
-  ]);
-  return kvMounts(secret).sort((one, other) => Number(one.isCubbyhole) - Number(other.isCubbyhole)).map((mount) => ({ mount, rules: rules2 && below(rules2, mount.path), isRoot }));
 }
 
 // web/forms/model.ts
@@ -5742,11 +6145,11 @@ function itemOf(list2, endpoints) {
 }
 function listTitle(list2) {
   const words = /^Lists the (\w+(?: \w+)?)(?:\.| of this)/.exec(list2.description)?.[1];
-  if (words && words !== "names") return titleOf(words);
-  return titleOf(list2.template.replace(/^config\//, "").replace(/^role$/, "roles"));
+  if (words && words !== "names") return titleOf2(words);
+  return titleOf2(list2.template.replace(/^config\//, "").replace(/^role$/, "roles"));
 }
 function settingTitle({ template }) {
-  return template === "config" ? "Configuration" : titleOf(template.replace(/^config\//, ""));
+  return template === "config" ? "Configuration" : titleOf2(template.replace(/^config\//, ""));
 }
 function isForPeople(endpoint2) {
   if (/has no effect|^Does nothing/i.test(endpoint2.description)) return false;
@@ -5896,7 +6299,7 @@ async function loadUsable(place, list2, uses) {
 var SHORT_RECORD = 10;
 var PNG_IN_BASE64 = "iVBORw0KGgo";
 function Shown({ name, value, schema, isResult }) {
-  const what = lowered(titleOf(name));
+  const what = lowered(titleOf2(name));
   if (isEmpty(value)) return /* @__PURE__ */ a3("span", { class: "muted", children: "–" });
   if (typeof value === "boolean") return /* @__PURE__ */ a3($, { children: value ? "Yes" : "No" });
   if (typeof value === "string" && value.startsWith(PNG_IN_BASE64)) {
@@ -5926,13 +6329,13 @@ function List2({ name, value, isResult }) {
   if (isShort) return /* @__PURE__ */ a3(Value, { children: texts.join(", ") });
   const holdsSecret2 = value.some((it) => isObject(it) && Object.entries(it).some(([key, it2]) => isSecret(key, it2)));
   const Text2 = isResult && holdsSecret2 ? Masked : Copyable;
-  return /* @__PURE__ */ a3(Text2, { value: texts.join("\n"), what: lowered(titleOf(name)) });
+  return /* @__PURE__ */ a3(Text2, { value: texts.join("\n"), what: lowered(titleOf2(name)) });
 }
 function factsOf2(entries, parent, isResult) {
   return entries.map(([name, value]) => {
     const isDeclared = Object.hasOwn(parent?.properties ?? {}, name);
     const schema = isDeclared ? parent?.properties?.[name] : void 0;
-    return [isDeclared ? titleOf(name) : name, /* @__PURE__ */ a3(Shown, { ...{ name, value, schema, isResult } }, name)];
+    return [isDeclared ? titleOf2(name) : name, /* @__PURE__ */ a3(Shown, { ...{ name, value, schema, isResult } }, name)];
   });
 }
 function schemaOf(properties) {
@@ -5972,6 +6375,7 @@ function Result3({ answer, properties = [] }) {
   }
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Warnings, { warnings: answer.warnings }),
+    answer.lease_id && /* @__PURE__ */ a3(ParentNotice, { subject: "These credentials" }),
     facts.length === 0 ? /* @__PURE__ */ a3(Notice, { tone: "good", children: "Done." }) : /* @__PURE__ */ a3(Card, { title: "Result", children: /* @__PURE__ */ a3(Facts, { facts }) })
   ] });
 }
@@ -6111,7 +6515,7 @@ function PathInput({ place, endpoint: endpoint2, property, names: names2, setNam
   const source = place.model.sources.get(property);
   const uses = endpoint2.parameters.length > 1 ? void 0 : { [endpoint2.template]: verbsOf(endpoint2) };
   const items = useLoad(async () => source && loadUsable(place, source.list.template, uses), [uses, place.rules]);
-  const title = source && property.name === "name" ? titleOf(source.noun) : void 0;
+  const title = source && property.name === "name" ? titleOf2(source.noun) : void 0;
   return /* @__PURE__ */ a3(
     Input,
     {
@@ -6152,7 +6556,7 @@ function Items({ place, collection, keys, details, create: create2 }) {
   const itemLink = (key) => /* @__PURE__ */ a3("a", { href: pageLink(place.path + fill(collection.item.template, () => key)), children: /* @__PURE__ */ a3(Name, { children: key }) });
   const columns = names2.slice(0, COLUMNS_MAX).map(
     (name, index) => ({
-      title: titleOf(name),
+      title: titleOf2(name),
       kind: index > 0 ? "optional" : void 0,
       cell: (key) => /* @__PURE__ */ a3(Shown, { name, value: details[key]?.[name] ?? null })
     })
@@ -6338,7 +6742,7 @@ function EditPage({ title, trail, editor, method, path, target, ...props }) {
         name: replaces2 ? path.split("/").pop() : void 0,
         onConfirm: () => save3(true),
         onClose: () => setAsking(false),
-        children: replaces2 ? "This replaces everything stored here. This cannot be undone." : `The server never returns these fields, so saving can erase them: ${atRisk.map((it) => lowered(titleOf(it.name))).join(", ")}. If you use one, cancel and enter it again.`
+        children: replaces2 ? "This replaces everything stored here. This cannot be undone." : `The server never returns these fields, so saving can erase them: ${atRisk.map((it) => lowered(titleOf2(it.name))).join(", ")}. If you use one, cancel and enter it again.`
       }
     )
   ] });
@@ -6432,7 +6836,7 @@ function MountPages(props) {
     return /* @__PURE__ */ a3(ActionPage, { ...{ place, action, trail } }, action.endpoint.template);
   }
   if (listed?.isCreatable && query.has("new")) return /* @__PURE__ */ a3(CreatePage, { place, collection: listed }, rest);
-  if (listed || rest === "") return /* @__PURE__ */ a3(Overview3, { ...props });
+  if (listed || rest === "") return /* @__PURE__ */ a3(Overview4, { ...props });
   const setting = settings.find((it) => it.endpoint.template === rest);
   if (setting) {
     return /* @__PURE__ */ a3(
@@ -6521,7 +6925,7 @@ function tabsOf(props, wanted) {
     ...tabs
   ];
 }
-function Overview3(props) {
+function Overview4(props) {
   const { place, intro, actions } = props;
   const tabs = tabsOf(props, useRoute().query.get("tab"));
   const current = tabs.find((it) => it.isCurrent) ?? tabs[0];
@@ -7539,7 +7943,7 @@ function DatabaseView({ place }) {
   return /* @__PURE__ */ a3(RoleTask, { ...{ place, intro }, role: { ...role, choose, reload }, verb: "Connect a database", Setup: Connect, children: (button) => /* @__PURE__ */ a3(Request, { path: `${place.path}${kind}/${role.name || "ROLE"}`, role, actions: button, children: hasBoth && /* @__PURE__ */ a3(SelectField, { label: "Credential type", options: KINDS4, value: kind, onChange: setKind }) }) });
 }
 function otherFacts(data) {
-  return Object.entries(data).filter(([name]) => /(private_key|certificate)$/.test(name)).map(([name, value]) => [titleOf(name), /* @__PURE__ */ a3(Shown, { name, value, isResult: true }, name)]);
+  return Object.entries(data).filter(([name]) => /(private_key|certificate)$/.test(name)).map(([name, value]) => [titleOf2(name), /* @__PURE__ */ a3(Shown, { name, value, isResult: true }, name)]);
 }
 function Request(props) {
   const { path, role, actions, children } = props;
@@ -7566,6 +7970,7 @@ function Request(props) {
       /* @__PURE__ */ a3(ChoiceField, { label: "Role", choice: role })
     ] }) }) }),
     /* @__PURE__ */ a3(Warnings, { warnings: given?.warnings }),
+    given?.lease_id && /* @__PURE__ */ a3(ParentNotice, { subject: "These credentials" }),
     given && /* @__PURE__ */ a3(Card, { title: "Credentials", actions: revokeButton, children: /* @__PURE__ */ a3(
       Facts,
       {
@@ -8328,18 +8733,6 @@ function Generated(props) {
   return /* @__PURE__ */ a3(MountPages, { ...{ place, rest, intro, tasks }, actions: /* @__PURE__ */ a3(TuneButton, { kind, mount }) });
 }
 
-// web/mfa/api.ts
-var METHODS = "identity/mfa/method/totp";
-var ENFORCEMENTS = "identity/mfa/login-enforcement";
-var titleOf2 = ({ name, issuer }) => name || issuer;
-async function listAll(path) {
-  return Object.values((await api.list(`${path}/`)).key_info ?? {});
-}
-async function authMethods() {
-  const { auth } = await api.read("sys/internal/ui/mounts");
-  return new Map(Object.entries(auth).flatMap(([path, { accessor }]) => path === "token/" ? [] : [[accessor, path]]));
-}
-
 // web/mfa/dialogs.tsx
 function refuseTaken(name, taken) {
   if (taken.includes(name)) throw new Error(`The name "${visible(name)}" is in use. Choose another one.`);
@@ -8350,17 +8743,30 @@ function NewMethod({ taken, onClose }) {
   const [isOpenToAll, setOpenToAll] = s2(false);
   const action = useAction(async () => {
     refuseTaken(name.trim(), taken);
-    await api.write(METHODS, { method_name: name.trim(), issuer, enable_self_enrollment: isOpenToAll });
+    await api.write(METHODS, {
+      method_name: name.trim(),
+      issuer,
+      enable_self_enrollment: isOpenToAll
+    });
     onClose();
   });
   return /* @__PURE__ */ a3(Dialog, { title: "New method", onClose, children: /* @__PURE__ */ a3(Form, { action, submit: "Create", children: [
     /* @__PURE__ */ a3(TextField, { label: "Name", required: true, value: name, onChange: setName }),
-    /* @__PURE__ */ a3(TextField, { label: "Issuer", help: "Authenticator apps show it.", required: true, value: issuer, onChange: setIssuer }),
+    /* @__PURE__ */ a3(
+      TextField,
+      {
+        label: "Issuer",
+        help: "The name shown in authenticator apps.",
+        required: true,
+        value: issuer,
+        onChange: setIssuer
+      }
+    ),
     /* @__PURE__ */ a3(
       CheckField,
       {
-        label: "Users create their key at their next login",
-        help: "Until then, their first factor alone is enough. Otherwise, you create each key.",
+        label: "Allow self-enrollment",
+        help: "Users set up their authenticator at their next login. Until then, anyone with a user's password can enroll in their place.",
         value: isOpenToAll,
         onChange: setOpenToAll
       }
@@ -8374,15 +8780,18 @@ function NewEnforcement({ taken, methods, paths, onClose }) {
   const action = useAction(async () => {
     refuseTaken(name.trim(), taken);
     if (accessors.length === 0) throw new Error("Choose at least one auth method.");
-    await api.write(`${ENFORCEMENTS}/${name.trim()}`, { mfa_method_ids: [method], auth_method_accessors: accessors });
+    await api.write(`${ENFORCEMENTS}/${name.trim()}`, {
+      mfa_method_ids: [method],
+      auth_method_accessors: accessors
+    });
     onClose();
   });
-  const options = methods.map((it) => [it.id, visible(titleOf2(it))]);
+  const options = methods.map((it) => [it.id, visible(titleOf(it))]);
   return /* @__PURE__ */ a3(Dialog, { title: "New enforcement", onClose, children: /* @__PURE__ */ a3(Form, { action, submit: "Create", children: [
     /* @__PURE__ */ a3(TextField, { label: "Name", required: true, value: name, onChange: setName }),
     /* @__PURE__ */ a3(SelectField, { label: "Method", options, value: method, onChange: setMethod }),
     /* @__PURE__ */ a3("fieldset", { class: "stack", children: [
-      /* @__PURE__ */ a3("legend", { children: "Logins that need a code" }),
+      /* @__PURE__ */ a3("legend", { children: "Auth methods that require MFA" }),
       [...paths].map(([accessor, path]) => /* @__PURE__ */ a3(
         CheckField,
         {
@@ -8393,59 +8802,71 @@ function NewEnforcement({ taken, methods, paths, onClose }) {
         accessor
       ))
     ] }),
-    !methods.find(({ id }) => id === method)?.enable_self_enrollment && /* @__PURE__ */ a3(Notice, { tone: "warning", children: "Users without a key can then no longer log in. Create their keys first." })
+    !methods.find(({ id }) => id === method)?.enable_self_enrollment && /* @__PURE__ */ a3(Notice, { tone: "warning", children: "Users without a key, including you, will be unable to log in with these auth methods. Create their keys first." })
   ] }) });
 }
 async function createKey(method_id, entity_id) {
   const path = `${METHODS}/${entity_id ? "admin-generate" : "generate"}`;
   const { data } = await api.write(path, { method_id, entity_id });
-  if (!data?.url) throw new Error("There is a key for this method already. An administrator must delete it first.");
+  if (!data?.url) throw new Error("A key for this method already exists. An administrator must delete it first.");
   return data;
-}
-async function idOfEntity(name) {
-  const found = api.read(`identity/entity/name/${name}`).catch((error) => {
-    throw hasStatus(error, 404) ? new Error(`No entity has the name "${visible(name)}".`) : error;
-  });
-  return (await found).id;
 }
 function UserKey({ method, deletes, onClose }) {
   const [entity, setEntity] = s2("");
   const [key, setKey] = s2();
-  const names2 = useLoad(() => api.list("identity/entity/name/"), []).data?.keys ?? [];
   const action = useAction(async () => {
-    const entity_id = await idOfEntity(entity.trim());
-    if (!deletes) return setKey(await createKey(method.id, entity_id));
-    await api.write(`${METHODS}/admin-destroy`, { method_id: method.id, entity_id });
-    toast(`${visible(entity)} has no key for this method now.`);
+    const found = await resolveIdentity("entity", entity);
+    const owner = displayName(found);
+    if (!deletes) return setKey({ ...await createKey(method.id, found.id), owner });
+    await api.write(`${METHODS}/admin-destroy`, { method_id: method.id, entity_id: found.id });
+    toast(`${visible(owner)} no longer has a key for this method.`);
     onClose();
   });
-  const help = deletes ? "The codes of this user's app will no longer work." : void 0;
-  return /* @__PURE__ */ a3(Dialog, { title: `${deletes ? "Delete" : "Create"} a key for ${titleOf2(method)}`, onClose, children: key ? /* @__PURE__ */ a3(KeyCard, { value: key }) : /* @__PURE__ */ a3(Form, { action, submit: deletes ? "Delete key" : "Create key", danger: deletes, children: /* @__PURE__ */ a3(NameField, { label: "Entity", help, names: names2, value: entity, onChange: setEntity }) }) });
+  return /* @__PURE__ */ a3(Dialog, { title: `${deletes ? "Delete" : "Create"} a key for ${titleOf(method)}`, onClose, children: key ? /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3("p", { children: [
+      "This key belongs to ",
+      /* @__PURE__ */ a3(Name, { children: key.owner }),
+      "."
+    ] }),
+    /* @__PURE__ */ a3(KeyCard, { value: key })
+  ] }) : /* @__PURE__ */ a3(Form, { action, submit: deletes ? "Delete key" : "Create key", danger: deletes, children: [
+    /* @__PURE__ */ a3(IdentityField, { kind: "entity", label: "Entity", value: entity, onChange: setEntity }),
+    deletes && /* @__PURE__ */ a3("p", { children: [
+      "The user's current codes will stop working.",
+      " ",
+      method.enable_self_enrollment ? "Whoever logs in next as this user can enroll a new key." : "Logins that require this method fail until the user has a new key."
+    ] })
+  ] }) });
 }
 
 // web/mfa/index.tsx
+var NAMES_SHOWN_MAX = 5;
 function MfaPage() {
   const [view, id] = useRoute().path.split("/");
-  return view === "enrol" && id ? /* @__PURE__ */ a3(OwnKey, { method: id }, id) : /* @__PURE__ */ a3(Overview4, {});
+  return view === "enrol" && id ? /* @__PURE__ */ a3(OwnKey, { method: id }, id) : /* @__PURE__ */ a3(Overview5, {});
 }
 function OwnKey({ method }) {
   const [key, setKey] = s2();
   const action = useAction(async () => setKey(await createKey(method)));
-  return /* @__PURE__ */ a3(Page, { title: "Your second factor", command: command("write", `${METHODS}/generate`, `method_id=${method}`), children: /* @__PURE__ */ a3(Card, { children: key ? /* @__PURE__ */ a3(KeyCard, { value: key }) : /* @__PURE__ */ a3(Form, { action, submit: "Create my key", children: /* @__PURE__ */ a3("p", { children: "Have your authenticator app ready. The key is shown only once." }) }) }) });
+  return /* @__PURE__ */ a3(Page, { title: "Set up MFA", command: command("write", `${METHODS}/generate`, `method_id=${method}`), children: /* @__PURE__ */ a3(Card, { children: key ? /* @__PURE__ */ a3(KeyCard, { value: key }) : /* @__PURE__ */ a3(Form, { action, submit: "Create my key", children: /* @__PURE__ */ a3("p", { children: "Have your authenticator app ready. The key is shown only once." }) }) }) });
 }
-function Overview4() {
+function Overview5() {
   const loaded = useLoad(
     () => Promise.all([listAll(METHODS), listAll(ENFORCEMENTS), authMethods()]),
     []
   );
-  const intro = "Logins that also need a one-time code from an authenticator app.";
-  return /* @__PURE__ */ a3(Page, { title: "Second factor", intro, command: command("list", ENFORCEMENTS), children: /* @__PURE__ */ a3(Await, { loaded, children: ([methods, enforcements, paths]) => {
-    const rules2 = { methods, enforcements, paths, reload: loaded.reload };
-    return [/* @__PURE__ */ a3(Methods, { ...rules2 }, "methods"), /* @__PURE__ */ a3(Enforcements, { ...rules2 }, "enforcements")];
+  const intro = "Multi-factor authentication: require a one-time code (TOTP) at login.";
+  return /* @__PURE__ */ a3(Page, { title: "MFA", intro, command: command("list", ENFORCEMENTS), children: /* @__PURE__ */ a3(Await, { loaded, children: ([methods, enforcements, paths]) => {
+    const rules2 = { methods: methods ?? [], enforcements: enforcements ?? [], paths, reload: loaded.reload };
+    return /* @__PURE__ */ a3($, { children: [
+      methods ? /* @__PURE__ */ a3(Methods, { ...rules2 }) : /* @__PURE__ */ a3(Notice, { children: "Your token cannot list MFA methods." }),
+      enforcements ? /* @__PURE__ */ a3(Enforcements, { ...rules2 }) : /* @__PURE__ */ a3(Notice, { children: "Your token cannot list login enforcements." })
+    ] });
   } }) });
 }
 function Delete2(props) {
   const { path, name, what, reload, children } = props;
+  if (!useCan([path])(path, "delete")) return null;
   return /* @__PURE__ */ a3(
     ConfirmButton,
     {
@@ -8460,20 +8881,22 @@ function Delete2(props) {
   );
 }
 function Methods({ methods, reload }) {
+  const [generate, destroy] = [`${METHODS}/admin-generate`, `${METHODS}/admin-destroy`];
+  const can = useCan([METHODS, generate, destroy]);
   const [dialog, setDialog] = s2();
   const close2 = () => {
     setDialog(void 0);
     reload();
   };
   const actions = (method) => /* @__PURE__ */ a3("div", { class: "row", children: [
-    /* @__PURE__ */ a3(Button, { onClick: () => setDialog(/* @__PURE__ */ a3(UserKey, { method, deletes: false, onClose: close2 })), children: "Create a key" }),
-    /* @__PURE__ */ a3(Button, { onClick: () => setDialog(/* @__PURE__ */ a3(UserKey, { method, deletes: true, onClose: close2 })), children: "Delete a key" }),
-    /* @__PURE__ */ a3(Delete2, { path: `${METHODS}/${method.id}`, name: titleOf2(method), what: "method", reload, children: "The keys of all users for this method will no longer work." })
+    can(generate, "update") && /* @__PURE__ */ a3(Button, { onClick: () => setDialog(/* @__PURE__ */ a3(UserKey, { method, deletes: false, onClose: close2 })), children: "Create a key" }),
+    can(destroy, "update") && /* @__PURE__ */ a3(Button, { onClick: () => setDialog(/* @__PURE__ */ a3(UserKey, { method, deletes: true, onClose: close2 })), children: "Delete a key" }),
+    /* @__PURE__ */ a3(Delete2, { path: `${METHODS}/${method.id}`, name: titleOf(method), what: "method", reload, children: "Every user's key for this method will stop working." })
   ] });
-  const enrolment = ({ id, enable_self_enrollment }) => enable_self_enrollment ? "At their next login" : /* @__PURE__ */ a3("a", { href: link(`mfa/enrol/${id}`), children: "From you, or on this page" });
+  const enrolment = ({ id, enable_self_enrollment }) => enable_self_enrollment ? "Self-enrollment at login" : /* @__PURE__ */ a3("a", { href: link(`mfa/enrol/${id}`), children: "By an administrator, or with this link" });
   const columns = [
-    { title: "Name", cell: (method) => /* @__PURE__ */ a3(Name, { children: titleOf2(method) }) },
-    { title: "Users get their key", kind: "optional", cell: enrolment },
+    { title: "Name", cell: (method) => /* @__PURE__ */ a3(Name, { children: titleOf(method) }) },
+    { title: "Enrollment", kind: "optional", cell: enrolment },
     { title: "Actions", kind: "actions", cell: actions }
   ];
   const create2 = () => setDialog(/* @__PURE__ */ a3(NewMethod, { taken: methods.map(({ name }) => name), onClose: close2 }));
@@ -8482,21 +8905,28 @@ function Methods({ methods, reload }) {
     {
       title: "Methods",
       flush: true,
-      actions: /* @__PURE__ */ a3(Button, { icon: "plus", onClick: create2, children: "New method" }),
+      actions: can(METHODS, "update") && /* @__PURE__ */ a3(Button, { icon: "plus", onClick: create2, children: "New method" }),
       children: [
-        methods.length > 0 ? /* @__PURE__ */ a3(Table, { label: "Methods", columns, rows: methods, rowKey: ({ id }) => id }) : /* @__PURE__ */ a3(Empty, { icon: "lock", title: "No methods yet", children: "Create a method, and then an enforcement that demands its codes." }),
+        methods.length > 0 ? /* @__PURE__ */ a3(Table, { label: "Methods", columns, rows: methods, rowKey: ({ id }) => id }) : /* @__PURE__ */ a3(Empty, { icon: "lock", title: "No methods yet", children: "Create a TOTP method, then a login enforcement that requires it." }),
         dialog
       ]
     }
   );
 }
-function targetsOf(rule, paths) {
-  const [groups, entities] = [rule.identity_group_ids.length, rule.identity_entity_ids.length];
+function namesOf(ids, names2, noun) {
+  const known = ids.flatMap((id) => names2.get(id) ?? []).slice(0, NAMES_SHOWN_MAX);
+  const others = ids.length - known.length;
+  return [
+    ...known.map((name) => `${noun} ${name}`),
+    ...others ? [count(others, known.length ? `more ${noun}` : noun)] : []
+  ];
+}
+function targetsOf(rule, paths, groups, entities) {
   return [
     ...rule.auth_method_accessors.map((accessor) => paths.get(accessor) ?? accessor),
-    ...rule.auth_method_types.map((type) => `each ${type} method`),
-    ...groups ? [count(groups, "group")] : [],
-    ...entities ? [count(entities, "user")] : []
+    ...rule.auth_method_types.map((type) => `all ${type} auth methods`),
+    ...namesOf(rule.identity_group_ids, groups, "group"),
+    ...namesOf(rule.identity_entity_ids, entities, "user")
   ].join(", ");
 }
 function Enforcements({ methods, enforcements, paths, reload }) {
@@ -8505,11 +8935,19 @@ function Enforcements({ methods, enforcements, paths, reload }) {
     setCreating(false);
     reload();
   };
-  const titles = new Map(methods.map((method) => [method.id, titleOf2(method)]));
-  const remove2 = ({ name }) => /* @__PURE__ */ a3(Delete2, { path: `${ENFORCEMENTS}/${name}`, name, what: "enforcement", reload, children: "Its users can then log in without a code." });
+  const groups = useNames(
+    "group",
+    enforcements.flatMap((rule) => rule.identity_group_ids)
+  );
+  const entities = useNames(
+    "entity",
+    enforcements.flatMap((rule) => rule.identity_entity_ids)
+  );
+  const titles = new Map(methods.map((method) => [method.id, titleOf(method)]));
+  const remove2 = ({ name }) => /* @__PURE__ */ a3(Delete2, { path: `${ENFORCEMENTS}/${name}`, name, what: "enforcement", reload, children: "These logins will no longer require MFA, unless another enforcement applies." });
   const columns = [
     { title: "Name", cell: ({ name }) => /* @__PURE__ */ a3(Name, { children: name }) },
-    { title: "Logins", cell: (rule) => /* @__PURE__ */ a3(Name, { children: targetsOf(rule, paths) }) },
+    { title: "Applies to", cell: (rule) => /* @__PURE__ */ a3(Name, { children: targetsOf(rule, paths, groups, entities) }) },
     {
       title: "Methods",
       kind: "optional",
@@ -8743,7 +9181,7 @@ function Editor2({ kind, entry, onSaved, onClose }) {
 
 // web/operate/backups.tsx
 var STATUS_MS = 5e3;
-var PREFIXES = {
+var PREFIXES2 = {
   local: "local_",
   "aws-s3": "aws_",
   "azure-blob": "azure_",
@@ -8751,14 +9189,14 @@ var PREFIXES = {
 };
 var MAIN = /^(interval|retain|storage_type|path_prefix|aws_s3_region|azure_account_(name|key))$|_bucket$|_container_name$/;
 function fieldsOf2(all, { storage_type }) {
-  const foreign = Object.entries(PREFIXES).filter(([type]) => type !== storage_type);
-  const isCloud = (name) => Number(Object.values(PREFIXES).some((it) => name.startsWith(it)));
+  const foreign = Object.entries(PREFIXES2).filter(([type]) => type !== storage_type);
+  const isCloud = (name) => Number(Object.values(PREFIXES2).some((it) => name.startsWith(it)));
   return all.filter(({ name }) => !foreign.some(([, prefix]) => name.startsWith(prefix))).sort(
     (a4, b2) => isCloud(a4.name) - isCloud(b2.name) || Number(a4.name === "path_prefix") - Number(b2.name === "path_prefix")
   ).map((it) => ({
     ...it,
     isMain: MAIN.test(it.name),
-    schema: it.name === "storage_type" ? { ...it.schema, enum: Object.keys(PREFIXES) } : it.schema
+    schema: it.name === "storage_type" ? { ...it.schema, enum: Object.keys(PREFIXES2) } : it.schema
   }));
 }
 var SCHEDULES = {
@@ -8906,7 +9344,7 @@ function crumbsOf(mount, path) {
 
 // web/secret/values.tsx
 var FILTER_ABOVE = 12;
-function matches(key, filter) {
+function matches2(key, filter) {
   return key.toLowerCase().includes(filter.toLowerCase());
 }
 function typeOf(value) {
@@ -8926,7 +9364,7 @@ function SecretValues({ data }) {
   const [filter, setFilter] = s2("");
   const entries = Object.entries(data);
   const hasFilter = entries.length > FILTER_ABOVE;
-  const rows = hasFilter ? entries.filter(([key]) => matches(key, filter)) : entries;
+  const rows = hasFilter ? entries.filter(([key]) => matches2(key, filter)) : entries;
   return /* @__PURE__ */ a3("div", { class: "secret-values", children: [
     hasFilter && /* @__PURE__ */ a3("div", { class: "card-body", children: /* @__PURE__ */ a3(SearchField, { label: "Filter keys", value: filter, onChange: setFilter }) }),
     /* @__PURE__ */ a3(
@@ -9027,9 +9465,10 @@ function mergePatch(before, after) {
 
 // web/secret/conflict.tsx
 function explain({ state, version }) {
-  if (state === "unreadable") return "Your token may not read what it has now. If you go on, you write over it.";
-  if (state !== "live") return "It is deleted now. If you go on, you write it again with your values.";
-  return version ? `It has version ${version} now.` : "It has other values now.";
+  if (state === "unreadable")
+    return "Your token cannot read the current values. If you continue, you will overwrite them.";
+  if (state !== "live") return "The secret was deleted. If you continue, you will recreate it with your values.";
+  return version ? `The current version is ${version}.` : "The secret now has different values.";
 }
 function Chooser(props) {
   const { key, before, after } = props.clash;
@@ -9061,7 +9500,7 @@ function ConflictDialog({ base, theirs, mine, onResolve, onClose }) {
     }
   );
   const back = /* @__PURE__ */ a3(Button, { onClick: onClose, children: "Back to editing" });
-  return /* @__PURE__ */ a3(Dialog, { title: "The secret has changed meanwhile", wide: true, onClose, children: /* @__PURE__ */ a3(Form, { action, submit: data ? "Combine and review" : "Go on and review", actions: back, children: [
+  return /* @__PURE__ */ a3(Dialog, { title: "The secret has changed since you opened it", wide: true, onClose, children: /* @__PURE__ */ a3(Form, { action, submit: data ? "Merge and review" : "Continue to review", actions: back, children: [
     /* @__PURE__ */ a3("p", { children: [
       explain(theirs),
       " Your changes are not saved yet."
@@ -9072,7 +9511,7 @@ function ConflictDialog({ base, theirs, mine, onResolve, onClose }) {
     ] }),
     clashes.length > 0 && /* @__PURE__ */ a3("section", { class: "change-group", children: [
       /* @__PURE__ */ a3("h3", { children: "Changed by both" }),
-      /* @__PURE__ */ a3("p", { class: "muted", children: "Their value has the sign −, and yours has +. “Keep both” adds _mine to your key." }),
+      /* @__PURE__ */ a3("p", { class: "muted", children: "Their value is marked with − and yours with +. “Keep both” adds _mine to your key." }),
       /* @__PURE__ */ a3(Changes2, { label: "Changed by both", changes: clashes, control: chooser })
     ] })
   ] }) });
@@ -9110,7 +9549,7 @@ var Scanner = class {
     if (this.take('"')) this.restOfString();
     else if (this.take("[")) this.items("]", () => this.value(depth + 1));
     else if (this.take("{")) this.items("}", () => this.member(keys, depth + 1));
-    else if (!this.skip(LITERAL)) throw new SyntaxError("Expected a value. Text needs double quotes.");
+    else if (!this.skip(LITERAL)) throw new SyntaxError("Expected a value. Strings need double quotes.");
   }
   items(end, item) {
     if (this.take(end)) return;
@@ -9137,8 +9576,8 @@ var Scanner = class {
       this.skip(PLAIN_CHARACTERS);
     while (this.skip(ESCAPE));
     const next = this.text[this.offset];
-    if (next === "\\") throw new SyntaxError("This escape does not exist. Write a backslash as \\\\.");
-    if (next !== '"') throw new SyntaxError("Expected a closing quote. Write a line break as \\n, and a tab as \\t.");
+    if (next === "\\") throw new SyntaxError("Invalid escape sequence. Write a backslash as \\\\.");
+    if (next !== '"') throw new SyntaxError("Expected a closing quote. Write a newline as \\n, and a tab as \\t.");
     this.offset++;
   }
 };
@@ -9279,7 +9718,7 @@ function Rows2({ rows, problems, isPlain: isPlain2, onChange }) {
   const pinned = _2(/* @__PURE__ */ new Set()).current;
   for (const id of [...problems?.keys() ?? []].slice(0, ROWS_PER_STEP2)) pinned.add(id);
   d2(() => list2.current?.querySelector(`[data-row="${added}"] input`)?.focus(), [added]);
-  const found = rows.filter(({ loadedKey }) => loadedKey !== void 0 && matches(loadedKey, filter));
+  const found = rows.filter(({ loadedKey }) => loadedKey !== void 0 && matches2(loadedKey, filter));
   const page = new Set(found.slice(0, limit));
   const isShown = (row) => page.has(row) || row.loadedKey === void 0 || pinned.has(row.id);
   const add = () => {
@@ -9440,7 +9879,7 @@ async function save2(secret, write3) {
   const { namespace: namespace2 } = route.value;
   const current = base.state === "unreadable" ? base : await readSecret(secret);
   if (route.value.namespace !== namespace2) throw new Error("The secret was not saved, because you left its namespace.");
-  if (isSame(current.data, data)) return { saved: "The secret has these values now" };
+  if (isSame(current.data, data)) return { saved: "The secret already has these values" };
   const isCompared = current.state !== "unreadable";
   if (isCompared && !isSame(current.data, base.data)) return { theirs: current };
   if (!isCompared && current !== base && secret.mount.version === 1) return { theirs: current };
@@ -9458,7 +9897,7 @@ function EditPage2({ secret }) {
   const loaded = useLoad(() => readSecret(secret), [fullPath(secret)]);
   const version = secret.mount.version === 2 ? loaded.data?.version : void 0;
   const line = command("kv put", version !== void 0 && `-cas=${version}`, fullPath(secret), "@data.json");
-  return /* @__PURE__ */ a3(Layout, { secret, intro: "Edit the values. You see the differences before you save.", command: line, children: /* @__PURE__ */ a3(Await, { loaded, children: (first) => /* @__PURE__ */ a3(EditForm, { secret, first, onRebase: loaded.reload }) }) });
+  return /* @__PURE__ */ a3(Layout, { secret, intro: "Edit the values. You can review your changes before saving.", command: line, children: /* @__PURE__ */ a3(Await, { loaded, children: (first) => /* @__PURE__ */ a3(EditForm, { secret, first, onRebase: loaded.reload }) }) });
 }
 function EditForm({ secret, first, onRebase }) {
   const [base, setBase] = s2(first);
@@ -9494,7 +9933,7 @@ function EditForm({ secret, first, onRebase }) {
   const theirs = step?.theirs;
   const cancel = /* @__PURE__ */ a3(Button, { href: secretLink(secret.mount, secret.path), children: "Cancel" });
   return /* @__PURE__ */ a3($, { children: [
-    rights.isKnown && !put && !patch && /* @__PURE__ */ a3(Notice, { tone: "warning", children: "Your token may not write this secret." }),
+    rights.isKnown && !put && !patch && /* @__PURE__ */ a3(Notice, { tone: "warning", children: "Your token cannot write this secret." }),
     isBlind && /* @__PURE__ */ a3(BlindNotice, { isPatch }),
     /* @__PURE__ */ a3(Form, { action: review, submit: "Review changes", disabled: !put && !patch, actions: cancel, children: [
       /* @__PURE__ */ a3(Editor3, { state }),
@@ -9520,14 +9959,14 @@ function EditForm({ secret, first, onRebase }) {
   ] });
 }
 function BlindNotice({ isPatch }) {
-  return /* @__PURE__ */ a3(Notice, { tone: "warning", title: "Your token may not read this secret", children: isPatch ? "Saving sets the keys below, and keeps the others." : "Saving replaces all its keys with those below." });
+  return /* @__PURE__ */ a3(Notice, { tone: "warning", title: "Your token cannot read this secret", children: isPatch ? "Saving sets the keys below, and keeps the others." : "Saving replaces all its keys with those below." });
 }
 function protection({ mount }, { base, isPatch }) {
   if (base.state === "unreadable") {
     return isPatch ? "Existing keys with these names get the new values." : "All other keys of the secret are removed.";
   }
   if (mount.version === 2) return "The write succeeds only if nobody else has changed the secret.";
-  return "This mount has no versions and no check-and-set. The page compares the secret just before it writes, but can miss a change at the same moment.";
+  return "This mount has no versions and no check-and-set. The UI checks for changes just before saving, but can miss a concurrent write.";
 }
 function ReviewDialog({ secret, write: write3, onConflict, onClose }) {
   const [expected, setExpected] = s2("");
@@ -9559,8 +9998,23 @@ function ReviewDialog({ secret, write: write3, onConflict, onClose }) {
   ] }) });
 }
 
+// web/secret/author.tsx
+function useAuthors(authors) {
+  const names2 = useNames(
+    "entity",
+    authors.map((author) => author?.entity_id)
+  );
+  return (author) => {
+    const { actor, entity_id = "" } = author ?? {};
+    const name = names2.get(entity_id) ?? actor ?? entity_id;
+    if (!name) return /* @__PURE__ */ a3("span", { class: "muted", children: "unknown" });
+    const details = [actor && `Token: ${visible(actor)}`, entity_id && `Entity ID: ${entity_id}`];
+    return /* @__PURE__ */ a3("span", { title: details.filter(Boolean).join("\n"), children: /* @__PURE__ */ a3(Name, { children: name }) });
+  };
+}
+
 // web/secret/metadata.tsx
-var AS_MOUNT = "Default of the mount";
+var AS_MOUNT = "Mount default";
 function settingsOf(metadata) {
   const { max_versions, delete_version_after, cas_required, metadata_cas_required } = metadata;
   return {
@@ -9575,6 +10029,7 @@ function MetadataView({ context, metadata }) {
   const { mount, path } = context.secret;
   const settings = settingsOf(metadata);
   const custom = Object.entries(customOf(metadata));
+  const author = useAuthors([metadata.last_updated_by]);
   const edit = context.rights.may("update", "metadata") && /* @__PURE__ */ a3(Button, { href: secretLink(mount, path, { tab: "metadata", edit: 1 }), children: "Edit metadata" });
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Card, { title: "Custom metadata", actions: edit, children: custom.length === 0 ? /* @__PURE__ */ a3("p", { class: "muted", children: "None. Custom metadata holds notes that are not secret, such as the owner." }) : /* @__PURE__ */ a3(Facts, { facts: custom.map(([key, value]) => [key, /* @__PURE__ */ a3(Value, { children: value }, key)]) }) }),
@@ -9587,7 +10042,8 @@ function MetadataView({ context, metadata }) {
           ["Check-and-set for values", settings.cas_required ? "Required" : AS_MOUNT],
           ["Check-and-set for metadata", settings.metadata_cas_required ? "Required" : AS_MOUNT],
           ["Created", /* @__PURE__ */ a3(Time, { at: metadata.created_time }, "created")],
-          ["Updated", /* @__PURE__ */ a3(Time, { at: metadata.updated_time }, "updated")]
+          ["Updated", /* @__PURE__ */ a3(Time, { at: metadata.updated_time }, "updated")],
+          ["Updated by", author(metadata.last_updated_by)]
         ]
       }
     ) })
@@ -9599,7 +10055,7 @@ function MetadataEditPage({ secret }) {
   return /* @__PURE__ */ a3(Layout, { secret, intro: "Edit the metadata. It applies to all versions.", command: line, children: /* @__PURE__ */ a3(Await, { loaded, children: (first) => /* @__PURE__ */ a3(MetadataForm, { secret, first }) }) });
 }
 async function write2(secret, base, form, custom) {
-  if (!/^\d{0,9}$/.test(form.max_versions)) throw new Error("The number of versions must be a whole number from 0 on.");
+  if (!/^\d{0,9}$/.test(form.max_versions)) throw new Error("The number of versions must be a non-negative integer.");
   try {
     await api.write(apiPath(secret.mount, "metadata", secret.path), {
       ...form,
@@ -9655,7 +10111,7 @@ function MetadataForm({ secret, first }) {
 function MetadataConflict({ before, after }) {
   const text2 = (metadata) => [...Object.entries(customOf(metadata)), ...Object.entries(settingsOf(metadata))].map(([key, value]) => `${key}: ${value === "" ? AS_MOUNT : value}`).join("\n");
   return /* @__PURE__ */ a3($, { children: [
-    /* @__PURE__ */ a3(Notice, { tone: "bad", title: "The metadata has changed meanwhile", children: "The form now has the changes below, together with yours. Where both differ, it has yours. Check it, and save again." }),
+    /* @__PURE__ */ a3(Notice, { tone: "bad", title: "The metadata has changed since you opened it", children: "The changes below were merged into the form. Where they conflict, your values were kept. Review the form and save again." }),
     /* @__PURE__ */ a3(Diff, { before: text2(before), after: text2(after) })
   ] });
 }
@@ -9705,16 +10161,19 @@ function MoveDialog({ mount, path, onClose }) {
   const source = mount.path + path;
   const flags = { overwrite: false, onlyNewest: false, inSteps: false };
   const [wanted, setWanted] = s2({ verb: "move", source, destination: source, ...flags });
-  const [plan, setPlan] = s2();
+  const [previewed, setPreviewed] = s2();
   const deleted = apiPath(mount, "metadata", isFolder(path) ? `${path}*` : path);
   const can = useCan([deleted]);
   const mayMove = !can.isKnown || can(deleted, "delete");
   const transfer = mayMove ? wanted : { ...wanted, verb: "copy" };
-  const preview = useAction(async () => setPlan((await send4(transfer, { dry_run: true })).data));
+  const preview = useAction(
+    async () => setPreviewed({ transfer, plan: (await send4(transfer, { dry_run: true })).data })
+  );
   const set = (change) => setWanted({ ...wanted, ...change });
-  if (plan) {
-    const planned = { ...transfer, inSteps: transfer.inSteps || !plan.atomic };
-    return /* @__PURE__ */ a3(PlanDialog, { transfer: planned, plan, onBack: () => setPlan(void 0), onClose });
+  if (previewed) {
+    const { plan } = previewed;
+    const planned = { ...previewed.transfer, inSteps: previewed.transfer.inSteps || !plan.atomic };
+    return /* @__PURE__ */ a3(PlanDialog, { transfer: planned, plan, onBack: () => setPreviewed(void 0), onClose });
   }
   const cancel = /* @__PURE__ */ a3(Button, { onClick: onClose, children: "Cancel" });
   return /* @__PURE__ */ a3(Dialog, { title: `${mayMove ? "Move or copy" : "Copy"} ${source}`, onClose, children: /* @__PURE__ */ a3(Form, { action: preview, submit: "Preview", disabled: transfer.destination === source, actions: cancel, children: [
@@ -9722,7 +10181,7 @@ function MoveDialog({ mount, path, onClose }) {
       TextField,
       {
         label: "Destination",
-        help: `The new path with its mount.${isFolder(path) ? "" : " With a slash at the end, the secret keeps its name."}`,
+        help: `The new path, including the mount.${isFolder(path) ? "" : " With a trailing slash, the secret keeps its name."}`,
         value: transfer.destination,
         onChange: (destination) => set({ destination }),
         required: true
@@ -9758,7 +10217,7 @@ function Options(props) {
       CheckField,
       {
         label: "Only the newest version",
-        help: "A mount of KV version 1 cannot take a history.",
+        help: "KV version 1 cannot store version history.",
         value: transfer.onlyNewest,
         onChange: (onlyNewest) => set({ onlyNewest })
       }
@@ -9766,8 +10225,8 @@ function Options(props) {
     isFolder(transfer.source) && /* @__PURE__ */ a3(
       CheckField,
       {
-        label: "Use several commits",
-        help: "For secrets that are too large for one commit.",
+        label: "Use multiple transactions",
+        help: "For folders that are too large for one transaction.",
         value: transfer.inSteps,
         onChange: (inSteps) => set({ inSteps })
       }
@@ -9811,7 +10270,7 @@ function PlanDialog(props) {
       ", with all versions."
     ] }),
     losesVersions && /* @__PURE__ */ a3(Notice, { tone: "warning", children: "This destroys all versions but the newest." }),
-    transfer.inSteps && /* @__PURE__ */ a3(Notice, { children: "This takes several commits, so clients can see a part of the folder meanwhile. Keep this page open." }),
+    transfer.inSteps && /* @__PURE__ */ a3(Notice, { children: "This takes multiple transactions, so clients may see an incomplete folder until it finishes. Keep this page open." }),
     /* @__PURE__ */ a3(Command, { text: commandOf3(transfer) }),
     hasBegun && /* @__PURE__ */ a3("p", { role: "status", children: `${past} ${progress.done} of ${all}.` })
   ] }) });
@@ -9843,7 +10302,7 @@ function PlanTable({ plan }) {
 var ACTIONS = {
   delete: { verb: "Delete", done: "Deleted", effect: "Nobody can read this version until it is undeleted." },
   undelete: { verb: "Undelete", done: "Undeleted", effect: "Clients can read this version again." },
-  destroy: { verb: "Destroy", done: "Destroyed", effect: "The values of this version are removed permanently." }
+  destroy: { verb: "Destroy", done: "Destroyed", effect: "This version's data will be removed permanently." }
 };
 async function changeVersion({ secret, reload }, action, version) {
   await api.write(apiPath(secret.mount, action, secret.path), { versions: [version] });
@@ -9859,7 +10318,7 @@ function VersionButton(props) {
     {
       ...{ verb, kind, label: `${verb} version ${version}`, title: `${verb} version ${version}?` },
       harmless: action === "undelete",
-      name: action === "destroy" ? nameOf3(context.secret.path) : void 0,
+      name: action === "destroy" ? nameOf2(context.secret.path) : void 0,
       onConfirm: () => changeVersion(context, action, version),
       children: /* @__PURE__ */ a3("div", { class: "stack", children: [
         /* @__PURE__ */ a3("p", { children: effect2 }),
@@ -9884,16 +10343,16 @@ function DeleteButton({ context }) {
     if (isPermanent) openSecret(mount, folderOf(path));
     else context.reload();
   };
-  const everything = mount.version === 1 ? "The secret is" : "All versions and the metadata are";
+  const everything = mount.version === 1 ? "The secret will be" : "All versions and the metadata will be";
   return /* @__PURE__ */ a3(
     ConfirmButton,
     {
       verb: "Delete",
-      name: isPermanent ? nameOf3(path) : void 0,
+      name: isPermanent ? nameOf2(path) : void 0,
       title: `Delete ${fullPath(secret)}?`,
       onConfirm: remove2,
       children: /* @__PURE__ */ a3("div", { class: "stack", children: [
-        /* @__PURE__ */ a3("p", { children: isPermanent ? `${everything} removed permanently.` : "The current version is deleted. It can be undeleted." }),
+        /* @__PURE__ */ a3("p", { children: isPermanent ? `${everything} removed permanently.` : "This soft-deletes the current version. You can undelete it later." }),
         mayDeleteOne && mayDeleteAll && /* @__PURE__ */ a3(CheckField, { label: "Destroy all versions and the metadata", value: wantsAll, onChange: setWantsAll }),
         /* @__PURE__ */ a3(
           Command,
@@ -9926,7 +10385,7 @@ function RollbackDialog({ context, version, onClose }) {
     const outcome = await save2(secret, loaded.data);
     if ("theirs" in outcome) {
       loaded.reload();
-      throw new Error("The secret has changed meanwhile. Check the differences again, and then roll back.");
+      throw new Error("The secret has changed since you opened it. Check the differences again, and then roll back.");
     }
     toast(outcome.saved);
     onClose();
@@ -9968,8 +10427,8 @@ function ShareDialog({ data, onClose }) {
   const action = useAction(async () => setShared(await wrap(Object.fromEntries(chosen), lifetime)));
   const choose = (key) => (isChosen) => setOmitted(isChosen ? omitted.filter((other) => other !== key) : [...omitted, key]);
   const cancel = /* @__PURE__ */ a3(Button, { onClick: onClose, children: "Cancel" });
-  return /* @__PURE__ */ a3(Dialog, { title: shared ? "The link is ready" : "Share by a one-time link", onClose, children: shared ? /* @__PURE__ */ a3(SharedLink, { ...shared, onClose }) : /* @__PURE__ */ a3(Form, { action, submit: "Create link", disabled: chosen.length === 0, actions: cancel, children: [
-    /* @__PURE__ */ a3("p", { class: "muted", children: "Whoever has the link can see a copy of the values once, without a login." }),
+  return /* @__PURE__ */ a3(Dialog, { title: shared ? "The link is ready" : "Share with a one-time link", onClose, children: shared ? /* @__PURE__ */ a3(SharedLink, { ...shared, onClose }) : /* @__PURE__ */ a3(Form, { action, submit: "Create link", disabled: chosen.length === 0, actions: cancel, children: [
+    /* @__PURE__ */ a3("p", { class: "muted", children: "Anyone with the link can view a copy of the values once, without logging in." }),
     keys.length > 1 && keys.length <= CHOICES_MAX && /* @__PURE__ */ a3("fieldset", { class: "share-keys", children: [
       /* @__PURE__ */ a3("legend", { children: "Values to share" }),
       keys.map((key) => /* @__PURE__ */ a3(
@@ -10020,8 +10479,16 @@ function RowActions({ context, row: { version, state } }) {
 }
 function Versions({ context, history: history2 }) {
   const { mount, path } = context.secret;
+  const author = useAuthors(history2.flatMap((row) => [row.created_by, row.deleted_by]));
+  const authors = ({ created_by, deleted_by }) => /* @__PURE__ */ a3($, { children: [
+    author(created_by),
+    deleted_by && /* @__PURE__ */ a3("div", { class: "muted", children: [
+      "deleted by ",
+      author(deleted_by)
+    ] })
+  ] });
   if (history2.length === 0) {
-    return /* @__PURE__ */ a3(Empty, { icon: "clock", title: "No versions yet", children: "This secret has only metadata. Each write of values adds a version." });
+    return /* @__PURE__ */ a3(Empty, { icon: "clock", title: "No versions yet", children: "This secret has only metadata. Each write adds a version." });
   }
   const number = (row) => /* @__PURE__ */ a3("span", { class: "row", children: [
     /* @__PURE__ */ a3("a", { href: secretLink(mount, path, { version: row.version }), children: [
@@ -10039,6 +10506,7 @@ function Versions({ context, history: history2 }) {
       columns: [
         { title: "Version", cell: number },
         { title: "Written", kind: "optional", cell: (row) => /* @__PURE__ */ a3(Time, { at: row.created_time }) },
+        { title: "Author", cell: authors },
         { title: "Actions", kind: "actions", cell: (row) => /* @__PURE__ */ a3(RowActions, { context, row }) }
       ]
     }
@@ -10088,13 +10556,19 @@ function OlderVersion({ context, version }) {
 }
 function VersionCard({ context, shown }) {
   const { data, version } = shown;
+  const writer = context.history?.find((it) => it.version === version)?.created_by;
+  const author = useAuthors([writer]);
   if (!data && !version) return /* @__PURE__ */ a3(NoValues, { context, shown });
   const title = /* @__PURE__ */ a3("span", { class: "row", children: [
     version ? `Version ${version}` : "Values",
     version && /* @__PURE__ */ a3(StateBadges, { shown, current: context.current.version }),
     shown.created_time && /* @__PURE__ */ a3("span", { class: "version-time", children: [
       "written ",
-      /* @__PURE__ */ a3(Time, { at: shown.created_time })
+      /* @__PURE__ */ a3(Time, { at: shown.created_time }),
+      writer && /* @__PURE__ */ a3($, { children: [
+        " by ",
+        author(writer)
+      ] })
     ] })
   ] });
   return /* @__PURE__ */ a3(Card, { flush: true, title, actions: /* @__PURE__ */ a3(VersionTools, { context, shown }), children: data ? /* @__PURE__ */ a3(SecretValues, { data }) : /* @__PURE__ */ a3(NoValues, { context, shown }) });
@@ -10120,7 +10594,7 @@ function VersionTools({ context, shown: { data, version = 0 } }) {
 function NoValues({ context, shown: { state, version } }) {
   const { put, patch } = waysToWrite(context.secret, context.rights, context.current);
   if (state === "unreadable") {
-    return /* @__PURE__ */ a3(Empty, { icon: "lock", title: "Your token may not read the values", children: put || patch ? "It may write new values." : "Ask for a policy that permits reading, or use another token." });
+    return /* @__PURE__ */ a3(Empty, { icon: "lock", title: "Your token cannot read the values", children: put || patch ? "You can still write new values." : "Ask for a policy that permits reading, or use another token." });
   }
   if (!version) {
     return /* @__PURE__ */ a3(Empty, { icon: "key", title: "No values at this path", children: put ? "Check the path, or write the first values." : "Check the path and the namespace." });
@@ -10158,7 +10632,7 @@ function ViewPage({ secret }) {
   const loaded = useLoad(() => Promise.all([readSecret(secret), findMetadata(secret)]), [fullPath(secret)]);
   const [current, metadata] = loaded.data ?? [];
   const view = viewOf(secret, useRoute().query, current?.version);
-  const context = current && { secret, rights, current, reload: loaded.reload };
+  const context = current && { secret, rights, current, history: metadata?.history, reload: loaded.reload };
   const actions = context && /* @__PURE__ */ a3(SecretActions, { context, hasMetadata: metadata !== void 0 });
   return /* @__PURE__ */ a3(Layout, { secret, actions, command: commandOf4(secret, view), children: /* @__PURE__ */ a3(Await, { loaded, children: () => context && /* @__PURE__ */ a3(Content2, { context, metadata, view }) }) });
 }
@@ -10175,7 +10649,7 @@ function Content2({ context, metadata, view }) {
     view.tab === "Compare" && /* @__PURE__ */ a3(Comparison, { context, pair: view.pair, history: metadata?.history }),
     view.tab === "Versions" && metadata && /* @__PURE__ */ a3(Versions, { context, history: metadata.history }),
     view.tab === "Metadata" && metadata && /* @__PURE__ */ a3(MetadataView, { context, metadata }),
-    (view.tab === "Versions" || view.tab === "Metadata") && !metadata && /* @__PURE__ */ a3(Empty, { icon: "lock", title: "No metadata to show", children: "The secret does not exist, or your token may not read its metadata." })
+    (view.tab === "Versions" || view.tab === "Metadata") && !metadata && /* @__PURE__ */ a3(Empty, { icon: "lock", title: "No metadata to show", children: "The secret does not exist, or your token cannot read its metadata." })
   ] });
 }
 function SecretActions({ context, hasMetadata }) {
@@ -10216,7 +10690,7 @@ function NewSecretPage({ mount, folder }) {
       if (finish(outcome.saved, secretLink(mount, path))) return;
       setCreated({ path, base: { state: "live", data, version: outcome.version } });
     } else if (mount.version === 1 && outcome.theirs.state === "unreadable") setAsking(true);
-    else setProblem("A secret with this name exists. Choose another name.");
+    else setProblem("A secret with this name already exists. Choose another name.");
   };
   const action = useAction(() => create2(own ?? { state: "missing", version: 0 }));
   const line = command("kv put", mount.version === 2 && "-cas=0", mount.path + folder + (name || "NAME"), "@data.json");
@@ -10249,7 +10723,7 @@ function NewSecretPage({ mount, folder }) {
         verb: "Write",
         onConfirm: () => create2({ state: "unreadable" }),
         onClose: () => setAsking(false),
-        children: "Your token may not read this path. If a secret exists there, your values replace it permanently."
+        children: "Your token cannot read this path. If a secret exists there, your values replace it permanently."
       }
     )
   ] });
@@ -10378,19 +10852,19 @@ function Matches({ collection }) {
   const text2 = useSearchText();
   const { paths } = collection;
   const folded = A2(() => paths.map(fold2), [paths]);
-  const matches2 = A2(() => {
+  const matches3 = A2(() => {
     const words = fold2(text2).split(/\s+/);
     return paths.filter((_3, at) => words.every((word) => folded[at]?.includes(word)));
   }, [paths, folded, text2]);
   const widen = useRoute().path !== "" && /* @__PURE__ */ a3(Button, { href: link("secrets", { q: text2 }), children: "Search all mounts" });
-  const title = /* @__PURE__ */ a3("span", { role: "status", children: `${matches2.length.toLocaleString("en")} of ${count(paths.length, "secret")}` });
+  const title = /* @__PURE__ */ a3("span", { role: "status", children: `${matches3.length.toLocaleString("en")} of ${count(paths.length, "secret")}` });
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Gaps, { collection }),
-    /* @__PURE__ */ a3(Card, { flush: true, title, actions: widen, children: matches2.length === 0 ? /* @__PURE__ */ a3(Empty, { icon: "search", title: "No path matches", children: "Try fewer words. The search reads paths, not keys or values." }) : /* @__PURE__ */ a3(
+    /* @__PURE__ */ a3(Card, { flush: true, title, actions: widen, children: matches3.length === 0 ? /* @__PURE__ */ a3(Empty, { icon: "search", title: "No path matches", children: "Try fewer words. The search reads paths, not keys or values." }) : /* @__PURE__ */ a3(
       Table,
       {
         label: "Matches",
-        rows: matches2,
+        rows: matches3,
         rowKey: (path) => path,
         columns: [
           {
@@ -10404,10 +10878,10 @@ function Matches({ collection }) {
   ] });
 }
 function Gaps({ collection: { denied, failed, isCut } }) {
-  const gaps = [...denied.map((folder) => `You may not list ${folder}`), ...failed];
+  const gaps = [...denied.map((folder) => `You cannot list ${folder}`), ...failed];
   if (gaps.length === 0 && !isCut) return null;
   return /* @__PURE__ */ a3(Notice, { tone: "warning", title: "The result may be incomplete", children: [
-    isCut && /* @__PURE__ */ a3("p", { children: "There is too much to search. Search in a folder, or ask for the capability “scan”." }),
+    isCut && /* @__PURE__ */ a3("p", { children: "There are too many paths to search. Search within a folder, or ask for the scan capability." }),
     gaps.slice(0, GAPS_SHOWN_MAX).map((gap) => /* @__PURE__ */ a3("p", { children: /* @__PURE__ */ a3(Name, { children: gap }) }, gap)),
     gaps.length > GAPS_SHOWN_MAX && /* @__PURE__ */ a3("p", { children: [
       "The search also left out ",
@@ -10460,9 +10934,9 @@ function BranchNote({ place, page: { names: names2, hasMore, patterns } }) {
     " ",
     /* @__PURE__ */ a3("a", { href: secretLink(place.reach.mount, place.path), children: action })
   ] });
-  if (hasMore) return note("There is more.", "Open the folder");
+  if (hasMore) return note("Not all entries are shown.", "Open the folder");
   if (patterns && (patterns.length > 0 || names2.length === 0))
-    return note("You may not list this folder.", "Enter a name");
+    return note("You cannot list this folder.", "Enter a name");
   return names2.length === 0 ? note("No secrets yet.", "Open the folder") : null;
 }
 
@@ -10494,7 +10968,7 @@ function FolderPage({ place }) {
     {
       title: path === "" ? mount.path : path.slice(folderOf(path).length),
       trail: crumbsOf(mount, path),
-      intro: mount.isCubbyhole && "Only this token can read these secrets, and they end with it.",
+      intro: mount.isCubbyhole && "Only this token can read these secrets. They are deleted when the token expires or is revoked, such as at logout.",
       actions,
       command: command(isSearch && mayTry(reach, "scan", path) ? "kv scan" : "kv list", mount.path + path),
       children: [
@@ -10579,9 +11053,9 @@ function OpenByName({ place, patterns }) {
     if (!found) openSecret(place.reach.mount, place.path + name);
   };
   const allowed2 = patterns.map(visible).join(", ");
-  const help = allowed2 && `Your policies allow ${allowed2} here.${allowed2.includes("+") ? " A + stands for any one name." : ""}`;
-  return /* @__PURE__ */ a3(Card, { title: "You may not list this folder", children: /* @__PURE__ */ a3("form", { class: "stack", onSubmit: open2, children: [
-    /* @__PURE__ */ a3(TextField, { label: "Name of a secret", help, error: problem, value: name, onChange: setName }),
+  const help = allowed2 && `Your policies allow ${allowed2} here.${allowed2.includes("+") ? " A + matches one path segment." : ""}`;
+  return /* @__PURE__ */ a3(Card, { title: "You cannot list this folder", children: /* @__PURE__ */ a3("form", { class: "stack", onSubmit: open2, children: [
+    /* @__PURE__ */ a3(TextField, { label: "Secret name", help, error: problem, value: name, onChange: setName }),
     /* @__PURE__ */ a3("div", { class: "row", children: /* @__PURE__ */ a3(Button, { submit: true, children: "Open" }) })
   ] }) });
 }
@@ -10622,10 +11096,10 @@ function NoMounts() {
   const can = useCan(["sys/mounts/secret"]);
   if (!can.isKnown) return null;
   if (!can("sys/mounts/secret", "update")) {
-    return /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(Empty, { icon: "lock", title: "No shared secrets for you", children: "Your policies allow no key-value engine in this namespace. Ask an administrator for access." }) });
+    return /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(Empty, { icon: "lock", title: "No secrets available", children: "Your policies do not grant access to a KV secrets engine in this namespace. Ask an administrator for access." }) });
   }
   const enable = /* @__PURE__ */ a3(Button, { kind: "primary", href: link("engines"), children: "Open engines" });
-  return /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(Empty, { icon: "key", title: "No place for secrets yet", actions: enable, children: "Enable a key-value engine to store passwords, keys and settings." }) });
+  return /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(Empty, { icon: "key", title: "No KV secrets engine yet", actions: enable, children: "Enable the KV secrets engine to store passwords, keys and settings." }) });
 }
 
 // web/secrets/dotenv.ts
@@ -10680,7 +11154,7 @@ function readEntry({ data, warnings }, text2, line) {
   const value = found.comment === JSON_COMMENT ? asJson(name, found.text) : found.text;
   const earlier = data.get(name);
   if (earlier !== void 0 && JSON.stringify(earlier) !== JSON.stringify(value)) {
-    warn("is set again; the last value counts");
+    warn("is set again; the last value is used");
   }
   data.set(name, value);
   return found.rest;
@@ -10841,13 +11315,13 @@ function ImportPage({ mount, path }) {
     Page,
     {
       title: "Import a .env file",
-      trail: [...crumbsOf(mount, path), { label: nameOf3(mount.path + path), href: secretLink(mount, path) }],
+      trail: [...crumbsOf(mount, path), { label: nameOf2(mount.path + path), href: secretLink(mount, path) }],
       command: command("kv import", "-type=env", flag, shown, file?.name ?? ".env"),
       children: plan ? /* @__PURE__ */ a3(Preview, { plan, setPlan, replaces: replaces2, setReplaces }) : /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action: preview, submit: "Preview", actions: /* @__PURE__ */ a3(Button, { href: secretLink(mount, path), children: "Cancel" }), children: [
         isFolder(path) && /* @__PURE__ */ a3(
           TextField,
           {
-            label: "Name of the secret",
+            label: "Secret name",
             help: "A new or an existing secret.",
             value: name,
             onChange: setName,
@@ -10855,7 +11329,16 @@ function ImportPage({ mount, path }) {
           }
         ),
         /* @__PURE__ */ a3(FileField2, { file, onChange: setFile }),
-        !file && /* @__PURE__ */ a3(TextField, { label: "Or paste its text", rows: 8, placeholder: "NAME=value", value: text2, onChange: setText })
+        !file && /* @__PURE__ */ a3(
+          TextField,
+          {
+            label: "Or paste the contents",
+            rows: 8,
+            placeholder: "NAME=value",
+            value: text2,
+            onChange: setText
+          }
+        )
       ] }) })
     }
   );
@@ -10875,7 +11358,7 @@ function Preview({ plan, setPlan, replaces: replaces2, setReplaces }) {
     if (newer) {
       setPlan({ ...plan, stored: newer });
       throw new Error(
-        "The secret has changed meanwhile, so nothing was written. Check the new preview, and import again."
+        "The secret has changed since you opened it, so nothing was written. Check the new preview, and import again."
       );
     }
     toast(`Imported ${count(variables.data.size, "variable")}`);
@@ -10891,12 +11374,12 @@ function Preview({ plan, setPlan, replaces: replaces2, setReplaces }) {
       SelectField,
       {
         label: "The secret exists",
-        help: mount.version === 2 ? "The current data stays as an older version." : "This mount keeps no older version.",
+        help: mount.version === 2 ? "The current data is kept as an older version." : "This mount does not keep older versions.",
         value: replaces2 ? "replace" : "merge",
         onChange: (mode) => setReplaces(mode === "replace"),
         options: [
-          ["merge", "Keep the keys that the file lacks"],
-          ["replace", "Remove the keys that the file lacks"]
+          ["merge", "Keep keys that are not in the file"],
+          ["replace", "Remove keys that are not in the file"]
         ]
       }
     ),
@@ -10904,13 +11387,13 @@ function Preview({ plan, setPlan, replaces: replaces2, setReplaces }) {
       CheckField,
       {
         label: "Replace the secret if it exists",
-        help: "You may not read it, so the preview shows only the file.",
+        help: "You cannot read it, so the preview shows only the file.",
         value: replaces2,
         onChange: setReplaces
       }
     ),
     /* @__PURE__ */ a3(Card, { flush: true, title: /* @__PURE__ */ a3(Name, { children: mount.path + path }), children: /* @__PURE__ */ a3(ChangeTable, { changes: changes2 }) }),
-    !isNeeded && /* @__PURE__ */ a3(Notice, { children: "The secret has these values already." })
+    !isNeeded && /* @__PURE__ */ a3(Notice, { children: "The secret already has these values." })
   ] });
 }
 function Warnings2({ warnings }) {
@@ -10942,6 +11425,7 @@ var TONES3 = {
   "Not readable": "info",
   Same: void 0
 };
+var asFolder = (text2) => text2.replace(/^\/+/, "").replace(/\/*$/, "/");
 var addressOf = ({ reach, path }) => reach.mount.path + path;
 async function loadSide(place, signal) {
   const { namespace: namespace2 } = route.value;
@@ -10980,6 +11464,7 @@ function SideBySidePage({ place, reaches }) {
   const { reach, path } = place;
   const chosen = useRoute().query.get("with") ?? "";
   const [typed, setTyped] = s2(chosen);
+  d2(() => setTyped(chosen), [chosen]);
   const parent = folderOf(path);
   const siblings = useLoad(
     (signal) => loadFolder({ reach, path: parent }, "", 200, signal),
@@ -10994,11 +11479,11 @@ function SideBySidePage({ place, reaches }) {
     return found && { reach: found, path: address.slice(found.mount.path.length) };
   };
   const choose = useAction(async () => {
-    const address = typed.replace(/^\/+/, "").replace(/\/*$/, "/");
-    if (!find(address)) throw new Error(`Begin the folder with the path of its mount, such as ${reach.mount.path}.`);
+    const address = asFolder(typed);
+    if (!find(address)) throw new Error(`Start the path with its mount, such as ${reach.mount.path}.`);
     openSecret(reach.mount, path, { compare: 1, with: address });
   });
-  const other = find(chosen);
+  const other = asFolder(typed) === asFolder(chosen) && find(chosen);
   return /* @__PURE__ */ a3(Page, { title: "Compare folders", trail: crumbsOf(reach.mount, `${path}-`), children: [
     /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3("div", { class: "inline-form", children: /* @__PURE__ */ a3(Form, { action: choose, submit: "Compare", children: /* @__PURE__ */ a3(
       SuggestField,
@@ -11028,7 +11513,7 @@ function Comparison2({ places }) {
     const summary = numbers.flatMap(([state, number]) => number ? `${number} ${state.toLowerCase()}` : []);
     return /* @__PURE__ */ a3($, { children: [
       unlisted.length > 0 && /* @__PURE__ */ a3(Notice, { tone: "warning", title: "The comparison is not complete", children: [
-        "Your token may not list ",
+        "Your token cannot list ",
         /* @__PURE__ */ a3(Name, { children: unlisted.join(", ") }),
         "."
       ] }),
@@ -11087,7 +11572,7 @@ route.watch(takeToken);
 function UnwrapPage() {
   const wrapping = useStore(received);
   if (wrapping) return /* @__PURE__ */ a3(SharedSecret, { ...wrapping }, wrapping.token);
-  return /* @__PURE__ */ a3(Panel, { title: "Open the link again", command: command("unwrap", "TOKEN"), children: /* @__PURE__ */ a3("p", { children: "This page forgets the link when you reload it. If you have not opened the secret yet, the link still works." }) });
+  return /* @__PURE__ */ a3(Panel, { title: "Open the link again", command: command("unwrap", "TOKEN"), children: /* @__PURE__ */ a3("p", { children: "Reloading this page clears the link. If you have not opened the secret yet, the link still works." }) });
 }
 async function lookUp({ token, namespace: namespace2 }) {
   const { data } = await sendJson("POST", "sys/wrapping/lookup", { namespace: namespace2, body: { token } });
@@ -11118,7 +11603,14 @@ function SharedSecret(wrapping) {
   ] });
 }
 function Values({ values }) {
-  return /* @__PURE__ */ a3(Panel, { title: "A secret for you", intro: "The link is used up. Copy what you need before you leave this page.", children: /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(SecretValues, { data: values }) }) });
+  return /* @__PURE__ */ a3(
+    Panel,
+    {
+      title: "A secret for you",
+      intro: "This link cannot be used again. Copy what you need before you leave this page.",
+      children: /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(SecretValues, { data: values }) })
+    }
+  );
 }
 
 // web/secrets/index.tsx
@@ -11150,14 +11642,14 @@ function NoMount({ address }) {
       title: address,
       trail: [{ label: "Secrets", href: home }],
       command: command("read", "sys/internal/ui/mounts"),
-      children: /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(Empty, { icon: "search", title: "No secrets at this path", actions: /* @__PURE__ */ a3(Button, { href: home, children: "Show all secrets" }), children: "It is in no key-value engine that your policies allow. Check the path and the namespace." }) })
+      children: /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(Empty, { icon: "search", title: "No secrets at this path", actions: /* @__PURE__ */ a3(Button, { href: home, children: "Show all secrets" }), children: "This path is not in a KV secrets engine that you can access. Check the path and the namespace." }) })
     }
   );
 }
 
 // web/tasks/application-list.tsx
 var FOR_MACHINES = /^(approle|aws|azure|cert|gcp|jwt|kubernetes)$/;
-async function loadRoles({ name: mount, type }) {
+async function loadRoles2({ name: mount, type }) {
   const list2 = `auth/${mount}${type === "cert" ? "certs" : "role"}`;
   try {
     return (await api.list(list2)).keys.map((name) => ({ name, mount, path: `${list2}/${name}` }));
@@ -11167,7 +11659,7 @@ async function loadRoles({ name: mount, type }) {
 }
 async function loadApplications() {
   const methods = (await loadMounts(AUTH_METHODS)).filter(({ type }) => FOR_MACHINES.test(type));
-  const found = (await Promise.all(methods.map(loadRoles))).flat();
+  const found = (await Promise.all(methods.map(loadRoles2))).flat();
   return {
     rows: found.filter((it) => typeof it !== "string").sort((a4, b2) => a4.name.localeCompare(b2.name)),
     gaps: found.filter((it) => typeof it === "string")
@@ -11409,7 +11901,7 @@ var SECTIONS = [
     label: "Backups",
     icon: "download",
     page: BackupsPage,
-    lists: "sys/storage/raft/snapshot-auto/config/",
+    needs: { "sys/storage/raft/snapshot-auto/config/": ["list", "sudo"], "sys/storage/raft/snapshot": ["read"] },
     isRootOnly: true
   },
   {
@@ -11417,39 +11909,67 @@ var SECTIONS = [
     label: "Audit devices",
     icon: "eye",
     page: AuditPage,
-    lists: "sys/audit",
-    needs: "read",
+    needs: { "sys/audit": ["read", "sudo"] },
     isRootOnly: true
   },
-  { id: "quotas", label: "Quotas", icon: "gauge", page: QuotasPage, lists: "sys/quotas/rate-limit/", isRootOnly: true },
+  {
+    id: "quotas",
+    label: "Quotas",
+    icon: "gauge",
+    page: QuotasPage,
+    needs: { "sys/quotas/rate-limit/": ["list"], "sys/quotas/lease-count/": ["list"] },
+    isRootOnly: true
+  },
   { id: "policies", label: "Policies", icon: "policy", page: PoliciesPage, group: "Access" },
   {
     id: "applications",
     label: "Applications",
     icon: "terminal",
     page: ApplicationPage,
-    lists: "sys/policies/acl/-",
-    needs: "update"
+    needs: { "sys/policies/acl/-": ["update"], "auth/approle/role/": ["list"], "auth/kubernetes/role/": ["list"] }
   },
   { id: "tokens", label: "Tokens", icon: "token", page: TokensPage },
   { id: "auth", label: "Auth methods", icon: "login", page: AuthPage },
-  { id: "entities", label: "Entities", icon: "user", page: EntitiesPage, lists: "identity/entity/id/" },
-  { id: "groups", label: "Groups", icon: "group", page: GroupsPage, lists: "identity/group/id/" },
-  { id: "mfa", label: "Second factor", icon: "lock", page: MfaPage, lists: "identity/mfa/method/totp/" },
-  { id: "leases", label: "Leases", icon: "clock", page: LeasesPage, lists: "sys/leases/lookup/" }
+  { id: "entities", label: "Entities", icon: "user", page: EntitiesPage, needs: { "identity/entity/id/": ["list"] } },
+  { id: "groups", label: "Groups", icon: "group", page: GroupsPage, needs: { "identity/group/id/": ["list"] } },
+  {
+    id: "mfa",
+    label: "MFA",
+    icon: "lock",
+    page: MfaPage,
+    needs: { "identity/mfa/method/totp/": ["list"], "identity/mfa/login-enforcement/": ["list"] }
+  },
+  {
+    id: "leases",
+    label: "Leases",
+    icon: "clock",
+    page: LeasesPage,
+    needs: {
+      "sys/leases/lookup/": ["list"],
+      "sys/leases/lookup/auth/": ["list", "sudo"],
+      "sys/leases": ["read", "sudo"],
+      "sys/leases/revoke": ["update"]
+    }
+  }
 ];
+async function loadPermitted() {
+  const can = await loadCapabilities(SECTIONS.flatMap(({ needs = {} }) => Object.keys(needs)));
+  const met = SECTIONS.filter(({ needs = {} }) => Object.entries(needs).some(([path, all]) => can(path, ...all)));
+  const ids = met.map(({ id }) => id);
+  return ids.includes("leases") || (await grantedPrefixes()).length === 0 ? ids : [...ids, "leases"];
+}
 
 // web/frame/navigation.tsx
 function Navigation({ user, current }) {
   const route2 = useRoute();
   const [isOpen, setOpen] = s2(false);
-  const can = useCan(
-    SECTIONS.flatMap(({ lists }) => lists ?? []),
-    route2.namespace
-  );
+  const [isLeaving, setLeaving] = s2(false);
+  const permitted = useLoad(loadPermitted, [route2.namespace]);
+  const isPermitted = (id) => permitted.data?.includes(id) ?? permitted.error !== void 0;
   const offered = SECTIONS.filter(
-    ({ id, lists, needs = "list", isRootOnly }) => id === current || !(isRootOnly && route2.namespace) && (!lists || can(lists, needs))
+    ({ id, needs, isRootOnly }) => id === current || !(isRootOnly && route2.namespace) && (!needs || isPermitted(id))
   );
+  const leave2 = () => mayLeave() && (user.isOwn && user.dependents ? setLeaving(true) : logOut());
   y2(() => setOpen(false), [route2]);
   const mark = (id) => id === current ? "page" : void 0;
   return /* @__PURE__ */ a3("header", { class: "side", children: [
@@ -11486,9 +12006,10 @@ function Navigation({ user, current }) {
       /* @__PURE__ */ a3("span", { class: "side-space" }),
       /* @__PURE__ */ a3("div", { class: "side-user", children: [
         /* @__PURE__ */ a3(Name, { children: user.name }),
-        /* @__PURE__ */ a3(Button, { kind: "quiet", icon: "logout", onClick: () => mayLeave() && logOut(), children: "Log out" })
+        /* @__PURE__ */ a3(Button, { kind: "quiet", icon: "logout", onClick: leave2, children: "Log out" })
       ] })
-    ] })
+    ] }),
+    isLeaving && user.dependents && /* @__PURE__ */ a3(LogoutDialog, { user, onClose: () => setLeaving(false) })
   ] });
 }
 
@@ -11504,10 +12025,10 @@ function Frame({ user }) {
     if (document.activeElement === document.body) main.current?.focus({ preventScroll: true });
   }, [current, path]);
   return /* @__PURE__ */ a3("div", { class: "frame", children: [
-    /* @__PURE__ */ a3("span", { class: "skip", children: /* @__PURE__ */ a3(Button, { onClick: () => main.current?.focus(), children: "Skip to the page" }) }),
+    /* @__PURE__ */ a3("span", { class: "skip", children: /* @__PURE__ */ a3(Button, { onClick: () => main.current?.focus(), children: "Skip to content" }) }),
     /* @__PURE__ */ a3(Navigation, { user, current }),
     /* @__PURE__ */ a3("main", { ref: main, tabIndex: -1, children: [
-      !isReachable && /* @__PURE__ */ a3(Notice, { tone: "warning", title: "This node does not answer", children: "What you see may be old. Your text stays here, and the page continues when the node is back." }),
+      !isReachable && /* @__PURE__ */ a3(Notice, { tone: "warning", title: "This node is not responding", children: "This page may be stale. Your input is kept, and the page updates when the node is back." }),
       /* @__PURE__ */ a3(Boundary, { children: /* @__PURE__ */ a3(Content3, {}) }, `${namespace2} ${current}`)
     ] })
   ] });
@@ -11516,9 +12037,9 @@ function Boundary({ children }) {
   const [error, reset] = b((fault) => console.error(fault));
   y2(() => error ? route.watch(reset) : void 0, [error, reset]);
   if (!error) return /* @__PURE__ */ a3($, { children });
-  return /* @__PURE__ */ a3(Page, { title: "This page has failed", children: /* @__PURE__ */ a3(Notice, { tone: "bad", children: [
+  return /* @__PURE__ */ a3(Page, { title: "Something went wrong", children: /* @__PURE__ */ a3(Notice, { tone: "bad", children: [
     messageOf(error),
-    ". Please report this. The command line can do the same."
+    ". Please report this bug, and use the CLI in the meantime."
   ] }) });
 }
 function NotFound() {
@@ -11528,7 +12049,7 @@ function NotFound() {
       icon: "search",
       title: "This page does not exist",
       actions: /* @__PURE__ */ a3(Button, { href: link("secrets"), children: "Open secrets" }),
-      children: "Check the address."
+      children: "Check the URL."
     }
   ) });
 }

@@ -34,12 +34,12 @@ test("policies are picked, and the editor checks before the review", async ({ pa
 
   await visit("policies/edit/reader");
   for (const [from, to, message] of [
-    ['"read"', '"raed"', 'Line 2: "raed" is no capability'],
+    ['"read"', '"raed"', 'Line 2: "raed" is not a valid capability'],
     ['"read"', '"read" "list"', "Line 2: A comma is missing"],
     ["]", "", "Line 3: A ] is missing"],
     ["}", "", "Line 1: This { is never closed"],
     ['*"', "*", "Line 1: The closing quote is missing"],
-    ["capabilities", "rights", "Line 2: A rule has no setting rights"],
+    ["capabilities", "rights", "Line 2: Unknown rule setting: rights"],
   ]) {
     await field("Rules").fill(rule.replace(from, to));
     await press("Review changes");

@@ -20,5 +20,5 @@ test("the navigation offers what the token may use, and reports a node that does
   await expect(navigation).toBeVisible();
 
   await server.kill();
-  await expect(page.getByText("This node does not answer")).toBeVisible();
+  await expect(page.getByText("This node is not responding")).toBeVisible();
 });

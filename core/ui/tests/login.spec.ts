@@ -44,7 +44,7 @@ test("a user logs in to a namespace, keeps the token alive, and manages namespac
   await expect(field(page, "Token")).toBeFocused();
   await inspect(page, "start-login-empty");
   await page.getByText("Namespace: root").press("Enter");
-  await field(page, "Path of the namespace").fill("/team/");
+  await field(page, "Namespace path").fill("/team/");
   await expect(page.getByText("Staff <b>accounts</b>")).toBeVisible();
   await page.getByLabel("Stay logged in").check();
   await logIn("wrong");
@@ -132,7 +132,7 @@ async function enableOidc(server, provider, address, namespace = "team/", settin
 }
 
 async function openProvider(page) {
-  const [popup] = await Promise.all([page.waitForEvent("popup"), button(page, "Log in at the provider").click()]);
+  const [popup] = await Promise.all([page.waitForEvent("popup"), button(page, "Log in with OIDC provider").click()]);
   return popup;
 }
 
@@ -164,7 +164,7 @@ test("a user logs in at an OpenID provider, in a namespace and below a prefix", 
   await page.goto(`${address}/ui/#/namespaces?ns=team`);
   const refused = await openProvider(page);
   await clickLast(refused, refused.getByRole("link", { name: "Cancel" }));
-  await expect(page.getByRole("alert")).toContainText("The provider has refused the login: End-User aborted");
+  await expect(page.getByRole("alert")).toContainText("The provider rejected the login: End-User aborted");
   await logInAtProvider(page);
   await expect(page.getByText("Ask an administrator")).toBeVisible();
   await expect(button(page, "New namespace")).toHaveCount(0);
@@ -181,7 +181,7 @@ test("the other ways to log in work, and say what is wrong @slow", async ({ page
   await inspect(page, "start-callback");
 
   await page.goto(`${server.address}/ui/#/namespaces?ns=team`);
-  await button(page, "Log in at the provider").click();
+  await button(page, "Log in with OIDC provider").click();
   await expect(page.getByRole("alert")).toContainText(`allowed_redirect_uris. ${server.address}/ui/vault/auth/oidc`);
   await page.goto(`${address}/ui/#/namespaces?ns=team`);
   const popup = await openProvider(page);
@@ -246,7 +246,7 @@ test("an OpenID provider can post its form to a namespace", async ({ page, serve
   const server = await servers.dev();
   await enableOidc(server, provider, server.address, "team/", { oidc_response_mode: "form_post" });
   await page.goto(`${server.address}/ui/#/namespaces?ns=team`);
-  await button(page, "Log in at the provider").click();
+  await button(page, "Log in with OIDC provider").click();
   const allowed_redirect_uris = `${server.address}/ui/vault/team/auth/oidc/oidc/callback`;
   await expect(page.getByRole("alert")).toContainText(allowed_redirect_uris);
   await server.write("team/auth/oidc/role/all", { user_claim: "sub", allowed_redirect_uris });

@@ -57,7 +57,7 @@ test("an administrator demands a second factor, and a user creates the key at th
 }) => {
   const server = await withStaff(servers);
   await open(page, server, "mfa", await server.tokenWith(ADMIN));
-  await create(page, "method", "phone", "Users create their key at their next login");
+  await create(page, "method", "phone", "Allow self-enrollment");
   await create(page, "enforcement", "everybody", "staff/");
   await inspect(page, "mfa");
 
@@ -94,7 +94,7 @@ test("keys come from an administrator or from the user's own page", async ({ pag
   await logIn(page, "b");
   await verify(page, codeOf(own));
   await button(page, "Create my key").click();
-  await expect(page.getByText("There is a key for this method already")).toBeVisible();
+  await expect(page.getByText("A key for this method already exists")).toBeVisible();
 
   await open(page, server, "mfa", await server.tokenWith(ADMIN));
   await button(page, "Create a key").click();

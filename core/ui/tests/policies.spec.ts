@@ -24,7 +24,7 @@ test("a policy is created, corrected, saved despite a conflict, and deleted", as
   await link(page, "New policy").click();
   await field(page, "Name").fill("Default");
   await button(page, "Create policy").click();
-  await expect(page.getByRole("alert")).toContainText("A policy with this name exists");
+  await expect(page.getByRole("alert")).toContainText("A policy with this name already exists");
 
   await field(page, "Name").fill(name);
   for (const [from, to, message] of [
@@ -109,6 +109,7 @@ test("an explanation links to the deciding rule, and a token sees only what it m
   await expect(page.getByText("Allowed: read on secret/data/team/db")).toBeVisible();
 
   await field(page, "For").selectOption("Policies");
+  await expect(page.getByText("Allowed: read on")).toHaveCount(0);
   await addPolicy(page, "team");
   await field(page, "Operation").selectOption("delete");
   await button(page, "Explain").click();
@@ -118,7 +119,7 @@ test("an explanation links to the deciding rule, and a token sees only what it m
   );
 
   await button(page, "Remove team").click();
-  await explain("An entity", { Path: "secret/data/team/billing", "Name of the entity": "ada" });
+  await explain("An entity", { Path: "secret/data/team/billing", Entity: "ada" });
   await expect(page.getByRole("row", { name: "team, line 6" })).toContainText("group staffDenies");
   await inspect(page, "access-explain");
   await link(page, "team, line 6").click();
@@ -134,7 +135,7 @@ test("an explanation links to the deciding rule, and a token sees only what it m
     "policies",
     await server.tokenWith('path "sys/policies/acl/default" { capabilities = ["read"] }'),
   );
-  await expect(page.getByText("These are its own")).toBeVisible();
+  await expect(page.getByText("Only the policies attached to it")).toBeVisible();
   await expect(link(page, "default")).toBeVisible();
   await expect(page.getByRole("link", { name: /^(New policy|Who has access|rules-)/ })).toHaveCount(0);
   await link(page, "Explain a request").click();

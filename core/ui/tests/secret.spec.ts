@@ -73,7 +73,7 @@ test("an edit with a conflict keeps the changes of both writers", async ({ page,
   await field(page, "What to keep of host").selectOption("theirs");
   await field(page, "What to keep of password").selectOption("both");
   await inspect(page, "secret-conflict");
-  await button(page, "Combine and review").click();
+  await button(page, "Merge and review").click();
   await button(page, "Save").click();
   await expect(heading(page, "Version 3")).toBeVisible();
   expect(await get(server, "shop/database")).toEqual({
@@ -106,7 +106,7 @@ test("an edit with a conflict keeps the changes of both writers", async ({ page,
     await button(page, "Review changes").click();
     await expect(page.getByText("no check-and-set")).toBeVisible();
     await button(page, "Save").click();
-    await button(page, "Combine and review").click();
+    await button(page, "Merge and review").click();
     await button(page, "Save").click();
     await expect(link(page, "Edit")).toBeVisible();
     expect(await server.read("old/app")).toEqual({ a: "mine", path: "theirs" });
@@ -182,7 +182,7 @@ test("versions are compared, rolled back, deleted and destroyed, and metadata is
   await field(page, "Key 1").fill("config");
   await field(page, "Value of config").fill("level = info\nworkers = 4");
   await button(page, "Create secret").click();
-  await expect(page.getByText("A secret with this name exists.")).toBeVisible();
+  await expect(page.getByText("A secret with this name already exists.")).toBeVisible();
   await field(page, "Name").fill("app");
   await button(page, "Create secret").click();
   await expect(heading(page, "Version 1")).toBeVisible();
@@ -226,7 +226,7 @@ test("versions are compared, rolled back, deleted and destroyed, and metadata is
   await field(page, "Versions to keep").fill("5");
   await server.write("secret/metadata/app", { custom_metadata: { tier: "gold" }, cas_required: true });
   await button(page, "Save metadata").click();
-  await expect(page.getByText("The metadata has changed meanwhile")).toBeVisible();
+  await expect(page.getByText("The metadata has changed since you opened it")).toBeVisible();
   await inspect(page, "secret-metadata-edit");
   await button(page, "Save metadata").click();
   await expect(link(page, "Edit metadata")).toBeVisible();
@@ -260,7 +260,7 @@ test("a token gets only the actions that it may take", async ({ page, servers })
   await expect(page.getByRole("table").getByRole("button")).toHaveCount(0);
 
   await visit(page, server, "secret/write");
-  await expect(page.getByText("Your token may not read the values")).toBeVisible();
+  await expect(page.getByText("Your token cannot read the values")).toBeVisible();
   await link(page, "Write values").click();
   await expect(page.getByText("Saving replaces all its keys")).toBeVisible();
   await field(page, "Key 1").fill("c");

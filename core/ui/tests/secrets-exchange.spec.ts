@@ -45,8 +45,8 @@ test("the import reads a file as the command line does", { tag: "@slow" }, async
   const windows = `\ufeff${FILE.replaceAll("\n", "\r\n")}`;
 
   await open(page, server, "secrets/kv/?import=1");
-  await page.getByLabel("Name of the secret").fill("100% <b>");
-  await page.getByLabel("Or paste its text").fill("A='1\n2'\nhunter2");
+  await page.getByLabel("Secret name").fill("100% <b>");
+  await page.getByLabel("Or paste the contents").fill("A='1\n2'\nhunter2");
   await button(page, "Preview").click();
   await expect(page.getByRole("alert")).toContainText("Line 3: expected NAME=value");
   await inspect(page, "secrets-import");
@@ -67,7 +67,7 @@ test("the import reads a file as the command line does", { tag: "@slow" }, async
   await open(page, server, "secrets/kv/cli?import=1");
   await choose(page, Buffer.from(windows));
   await button(page, "Preview").click();
-  await expect(page.getByText("The secret has these values already")).toBeVisible();
+  await expect(page.getByText("The secret already has these values")).toBeVisible();
   await expect(button(page, "Import")).toBeDisabled();
 });
 
@@ -76,7 +76,7 @@ test("the import shows its changes, and does not overwrite a concurrent write", 
   const before = { DB_HOST: "db.internal", DB_PASSWORD: "old", LOG_LEVEL: "info" };
   await server.write("secret/data/shop/prod", { data: before });
   await open(page, server, "secrets/secret/shop/prod?import=1");
-  await page.getByLabel("Or paste its text").fill("DB_HOST=db.internal\nDB_PASSWORD=hunter2\nCACHE_URL=$(cache)");
+  await page.getByLabel("Or paste the contents").fill("DB_HOST=db.internal\nDB_PASSWORD=hunter2\nCACHE_URL=$(cache)");
   await button(page, "Preview").click();
   await page.getByLabel("The secret exists").selectOption("replace");
   const changes = page.getByRole("table", { name: "Changes" }).locator("tbody tr");

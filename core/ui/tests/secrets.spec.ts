@@ -104,7 +104,7 @@ test("a restricted user finds the permitted secrets without typing", async ({ pa
   await page.getByRole("searchbox").fill("secret");
   const found = ["apps/x/db", "one/only", "people/ada/note", "team/a/db", "team/a/deep/key"];
   await expect(matches(page)).toHaveText(found.map((path) => `secret/${path}`));
-  await expect(page.getByText("You may not list secret/ci/")).toBeVisible();
+  await expect(page.getByText("You cannot list secret/ci/")).toBeVisible();
   await inspect(page, "secrets-search-incomplete");
   await page.goBack();
 
@@ -120,7 +120,7 @@ test("a restricted user finds the permitted secrets without typing", async ({ pa
   await named(page, "secret/ci/").click();
   await expect(page.getByText("Your policies allow app-* here.")).toBeVisible();
   await inspect(page, "secrets-folder-denied");
-  await page.getByLabel("Name of a secret").fill("app-1");
+  await page.getByLabel("Secret name").fill("app-1");
   await page.keyboard.press("Enter");
   await expect(button(page, "Show password")).toBeVisible();
 
@@ -175,7 +175,7 @@ test("a large folder has pages, also where policies limit or filter lists, and m
   await button(page, "Move or copy").click();
   await page.getByLabel("Destination").fill("secret/moved/");
   await button(page, "Preview").click();
-  await expect(page.getByText("This takes several commits")).toBeVisible();
+  await expect(page.getByText("This takes multiple transactions")).toBeVisible();
   let steps = 0;
   await page.route("**/v1/sys/kv/move", (route) => (++steps === 2 ? route.abort() : route.continue()));
   await button(page, "Move").click();
@@ -190,7 +190,7 @@ test("a search without scan stops at its limit, and says so", { tag: "@slow" }, 
   const server = await servers.dev();
   await fill(320, (name) => put(server, `${name}/key`));
   await open(page, server, "secrets?q=key", await server.tokenWith(rule("secret/metadata/*", ["list"])));
-  await expect(page.getByText("There is too much to search")).toBeVisible();
+  await expect(page.getByText("There are too many paths to search")).toBeVisible();
   await open(page, server, "secrets?q=key", await server.tokenWith(rule("secret/metadata/*", ["scan"])));
   await expect(page.getByText("320 of 320 secrets")).toBeVisible();
 });

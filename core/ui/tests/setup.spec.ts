@@ -77,8 +77,8 @@ test("an operator initializes, unseals and logs in by keyboard below a prefix, a
   await first.write("sys/unseal", { key: keys[1] });
   await expect(page.getByText("2 of 3 keys entered")).toBeVisible();
   await inspect(page, "start-unseal");
-  await button(page, "Start again").press("Enter");
-  await page.getByRole("dialog").getByRole("button", { name: "Start again" }).press("Enter");
+  await button(page, "Start over").press("Enter");
+  await page.getByRole("dialog").getByRole("button", { name: "Start over" }).press("Enter");
   await expect(page.getByText("0 of 3 keys entered")).toBeVisible();
   await tabTo(page, page.getByLabel("Unseal key"));
   await enter(page, "Unseal key", file);
@@ -104,7 +104,7 @@ test("an operator initializes, unseals and logs in by keyboard below a prefix, a
   await page.goto(`${second.address}/ui/`);
   await button(page, "Join a cluster").press("Enter");
   await inspect(page, "start-join");
-  await enter(page, "Address of a node of the cluster", `${first.address}/ui/#/cluster`);
+  await enter(page, "Leader API address", `${first.address}/ui/#/cluster`);
   await enter(page, "Unseal key", file);
   await expect(heading(page, "Log in")).toBeVisible();
   const { config } = await first.read("sys/storage/raft/configuration");
@@ -131,7 +131,7 @@ test("recovery keys are encrypted with PGP, and the page waits for a KMS or take
 
   await page.goto(`${node.address}/ui/`);
   await page.getByLabel("Recovery keys").fill("2");
-  await page.getByLabel("Needed together").fill("2");
+  await page.getByLabel("Key threshold").fill("2");
   await page.getByText("Encrypt with PGP").click();
   const armored = exported("a.asc", "--export", "--armor");
   await page.getByLabel("key holders").setInputFiles([armored, exported("b.gpg", "--export-secret-keys")]);
@@ -159,7 +159,7 @@ test("recovery keys are encrypted with PGP, and the page waits for a KMS or take
   await node.start();
   await expect(page.getByText("Waiting for the seal transit")).toBeVisible();
   await inspect(page, "start-unseal-kms");
-  await page.getByLabel("Seal of this key").selectOption("emergency");
+  await page.getByLabel("Seal for this key").selectOption("emergency");
   await page.getByLabel("Unseal key").focus();
   await enter(page, "Unseal key", emergency.data.keys[0]);
   await expect(page.getByText("1 of 2 keys entered")).toBeVisible();
@@ -175,7 +175,7 @@ test("unseal keys migrate a node to another seal @slow", async ({ page, servers 
   await node.start();
   await page.goto(`${node.address}/ui/`);
   await expect(page.getByText("strongroom operator unseal -migrate")).toBeVisible();
-  await enter(page, "Present key", node.keys[0]);
+  await enter(page, "Current key", node.keys[0]);
   await expect(heading(page, "Log in")).toBeVisible();
   await expect.poll(() => node.call("GET", "sys/seal-status")).toMatchObject({ type: "static", migration: false });
 });

@@ -13,7 +13,7 @@ test("a token is shown once, and is looked up, renewed and revoked", async ({ pa
   await addPolicy(page, "app");
   await field(page, "Lifetime").fill("1h");
   await page.getByText("More settings").click();
-  await field(page, "Without a parent").check();
+  await field(page, "Orphan token").check();
   await field(page, "Number of uses").fill("50");
   await field(page, "Key 1").fill("note");
   await field(page, "Value 1").fill(ODD_NAME);
@@ -42,7 +42,7 @@ test("a token is shown once, and is looked up, renewed and revoked", async ({ pa
   await expect(page.getByRole("row", { name: created.accessor })).toContainText("token-deploy");
   await shoot(page, "access-tokens");
   await link(page, created.accessor).click();
-  await confirm(page, "Renew", { fields: { "Lifetime from now": "240h" } });
+  await confirm(page, "Renew", { fields: { "New TTL": "240h" } });
   await expect(fact(page, "Expires")).toHaveText("in 10 days");
   await inspect(page, "access-token");
   await confirm(page, "Revoke");
@@ -51,7 +51,7 @@ test("a token is shown once, and is looked up, renewed and revoked", async ({ pa
 
   const own = await server.tokenWith('path "secret/*" { capabilities = ["read"] }', { ttl: "1h" });
   await open(page, server, "tokens", own);
-  await confirm(page, "Renew", { fields: { "Lifetime from now": "120h" } });
+  await confirm(page, "Renew", { fields: { "New TTL": "120h" } });
   await expect(fact(page, "Expires")).toHaveText("in 5 days");
   await expect(page.getByRole("link", { name: /^(New token|All tokens|Look up)$/ })).toHaveCount(0);
   await shoot(page, "access-token-own");

@@ -13,17 +13,26 @@ import { Badge, ErrorNotice, toast } from "../parts/notice";
 import { Card, Command } from "../parts/page";
 import { type Column, Table } from "../parts/table";
 import { Name, visible } from "../parts/text";
-import { type Alias, aliasesOf, type Identity, isSameName, type Kind, listIfAllowed } from "./identity-api";
+import {
+  type Alias,
+  aliasesOf,
+  displayName,
+  type Identity,
+  isSameName,
+  type Kind,
+  listIfAllowed,
+  loginName,
+} from "./identity-api";
 
 const TEXTS = {
   entity: {
-    none: "No aliases. Add one, so that a login with that name gets this entity.",
-    help: "The name with which the user logs in.",
-    loss: "The next login with this name gets a new entity, without the policies and groups of this one.",
+    none: "No aliases. Add one to link a login to this entity.",
+    help: "The username in the auth method. For AppRole, enter the role ID.",
+    loss: "The next login with this name creates a new entity, without this entity's policies, groups and MFA keys.",
   },
   group: {
     none: "No alias. Add the name that the auth method reports for this group.",
-    help: "The name of the group in the auth method.",
+    help: "The group name that the auth method reports.",
     loss: "The group loses all its members.",
   },
 };
@@ -57,17 +66,22 @@ export function Aliases({ kind, owner, onChange }: AliasesProps): VNode {
     can(pathOf(alias), "delete") && (
       <ConfirmButton
         verb="Delete"
-        name={alias.name}
+        name={loginName(alias)}
         kind="quiet"
-        label={`Delete the alias ${visible(alias.name)}`}
-        title={`Delete the alias ${alias.name}?`}
+        label={`Delete the alias ${visible(loginName(alias))}`}
+        title={`Delete the alias ${loginName(alias)}?`}
         onConfirm={() => api.remove(pathOf(alias)).then(onChange)}
       >
         {TEXTS[kind].loss}
       </ConfirmButton>
     );
   const columns: (Column<Alias> | false)[] = [
-    { title: "Name", cell: ({ name }) => <Name>{name}</Name> },
+    {
+      title: "Name",
+      cell: (alias) => (
+        <Name>{loginName(alias) === alias.name ? alias.name : `${loginName(alias)} (${alias.name})`}</Name>
+      ),
+    },
     {
       title: "Auth method",
       cell: ({ mount_path }) => (mount_path ? <Name>{mount_path}</Name> : <Badge>Disabled</Badge>),
@@ -121,12 +135,13 @@ function AddAlias(props: AliasesProps & { methods: Methods; onClose(): void }): 
     // The server would take the alias from its owner without a warning.
     const isTaken = (alias: Alias): boolean => alias.mount_accessor === accessor && isSameName(alias.name, name);
     const holder = (await listIfAllowed(kind)).find((other) => aliasesOf(other).some(isTaken));
-    if (holder) throw new Error(`This alias belongs to the ${kind} ${visible(holder.name)}. Delete it there first.`);
+    if (holder)
+      throw new Error(`This alias belongs to the ${kind} ${visible(displayName(holder))}. Delete it there first.`);
     await api.write(path, { name, mount_accessor: accessor, canonical_id: owner.id });
     toast(`Added the alias ${name}`);
     onChange();
   };
-  const help = "Your token sees no auth method for logins. Enable one, or enter its accessor.";
+  const help = "Your token cannot see any auth methods. Enable one, or enter its accessor.";
   return (
     <ConfirmDialog harmless verb="Add alias" title="New alias" onConfirm={add} onClose={onClose}>
       <div class="stack">
@@ -134,7 +149,7 @@ function AddAlias(props: AliasesProps & { methods: Methods; onClose(): void }): 
         {hasChoice ? (
           <SelectField label="Auth method" options={methods} value={accessor} onChange={setChosen} />
         ) : (
-          <TextField label="Accessor of the auth method" required help={help} value={accessor} onChange={setChosen} />
+          <TextField label="Auth method accessor" required help={help} value={accessor} onChange={setChosen} />
         )}
 
         <Command

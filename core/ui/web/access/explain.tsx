@@ -13,20 +13,22 @@ import { Await } from "../parts/notice";
 import { Card, Page } from "../parts/page";
 import { type Decision, Explanation } from "./explanation";
 import { PoliciesField } from "./fields";
+import type { Summary } from "./identity-api";
+import { IdentityField, isUuid, resolveIdentity, useNames } from "./names";
 import { operand } from "./policy-api";
 import { readToken } from "./token-api";
 
 const OPERATIONS = ["read", "list", "scan", "create", "update", "patch", "delete"];
 const FOR_ACCESSOR = ["sys/capabilities-accessor", "auth/token/lookup-accessor"];
 
-export const PATH_HELP = "An API path. For KV version 2, it has data/ or metadata/ after the mount.";
+export const PATH_HELP = "An API path. For KV version 2, include data/ or metadata/ after the mount.";
 
 interface Question {
   path: string;
   operation: string;
   /** "me", "token", "entity" or "policies". */
   subject: string;
-  /** The accessor of the token, or the name of the entity. */
+  /** The accessor of the token, or a name or the ID of the entity. */
   name: string;
   policies: string[];
   wrap: string;
@@ -65,19 +67,21 @@ function toCommand({ path, operation, subject, name, policies, wrap }: Question,
   return command("policy explain", ...flags, ...operand(operation), path || "PATH", parameters && "@parameters.json");
 }
 
-async function ask(question: Question, parameters?: JsonObject): Promise<Decision | null> {
+async function ask(question: Question, parameters?: JsonObject): Promise<(Decision & { entity?: Summary }) | null> {
   const { path, operation, subject, name, policies, wrap } = question;
   if (!path) return null;
+  const entity = subject === "entity" ? await resolveIdentity("entity", name) : undefined;
   const { data } = await api.write<Decision>("sys/policies/explain", {
     path,
     operation,
     parameters,
     wrap_ttl: wrap || undefined,
     accessor: subject === "token" ? name : undefined,
-    entity_name: subject === "entity" ? name : undefined,
+    // The server requires read access to the entity by whichever of the two the request uses.
+    ...(entity?.name === name && entity.id !== name ? { entity_name: name } : { entity_id: entity?.id }),
     policies: policies.length > 0 ? policies : undefined,
   });
-  return data;
+  return { ...data, entity };
 }
 
 function parseParameters(text: string): JsonObject | undefined {
@@ -92,7 +96,10 @@ export function Explain({ tabs }: { tabs: VNode }): VNode {
   const asked = fromQuery(query);
   const [question, setQuestion] = useState(asked);
   const [parameterText, setParameterText] = useState("");
-  const [sent, setSent] = useState<{ parameters?: JsonObject; attempt: number }>({ attempt: 0 });
+  const [sent, setSent] = useState<{ parameters?: JsonObject; text: string; attempt: number }>({
+    text: "",
+    attempt: 0,
+  });
   useLayoutEffect(() => setQuestion(fromQuery(query)), [String(query)]);
   const loaded = useLoad(() => ask(asked, sent.parameters), [asked, sent]);
   const submit = useAction(async () => {
@@ -100,12 +107,16 @@ export function Explain({ tabs }: { tabs: VNode }): VNode {
     if (question.subject === "policies" && question.policies.length === 0) throw new Error("Add at least one policy.");
     // A token that the user has pasted by mistake must not get into the URL.
     if (question.subject === "token") await readToken({ accessor: question.name.trim() });
-    setSent({ parameters, attempt: sent.attempt + 1 });
+    setSent({ parameters, text: parameterText, attempt: sent.attempt + 1 });
     go(toLink(question));
   });
   const change = (part: Partial<Question>): void => setQuestion({ ...question, ...part });
+  const isCurrent = toLink(question) === toLink(asked) && parameterText === sent.text;
   return (
-    <Page title="Policies" command={toCommand(asked, sent.parameters)}>
+    <Page
+      title="Policies"
+      command={toCommand({ ...asked, name: loaded.data?.entity?.name ?? asked.name }, sent.parameters)}
+    >
       {tabs}
       <Card>
         <Form action={submit} submit="Explain">
@@ -115,8 +126,8 @@ export function Explain({ tabs }: { tabs: VNode }): VNode {
             <div class="columns">
               <TextField label="Parameters as JSON" rows={3} value={parameterText} onChange={setParameterText} />
               <TextField
-                label="Wrapping time"
-                help="Such as 5m."
+                label="Wrap TTL"
+                help="For example, 5m."
                 value={question.wrap}
                 onChange={(wrap) => change({ wrap })}
               />
@@ -124,10 +135,12 @@ export function Explain({ tabs }: { tabs: VNode }): VNode {
           </details>
         </Form>
       </Card>
-      {asked.path ? (
+      {asked.path && isCurrent ? (
         <Await loaded={loaded}>{(decision) => decision && <Explanation decision={decision} />}</Await>
       ) : (
-        <p class="muted">Enter a path to see which rule allows or denies the request. The request is not sent.</p>
+        <p class="muted">
+          Enter a path and select Explain to see which rule allows or denies the request. The request is not sent.
+        </p>
       )}
     </Page>
   );
@@ -136,6 +149,8 @@ export function Explain({ tabs }: { tabs: VNode }): VNode {
 function QuestionFields({ question, change }: { question: Question; change(part: Partial<Question>): void }): VNode {
   const { path, operation, subject, name, policies } = question;
   const can = useCan(FOR_ACCESSOR);
+  // The page of an entity links here with its ID.
+  const names = useNames("entity", subject === "entity" && isUuid(name) ? [name] : []);
   const hasAccessor = subject === "token" || FOR_ACCESSOR.every((needed) => can(needed, "update"));
   const subjects: [string, string][] = [
     ["me", "My token"],
@@ -167,17 +182,20 @@ function QuestionFields({ question, change }: { question: Question; change(part:
           onChange={(subject) => change({ subject, name: "" })}
         />
       </div>
-      {takesName(question) && (
-        <TextField
-          label={subject === "token" ? "Accessor" : "Name of the entity"}
-          required
-          value={name}
+      {subject === "token" && (
+        <TextField label="Accessor" required value={name} onChange={(name) => change({ name })} />
+      )}
+      {subject === "entity" && (
+        <IdentityField
+          kind="entity"
+          label="Entity"
+          value={names.get(name) ?? name}
           onChange={(name) => change({ name })}
         />
       )}
       {takesPolicies(question) && (
         <PoliciesField
-          help={`${subject === "entity" ? "Optional: the policies of the entity's token. " : ""}The policy default counts only if you add it.`}
+          help={`${subject === "entity" ? "Optional: the policies of the entity's token. " : ""}The default policy applies only if you add it.`}
           value={policies}
           onChange={(policies) => change({ policies })}
         />

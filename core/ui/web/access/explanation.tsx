@@ -93,13 +93,15 @@ export function Explanation({ decision }: { decision: Decision }): VNode {
         </Card>
       )}
       <Hints notes={decision} />
-      <p class="muted">This answer covers policies only. Bound networks, quotas and the engine can still refuse.</p>
+      <p class="muted">
+        This result covers policies only. Bound CIDRs, quotas or the secrets engine can still reject the request.
+      </p>
     </div>
   );
 }
 
 export function Hints({ notes }: { notes: Notes }): VNode {
-  const hidden = "Policies, entities and groups that you may not read are left out.";
+  const hidden = "Policies, entities and groups that you cannot read are omitted.";
   return (
     <>
       {[...notes.hints, ...(notes.incomplete ? [hidden] : [])].map((hint) => (

@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import { useCan } from "../lib/capabilities";
-import { link } from "../lib/router";
+import { link, route } from "../lib/router";
 import { Card, Facts } from "../parts/page";
 import { Copyable, Value } from "../parts/text";
 import { commas, NameLink } from "./list";
@@ -17,11 +17,17 @@ export function Identifier(props: { value: string; what: string }): VNode {
 }
 
 /** The names of policies, with links to those that the token may read. */
-export function PolicyLinks({ names }: { names: string[] | null | undefined }): VNode {
+export function PolicyLinks({
+  names,
+  ns = route.value.namespace,
+}: {
+  names: string[] | null | undefined;
+  ns?: string;
+}): VNode {
   const all = names ?? [];
-  const can = useCan(all.map(policyPath));
+  const can = useCan(all.map(policyPath), ns);
   const item = (name: string): VNode => (
-    <NameLink name={name} href={can(policyPath(name), "read") && link(`policies/acl/${name}`)} />
+    <NameLink name={name} href={can(policyPath(name), "read") && link(`policies/acl/${name}`, { ns })} />
   );
   return <>{commas(all.map(item))}</>;
 }

@@ -73,7 +73,7 @@ export function PoliciesField({
   };
   const input = (event: Event): void => setTyped((event.currentTarget as HTMLInputElement).value);
   const missing = known ? value.filter((name) => !known.includes(name)) : [];
-  const note = missing.length > 0 ? `No policy has this name yet: ${missing.map(visible).join(", ")}.` : help;
+  const note = missing.length > 0 ? `These policies do not exist yet: ${missing.map(visible).join(", ")}.` : help;
   return (
     <Field label={label} help={note}>
       {(control) => (
@@ -84,7 +84,7 @@ export function PoliciesField({
               {...PRIVATE_INPUT}
               {...control}
               ref={element}
-              placeholder={known ? "Pick below, or type to search" : "Name of a policy"}
+              placeholder={known ? "Pick below, or type to search" : "Policy name"}
               value={typed}
               onInput={input}
               onKeyDown={press}
@@ -133,7 +133,7 @@ export type Pairs = [string, string][];
 export function toMetadata(pairs: Pairs): Record<string, string> {
   const filled = pairs.filter(([key, value]) => key || value);
   const keys = filled.map(([key]) => key);
-  if (keys.includes("")) throw new Error("A value of the metadata has no key.");
+  if (keys.includes("")) throw new Error("Each metadata value needs a key.");
   const twice = keys.find((key, at) => keys.indexOf(key) !== at);
   if (twice) throw new Error(`The metadata has the key "${visible(twice)}" twice.`);
   return Object.fromEntries(filled);

@@ -11,17 +11,27 @@ import { Page } from "../parts/page";
 import type { Column } from "../parts/table";
 import { Name } from "../parts/text";
 import { IdentityPage } from "./identity";
-import { aliasesOf, identityLink, KINDS, type Kind, listIdentities, type Summary } from "./identity-api";
+import {
+  aliasesOf,
+  displayName,
+  identityLink,
+  KINDS,
+  type Kind,
+  listIdentities,
+  loginLabel,
+  loginName,
+  type Summary,
+} from "./identity-api";
 import { EditIdentity, IdentityForm } from "./identity-form";
 import { Item, List } from "./list";
 
 const TEXTS = {
   entity: {
-    intro: "People and applications, with their names in the auth methods.",
-    empty: "The first login of a user creates an entity. Create one earlier to give it policies in advance.",
+    intro: "People and applications, and the logins (aliases) that belong to them.",
+    empty: "A user's first login creates an entity. You can also create one in advance and assign policies to it.",
   },
   group: {
-    intro: "Members get the policies of their groups.",
+    intro: "Members inherit the policies of their groups.",
     empty: "Create a group to give the same policies to several entities.",
   },
 };
@@ -37,14 +47,15 @@ function Section({ kind }: { kind: Kind }): VNode {
   return <IdentityList kind={kind} />;
 }
 
-const searchText = (row: Summary): string => [row.name, row.id, ...aliasesOf(row).map(({ name }) => name)].join("\n");
+const searchText = (row: Summary): string =>
+  [row.name, row.id, ...aliasesOf(row).flatMap((alias) => [alias.name, loginLabel(alias)])].join("\n");
 
 function aliases(row: Summary): VNode[] {
-  return aliasesOf(row).map(({ id, name, mount_path }) => (
-    <div key={id}>
-      <Name>{name}</Name>{" "}
+  return aliasesOf(row).map((alias) => (
+    <div key={alias.id}>
+      <Name>{loginName(alias)}</Name>{" "}
       <span class="muted">
-        in <Name>{mount_path || "a disabled method"}</Name>
+        in <Name>{alias.mount_path || "a disabled auth method"}</Name>
       </span>
     </div>
   ));
@@ -59,7 +70,7 @@ function IdentityList({ kind }: { kind: Kind }): VNode {
     </Button>
   );
   const columns: (Column<Summary> | false)[] = [
-    { title: "Name", cell: ({ id, name }) => <Item icon={icon} name={name} href={identityLink(kind, id)} /> },
+    { title: "Name", cell: (row) => <Item icon={icon} name={displayName(row)} href={identityLink(kind, row.id)} /> },
     kind === "group" && { title: "Entities", cell: (row) => (row.num_member_entities ?? 0).toLocaleString("en") },
     { title: kind === "group" ? "Alias" : "Aliases", kind: kind === "group" ? "optional" : undefined, cell: aliases },
   ];

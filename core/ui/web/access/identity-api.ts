@@ -4,6 +4,7 @@ import { api } from "../lib/api";
 import { hasStatus } from "../lib/http";
 import { link } from "../lib/router";
 import type { Link } from "../parts/page";
+import { unlessDenied } from "../secrets/reach";
 
 export type Kind = "entity" | "group";
 
@@ -18,6 +19,7 @@ export interface Alias {
   mount_accessor: string;
   /** It is missing or empty if the auth method is disabled. */
   mount_path?: string;
+  mount_type?: string;
   metadata?: Record<string, string> | null;
   custom_metadata?: Record<string, string> | null;
 }
@@ -53,6 +55,25 @@ export function aliasesOf({ aliases, alias }: Summary): Alias[] {
   return aliases ?? (alias?.id ? [alias as Alias] : []);
 }
 
+/** Returns the name under which people know an alias. The alias of an AppRole login is named after the role ID. */
+export function loginName({ name, mount_type, metadata }: Alias): string {
+  if (mount_type === "kubernetes" && metadata?.service_account_name) {
+    return `${metadata.service_account_namespace}/${metadata.service_account_name}`;
+  }
+  return (mount_type === "approle" && metadata?.role_name) || name;
+}
+
+/** Returns a login name with its auth method, such as "ada (userpass)". */
+export function loginLabel(alias: Alias): string {
+  return `${loginName(alias)} (${alias.mount_path?.replace(/^auth\/|\/$/g, "") || "disabled auth method"})`;
+}
+
+/** Returns the name of an entity or group. Its login names replace a generated name such as `entity_be8fb963`. */
+export function displayName(identity: Summary): string {
+  const isGenerated = /^(entity|group)[_-][\da-f]{8}/.test(identity.name);
+  return (isGenerated && aliasesOf(identity).map(loginLabel).join(", ")) || identity.name;
+}
+
 /** Reports whether the server takes two names for the same. */
 export const isSameName = (one: string, other: string): boolean => one.toLowerCase() === other.toLowerCase();
 
@@ -60,11 +81,21 @@ export function readIdentity(kind: Kind, id: string): Promise<Identity> {
   return api.read<Identity>(identityPath(kind, id));
 }
 
-/** Returns all entities or groups, sorted by name. */
+/** Returns all entities or groups, sorted by display name. */
 export async function listIdentities(kind: Kind): Promise<Summary[]> {
   const { keys, key_info } = await api.list<Omit<Summary, "id">>(identityPath(kind, ""));
   const { compare } = new Intl.Collator("en", { numeric: true });
-  return keys.map((id) => ({ id, name: id, ...key_info?.[id] })).sort((one, other) => compare(one.name, other.name));
+  const all = keys.map((id): Summary => ({ id, name: id, ...key_info?.[id] }));
+  const opaque = all
+    .flatMap(aliasesOf)
+    .filter(({ mount_type }) => mount_type === "approle" || mount_type === "kubernetes");
+  if (opaque.length > 0) {
+    // Only the list of aliases has their metadata.
+    const details = await api.list<Alias>(`identity/${kind}-alias/id/`).catch(unlessDenied);
+    for (const alias of opaque) alias.metadata = details?.key_info?.[alias.id]?.metadata;
+  }
+  const named = all.map((identity) => ({ identity, name: displayName(identity) }));
+  return named.sort((one, other) => compare(one.name, other.name)).map(({ identity }) => identity);
 }
 
 /** Returns all entities or groups, or none if the token may not list them. */
@@ -75,7 +106,11 @@ export function listIfAllowed(kind: Kind): Promise<Summary[]> {
 /** Finds an entity or a group by its name, as far as the token may list or read it. */
 export async function findByName(kind: Kind, name: string): Promise<Summary | undefined> {
   const listed = (await listIfAllowed(kind)).find((other) => isSameName(other.name, name));
-  if (listed) return listed;
+  return listed ?? readByName(kind, name);
+}
+
+/** Reads an entity or a group, unless it is missing or the token may not read it. */
+export function readByName(kind: Kind, name: string): Promise<Identity | undefined> {
   return api
     .read<Identity>(`identity/${kind}/name/${name}`)
     .catch((error: unknown) => (hasStatus(error, 400, 403, 404, 405) ? undefined : Promise.reject(error)));

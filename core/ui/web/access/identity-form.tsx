@@ -13,6 +13,7 @@ import { Await } from "../parts/notice";
 import { Card, Page } from "../parts/page";
 import { MetadataField, type Pairs, PoliciesField, toMetadata } from "./fields";
 import {
+  displayName,
   findByName,
   type Identity,
   identityLink,
@@ -104,9 +105,9 @@ export function IdentityForm({ kind, stored }: { kind: Kind; stored?: Identity }
     onChange: (value: Values[Key]) => setValues({ ...values, [key]: value }),
   });
   const back = stored ? identityLink(kind, stored.id) : link(KINDS[kind].section);
-  const trail = [...identityTrail(kind), ...(stored ? [{ label: stored.name, href: back }] : [])];
+  const trail = [...identityTrail(kind), ...(stored ? [{ label: displayName(stored), href: back }] : [])];
   const path = id ? identityPath(kind, id) : `identity/${kind}`;
-  const help = `${kind === "entity" ? "All tokens of the entity" : "All members"} get them with their next request.`;
+  const help = `${kind === "entity" ? "The entity's tokens" : "All members"} get these policies immediately.`;
   return (
     <Page title={`${stored ? "Edit" : "New"} ${kind}`} trail={trail} command={toCommand(path, changed)}>
       <div class="access-form">
@@ -119,14 +120,19 @@ export function IdentityForm({ kind, stored }: { kind: Kind; stored?: Identity }
           >
             <TextField label="Name" required {...bind("name")} />
             {kind === "group" && !id && (
-              <SelectField<string> label="Type" options={TYPES} help="It cannot be changed later." {...bind("type")} />
+              <SelectField<string>
+                label="Type"
+                options={TYPES}
+                help="You cannot change the type later."
+                {...bind("type")}
+              />
             )}
             <PoliciesField help={help} {...bind("policies")} />
             <MetadataField {...bind("metadata")} />
             {kind === "entity" && (
               <CheckField
                 label="Disabled"
-                help="Its tokens and logins are refused until you enable it again."
+                help="The entity's tokens and logins are rejected until you enable it again."
                 {...bind("disabled")}
               />
             )}

@@ -14,6 +14,7 @@ import { Time } from "../parts/text";
 import { Aliases } from "./aliases";
 import { Identifier, MetadataCard, PolicyLinks } from "./facts";
 import {
+  displayName,
   type Identity,
   identityLink,
   identityPath,
@@ -23,11 +24,13 @@ import {
   readIdentity,
 } from "./identity-api";
 import { commas, NameLink } from "./list";
-import { Members, useNames } from "./members";
+import { Members } from "./members";
+import { useNames } from "./names";
 
 const LOSSES = {
-  entity: "Its aliases are deleted, and its tokens stop working. The next login creates a new entity.",
-  group: "Its members lose its policies with their next request.",
+  entity:
+    "This deletes the entity's aliases and MFA keys, and its tokens stop working. The user can still log in, and gets a new entity. To block the user, disable the entity instead.",
+  group: "All members immediately lose the group's policies, including deny rules.",
 };
 
 export function IdentityPage({ kind, id }: { kind: Kind; id: string }): VNode {
@@ -36,7 +39,7 @@ export function IdentityPage({ kind, id }: { kind: Kind; id: string }): VNode {
   const can = useCan([path]);
   return (
     <Page
-      title={loaded.data?.name ?? (kind === "entity" ? "Entity" : "Group")}
+      title={loaded.data ? displayName(loaded.data) : kind === "entity" ? "Entity" : "Group"}
       trail={identityTrail(kind)}
       actions={loaded.data && <Actions kind={kind} identity={loaded.data} can={can} />}
       command={command("read", path)}
@@ -46,7 +49,7 @@ export function IdentityPage({ kind, id }: { kind: Kind; id: string }): VNode {
           <>
             {identity.disabled && (
               <Notice tone="warning" title="This entity is disabled">
-                Its tokens and logins are refused.
+                The entity's tokens and logins are rejected.
               </Notice>
             )}
             <Card>
@@ -63,7 +66,8 @@ export function IdentityPage({ kind, id }: { kind: Kind; id: string }): VNode {
 }
 
 function IdentityFacts({ kind, identity }: { kind: Kind; identity: Identity }): VNode {
-  const names = useNames("group");
+  const direct = identity.direct_group_ids ?? identity.parent_group_ids ?? [];
+  const names = useNames("group", [...direct, ...(identity.inherited_group_ids ?? [])]);
   const groups = (ids: string[] | null | undefined) =>
     commas(
       (ids ?? []).map((id) => (
@@ -75,17 +79,22 @@ function IdentityFacts({ kind, identity }: { kind: Kind; identity: Identity }): 
       facts={[
         kind === "group" && ["Type", identity.type === "external" ? "External" : "Internal"],
         ["Policies", <PolicyLinks key="policies" names={identity.policies} />],
-        ["Member of", groups(identity.direct_group_ids ?? identity.parent_group_ids)],
+        ["Member of", groups(direct)],
         !!identity.inherited_group_ids?.length && ["Indirect member of", groups(identity.inherited_group_ids)],
         ["Created", <Time key="created" at={identity.creation_time} />],
-        ["Changed", <Time key="changed" at={identity.last_update_time} />],
+        ["Updated", <Time key="changed" at={identity.last_update_time} />],
+        displayName(identity) !== identity.name && [
+          "Generated name",
+          <Identifier key="name" value={identity.name} what="name" />,
+        ],
         ["ID", <Identifier key="id" value={identity.id} what="ID" />],
       ]}
     />
   );
 }
 
-function Actions({ kind, identity: { id, name }, can }: { kind: Kind; identity: Identity; can: Can }): VNode {
+function Actions({ kind, identity, can }: { kind: Kind; identity: Identity; can: Can }): VNode {
+  const [id, name] = [identity.id, displayName(identity)];
   const [path, { section }] = [identityPath(kind, id), KINDS[kind]];
   const remove = async (): Promise<void> => {
     await api.remove(path);
@@ -94,7 +103,9 @@ function Actions({ kind, identity: { id, name }, can }: { kind: Kind; identity: 
   };
   return (
     <>
-      {kind === "entity" && <Button href={link("policies/explain", { for: "entity", name })}>Explain a request</Button>}
+      {kind === "entity" && (
+        <Button href={link("policies/explain", { for: "entity", name: id })}>Explain a request</Button>
+      )}
       {can(path, "delete") && (
         <ConfirmButton verb="Delete" icon="trash" name={name} title={`Delete the ${kind} ${name}?`} onConfirm={remove}>
           {LOSSES[kind]} This cannot be undone.

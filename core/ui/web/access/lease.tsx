@@ -43,7 +43,7 @@ export function LeasePage({ id }: { id: string }): VNode {
   const loaded = useLoad(() => readLease(id), [id]);
   return (
     <Page
-      title={isOfToken(id) ? "Lease of a token" : "Lease"}
+      title={isOfToken(id) ? "Token lease" : "Lease"}
       trail={leaseTrail(id)}
       actions={loaded.data && <Actions lease={loaded.data} onRenewed={loaded.reload} />}
       command={command("lease lookup", ...operand(id))}
@@ -58,9 +58,9 @@ function Details({ lease }: { lease: Lease }): VNode {
   return (
     <>
       {lease.revoke_error && (
-        <Notice tone="bad" title="The revocation has failed">
+        <Notice tone="bad" title="Revocation failed">
           <span class="message">{lease.revoke_error}</span>
-          The secret may still work. Remove the cause, and revoke the lease again.
+          The secret may still work. Fix the cause, then revoke the lease again.
         </Notice>
       )}
       <Card>
@@ -96,8 +96,10 @@ function Actions({ lease: { id, renewable }, onRenewed }: { lease: Lease; onRene
       )}
       {revoke && (
         <ConfirmButton verb="Revoke" icon="trash" title="Revoke this lease?" onConfirm={() => end(revoke)}>
-          {isOfToken(id) ? "Its token, the child tokens and their leases end." : "Its secret stops working."} This
-          cannot be undone.
+          {isOfToken(id)
+            ? "This revokes the token, its child tokens and their leases."
+            : "The credentials will stop working."}{" "}
+          This cannot be undone.
         </ConfirmButton>
       )}
     </>
@@ -116,8 +118,8 @@ export function RevokePrefix({ prefix }: { prefix: string }): VNode | null {
     openParent(prefix);
   };
   const loss = isOfToken(prefix)
-    ? "Their tokens end, and your own token may be one of them."
-    : "Their secrets stop working.";
+    ? "It revokes their tokens, possibly including yours, with all child tokens and leases."
+    : "Their credentials will stop working.";
   return (
     <ConfirmButton
       verb="Revoke all"
@@ -127,7 +129,7 @@ export function RevokePrefix({ prefix }: { prefix: string }): VNode | null {
       onConfirm={revoke}
     >
       <div class="stack">
-        <p>This includes the leases that a filter hides. {loss} This cannot be undone.</p>
+        <p>This includes leases hidden by the filter. {loss} This cannot be undone.</p>
         {can(forced, "update", "sudo") && (
           <CheckField
             label="Force"

@@ -6,7 +6,7 @@ import { api } from "../lib/api";
 import { type Can, useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
 import { count } from "../lib/format";
-import { useAction, useLoad } from "../lib/load";
+import { type Loaded, useAction, useLoad } from "../lib/load";
 import { go, link, useRoute } from "../lib/router";
 import { Button } from "../parts/button";
 import { Form, TextField } from "../parts/form";
@@ -15,29 +15,37 @@ import { Card, Page, Tabs } from "../parts/page";
 import type { Column } from "../parts/table";
 import { Name, Time } from "../parts/text";
 import { LeasePage, leaseTrail, RevokePrefix, readLease } from "./lease";
+import { BROWSE, loadTopFolders } from "./lease-folders";
 import { Item, List } from "./list";
 
-const BROWSE = "sys/leases/lookup/";
 const LOOKUP = "sys/leases/lookup";
 const FAILED = "sys/leases";
 
 export function LeasesPage(): VNode {
-  const { path, query } = useRoute();
+  const { path } = useRoute();
   const can = useCan([BROWSE, LOOKUP, FAILED]);
-  if (path.endsWith("/")) return <Folder key={path} prefix={path} can={can} />;
-  if (path) return <LeasePage key={path} id={path} />;
-  if (query.get("view") === "failed") return <Failed can={can} />;
-  if (query.get("view") === "lookup" || (can.isKnown && !can(BROWSE, "list"))) return <Lookup can={can} />;
-  return <Folder prefix="" can={can} />;
+  if (path.endsWith("/")) return <Prefix key={path} prefix={path} can={can} />;
+  return path ? <LeasePage key={path} id={path} /> : <Overview can={can} />;
 }
 
-function Views({ can, current }: { can: Can; current: string }): VNode {
-  const tabs = [
-    can(BROWSE, "list") && { label: "Browse", href: link("leases") },
+function Overview({ can }: { can: Can }): VNode {
+  const view = useRoute().query.get("view");
+  const loaded = useLoad(loadTopFolders, [view]);
+  const mayBrowse = loaded.data !== null;
+  const views = [
+    mayBrowse && { label: "Browse", href: link("leases") },
     can(LOOKUP, "update") && { label: "Look up", href: link("leases", { view: "lookup" }) },
     can(FAILED, "read", "sudo") && { label: "Failed revocations", href: link("leases", { view: "failed" }) },
   ];
-  return <Tabs current={current} tabs={tabs} />;
+  const tabs = (current: string): VNode => <Tabs current={current} tabs={views} />;
+  if (view === "failed") return <Failed tabs={tabs("Failed revocations")} />;
+  if (view === "lookup" || !mayBrowse) return <Lookup tabs={tabs("Look up")} />;
+  return <Folder prefix="" can={can} loaded={loaded} tabs={tabs("Browse")} />;
+}
+
+function Prefix({ prefix, can }: { prefix: string; can: Can }): VNode {
+  const loaded = useLoad(async () => (await api.list(BROWSE + prefix)).keys, [prefix]);
+  return <Folder prefix={prefix} can={can} loaded={loaded} />;
 }
 
 function Expiry({ id }: { id: string }): VNode {
@@ -45,8 +53,9 @@ function Expiry({ id }: { id: string }): VNode {
   return lease?.revoke_error ? <Badge tone="bad">Revocation failed</Badge> : <Time at={lease?.expire_time} />;
 }
 
-function Folder({ prefix, can }: { prefix: string; can: Can }): VNode {
-  const loaded = useLoad(() => api.list(BROWSE + prefix), [prefix]);
+function Folder(props: { prefix: string; can: Can; loaded: Loaded<string[] | null>; tabs?: VNode }): VNode {
+  const { prefix, can, loaded, tabs } = props;
+  const isPartial = !prefix && !can(BROWSE, "list");
   const isFolder = (key: string): boolean => key.endsWith("/");
   const mayLookUp = can(LOOKUP, "update");
   const item = (key: string): VNode => (
@@ -56,7 +65,7 @@ function Folder({ prefix, can }: { prefix: string; can: Can }): VNode {
       href={(isFolder(key) || mayLookUp) && link(`leases/${prefix}${key}`)}
     />
   );
-  const hasLeases = mayLookUp && loaded.data?.keys.some((key) => !isFolder(key)) === true;
+  const hasLeases = mayLookUp && loaded.data?.some((key) => !isFolder(key)) === true;
   const columns: (Column<string> | false)[] = [
     { title: "Name", cell: item },
     hasLeases && { title: "Expires", cell: (key) => !isFolder(key) && <Expiry id={prefix + key} /> },
@@ -67,35 +76,42 @@ function Folder({ prefix, can }: { prefix: string; can: Can }): VNode {
       title={prefix ? "No leases below this prefix" : "No leases"}
       actions={prefix && <Button href={link("leases")}>Open all leases</Button>}
     >
-      A lease appears when a user logs in or an engine generates a secret, such as a database user.
+      A lease appears when a user logs in or a secrets engine issues dynamic credentials.
     </Empty>
   );
   return (
     <Page
       title={prefix ? (prefix.split("/").at(-2) ?? prefix) : "Leases"}
       trail={prefix ? leaseTrail(prefix) : []}
-      actions={prefix && !!loaded.data?.keys.length && <RevokePrefix prefix={prefix} />}
-      command={command("list", BROWSE + prefix)}
+      actions={prefix && !!loaded.data?.length && <RevokePrefix prefix={prefix} />}
+      command={command("list", BROWSE + (isPartial ? (loaded.data?.[0] ?? "auth/") : prefix))}
     >
-      {!prefix && <Views can={can} current="Browse" />}
+      {tabs}
       <Await loaded={loaded}>
-        {({ keys }) => <List what="leases" rows={keys} rowKey={String} pageSize={20} columns={columns} empty={empty} />}
+        {(keys) => (
+          <List what="leases" rows={keys ?? []} rowKey={String} pageSize={20} columns={columns} empty={empty} />
+        )}
       </Await>
+      {isPartial && loaded.data && (
+        <p class="muted">
+          This list covers only the mounts that your token can see. To open another prefix, use Look up.
+        </p>
+      )}
     </Page>
   );
 }
 
-function Lookup({ can }: { can: Can }): VNode {
+function Lookup({ tabs }: { tabs: VNode }): VNode {
   const [typed, setTyped] = useState("");
   const action = useAction(async () => {
     const id = typed.trim();
     if (!id.endsWith("/")) await readLease(id);
     go(link(`leases/${id}`));
   });
-  const help = "The answer with a generated secret contains it. A prefix that ends with a slash opens its folder.";
+  const help = "The lease_id returned with dynamic credentials. To browse a prefix, enter it with a trailing slash.";
   return (
     <Page title="Leases" command={command("lease lookup", typed.trim() || "ID")}>
-      <Views can={can} current="Look up" />
+      {tabs}
       <Card>
         <Form action={action} submit="Look up">
           <TextField
@@ -117,7 +133,7 @@ interface Failure {
   error: string | null;
 }
 
-function Failed({ can }: { can: Can }): VNode {
+function Failed({ tabs }: { tabs: VNode }): VNode {
   const loaded = useLoad(
     () => api.read<{ leases: Failure[] }>(FAILED, { query: { type: "irrevocable", limit: "none" } }),
     [],
@@ -133,13 +149,13 @@ function Failed({ can }: { can: Can }): VNode {
   );
   return (
     <Page title="Leases" command={command("read", FAILED, "type=irrevocable")}>
-      <Views can={can} current="Failed revocations" />
+      {tabs}
       <Await loaded={loaded}>
         {({ leases }) => (
           <>
             {leases.length > 0 && (
               <Notice tone="warning" title={`The server has given up revoking ${count(leases.length, "lease")}`}>
-                The secrets may still work. Remove the cause, and revoke each lease again.
+                The secrets may still work. Fix the cause, then revoke each lease again.
               </Notice>
             )}
             <List what="leases" rows={leases} rowKey={({ lease_id }) => lease_id} columns={columns} empty={empty} />

@@ -1,9 +1,8 @@
 // The members of a group: entities and other groups.
 
 import type { VNode } from "preact";
-import { useMemo, useRef, useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { api } from "../lib/api";
-import { useLoad } from "../lib/load";
 import { Button } from "../parts/button";
 import { ConfirmButton, ConfirmDialog } from "../parts/dialog";
 import { SearchField, SelectField } from "../parts/form";
@@ -11,33 +10,11 @@ import { toast } from "../parts/notice";
 import { Card } from "../parts/page";
 import { type Column, Table } from "../parts/table";
 import { visible } from "../parts/text";
-import { NameField } from "./fields";
-import {
-  findByName,
-  type Identity,
-  identityLink,
-  identityPath,
-  KINDS,
-  type Kind,
-  listIfAllowed,
-  readIdentity,
-  type Summary,
-} from "./identity-api";
+import { displayName, type Identity, identityLink, identityPath, KINDS, type Kind, readIdentity } from "./identity-api";
 import { Item } from "./list";
+import { IdentityField, type Names, resolveIdentity, useNames } from "./names";
 
 const PAGE_SIZE = 20;
-
-/** Names by ID. */
-export type Names = Map<string, string>;
-
-/** Returns the names of all entities or groups. It has none if the token may not list them. */
-export function useNames(kind: Kind, key?: unknown): Names {
-  // The last names stay while a new key loads them again.
-  const last = useRef<Summary[]>([]);
-  last.current = useLoad(() => listIfAllowed(kind), [kind, key]).data ?? last.current;
-  const all = last.current;
-  return useMemo(() => new Map(all.map(({ id, name }) => [id, name])), [all]);
-}
 
 interface Member {
   kind: Kind;
@@ -66,8 +43,8 @@ interface MembersProps {
 
 export function Members({ group, mayChange, onChange }: MembersProps): VNode {
   const names = {
-    entity: useNames("entity", group.last_update_time),
-    group: useNames("group", group.last_update_time),
+    entity: useNames("entity", group.member_entity_ids),
+    group: useNames("group", group.member_group_ids),
   };
   const [isAdding, setAdding] = useState(false);
   const [wanted, setWanted] = useState("");
@@ -110,7 +87,7 @@ export function Members({ group, mayChange, onChange }: MembersProps): VNode {
       ) : (
         <p class="access-none">{all.length > 0 ? "No members match. Change the filter." : none}</p>
       )}
-      {isAdding && <AddMember group={group} names={names} onChange={onChange} onClose={() => setAdding(false)} />}
+      {isAdding && <AddMember group={group} onChange={onChange} onClose={() => setAdding(false)} />}
     </Card>
   );
 }
@@ -124,20 +101,18 @@ function Remove({ group, member, onChange }: Omit<MembersProps, "mayChange"> & {
       title={`Remove ${member.name} from the group?`}
       onConfirm={() => setMember(group.id, member, false).then(onChange)}
     >
-      The {member.kind} loses the policies of this group with its next request.
+      The {member.kind} immediately loses this group's policies, including deny rules.
     </ConfirmButton>
   );
 }
 
-function AddMember(props: Omit<MembersProps, "mayChange"> & { names: Record<Kind, Names>; onClose(): void }): VNode {
+function AddMember(props: Omit<MembersProps, "mayChange"> & { onClose(): void }): VNode {
   const [kind, setKind] = useState<Kind>("entity");
   const [typed, setTyped] = useState("");
   const add = async (): Promise<void> => {
-    const isId = /^[\da-f-]{36}$/.test(typed);
-    const id = (await findByName(kind, typed))?.id ?? (isId && typed);
-    if (!id) throw new Error(`No ${kind} that you may see has this name. Check the name, or enter the ID.`);
-    await setMember(props.group.id, { kind, id }, true);
-    toast(`Added ${typed}`);
+    const member = await resolveIdentity(kind, typed);
+    await setMember(props.group.id, { kind, id: member.id }, true);
+    toast(`Added ${displayName(member)}`);
     props.onChange();
   };
   const kinds = [
@@ -147,7 +122,7 @@ function AddMember(props: Omit<MembersProps, "mayChange"> & { names: Record<Kind
   return (
     <ConfirmDialog harmless verb="Add member" title="New member" onConfirm={add} onClose={props.onClose}>
       <div class="stack">
-        <NameField label="Name or ID" names={[...props.names[kind].values()]} value={typed} onChange={setTyped} />
+        <IdentityField label="Name or ID" kind={kind} value={typed} onChange={setTyped} />
         <SelectField<Kind> label="Type" options={kinds} value={kind} onChange={setKind} />
       </div>
     </ConfirmDialog>

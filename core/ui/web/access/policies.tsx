@@ -83,7 +83,9 @@ function PolicyList({ tabs }: { tabs: VNode }): VNode {
   return (
     <Page title="Policies" actions={mayCreate && create} command={command(own.length ? "token lookup" : "policy list")}>
       {tabs}
-      {loaded.data?.isOwn && <Notice>Your token may not list all policies. These are its own.</Notice>}
+      {loaded.data?.isOwn && (
+        <Notice>Your token cannot list all policies. Only the policies attached to it are shown.</Notice>
+      )}
       <Await loaded={loaded}>
         {({ names }) => <List what="policies" rows={names} rowKey={String} columns={columns} empty={empty} />}
       </Await>

@@ -10,21 +10,12 @@ export interface Token {
   offset: number;
 }
 
-/** A rule for a path that no request to a mount of KV version 2 has. */
-export interface DeadRule {
-  token: Token;
-  path: string;
-  /** The path with `data/`. */
-  meant: string;
-}
-
 const KINDS = ["comment", "text", "word", "space", "sign"] as const;
 const TOKEN = /(#.*|\/\/.*|\/\*[\s\S]*?(?:\*\/|$))|("(?:[^"\\\n]|\\.)*"?)|([\w.-]+)|(\s+)|([\s\S])/g;
 const CAPABILITY = /^"(create|read|update|patch|delete|list|scan|sudo|deny|subscribe|recover)"$/;
 /** The keys that `core/base/policy/src/parse.rs` accepts in a rule. */
 const RULE_KEY =
   /^((allowed|denied|required)_parameters|capabilities|comment|expiration|list_scan_response_keys_filter_path|(max|min)_wrapping_ttl|mfa_methods|pagination_limit|policy|subscribe_event_types)$/;
-const KV_ENDPOINTS = "config data/ delete/ destroy/ detailed-metadata/ metadata/ subkeys/ undelete/".split(" ");
 
 export function tokensOf(text: string): Token[] {
   let line = 1;
@@ -36,7 +27,9 @@ export function tokensOf(text: string): Token[] {
   });
 }
 
-const codeOf = (text: string): Token[] => tokensOf(text).filter(({ kind }) => kind !== "space" && kind !== "comment");
+/** Returns the tokens without white space and comments. */
+export const codeOf = (text: string): Token[] =>
+  tokensOf(text).filter(({ kind }) => kind !== "space" && kind !== "comment");
 
 /** Returns the first certain mistake. It leaves JSON, here-documents and interpolations to the server. */
 export function findFault(text: string): Fault | undefined {
@@ -60,37 +53,18 @@ function mistakeAt(code: Token[], at: number, open: number[]): string | undefine
   const closer = { "{": "}", "[": "]" }[textAt(inner)];
   if (kind === "text" && !/^"(?:[^"\\]|\\.)*"$/.test(text)) return "The closing quote is missing.";
   if ((text === "}" || text === "]") && text !== closer) {
-    return closer ? `A ${closer} is missing before this ${text}.` : `This ${text} closes nothing.`;
+    return closer ? `A ${closer} is missing before this ${text}.` : `This ${text} has no opening bracket.`;
   }
   if (kind === "text" && closer === "]") {
     if (code[at - 1]?.kind === "text") return `A comma is missing before ${text}.`;
     const isCapability = open.length === 2 && textAt(inner - 2) === "capabilities";
-    if (isCapability && !CAPABILITY.test(text)) return `${text} is no capability.`;
+    if (isCapability && !CAPABILITY.test(text)) return `${text} is not a valid capability.`;
   }
   if (kind !== "word" || !/^[={"]/.test(textAt(at + 1)) || textAt(at - 1) === "=") return undefined;
   if (open.length === 0 && !/^(path|name)$/.test(text) && textAt(at - 1) !== "path") {
-    return `A rule begins with path, not with ${text}.`;
+    return `A rule must begin with path, not ${text}.`;
   }
   const isInRule = open.length === 1 && textAt(inner - 2) === "path" && textAt(inner - 1) !== "=";
   if (isInRule && text === "path") return "A } is missing before this rule.";
-  return isInRule && !RULE_KEY.test(text) ? `A rule has no setting ${text}.` : undefined;
-}
-
-/** Returns the rules that name a secret in one of the mounts as the command line does, without `data/`. */
-export function deadRules(text: string, mounts: string[]): DeadRule[] {
-  const code = codeOf(text);
-  return code.flatMap((token, at) => {
-    if (token.kind !== "text" || code[at - 1]?.text !== "path" || !/.+"$/.test(token.text)) return [];
-    const path = token.text.slice(1, -1).replace(/^\//, "");
-    const mount = mounts.find((it) => path.startsWith(it));
-    const rest = path.slice(mount?.length);
-    if (!mount || /^(\+|\{\{|$)/.test(rest)) return [];
-    const reaches = (endpoint: string): boolean =>
-      rest.endsWith("*") && endpoint.startsWith(rest.slice(0, -1))
-        ? true
-        : endpoint.endsWith("/")
-          ? `${rest}/`.startsWith(endpoint)
-          : rest === endpoint;
-    return KV_ENDPOINTS.some(reaches) ? [] : [{ token, path, meant: `${mount}data/${rest}` }];
-  });
+  return isInRule && !RULE_KEY.test(text) ? `Unknown rule setting: ${text}.` : undefined;
 }

@@ -16,7 +16,8 @@ import { Await, Notice, toast } from "../parts/notice";
 import { Page } from "../parts/page";
 import { MissingPolicy, policiesTrail } from "./policy";
 import { type Fault, isConflict, locateFault, operand, type Policy, readPolicy, writePolicy } from "./policy-api";
-import { deadRules, findFault } from "./policy-check";
+import { findFault } from "./policy-check";
+import { checkKvRules } from "./policy-kv";
 import { PolicyInput } from "./policy-text";
 
 const EXAMPLE = `# Read the secrets below app/ in the KV mount secret/.
@@ -28,8 +29,6 @@ path "secret/metadata/app/*" {
   capabilities = ["list"]
 }
 `;
-
-const WARNINGS_MAX = 5;
 
 const writeCommand = (name: string): string => command("policy write", ...operand(name), "policy.hcl");
 
@@ -43,7 +42,7 @@ function useDraft(initial: string) {
     input: (
       <>
         <PolicyInput value={text} onChange={setText} fault={fault} />
-        <DeadRules text={text} onChange={setText} />
+        <KvFindings text={text} onChange={setText} />
       </>
     ),
     /** The error for the end of the form, if it is not shown at its line. */
@@ -58,25 +57,23 @@ function useDraft(initial: string) {
   };
 }
 
-/** Warns of rules that lack the `data/` of KV version 2, and offers to insert it. */
-function DeadRules({ text, onChange }: { text: string; onChange(text: string): void }): VNode {
+/** Warns of rules that miss the API paths of KV version 2, and offers to correct them. */
+function KvFindings({ text, onChange }: { text: string; onChange(text: string): void }): VNode {
   const mounts = useLoad(() => loadMounts(ENGINES), []).data ?? [];
   const versioned = mounts.filter((it) => typeText(it) === "kv 2").map(({ name }) => name);
-  const notices = deadRules(text, versioned).map(({ token: { line, offset, text: old }, path, meant }) => {
-    const correct = (): void => onChange(`${text.slice(0, offset)}"${meant}"${text.slice(offset + old.length)}`);
+  const notices = checkKvRules(text, versioned).map(({ line, title, explanation, remedy, corrected }, at) => {
     const action = (
-      <Button label={`Insert data/ in line ${line}`} onClick={correct}>
-        Insert data/
+      <Button label={`${remedy} in line ${line}`} onClick={() => onChange(corrected)}>
+        {remedy}
       </Button>
     );
     return (
-      <Notice key={offset} tone="warning" title={`Line ${line} matches no secret`} actions={action}>
-        In KV version 2, the API path of <code>{path}</code> is <code>{meant}</code>. Listing needs a rule with{" "}
-        <code>metadata/</code>.
+      <Notice key={at} tone="warning" title={title} actions={action}>
+        {explanation}
       </Notice>
     );
   });
-  return <>{notices.slice(0, WARNINGS_MAX)}</>;
+  return <>{notices}</>;
 }
 
 export function NewPolicy(): VNode {
@@ -91,7 +88,7 @@ export function NewPolicy(): VNode {
     try {
       await writePolicy(name, draft.text, base);
     } catch (error) {
-      const reason = base ? "Somebody has changed the policy meanwhile." : "A policy with this name exists.";
+      const reason = base ? "Someone else has changed the policy." : "A policy with this name already exists.";
       return draft.refuse(isConflict(error) ? new Error(`${reason} Choose another name.`) : error);
     }
     if (finish(`Created the policy ${name}`, link(`policies/acl/${name}`))) return;
@@ -102,7 +99,13 @@ export function NewPolicy(): VNode {
     <Page title="New policy" trail={policiesTrail()} command={writeCommand(name || "NAME")}>
       <Form action={{ ...create, error: draft.error }} submit={base ? "Save policy" : "Create policy"} actions={cancel}>
         <div class="access-filter">
-          <TextField label="Name" required value={typed} onChange={setTyped} help="It is stored in lower case." />
+          <TextField
+            label="Name"
+            required
+            value={typed}
+            onChange={setTyped}
+            help="Policy names are converted to lowercase."
+          />
         </div>
         {draft.input}
       </Form>
@@ -170,9 +173,12 @@ function Editor({ first }: { first: Policy }): VNode {
 function Conflict({ current }: { current: Policy | null }): VNode {
   return (
     <div role="alert">
-      <Notice tone="warning" title={`Not saved: the policy was ${current ? "changed" : "deleted"} meanwhile`}>
+      <Notice
+        tone="warning"
+        title={`Not saved: the policy was ${current ? "changed" : "deleted"} while you were editing`}
+      >
         {current
-          ? `The differences now compare your text with version ${current.version}. Save again to replace that version.`
+          ? `The diff now compares your text with version ${current.version}. Save again to replace that version.`
           : "Save again to create it with your text."}
       </Notice>
     </div>
@@ -187,7 +193,7 @@ function Review(props: { save(): Promise<void>; onClose(): void; children: (VNod
     <Dialog wide title="Review changes" onClose={close}>
       <Form action={action} submit="Save policy" actions={<Button onClick={close}>Keep editing</Button>}>
         {props.children}
-        <p class="muted">The policy applies at once, also to existing tokens.</p>
+        <p class="muted">Changes take effect immediately, even for existing tokens.</p>
       </Form>
     </Dialog>
   );

@@ -8,9 +8,10 @@ import { useLoad } from "../lib/load";
 import { go, link, useRoute } from "../lib/router";
 import { Button } from "../parts/button";
 import { ConfirmButton } from "../parts/dialog";
-import { Await, Empty, Notice, toast } from "../parts/notice";
+import { Await, Empty, toast } from "../parts/notice";
 import { type Link, Page } from "../parts/page";
 import { Time } from "../parts/text";
+import { Warnings } from "../parts/warnings";
 import { operand, type Policy, policyPath, readPolicy } from "./policy-api";
 import { PolicyText } from "./policy-text";
 
@@ -48,17 +49,13 @@ function Content({ policy, line }: { policy: Policy; line: number }): VNode {
   if (policy.name === "root") {
     return (
       <Empty icon="policy" title="This policy allows everything">
-        It has no text and cannot be changed. Use tokens with other policies for daily work.
+        The root policy has no rules and cannot be changed. Use tokens with other policies for daily work.
       </Empty>
     );
   }
   return (
     <>
-      {policy.warnings.map((warning) => (
-        <Notice key={warning} tone="warning">
-          {warning}
-        </Notice>
-      ))}
+      <Warnings warnings={policy.warnings} />
       <PolicyText text={policy.policy} line={line} />
     </>
   );
@@ -77,7 +74,7 @@ function Actions({ name }: { name: string }): VNode {
       <Button href={link("policies/explain", { for: "policies", policy: name })}>Explain a request</Button>
       {name !== "default" && can(path, "delete") && (
         <ConfirmButton verb="Delete" icon="trash" name={name} title={`Delete the policy ${name}?`} onConfirm={remove}>
-          Tokens, entities and groups with this policy lose its rules at once, also those that deny. This cannot be
+          Tokens, entities and groups with this policy immediately lose its rules, including deny rules. This cannot be
           undone.
         </ConfirmButton>
       )}
@@ -97,7 +94,7 @@ export function MissingPolicy(): VNode {
       title="This policy does not exist"
       actions={<Button href={link("policies")}>Open policies</Button>}
     >
-      Its name grants nothing until a policy with this name is created.
+      Tokens that refer to this policy gain nothing from it until you create it.
     </Empty>
   );
 }

@@ -27,10 +27,10 @@ export function RenewButton({ what, path, namespace = route.value.namespace, bod
   const renew = async (): Promise<void> => {
     const answer = await api.write(path, { ...body, increment: increment.trim() || undefined }, { namespace });
     const seconds = toNumber(answer.auth?.lease_duration ?? answer.lease_duration);
-    toast([`Renewed for ${duration(seconds)}.`, ...(answer.warnings ?? [])].join(" "));
+    toast(`Renewed for ${duration(seconds)}`);
     onRenewed();
   };
-  const help = "Such as 30m or 24h. If it is empty, the usual lifetime applies. The server may grant less.";
+  const help = "Counted from now, such as 30m or 24h. Leave empty for the default TTL. The server may grant less.";
   return (
     <>
       <Button icon="clock" onClick={() => setOpen(true)}>
@@ -44,7 +44,7 @@ export function RenewButton({ what, path, namespace = route.value.namespace, bod
           onConfirm={renew}
           onClose={() => setOpen(false)}
         >
-          <TextField label="Lifetime from now" value={increment} onChange={setIncrement} help={help} />
+          <TextField label="New TTL" value={increment} onChange={setIncrement} help={help} />
         </ConfirmDialog>
       )}
     </>

@@ -12,6 +12,7 @@ export interface Token {
   entity_id: string;
   path: string;
   role?: string;
+  namespace_path?: string;
   meta: Record<string, string> | null;
   creation_time: number;
   expire_time: string | null;
@@ -21,6 +22,13 @@ export interface Token {
   orphan: boolean;
   renewable: boolean;
   bound_cidrs?: string[] | null;
+}
+
+/** Returns the display name of a token. All AppRole logins have the same one, so it adds their role. */
+export function tokenTitle({ display_name, path, meta }: Pick<Token, "display_name" | "path" | "meta">): string {
+  // The creator of a token can choose any metadata, so only that of a login counts.
+  const role = !path.includes("auth/token/") && meta?.role_name;
+  return role ? `${role} (${display_name})` : display_name;
 }
 
 /** The parameters that name a token. Without any, they mean the user's own token. */

@@ -3,18 +3,21 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { type Answer, api } from "../lib/api";
-import { type Can, useCan } from "../lib/capabilities";
+import { type Can, loadCapabilities, useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
 import { duration } from "../lib/format";
 import { useAction, useLoad } from "../lib/load";
 import { link, useUnsaved } from "../lib/router";
 import { Button } from "../parts/button";
-import { CheckField, Form, SelectField, TextField } from "../parts/form";
+import { CheckField, Form, SelectField, SuggestField, TextField } from "../parts/form";
 import { Notice } from "../parts/notice";
 import { Card, Facts, Page } from "../parts/page";
 import { Masked, Name } from "../parts/text";
+import { Warnings } from "../parts/warnings";
+import { loadRules, unlessDenied } from "../secrets/reach";
 import { Identifier } from "./facts";
 import { MetadataField, type Pairs, PoliciesField, toMetadata } from "./fields";
+import { ParentNotice } from "./parent";
 
 const CREATE = "auth/token/create";
 const CREATE_ORPHAN = "auth/token/create-orphan";
@@ -40,14 +43,56 @@ interface Created {
   accessor: string;
   policies: string[];
   lease_duration: number;
+  orphan: boolean;
+  token_type: string;
+  num_uses: number;
+}
+
+interface Roles {
+  roles: string[];
+  /** The patterns of further roles that the token may use but not list, such as `ci-*`. */
+  patterns: string[];
+}
+
+/** Returns the token roles that the user may use. Without access to their list, the user's policies name them. */
+async function loadRoles(): Promise<Roles> {
+  const listed = (await api.list("auth/token/roles/").catch(unlessDenied))?.keys;
+  const rules = listed ? [] : ((await loadRules(`${CREATE}/`)).rules ?? []);
+  const granted = rules
+    .filter(({ parts, capabilities }) => parts.length === 1 && capabilities.includes("update"))
+    .flatMap(({ parts: [name], isGlob }) => (name === "+" ? "*" : isGlob ? `${name}*` : name || []));
+  const names = listed ?? [...new Set(granted)].sort();
+  const can = await loadCapabilities(names.map((name) => `${CREATE}/${name}`));
+  const usable = names.filter((name) => can(`${CREATE}/${name}`, "update"));
+  return { roles: usable.filter((it) => !it.endsWith("*")), patterns: usable.filter((it) => it.endsWith("*")) };
 }
 
 /** Returns the ways in which the user's token can create tokens. */
-export function useTokenCreation(): { can: Can; roles: string[]; isPossible: boolean } {
-  const all = useLoad(() => api.list("auth/token/roles/"), []).data?.keys ?? [];
-  const can = useCan([CREATE, CREATE_ORPHAN, ...all.map((role) => `${CREATE}/${role}`)]);
-  const roles = all.filter((role) => can(`${CREATE}/${role}`, "update"));
-  return { can, roles, isPossible: can(CREATE, "update") || can(CREATE_ORPHAN, "update") || roles.length > 0 };
+export function useTokenCreation(): Roles & { can: Can; needsRole: boolean; isPossible: boolean } {
+  const { roles = [], patterns = [] } = useLoad(loadRoles, []).data ?? {};
+  const can = useCan([CREATE, CREATE_ORPHAN]);
+  const isFree = can(CREATE, "update") || can(CREATE_ORPHAN, "update");
+  return {
+    can,
+    roles,
+    patterns,
+    needsRole: can.isKnown && !isFree,
+    isPossible: isFree || roles.length + patterns.length > 0,
+  };
+}
+
+function RoleField({
+  roles,
+  patterns,
+  required,
+  ...field
+}: Roles & { required: boolean; value: string; onChange(value: string): void }): VNode | null {
+  if (patterns.length > 0) {
+    const help = `Your policies allow these token roles: ${[...roles, ...patterns].join(", ")}`;
+    return <SuggestField label="Role" help={help} required={required} suggestions={roles} {...field} />;
+  }
+  const options = required ? roles : [["", "None"] as const, ...roles];
+  return roles.length > 0 ? <SelectField label="Role" options={options} {...field} /> : null;
 }
 
 function toCommand(settings: Settings): string {
@@ -64,9 +109,10 @@ function toCommand(settings: Settings): string {
   );
 }
 
-function create(settings: Settings): Promise<Answer> {
+function create(settings: Settings, can: Can): Promise<Answer> {
   const given = (text: string): string | undefined => text.trim() || undefined;
-  const path = settings.role ? `${CREATE}/${settings.role}` : settings.isOrphan ? CREATE_ORPHAN : CREATE;
+  const ownPath = settings.isOrphan && can(CREATE_ORPHAN, "update") ? CREATE_ORPHAN : CREATE;
+  const path = settings.role ? `${CREATE}/${settings.role}` : ownPath;
   return api.write(path, {
     display_name: given(settings.name),
     policies: settings.policies,
@@ -75,6 +121,7 @@ function create(settings: Settings): Promise<Answer> {
     explicit_max_ttl: given(settings.maxTtl),
     period: given(settings.period),
     num_uses: given(settings.uses),
+    no_parent: (settings.isOrphan && path === CREATE) || undefined,
     renewable: settings.isRenewable,
     no_default_policy: !settings.hasDefault,
     meta: toMetadata(settings.metadata),
@@ -84,15 +131,14 @@ function create(settings: Settings): Promise<Answer> {
 export function NewToken(): VNode {
   const [chosen, setChosen] = useState(EMPTY);
   const [answer, setAnswer] = useState<Answer>();
-  const { can, roles } = useTokenCreation();
-  const needsRole = !can(CREATE, "update") && !can(CREATE_ORPHAN, "update");
-  const role = chosen.role || (needsRole && roles[0]) || "";
-  const isOrphan = !role && can(CREATE_ORPHAN, "update") && (chosen.isOrphan || !can(CREATE, "update"));
+  const { can, roles, patterns, needsRole } = useTokenCreation();
+  const role = chosen.role || (needsRole && patterns.length === 0 && roles[0]) || "";
+  const offersOrphan = !role && (can(CREATE_ORPHAN, "update") || can(CREATE, "update", "sudo"));
+  const isOrphan = offersOrphan && (chosen.isOrphan || !can(CREATE, "update"));
   const settings = { ...chosen, role, isOrphan };
-  const action = useAction(async () => setAnswer(await create(settings)));
+  const action = useAction(async () => setAnswer(await create(settings, can)));
   useUnsaved(!answer && chosen !== EMPTY);
   const bind: Bind = (key) => ({ value: settings[key], onChange: (value) => setChosen({ ...chosen, [key]: value }) });
-  const roleOptions = needsRole ? roles : [["", "None"] as const, ...roles];
   return (
     <Page title="New token" trail={[{ label: "Tokens", href: link("tokens") }]} command={toCommand(settings)}>
       <div class="access-form stack">
@@ -101,18 +147,32 @@ export function NewToken(): VNode {
         ) : (
           <Card>
             <Form action={action} submit="Create token" actions={<Button href={link("tokens")}>Cancel</Button>}>
-              <TextField label="Name" help="It appears in lists and in the audit log." {...bind("name")} />
-              {roles.length > 0 && <SelectField label="Role" options={roleOptions} {...bind("role")} />}
+              <TextField
+                label="Name"
+                help="The display name, shown in token lists and the audit log."
+                {...bind("name")}
+              />
+              <RoleField roles={roles} patterns={patterns} required={needsRole} {...bind("role")} />
               <PoliciesField
-                help="Without any, the token gets all policies of your token, or those of the role."
+                help="Leave empty to inherit all of your token's policies, or the role's allowed policies."
                 {...bind("policies")}
               />
               <TextField
                 label="Lifetime"
-                help="Such as 30m or 24h. If it is empty, the server's default applies."
+                help="The token's TTL, such as 30m or 24h. Leave empty for the default."
                 {...bind("ttl")}
               />
-              <MoreSettings bind={bind} offersOrphan={!role && can(CREATE_ORPHAN, "update")} />
+              {offersOrphan && (
+                <CheckField
+                  label="Orphan token"
+                  help="An orphan outlives your own token. Use one for an application."
+                  {...bind("isOrphan")}
+                />
+              )}
+              {!isOrphan && (
+                <ParentNotice subject={role ? "Unless the role creates orphans, the new token" : "The new token"} />
+              )}
+              <MoreSettings bind={bind} />
             </Form>
           </Card>
         )}
@@ -123,7 +183,7 @@ export function NewToken(): VNode {
 
 type Bind = <Key extends keyof Settings>(key: Key) => { value: Settings[Key]; onChange(value: Settings[Key]): void };
 
-function MoreSettings({ bind, offersOrphan }: { bind: Bind; offersOrphan: boolean }): VNode {
+function MoreSettings({ bind }: { bind: Bind }): VNode {
   const types = [
     ["", "Default"],
     ["service", "Service"],
@@ -134,14 +194,15 @@ function MoreSettings({ bind, offersOrphan }: { bind: Bind; offersOrphan: boolea
       <summary>More settings</summary>
       <div class="stack">
         <SelectField<string> label="Type" options={types} {...bind("type")} />
-        <TextField label="Maximum lifetime" help="Renewals cannot exceed it." {...bind("maxTtl")} />
-        <TextField label="Period" help="A token that is renewed in each period does not expire." {...bind("period")} />
-        <TextField label="Number of uses" type="number" help="If it is empty, there is no limit." {...bind("uses")} />
+        <TextField label="Explicit max TTL" help="A hard limit that renewals cannot extend." {...bind("maxTtl")} />
+        <TextField
+          label="Period"
+          help="A periodic token stays valid as long as it is renewed within each period."
+          {...bind("period")}
+        />
+        <TextField label="Number of uses" type="number" help="Leave empty for unlimited uses." {...bind("uses")} />
         <CheckField label="Renewable" {...bind("isRenewable")} />
-        <CheckField label="Add the policy default" {...bind("hasDefault")} />
-        {offersOrphan && (
-          <CheckField label="Without a parent" help="It stays valid when your token ends." {...bind("isOrphan")} />
-        )}
+        <CheckField label="Attach the default policy" {...bind("hasDefault")} />
         <MetadataField {...bind("metadata")} />
       </div>
     </details>
@@ -157,11 +218,8 @@ function Result({ answer }: { answer: Answer }): VNode {
           It cannot be shown again after you leave this page.
         </Notice>
       </div>
-      {answer.warnings?.map((warning) => (
-        <Notice key={warning} tone="warning">
-          {warning}
-        </Notice>
-      ))}
+      {!token.orphan && <ParentNotice subject="This token" />}
+      <Warnings warnings={answer.warnings} />
       <Card>
         <Facts
           facts={[
@@ -174,6 +232,8 @@ function Result({ answer }: { answer: Answer }): VNode {
             !!token.accessor && ["Accessor", <Identifier key="accessor" value={token.accessor} what="accessor" />],
             ["Policies", <Name key="policies">{token.policies.join(", ")}</Name>],
             ["Lifetime", token.lease_duration ? duration(token.lease_duration) : "Unlimited"],
+            ["Type", `${token.token_type}, ${token.orphan ? "orphan" : "child of your token"}`],
+            token.num_uses > 0 && ["Number of uses", String(token.num_uses)],
           ]}
         />
       </Card>

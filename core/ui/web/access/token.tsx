@@ -13,10 +13,10 @@ import { Await, Badge, toast } from "../parts/notice";
 import { Card, Facts } from "../parts/page";
 import { Name, Time } from "../parts/text";
 import { Identifier, MetadataCard, PolicyLinks } from "./facts";
-import { readIdentity } from "./identity-api";
+import { displayName, type Identity, identityPath } from "./identity-api";
 import { NameLink } from "./list";
 import { RenewButton } from "./renew";
-import { endpoint, readToken, type Token, type TokenName } from "./token-api";
+import { endpoint, readOwnToken, readToken, type Token, type TokenName, tokenTitle } from "./token-api";
 
 interface TokenProps {
   name: TokenName;
@@ -30,7 +30,7 @@ export function TokenDetails({ name, onRevoked }: TokenProps): VNode {
       {(token) => (
         <>
           <Card
-            title={<Name>{token.display_name}</Name>}
+            title={<Name>{tokenTitle(token)}</Name>}
             actions={<Actions token={token} name={name} onRenewed={loaded.reload} onRevoked={onRevoked} />}
           >
             <TokenFacts token={token} />
@@ -47,33 +47,37 @@ export function Expiry({ token }: { token: Token }): VNode {
 }
 
 function TokenFacts({ token }: { token: Token }): VNode {
-  const kind = [token.type, token.orphan && "without a parent", token.renewable ? "renewable" : "not renewable"];
+  // The policies and the entity belong to the namespace of the token, which can differ from that of the page.
+  const ns = (token.namespace_path ?? "").replace(/\/$/, "");
+  const kind = [token.type, token.orphan && "orphan", token.renewable ? "renewable" : "not renewable"];
   return (
     <Facts
       facts={[
-        ["Policies", <PolicyLinks key="own" names={token.policies} />],
+        ["Policies", <PolicyLinks key="own" ns={ns} names={token.policies} />],
         !!token.identity_policies?.length && [
-          "From its entity",
-          <PolicyLinks key="more" names={token.identity_policies} />,
+          "Identity policies",
+          <PolicyLinks key="more" ns={ns} names={token.identity_policies} />,
         ],
-        !!token.entity_id && ["Entity", <EntityLink key="entity" id={token.entity_id} />],
+        !!token.entity_id && ["Entity", <EntityLink key="entity" ns={ns} id={token.entity_id} />],
+        !!token.role && ["Role", <Name key="role">{token.role}</Name>],
         ["Expires", <Expiry key="end" token={token} />],
         !!token.period && ["Period", duration(token.period)],
-        token.explicit_max_ttl > 0 && ["Maximum lifetime", duration(token.explicit_max_ttl)],
+        token.explicit_max_ttl > 0 && ["Explicit max TTL", duration(token.explicit_max_ttl)],
         token.num_uses > 0 && ["Uses left", String(token.num_uses)],
-        !!token.bound_cidrs?.length && ["Networks", token.bound_cidrs.join(", ")],
+        !!token.bound_cidrs?.length && ["Bound CIDRs", token.bound_cidrs.join(", ")],
         ["Created", <Time key="start" at={token.creation_time} />],
-        ["Created by", <Name key="path">{token.path}</Name>],
+        ["Creation path", <Name key="path">{token.path}</Name>],
         ["Type", kind.filter(Boolean).join(", ")],
         !!token.accessor && ["Accessor", <Identifier key="accessor" value={token.accessor} what="accessor" />],
+        !token.orphan && ["Parent", "This token is revoked when its parent token expires or is revoked."],
       ]}
     />
   );
 }
 
-function EntityLink({ id }: { id: string }): VNode {
-  const entity = useLoad(() => readIdentity("entity", id), [id]).data;
-  return <NameLink name={entity?.name ?? id} href={!!entity && link(`entities/id/${id}`)} />;
+function EntityLink({ id, ns }: { id: string; ns: string }): VNode {
+  const entity = useLoad(() => api.read<Identity>(identityPath("entity", id), { namespace: ns }), [id, ns]).data;
+  return <NameLink name={entity ? displayName(entity) : id} href={!!entity && link(`entities/id/${id}`, { ns })} />;
 }
 
 function Actions({ token, name, onRenewed, onRevoked }: TokenProps & { token: Token; onRenewed(): void }): VNode {
@@ -83,6 +87,10 @@ function Actions({ token, name, onRenewed, onRevoked }: TokenProps & { token: To
   // The policies of the own token apply in the namespace of its login.
   const namespace = isOwn ? (session.value?.namespace ?? "") : route.value.namespace;
   const can = useCan([renew, revoke, explain], namespace);
+  const logsOut = useLoad(
+    async () => isOwn || (await readOwnToken()).accessor === token.accessor,
+    [token.accessor],
+  ).data;
   const end = async (): Promise<void> => {
     const { warnings } = await api.write(revoke, name, { namespace });
     toast(warnings?.join(" ") || "Revoked the token");
@@ -102,11 +110,11 @@ function Actions({ token, name, onRenewed, onRevoked }: TokenProps & { token: To
         <ConfirmButton
           verb="Revoke"
           icon="trash"
-          title={isOwn ? "Revoke your token?" : `Revoke ${token.display_name}?`}
+          title={logsOut ? "Revoke your token?" : `Revoke ${tokenTitle(token)}?`}
           onConfirm={end}
         >
-          The token, its child tokens and all their leases end at once. {isOwn && "You are logged out. "}This cannot be
-          undone.
+          This immediately revokes the token, its child tokens and all their leases.{" "}
+          {logsOut && "You will be logged out. "}This cannot be undone.
         </ConfirmButton>
       )}
     </>

@@ -5,25 +5,28 @@ import { useMemo, useState } from "preact/hooks";
 import { api } from "../lib/api";
 import { type Can, useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
-import { messageOf } from "../lib/http";
+import { hasStatus, messageOf } from "../lib/http";
 import { useAction, useLoad } from "../lib/load";
 import { go, link, useRoute } from "../lib/router";
 import { session } from "../lib/session";
 import { Button } from "../parts/button";
 import { Form, SelectField, TextField } from "../parts/form";
-import { Await, Badge, Empty } from "../parts/notice";
+import { Await, Badge, Empty, Notice } from "../parts/notice";
 import { Card, Page, Tabs } from "../parts/page";
 import type { Column } from "../parts/table";
 import { Name } from "../parts/text";
 import { List, NameLink } from "./list";
 import { operand } from "./policy-api";
 import { Expiry, TokenDetails } from "./token";
-import { readOwnToken, readToken, type Token } from "./token-api";
+import { readOwnToken, readToken, type Token, tokenTitle } from "./token-api";
 import { NewToken, useTokenCreation } from "./token-form";
 
 const ALL = "auth/token/accessors/";
 const BY_ACCESSOR = "auth/token/lookup-accessor";
 const BY_TOKEN = "auth/token/lookup";
+/** A search by name costs a request and an audit entry for each token. */
+const SEARCHED_MAX = 1000;
+const CONCURRENT_LOOKUPS = 4;
 
 export function TokensPage(): VNode {
   const [view, accessor] = useRoute().path.split("/");
@@ -95,11 +98,27 @@ function Detail({ read, accessor, show }: { read: Read; accessor: string; show(t
   return <span class="muted">{error === undefined ? "…" : messageOf(error)}</span>;
 }
 
+/** Returns the names of the first tokens by their accessors. */
+async function loadTitles(accessors: string[], read: Read, signal: AbortSignal): Promise<Map<string, string>> {
+  const [queue, titles] = [accessors.slice(0, SEARCHED_MAX), new Map<string, string>()];
+  const add = (accessor: string): Promise<unknown> =>
+    read(accessor).then(
+      (token) => titles.set(accessor, tokenTitle(token)),
+      // The token may have expired since the list was loaded.
+      (error: unknown) => hasStatus(error, 400, 403, 404) || Promise.reject(error),
+    );
+  while (queue.length > 0 && !signal.aborted) await Promise.all(queue.splice(0, CONCURRENT_LOOKUPS).map(add));
+  return titles;
+}
+
 function AllTokens({ mayLookUp }: { mayLookUp: boolean }): VNode {
   const loaded = useLoad(() => api.list(ALL), []);
   const own = useLoad(readOwnToken, []).data?.accessor;
   const filter = useState("");
   const read = useMemo(sharedLookup, []);
+  const searched = (mayLookUp && filter[0] && loaded.data?.keys) || [];
+  const titles = useLoad((signal) => loadTitles(searched, read, signal), [searched.length, loaded.loadedAt]);
+  const text = (accessor: string): string => `${accessor}\n${titles.data?.get(accessor) ?? ""}`;
   const detail = (title: string, show: (token: Token) => VNode, kind?: "optional"): Column<string> | false =>
     mayLookUp && { title, kind, cell: (accessor) => <Detail read={read} accessor={accessor} show={show} /> };
   const first = (accessor: string): VNode => (
@@ -111,8 +130,8 @@ function AllTokens({ mayLookUp }: { mayLookUp: boolean }): VNode {
     </>
   );
   const columns = [
+    detail("Name", (token) => <Name>{tokenTitle(token)}</Name>),
     { title: "Accessor", cell: first },
-    detail("Name", (token) => <Name>{token.display_name}</Name>),
     detail("Policies", (token) => <Name>{(token.policies ?? []).join(", ")}</Name>, "optional"),
     detail("Expires", (token) => <Expiry token={token} />, "optional"),
   ];
@@ -124,7 +143,18 @@ function AllTokens({ mayLookUp }: { mayLookUp: boolean }): VNode {
   return (
     <Await loaded={loaded}>
       {({ keys }) => (
-        <List what="accessors" rows={keys} rowKey={String} pageSize={20} {...{ columns, filter, empty }} />
+        <>
+          <List what="tokens" rows={keys} rowKey={String} pageSize={20} {...{ columns, filter, empty, text }} />
+          <Await loaded={titles}>
+            {() =>
+              searched.length > SEARCHED_MAX && (
+                <Notice tone="warning">
+                  The filter searches all accessors, but only the names of the first {SEARCHED_MAX} tokens.
+                </Notice>
+              )
+            }
+          </Await>
+        </>
       )}
     </Await>
   );
@@ -157,7 +187,9 @@ function Lookup({ can }: { can: Can }): VNode {
           </div>
         </Form>
       </Card>
-      {token && <TokenDetails name={{ token }} onRevoked={() => setToken(undefined)} />}
+      {isToken && token === typed.trim() && token && (
+        <TokenDetails name={{ token }} onRevoked={() => setToken(undefined)} />
+      )}
     </Overview>
   );
 }

@@ -13,6 +13,7 @@ import { Table } from "../parts/table";
 import { PATH_HELP } from "./explain";
 import { Hints, type Notes, type Rule, RuleLink } from "./explanation";
 import { Item } from "./list";
+import { type Names, useNames } from "./names";
 import { operand } from "./policy-api";
 
 const HOLDERS_SHOWN = 8;
@@ -56,16 +57,20 @@ export function WhoCan({ tabs }: { tabs: VNode }): VNode {
           />
         </Form>
       </Card>
-      <Await loaded={loaded}>{(found) => found && <Result found={found} />}</Await>
+      {typed.trim() === path && <Await loaded={loaded}>{(found) => found && <Result found={found} />}</Await>}
     </Page>
   );
 }
 
 function Result({ found }: { found: Found }): VNode {
+  const names = useNames(
+    "entity",
+    found.policies.flatMap(({ entities }) => entities.map(({ id }) => id)),
+  );
   const columns = [
     { title: "Rules", cell: rules },
     { title: "Access", cell: access },
-    { title: "Held by", cell: holders },
+    { title: "Attached to", cell: (reach: Reach) => holders(reach, names) },
   ];
   return (
     <>
@@ -80,8 +85,8 @@ function Result({ found }: { found: Found }): VNode {
       </Card>
       <Hints notes={found} />
       <p class="muted">
-        Each policy is judged alone. Members of a group have its policies. Tokens, roles of auth methods and policies of
-        other namespaces are not listed.
+        Each policy is evaluated separately. Group members inherit the group's policies. Tokens, auth method roles and
+        policies in other namespaces are not listed.
       </p>
     </>
   );
@@ -104,10 +109,12 @@ function access({ allows, may_allow, denies }: Reach): VNode {
   );
 }
 
-function holders({ groups, entities, truncated }: Reach): VNode {
+function holders({ groups, entities, truncated }: Reach, names: Names): VNode {
   const all = [
     ...groups.map(({ id, name }) => <Item key={id} icon="group" name={name} href={link(`groups/id/${id}`)} />),
-    ...entities.map(({ id, name }) => <Item key={id} icon="user" name={name} href={link(`entities/id/${id}`)} />),
+    ...entities.map(({ id, name }) => (
+      <Item key={id} icon="user" name={names.get(id) ?? name} href={link(`entities/id/${id}`)} />
+    )),
   ];
   if (all.length === 0) return <span class="muted">No entity or group</span>;
   return (
@@ -117,7 +124,7 @@ function holders({ groups, entities, truncated }: Reach): VNode {
         <details>
           <summary>{all.length - HOLDERS_SHOWN} more</summary>
           {all.slice(HOLDERS_SHOWN)}
-          {truncated && <span class="muted">The server lists no more.</span>}
+          {truncated && <span class="muted">The list is truncated.</span>}
         </details>
       )}
     </>

@@ -1,6 +1,7 @@
 // Shows stored records and the results of actions.
 
 import type { VNode } from "preact";
+import { ParentNotice } from "../access/parent";
 import type { Answer } from "../lib/api";
 import { count, duration } from "../lib/format";
 import { isObject, type Json, type JsonObject, toText } from "../lib/json";
@@ -114,6 +115,7 @@ export function Result({ answer, properties = [] }: { answer: Partial<Answer>; p
   return (
     <>
       <Warnings warnings={answer.warnings} />
+      {answer.lease_id && <ParentNotice subject="These credentials" />}
       {facts.length === 0 ? (
         <Notice tone="good">Done.</Notice>
       ) : (

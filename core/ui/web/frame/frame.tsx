@@ -30,13 +30,13 @@ export function Frame({ user }: { user: Session }): VNode {
   return (
     <div class="frame">
       <span class="skip">
-        <Button onClick={() => main.current?.focus()}>Skip to the page</Button>
+        <Button onClick={() => main.current?.focus()}>Skip to content</Button>
       </span>
       <Navigation user={user} current={current} />
       <main ref={main} tabIndex={-1}>
         {!isReachable && (
-          <Notice tone="warning" title="This node does not answer">
-            What you see may be old. Your text stays here, and the page continues when the node is back.
+          <Notice tone="warning" title="This node is not responding">
+            This page may be stale. Your input is kept, and the page updates when the node is back.
           </Notice>
         )}
         <Boundary key={`${namespace} ${current}`}>
@@ -53,8 +53,8 @@ function Boundary({ children }: { children: ComponentChildren }): VNode {
   useEffect(() => (error ? route.watch(reset) : undefined), [error, reset]);
   if (!error) return <>{children}</>;
   return (
-    <Page title="This page has failed">
-      <Notice tone="bad">{messageOf(error)}. Please report this. The command line can do the same.</Notice>
+    <Page title="Something went wrong">
+      <Notice tone="bad">{messageOf(error)}. Please report this bug, and use the CLI in the meantime.</Notice>
     </Page>
   );
 }
@@ -67,7 +67,7 @@ function NotFound(): VNode {
         title="This page does not exist"
         actions={<Button href={link("secrets")}>Open secrets</Button>}
       >
-        Check the address.
+        Check the URL.
       </Empty>
     </Page>
   );

@@ -2,27 +2,26 @@
 
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { useCan } from "../lib/capabilities";
+import { useLoad } from "../lib/load";
 import { link, mayLeave, useRoute } from "../lib/router";
 import type { Session } from "../lib/session";
 import { Button } from "../parts/button";
 import { Icon } from "../parts/icon";
 import { Brand } from "../parts/page";
 import { Name } from "../parts/text";
-import { logOut } from "../start";
-import { SECTIONS } from "./sections";
+import { LogoutDialog, logOut } from "../start";
+import { loadPermitted, SECTIONS } from "./sections";
 
 export function Navigation({ user, current }: { user: Session; current: string }): VNode {
   const route = useRoute();
   const [isOpen, setOpen] = useState(false);
-  const can = useCan(
-    SECTIONS.flatMap(({ lists }) => lists ?? []),
-    route.namespace,
-  );
+  const [isLeaving, setLeaving] = useState(false);
+  const permitted = useLoad(loadPermitted, [route.namespace]);
+  const isPermitted = (id: string): boolean => permitted.data?.includes(id) ?? permitted.error !== undefined;
   const offered = SECTIONS.filter(
-    ({ id, lists, needs = "list", isRootOnly }) =>
-      id === current || (!(isRootOnly && route.namespace) && (!lists || can(lists, needs))),
+    ({ id, needs, isRootOnly }) => id === current || (!(isRootOnly && route.namespace) && (!needs || isPermitted(id))),
   );
+  const leave = (): unknown => mayLeave() && (user.isOwn && user.dependents ? setLeaving(true) : logOut());
   // Each new page closes the menu.
   useEffect(() => setOpen(false), [route]);
   const mark = (id: string): "page" | undefined => (id === current ? "page" : undefined);
@@ -61,11 +60,12 @@ export function Navigation({ user, current }: { user: Session; current: string }
         <span class="side-space" />
         <div class="side-user">
           <Name>{user.name}</Name>
-          <Button kind="quiet" icon="logout" onClick={() => mayLeave() && logOut()}>
+          <Button kind="quiet" icon="logout" onClick={leave}>
             Log out
           </Button>
         </div>
       </nav>
+      {isLeaving && user.dependents && <LogoutDialog user={user} onClose={() => setLeaving(false)} />}
     </header>
   );
 }

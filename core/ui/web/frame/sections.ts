@@ -2,9 +2,10 @@
 
 import type { ComponentType } from "preact";
 import { EntitiesPage, GroupsPage, LeasesPage, PoliciesPage, TokensPage } from "../access";
+import { grantedPrefixes } from "../access/lease-folders";
 import { ClusterPage } from "../cluster";
 import { AuthPage, EnginesPage } from "../engines";
-import type { Capability } from "../lib/capabilities";
+import { type Capability, loadCapabilities } from "../lib/capabilities";
 import { MfaPage } from "../mfa";
 import { AuditPage } from "../operate/audit";
 import { BackupsPage } from "../operate/backups";
@@ -20,10 +21,8 @@ export interface Section {
   page: ComponentType;
   /** The heading in the navigation that begins with this section. */
   group?: string;
-  /** The navigation offers the section only if the token may list this path. */
-  lists?: string;
-  /** What the token needs on that path instead of `list`. */
-  needs?: Capability;
+  /** The navigation offers the section only if the token has the capabilities on one of these paths. */
+  needs?: Record<string, Capability[]>;
   /** The endpoints of the section exist only in the root namespace. */
   isRootOnly?: boolean;
 }
@@ -37,7 +36,7 @@ export const SECTIONS: Section[] = [
     label: "Backups",
     icon: "download",
     page: BackupsPage,
-    lists: "sys/storage/raft/snapshot-auto/config/",
+    needs: { "sys/storage/raft/snapshot-auto/config/": ["list", "sudo"], "sys/storage/raft/snapshot": ["read"] },
     isRootOnly: true,
   },
   {
@@ -45,24 +44,54 @@ export const SECTIONS: Section[] = [
     label: "Audit devices",
     icon: "eye",
     page: AuditPage,
-    lists: "sys/audit",
-    needs: "read",
+    needs: { "sys/audit": ["read", "sudo"] },
     isRootOnly: true,
   },
-  { id: "quotas", label: "Quotas", icon: "gauge", page: QuotasPage, lists: "sys/quotas/rate-limit/", isRootOnly: true },
+  {
+    id: "quotas",
+    label: "Quotas",
+    icon: "gauge",
+    page: QuotasPage,
+    needs: { "sys/quotas/rate-limit/": ["list"], "sys/quotas/lease-count/": ["list"] },
+    isRootOnly: true,
+  },
   { id: "policies", label: "Policies", icon: "policy", page: PoliciesPage, group: "Access" },
   {
     id: "applications",
     label: "Applications",
     icon: "terminal",
     page: ApplicationPage,
-    lists: "sys/policies/acl/-",
-    needs: "update",
+    needs: { "sys/policies/acl/-": ["update"], "auth/approle/role/": ["list"], "auth/kubernetes/role/": ["list"] },
   },
   { id: "tokens", label: "Tokens", icon: "token", page: TokensPage },
   { id: "auth", label: "Auth methods", icon: "login", page: AuthPage },
-  { id: "entities", label: "Entities", icon: "user", page: EntitiesPage, lists: "identity/entity/id/" },
-  { id: "groups", label: "Groups", icon: "group", page: GroupsPage, lists: "identity/group/id/" },
-  { id: "mfa", label: "Second factor", icon: "lock", page: MfaPage, lists: "identity/mfa/method/totp/" },
-  { id: "leases", label: "Leases", icon: "clock", page: LeasesPage, lists: "sys/leases/lookup/" },
+  { id: "entities", label: "Entities", icon: "user", page: EntitiesPage, needs: { "identity/entity/id/": ["list"] } },
+  { id: "groups", label: "Groups", icon: "group", page: GroupsPage, needs: { "identity/group/id/": ["list"] } },
+  {
+    id: "mfa",
+    label: "MFA",
+    icon: "lock",
+    page: MfaPage,
+    needs: { "identity/mfa/method/totp/": ["list"], "identity/mfa/login-enforcement/": ["list"] },
+  },
+  {
+    id: "leases",
+    label: "Leases",
+    icon: "clock",
+    page: LeasesPage,
+    needs: {
+      "sys/leases/lookup/": ["list"],
+      "sys/leases/lookup/auth/": ["list", "sudo"],
+      "sys/leases": ["read", "sudo"],
+      "sys/leases/revoke": ["update"],
+    },
+  },
 ];
+
+/** Returns the IDs of the sections whose `needs` the token meets. */
+export async function loadPermitted(): Promise<string[]> {
+  const can = await loadCapabilities(SECTIONS.flatMap(({ needs = {} }) => Object.keys(needs)));
+  const met = SECTIONS.filter(({ needs = {} }) => Object.entries(needs).some(([path, all]) => can(path, ...all)));
+  const ids = met.map(({ id }) => id);
+  return ids.includes("leases") || (await grantedPrefixes()).length === 0 ? ids : [...ids, "leases"];
+}

@@ -37,9 +37,9 @@ export function nameOf(path: string): string {
 /** Returns a sentence that says why a text cannot be the path of a secret, if it cannot. */
 export function pathProblem(path: string): string | undefined {
   if (path === "") return "Enter a name.";
-  if (path.endsWith("/")) return "The name of a secret cannot end in a slash.";
+  if (path.endsWith("/")) return "A secret name cannot end in a slash.";
   if (path.split("/").some((part) => part === "" || part === "." || part === "..")) {
-    return 'A part between slashes cannot be empty, "." or "..".';
+    return 'A path segment cannot be empty, "." or "..".';
   }
   return undefined;
 }

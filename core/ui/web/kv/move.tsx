@@ -54,16 +54,20 @@ export function MoveDialog({ mount, path, onClose }: { mount: KvMount; path: str
   const source = mount.path + path;
   const flags = { overwrite: false, onlyNewest: false, inSteps: false };
   const [wanted, setWanted] = useState<Transfer>({ verb: "move", source, destination: source, ...flags });
-  const [plan, setPlan] = useState<Outcome>();
+  const [previewed, setPreviewed] = useState<{ transfer: Transfer; plan: Outcome }>();
   const deleted = apiPath(mount, "metadata", isFolder(path) ? `${path}*` : path);
   const can = useCan([deleted]);
   const mayMove = !can.isKnown || can(deleted, "delete");
   const transfer: Transfer = mayMove ? wanted : { ...wanted, verb: "copy" };
-  const preview = useAction(async () => setPlan((await send(transfer, { dry_run: true })).data));
+  const preview = useAction(async () =>
+    setPreviewed({ transfer, plan: (await send(transfer, { dry_run: true })).data }),
+  );
   const set = (change: Partial<Transfer>): void => setWanted({ ...wanted, ...change });
-  if (plan) {
-    const planned = { ...transfer, inSteps: transfer.inSteps || !plan.atomic };
-    return <PlanDialog transfer={planned} plan={plan} onBack={() => setPlan(undefined)} onClose={onClose} />;
+  if (previewed) {
+    // The form can change while the preview loads. Only the transfer that was previewed may run.
+    const { plan } = previewed;
+    const planned = { ...previewed.transfer, inSteps: previewed.transfer.inSteps || !plan.atomic };
+    return <PlanDialog transfer={planned} plan={plan} onBack={() => setPreviewed(undefined)} onClose={onClose} />;
   }
   const cancel = <Button onClick={onClose}>Cancel</Button>;
   return (
@@ -71,7 +75,7 @@ export function MoveDialog({ mount, path, onClose }: { mount: KvMount; path: str
       <Form action={preview} submit="Preview" disabled={transfer.destination === source} actions={cancel}>
         <TextField
           label="Destination"
-          help={`The new path with its mount.${isFolder(path) ? "" : " With a slash at the end, the secret keeps its name."}`}
+          help={`The new path, including the mount.${isFolder(path) ? "" : " With a trailing slash, the secret keeps its name."}`}
           value={transfer.destination}
           onChange={(destination) => set({ destination })}
           required
@@ -105,15 +109,15 @@ function Options(props: { mount: KvMount; transfer: Transfer; set(change: Partia
       {mount.version === 2 && (
         <CheckField
           label="Only the newest version"
-          help="A mount of KV version 1 cannot take a history."
+          help="KV version 1 cannot store version history."
           value={transfer.onlyNewest}
           onChange={(onlyNewest) => set({ onlyNewest })}
         />
       )}
       {isFolder(transfer.source) && (
         <CheckField
-          label="Use several commits"
-          help="For secrets that are too large for one commit."
+          label="Use multiple transactions"
+          help="For folders that are too large for one transaction."
           value={transfer.inSteps}
           onChange={(inSteps) => set({ inSteps })}
         />
@@ -163,7 +167,8 @@ function PlanDialog(props: { transfer: Transfer; plan: Outcome; onBack(): void; 
         {losesVersions && <Notice tone="warning">This destroys all versions but the newest.</Notice>}
         {transfer.inSteps && (
           <Notice>
-            This takes several commits, so clients can see a part of the folder meanwhile. Keep this page open.
+            This takes multiple transactions, so clients may see an incomplete folder until it finishes. Keep this page
+            open.
           </Notice>
         )}
         <Command text={commandOf(transfer)} />

@@ -49,12 +49,12 @@ export function ShareDialog({ data, onClose }: { data: JsonObject; onClose(): vo
     setOmitted(isChosen ? omitted.filter((other) => other !== key) : [...omitted, key]);
   const cancel = <Button onClick={onClose}>Cancel</Button>;
   return (
-    <Dialog key={shared?.url} title={shared ? "The link is ready" : "Share by a one-time link"} onClose={onClose}>
+    <Dialog key={shared?.url} title={shared ? "The link is ready" : "Share with a one-time link"} onClose={onClose}>
       {shared ? (
         <SharedLink {...shared} onClose={onClose} />
       ) : (
         <Form action={action} submit="Create link" disabled={chosen.length === 0} actions={cancel}>
-          <p class="muted">Whoever has the link can see a copy of the values once, without a login.</p>
+          <p class="muted">Anyone with the link can view a copy of the values once, without logging in.</p>
           {keys.length > 1 && keys.length <= CHOICES_MAX && (
             <fieldset class="share-keys">
               <legend>Values to share</legend>

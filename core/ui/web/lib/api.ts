@@ -3,7 +3,7 @@
 import { ApiError, hasStatus, jsonOf, type RequestOptions, send } from "./http";
 import { isObject, type JsonObject } from "./json";
 import { route } from "./router";
-import { expire, type Session, session } from "./session";
+import { addDependent, expire, type Session, session } from "./session";
 import { refreshStatus } from "./status";
 import { dismissWarnings, reportWarnings } from "./warnings";
 
@@ -50,6 +50,7 @@ function warningsOf(body: unknown, headers?: Headers): string[] {
 
 async function call<T = Answer>(method: string, path: string, options: RequestOptions = {}): Promise<T> {
   const page = route.value;
+  const token = options.token ?? session.value?.token;
   const source = [options.namespace ?? page.namespace, path].filter(Boolean).join("/");
   const settle = (warnings: string[]): void => {
     const isRelevant = method !== "GET" || route.value === page;
@@ -63,6 +64,10 @@ async function call<T = Answer>(method: string, path: string, options: RequestOp
     throw error;
   });
   const answer = await jsonOf<T>(response);
+  const { auth, lease_id } = (answer ?? {}) as Partial<Answer>;
+  if (path.startsWith("auth/token/create") && auth?.orphan === false) addDependent(token, `Tokens from ${source}`);
+  // A renewal also returns a lease ID.
+  if (lease_id && !path.startsWith("sys/")) addDependent(token, `Credentials from ${source}`);
   const warnings = warningsOf(answer, response.headers);
   if (method !== "GET" && !options.isQuiet) dismissWarnings((it) => it.path === source);
   settle(warnings);

@@ -14,6 +14,8 @@ export interface Session {
   isKept: boolean;
   /** Whether the server no longer accepts the token. The page then stays below a login dialog. */
   isExpired?: boolean;
+  /** The number of child tokens and leases that this tab has created, by their source. They expire with the token. */
+  dependents?: Record<string, number>;
 }
 
 const KEY = "strongroom.session";
@@ -43,4 +45,11 @@ session.watch(() => {
 export function expire(token: string): void {
   const current = session.value;
   if (current?.token === token && !current.isExpired) session.set({ ...current, isExpired: true });
+}
+
+/** Counts a child token or a lease of `token`, so that a logout can ask before it revokes them. */
+export function addDependent(token: string | undefined, source: string): void {
+  const current = session.value;
+  if (!current || current.token !== token) return;
+  session.set({ ...current, dependents: { ...current.dependents, [source]: (current.dependents?.[source] ?? 0) + 1 } });
 }

@@ -1,6 +1,8 @@
 // The methods and enforcements of login MFA, as the server lists them.
 
+import { AUTH_METHODS, loadMounts } from "../engines/mounts";
 import { api } from "../lib/api";
+import { unlessDenied } from "../secrets/reach";
 
 export const METHODS = "identity/mfa/method/totp";
 export const ENFORCEMENTS = "identity/mfa/login-enforcement";
@@ -23,12 +25,14 @@ export interface Enforcement {
 
 export const titleOf = ({ name, issuer }: Method): string => name || issuer;
 
-export async function listAll<T>(path: string): Promise<T[]> {
-  return Object.values((await api.list<T>(`${path}/`)).key_info ?? {});
+/** Returns all objects below a path, or `undefined` if the token may not list them. */
+export async function listAll<T>(path: string): Promise<T[] | undefined> {
+  const listed = await api.list<T>(`${path}/`).catch(unlessDenied);
+  return listed && Object.values(listed.key_info ?? {});
 }
 
 /** Returns the paths of the auth methods by their accessors. Tokens have no login, so their method is left out. */
 export async function authMethods(): Promise<Map<string, string>> {
-  const { auth } = await api.read<{ auth: Record<string, { accessor: string }> }>("sys/internal/ui/mounts");
-  return new Map(Object.entries(auth).flatMap(([path, { accessor }]) => (path === "token/" ? [] : [[accessor, path]])));
+  const mounts = await loadMounts(AUTH_METHODS);
+  return new Map(mounts.flatMap(({ name, accessor }) => (name === "token/" ? [] : [[accessor, name]])));
 }

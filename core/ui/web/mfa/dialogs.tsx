@@ -2,14 +2,14 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { NameField } from "../access/fields";
+import { displayName } from "../access/identity-api";
+import { IdentityField, resolveIdentity } from "../access/names";
 import { api } from "../lib/api";
-import { hasStatus } from "../lib/http";
-import { useAction, useLoad } from "../lib/load";
+import { useAction } from "../lib/load";
 import { Dialog } from "../parts/dialog";
 import { CheckField, Form, SelectField, TextField } from "../parts/form";
 import { Notice, toast } from "../parts/notice";
-import { visible } from "../parts/text";
+import { Name, visible } from "../parts/text";
 import { ENFORCEMENTS, METHODS, type Method, titleOf } from "./api";
 import { KeyCard, type NewKey } from "./key";
 
@@ -28,17 +28,27 @@ export function NewMethod({ taken, onClose }: Closable & { taken: string[] }): V
   const [isOpenToAll, setOpenToAll] = useState(false);
   const action = useAction(async () => {
     refuseTaken(name.trim(), taken);
-    await api.write(METHODS, { method_name: name.trim(), issuer, enable_self_enrollment: isOpenToAll });
+    await api.write(METHODS, {
+      method_name: name.trim(),
+      issuer,
+      enable_self_enrollment: isOpenToAll,
+    });
     onClose();
   });
   return (
     <Dialog title="New method" onClose={onClose}>
       <Form action={action} submit="Create">
         <TextField label="Name" required value={name} onChange={setName} />
-        <TextField label="Issuer" help="Authenticator apps show it." required value={issuer} onChange={setIssuer} />
+        <TextField
+          label="Issuer"
+          help="The name shown in authenticator apps."
+          required
+          value={issuer}
+          onChange={setIssuer}
+        />
         <CheckField
-          label="Users create their key at their next login"
-          help="Until then, their first factor alone is enough. Otherwise, you create each key."
+          label="Allow self-enrollment"
+          help="Users set up their authenticator at their next login. Until then, anyone with a user's password can enroll in their place."
           value={isOpenToAll}
           onChange={setOpenToAll}
         />
@@ -61,7 +71,10 @@ export function NewEnforcement({ taken, methods, paths, onClose }: EnforcementPr
   const action = useAction(async () => {
     refuseTaken(name.trim(), taken);
     if (accessors.length === 0) throw new Error("Choose at least one auth method.");
-    await api.write(`${ENFORCEMENTS}/${name.trim()}`, { mfa_method_ids: [method], auth_method_accessors: accessors });
+    await api.write(`${ENFORCEMENTS}/${name.trim()}`, {
+      mfa_method_ids: [method],
+      auth_method_accessors: accessors,
+    });
     onClose();
   });
   const options = methods.map((it): [string, string] => [it.id, visible(titleOf(it))]);
@@ -71,7 +84,7 @@ export function NewEnforcement({ taken, methods, paths, onClose }: EnforcementPr
         <TextField label="Name" required value={name} onChange={setName} />
         <SelectField label="Method" options={options} value={method} onChange={setMethod} />
         <fieldset class="stack">
-          <legend>Logins that need a code</legend>
+          <legend>Auth methods that require MFA</legend>
           {[...paths].map(([accessor, path]) => (
             <CheckField
               key={accessor}
@@ -84,7 +97,10 @@ export function NewEnforcement({ taken, methods, paths, onClose }: EnforcementPr
           ))}
         </fieldset>
         {!methods.find(({ id }) => id === method)?.enable_self_enrollment && (
-          <Notice tone="warning">Users without a key can then no longer log in. Create their keys first.</Notice>
+          <Notice tone="warning">
+            Users without a key, including you, will be unable to log in with these auth methods. Create their keys
+            first.
+          </Notice>
         )}
       </Form>
     </Dialog>
@@ -95,36 +111,41 @@ export function NewEnforcement({ taken, methods, paths, onClose }: EnforcementPr
 export async function createKey(method_id: string, entity_id?: string): Promise<NewKey> {
   const path = `${METHODS}/${entity_id ? "admin-generate" : "generate"}`;
   const { data } = await api.write<NewKey | null>(path, { method_id, entity_id });
-  if (!data?.url) throw new Error("There is a key for this method already. An administrator must delete it first.");
+  if (!data?.url) throw new Error("A key for this method already exists. An administrator must delete it first.");
   return data;
-}
-
-async function idOfEntity(name: string): Promise<string> {
-  const found = api.read<{ id: string }>(`identity/entity/name/${name}`).catch((error: unknown) => {
-    throw hasStatus(error, 404) ? new Error(`No entity has the name "${visible(name)}".`) : error;
-  });
-  return (await found).id;
 }
 
 export function UserKey({ method, deletes, onClose }: Closable & { method: Method; deletes: boolean }): VNode {
   const [entity, setEntity] = useState("");
-  const [key, setKey] = useState<NewKey>();
-  const names = useLoad(() => api.list("identity/entity/name/"), []).data?.keys ?? [];
+  const [key, setKey] = useState<NewKey & { owner: string }>();
   const action = useAction(async () => {
-    const entity_id = await idOfEntity(entity.trim());
-    if (!deletes) return setKey(await createKey(method.id, entity_id));
-    await api.write(`${METHODS}/admin-destroy`, { method_id: method.id, entity_id });
-    toast(`${visible(entity)} has no key for this method now.`);
+    const found = await resolveIdentity("entity", entity);
+    const owner = displayName(found);
+    if (!deletes) return setKey({ ...(await createKey(method.id, found.id)), owner });
+    await api.write(`${METHODS}/admin-destroy`, { method_id: method.id, entity_id: found.id });
+    toast(`${visible(owner)} no longer has a key for this method.`);
     onClose();
   });
-  const help = deletes ? "The codes of this user's app will no longer work." : undefined;
   return (
     <Dialog title={`${deletes ? "Delete" : "Create"} a key for ${titleOf(method)}`} onClose={onClose}>
       {key ? (
-        <KeyCard value={key} />
+        <>
+          <p>
+            This key belongs to <Name>{key.owner}</Name>.
+          </p>
+          <KeyCard value={key} />
+        </>
       ) : (
         <Form action={action} submit={deletes ? "Delete key" : "Create key"} danger={deletes}>
-          <NameField label="Entity" help={help} names={names} value={entity} onChange={setEntity} />
+          <IdentityField kind="entity" label="Entity" value={entity} onChange={setEntity} />
+          {deletes && (
+            <p>
+              The user's current codes will stop working.{" "}
+              {method.enable_self_enrollment
+                ? "Whoever logs in next as this user can enroll a new key."
+                : "Logins that require this method fail until the user has a new key."}
+            </p>
+          )}
         </Form>
       )}
     </Dialog>

@@ -2,7 +2,9 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
+import { type Names, useNames } from "../access/names";
 import { api } from "../lib/api";
+import { useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
 import { count } from "../lib/format";
 import { useAction, useLoad } from "../lib/load";
@@ -10,13 +12,15 @@ import { link, useRoute } from "../lib/router";
 import { Button } from "../parts/button";
 import { ConfirmButton } from "../parts/dialog";
 import { Form } from "../parts/form";
-import { Await, Empty } from "../parts/notice";
+import { Await, Empty, Notice } from "../parts/notice";
 import { Card, Page } from "../parts/page";
 import { type Column, Table } from "../parts/table";
 import { Name, visible } from "../parts/text";
 import { authMethods, ENFORCEMENTS, type Enforcement, listAll, METHODS, type Method, titleOf } from "./api";
 import { createKey, NewEnforcement, NewMethod, UserKey } from "./dialogs";
 import { KeyCard, type NewKey } from "./key";
+
+const NAMES_SHOWN_MAX = 5;
 
 export function MfaPage(): VNode {
   const [view, id] = useRoute().path.split("/");
@@ -27,7 +31,7 @@ function OwnKey({ method }: { method: string }): VNode {
   const [key, setKey] = useState<NewKey>();
   const action = useAction(async () => setKey(await createKey(method)));
   return (
-    <Page title="Your second factor" command={command("write", `${METHODS}/generate`, `method_id=${method}`)}>
+    <Page title="Set up MFA" command={command("write", `${METHODS}/generate`, `method_id=${method}`)}>
       <Card>
         {key ? (
           <KeyCard value={key} />
@@ -53,21 +57,27 @@ function Overview(): VNode {
     () => Promise.all([listAll<Method>(METHODS), listAll<Enforcement>(ENFORCEMENTS), authMethods()]),
     [],
   );
-  const intro = "Logins that also need a one-time code from an authenticator app.";
+  const intro = "Multi-factor authentication: require a one-time code (TOTP) at login.";
   return (
-    <Page title="Second factor" intro={intro} command={command("list", ENFORCEMENTS)}>
+    <Page title="MFA" intro={intro} command={command("list", ENFORCEMENTS)}>
       <Await loaded={loaded}>
         {([methods, enforcements, paths]) => {
-          const rules = { methods, enforcements, paths, reload: loaded.reload };
-          return [<Methods key="methods" {...rules} />, <Enforcements key="enforcements" {...rules} />];
+          const rules = { methods: methods ?? [], enforcements: enforcements ?? [], paths, reload: loaded.reload };
+          return (
+            <>
+              {methods ? <Methods {...rules} /> : <Notice>Your token cannot list MFA methods.</Notice>}
+              {enforcements ? <Enforcements {...rules} /> : <Notice>Your token cannot list login enforcements.</Notice>}
+            </>
+          );
         }}
       </Await>
     </Page>
   );
 }
 
-function Delete(props: { path: string; name: string; what: string; reload(): void; children: string }): VNode {
+function Delete(props: { path: string; name: string; what: string; reload(): void; children: string }): VNode | null {
   const { path, name, what, reload, children } = props;
+  if (!useCan([path])(path, "delete")) return null;
   return (
     <ConfirmButton
       verb="Delete"
@@ -83,6 +93,8 @@ function Delete(props: { path: string; name: string; what: string; reload(): voi
 }
 
 function Methods({ methods, reload }: Rules): VNode {
+  const [generate, destroy] = [`${METHODS}/admin-generate`, `${METHODS}/admin-destroy`];
+  const can = useCan([METHODS, generate, destroy]);
   const [dialog, setDialog] = useState<VNode>();
   const close = (): void => {
     setDialog(undefined);
@@ -90,20 +102,28 @@ function Methods({ methods, reload }: Rules): VNode {
   };
   const actions = (method: Method): VNode => (
     <div class="row">
-      <Button onClick={() => setDialog(<UserKey method={method} deletes={false} onClose={close} />)}>
-        Create a key
-      </Button>
-      <Button onClick={() => setDialog(<UserKey method={method} deletes onClose={close} />)}>Delete a key</Button>
+      {can(generate, "update") && (
+        <Button onClick={() => setDialog(<UserKey method={method} deletes={false} onClose={close} />)}>
+          Create a key
+        </Button>
+      )}
+      {can(destroy, "update") && (
+        <Button onClick={() => setDialog(<UserKey method={method} deletes onClose={close} />)}>Delete a key</Button>
+      )}
       <Delete path={`${METHODS}/${method.id}`} name={titleOf(method)} what="method" reload={reload}>
-        The keys of all users for this method will no longer work.
+        Every user's key for this method will stop working.
       </Delete>
     </div>
   );
   const enrolment = ({ id, enable_self_enrollment }: Method): VNode | string =>
-    enable_self_enrollment ? "At their next login" : <a href={link(`mfa/enrol/${id}`)}>From you, or on this page</a>;
+    enable_self_enrollment ? (
+      "Self-enrollment at login"
+    ) : (
+      <a href={link(`mfa/enrol/${id}`)}>By an administrator, or with this link</a>
+    );
   const columns: Column<Method>[] = [
     { title: "Name", cell: (method) => <Name>{titleOf(method)}</Name> },
-    { title: "Users get their key", kind: "optional", cell: enrolment },
+    { title: "Enrollment", kind: "optional", cell: enrolment },
     { title: "Actions", kind: "actions", cell: actions },
   ];
   const create = (): void => setDialog(<NewMethod taken={methods.map(({ name }) => name)} onClose={close} />);
@@ -112,16 +132,18 @@ function Methods({ methods, reload }: Rules): VNode {
       title="Methods"
       flush
       actions={
-        <Button icon="plus" onClick={create}>
-          New method
-        </Button>
+        can(METHODS, "update") && (
+          <Button icon="plus" onClick={create}>
+            New method
+          </Button>
+        )
       }
     >
       {methods.length > 0 ? (
         <Table label="Methods" columns={columns} rows={methods} rowKey={({ id }) => id} />
       ) : (
         <Empty icon="lock" title="No methods yet">
-          Create a method, and then an enforcement that demands its codes.
+          Create a TOTP method, then a login enforcement that requires it.
         </Empty>
       )}
       {dialog}
@@ -129,13 +151,22 @@ function Methods({ methods, reload }: Rules): VNode {
   );
 }
 
-function targetsOf(rule: Enforcement, paths: Map<string, string>): string {
-  const [groups, entities] = [rule.identity_group_ids.length, rule.identity_entity_ids.length];
+/** Returns the known names, and the number of the other IDs. */
+function namesOf(ids: string[], names: Names, noun: string): string[] {
+  const known = ids.flatMap((id) => names.get(id) ?? []).slice(0, NAMES_SHOWN_MAX);
+  const others = ids.length - known.length;
+  return [
+    ...known.map((name) => `${noun} ${name}`),
+    ...(others ? [count(others, known.length ? `more ${noun}` : noun)] : []),
+  ];
+}
+
+function targetsOf(rule: Enforcement, paths: Map<string, string>, groups: Names, entities: Names): string {
   return [
     ...rule.auth_method_accessors.map((accessor) => paths.get(accessor) ?? accessor),
-    ...rule.auth_method_types.map((type) => `each ${type} method`),
-    ...(groups ? [count(groups, "group")] : []),
-    ...(entities ? [count(entities, "user")] : []),
+    ...rule.auth_method_types.map((type) => `all ${type} auth methods`),
+    ...namesOf(rule.identity_group_ids, groups, "group"),
+    ...namesOf(rule.identity_entity_ids, entities, "user"),
   ].join(", ");
 }
 
@@ -145,15 +176,23 @@ function Enforcements({ methods, enforcements, paths, reload }: Rules): VNode {
     setCreating(false);
     reload();
   };
+  const groups = useNames(
+    "group",
+    enforcements.flatMap((rule) => rule.identity_group_ids),
+  );
+  const entities = useNames(
+    "entity",
+    enforcements.flatMap((rule) => rule.identity_entity_ids),
+  );
   const titles = new Map(methods.map((method) => [method.id, titleOf(method)]));
   const remove = ({ name }: Enforcement): VNode => (
     <Delete path={`${ENFORCEMENTS}/${name}`} name={name} what="enforcement" reload={reload}>
-      Its users can then log in without a code.
+      These logins will no longer require MFA, unless another enforcement applies.
     </Delete>
   );
   const columns: Column<Enforcement>[] = [
     { title: "Name", cell: ({ name }) => <Name>{name}</Name> },
-    { title: "Logins", cell: (rule) => <Name>{targetsOf(rule, paths)}</Name> },
+    { title: "Applies to", cell: (rule) => <Name>{targetsOf(rule, paths, groups, entities)}</Name> },
     {
       title: "Methods",
       kind: "optional",

@@ -15,7 +15,7 @@ import { Command } from "../parts/page";
 import { Changes } from "./changes";
 import { changesOf } from "./compare";
 import { fullPath } from "./layout";
-import { readSecret, type Secret, type Snapshot } from "./read";
+import { readSecret, type Secret, type Snapshot, type Version } from "./read";
 import type { Rights } from "./rights";
 import { save } from "./save";
 
@@ -24,13 +24,15 @@ export interface Context {
   secret: Secret;
   rights: Rights;
   current: Snapshot;
+  /** The versions, if the token may read the metadata. */
+  history?: Version[];
   reload(): void;
 }
 
 const ACTIONS = {
   delete: { verb: "Delete", done: "Deleted", effect: "Nobody can read this version until it is undeleted." },
   undelete: { verb: "Undelete", done: "Undeleted", effect: "Clients can read this version again." },
-  destroy: { verb: "Destroy", done: "Destroyed", effect: "The values of this version are removed permanently." },
+  destroy: { verb: "Destroy", done: "Destroyed", effect: "This version's data will be removed permanently." },
 };
 type VersionAction = keyof typeof ACTIONS;
 
@@ -83,7 +85,7 @@ export function DeleteButton({ context }: { context: Context }): VNode | null {
     if (isPermanent) openSecret(mount, folderOf(path));
     else context.reload();
   };
-  const everything = mount.version === 1 ? "The secret is" : "All versions and the metadata are";
+  const everything = mount.version === 1 ? "The secret will be" : "All versions and the metadata will be";
   return (
     <ConfirmButton
       verb="Delete"
@@ -93,7 +95,9 @@ export function DeleteButton({ context }: { context: Context }): VNode | null {
     >
       <div class="stack">
         <p>
-          {isPermanent ? `${everything} removed permanently.` : "The current version is deleted. It can be undeleted."}
+          {isPermanent
+            ? `${everything} removed permanently.`
+            : "This soft-deletes the current version. You can undelete it later."}
         </p>
         {mayDeleteOne && mayDeleteAll && (
           <CheckField label="Destroy all versions and the metadata" value={wantsAll} onChange={setWantsAll} />
@@ -132,7 +136,7 @@ function RollbackDialog({ context, version, onClose }: VersionProps & { onClose(
     const outcome = await save(secret, loaded.data);
     if ("theirs" in outcome) {
       loaded.reload();
-      throw new Error("The secret has changed meanwhile. Check the differences again, and then roll back.");
+      throw new Error("The secret has changed since you opened it. Check the differences again, and then roll back.");
     }
     toast(outcome.saved);
     onClose();

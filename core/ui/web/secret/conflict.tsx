@@ -21,9 +21,10 @@ interface ConflictProps {
 }
 
 function explain({ state, version }: Snapshot): string {
-  if (state === "unreadable") return "Your token may not read what it has now. If you go on, you write over it.";
-  if (state !== "live") return "It is deleted now. If you go on, you write it again with your values.";
-  return version ? `It has version ${version} now.` : "It has other values now.";
+  if (state === "unreadable")
+    return "Your token cannot read the current values. If you continue, you will overwrite them.";
+  if (state !== "live") return "The secret was deleted. If you continue, you will recreate it with your values.";
+  return version ? `The current version is ${version}.` : "The secret now has different values.";
 }
 
 function Chooser(props: { clash: Change; choice?: Choice; onChange(choice: Choice): void }): VNode {
@@ -55,8 +56,8 @@ export function ConflictDialog({ base, theirs, mine, onResolve, onClose }: Confl
   );
   const back = <Button onClick={onClose}>Back to editing</Button>;
   return (
-    <Dialog title="The secret has changed meanwhile" wide onClose={onClose}>
-      <Form action={action} submit={data ? "Combine and review" : "Go on and review"} actions={back}>
+    <Dialog title="The secret has changed since you opened it" wide onClose={onClose}>
+      <Form action={action} submit={data ? "Merge and review" : "Continue to review"} actions={back}>
         <p>{explain(theirs)} Your changes are not saved yet.</p>
         {data && (
           <section class="change-group">
@@ -67,7 +68,7 @@ export function ConflictDialog({ base, theirs, mine, onResolve, onClose }: Confl
         {clashes.length > 0 && (
           <section class="change-group">
             <h3>Changed by both</h3>
-            <p class="muted">Their value has the sign −, and yours has +. “Keep both” adds _mine to your key.</p>
+            <p class="muted">Their value is marked with − and yours with +. “Keep both” adds _mine to your key.</p>
             <Changes label="Changed by both" changes={clashes} control={chooser} />
           </section>
         )}

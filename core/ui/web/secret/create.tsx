@@ -39,7 +39,7 @@ export function NewSecretPage({ mount, folder }: { mount: KvMount; folder: strin
       if (finish(outcome.saved, secretLink(mount, path))) return;
       setCreated({ path, base: { state: "live", data, version: outcome.version } });
     } else if (mount.version === 1 && outcome.theirs.state === "unreadable") setAsking(true);
-    else setProblem("A secret with this name exists. Choose another name.");
+    else setProblem("A secret with this name already exists. Choose another name.");
   };
   const action = useAction(() => create(own ?? { state: "missing", version: 0 }));
   const line = command("kv put", mount.version === 2 && "-cas=0", mount.path + folder + (name || "NAME"), "@data.json");
@@ -68,7 +68,7 @@ export function NewSecretPage({ mount, folder }: { mount: KvMount; folder: strin
           onConfirm={() => create({ state: "unreadable" })}
           onClose={() => setAsking(false)}
         >
-          Your token may not read this path. If a secret exists there, your values replace it permanently.
+          Your token cannot read this path. If a secret exists there, your values replace it permanently.
         </ConfirmDialog>
       )}
     </Page>

@@ -26,7 +26,7 @@ export function EditPage({ secret }: { secret: Secret }): VNode {
   const version = secret.mount.version === 2 ? loaded.data?.version : undefined;
   const line = command("kv put", version !== undefined && `-cas=${version}`, fullPath(secret), "@data.json");
   return (
-    <Layout secret={secret} intro="Edit the values. You see the differences before you save." command={line}>
+    <Layout secret={secret} intro="Edit the values. You can review your changes before saving." command={line}>
       <Await loaded={loaded}>{(first) => <EditForm secret={secret} first={first} onRebase={loaded.reload} />}</Await>
     </Layout>
   );
@@ -69,7 +69,7 @@ function EditForm({ secret, first, onRebase }: { secret: Secret; first: Snapshot
   const cancel = <Button href={secretLink(secret.mount, secret.path)}>Cancel</Button>;
   return (
     <>
-      {rights.isKnown && !put && !patch && <Notice tone="warning">Your token may not write this secret.</Notice>}
+      {rights.isKnown && !put && !patch && <Notice tone="warning">Your token cannot write this secret.</Notice>}
       {isBlind && <BlindNotice isPatch={isPatch} />}
       <Form action={review} submit="Review changes" disabled={!put && !patch} actions={cancel}>
         <Editor state={state} />
@@ -98,7 +98,7 @@ function EditForm({ secret, first, onRebase }: { secret: Secret; first: Snapshot
 
 function BlindNotice({ isPatch }: { isPatch: boolean }): VNode {
   return (
-    <Notice tone="warning" title="Your token may not read this secret">
+    <Notice tone="warning" title="Your token cannot read this secret">
       {isPatch ? "Saving sets the keys below, and keeps the others." : "Saving replaces all its keys with those below."}
     </Notice>
   );
@@ -111,8 +111,8 @@ function protection({ mount }: Secret, { base, isPatch }: Write): string {
   }
   if (mount.version === 2) return "The write succeeds only if nobody else has changed the secret.";
   return (
-    "This mount has no versions and no check-and-set. The page compares the secret just before it writes, " +
-    "but can miss a change at the same moment."
+    "This mount has no versions and no check-and-set. The UI checks for changes just before saving, " +
+    "but can miss a concurrent write."
   );
 }
 

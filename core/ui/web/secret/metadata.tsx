@@ -17,6 +17,7 @@ import { Await, Notice } from "../parts/notice";
 import { Card, Facts } from "../parts/page";
 import { Time, Value } from "../parts/text";
 import type { Context } from "./actions";
+import { useAuthors } from "./author";
 import { combine, isSame } from "./compare";
 import { rowsOf } from "./draft";
 import { useDraft } from "./editor";
@@ -25,7 +26,7 @@ import { type Metadata, readMetadata, type Secret } from "./read";
 import { Rows } from "./rows";
 import { isCasMismatch } from "./save";
 
-const AS_MOUNT = "Default of the mount";
+const AS_MOUNT = "Mount default";
 
 type Settings = {
   max_versions: string;
@@ -51,6 +52,7 @@ export function MetadataView({ context, metadata }: { context: Context; metadata
   const { mount, path } = context.secret;
   const settings = settingsOf(metadata);
   const custom = Object.entries(customOf(metadata));
+  const author = useAuthors([metadata.last_updated_by]);
   const edit = context.rights.may("update", "metadata") && (
     <Button href={secretLink(mount, path, { tab: "metadata", edit: 1 })}>Edit metadata</Button>
   );
@@ -72,6 +74,7 @@ export function MetadataView({ context, metadata }: { context: Context; metadata
             ["Check-and-set for metadata", settings.metadata_cas_required ? "Required" : AS_MOUNT],
             ["Created", <Time key="created" at={metadata.created_time} />],
             ["Updated", <Time key="updated" at={metadata.updated_time} />],
+            ["Updated by", author(metadata.last_updated_by)],
           ]}
         />
       </Card>
@@ -96,7 +99,7 @@ async function write(
   form: Settings,
   custom: JsonObject,
 ): Promise<Metadata | undefined> {
-  if (!/^\d{0,9}$/.test(form.max_versions)) throw new Error("The number of versions must be a whole number from 0 on.");
+  if (!/^\d{0,9}$/.test(form.max_versions)) throw new Error("The number of versions must be a non-negative integer.");
   try {
     await api.write(apiPath(secret.mount, "metadata", secret.path), {
       ...form,
@@ -160,9 +163,9 @@ function MetadataConflict({ before, after }: { before: Metadata; after: Metadata
       .join("\n");
   return (
     <>
-      <Notice tone="bad" title="The metadata has changed meanwhile">
-        The form now has the changes below, together with yours. Where both differ, it has yours. Check it, and save
-        again.
+      <Notice tone="bad" title="The metadata has changed since you opened it">
+        The changes below were merged into the form. Where they conflict, your values were kept. Review the form and
+        save again.
       </Notice>
       <Diff before={text(before)} after={text(after)} />
     </>

@@ -13,7 +13,17 @@ export interface Secret {
 
 export type VersionState = "live" | "deleted" | "destroyed";
 
+/** The client that has changed a secret. */
+export interface Author {
+  /** The display name of the client's token. */
+  actor?: string;
+  entity_id?: string;
+}
+
 export interface Version {
+  /** Only the metadata has the authors. */
+  created_by?: Author | null;
+  deleted_by?: Author | null;
   version: number;
   state: VersionState;
   created_time: string;
@@ -33,6 +43,7 @@ export interface Metadata {
   metadata_cas_required: boolean;
   created_time: string;
   updated_time: string;
+  last_updated_by?: Author | null;
   current_version: number;
   current_metadata_version: number;
   custom_metadata: Record<string, string> | null;

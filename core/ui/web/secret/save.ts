@@ -52,7 +52,7 @@ export async function save(secret: Secret, write: Write): Promise<Outcome> {
   // KV 1 has only this comparison. In KV 2 it also notices a deletion, which keeps the version number.
   const current = base.state === "unreadable" ? base : await readSecret(secret);
   if (route.value.namespace !== namespace) throw new Error("The secret was not saved, because you left its namespace.");
-  if (isSame(current.data, data)) return { saved: "The secret has these values now" };
+  if (isSame(current.data, data)) return { saved: "The secret already has these values" };
   const isCompared = current.state !== "unreadable";
   if (isCompared && !isSame(current.data, base.data)) return { theirs: current };
   if (!isCompared && current !== base && secret.mount.version === 1) return { theirs: current };

@@ -43,7 +43,7 @@ class Scanner {
     if (this.take('"')) this.restOfString();
     else if (this.take("[")) this.items("]", () => this.value(depth + 1));
     else if (this.take("{")) this.items("}", () => this.member(keys, depth + 1));
-    else if (!this.skip(LITERAL)) throw new SyntaxError("Expected a value. Text needs double quotes.");
+    else if (!this.skip(LITERAL)) throw new SyntaxError("Expected a value. Strings need double quotes.");
   }
 
   items(end: string, item: () => void): void {
@@ -71,8 +71,8 @@ class Scanner {
     do this.skip(PLAIN_CHARACTERS);
     while (this.skip(ESCAPE));
     const next = this.text[this.offset];
-    if (next === "\\") throw new SyntaxError("This escape does not exist. Write a backslash as \\\\.");
-    if (next !== '"') throw new SyntaxError("Expected a closing quote. Write a line break as \\n, and a tab as \\t.");
+    if (next === "\\") throw new SyntaxError("Invalid escape sequence. Write a backslash as \\\\.");
+    if (next !== '"') throw new SyntaxError("Expected a closing quote. Write a newline as \\n, and a tab as \\t.");
     this.offset++;
   }
 }

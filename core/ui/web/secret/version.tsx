@@ -10,6 +10,7 @@ import { Await, Empty } from "../parts/notice";
 import { Card } from "../parts/page";
 import { Time } from "../parts/text";
 import { type Context, RollbackButton, VersionButton } from "./actions";
+import { useAuthors } from "./author";
 import { readSecret, type Snapshot } from "./read";
 import { waysToWrite } from "./rights";
 import { SecretValues } from "./values";
@@ -40,6 +41,8 @@ interface ShownProps {
 
 function VersionCard({ context, shown }: ShownProps): VNode {
   const { data, version } = shown;
+  const writer = context.history?.find((it) => it.version === version)?.created_by;
+  const author = useAuthors([writer]);
   if (!data && !version) return <NoValues context={context} shown={shown} />;
   const title = (
     <span class="row">
@@ -48,6 +51,7 @@ function VersionCard({ context, shown }: ShownProps): VNode {
       {shown.created_time && (
         <span class="version-time">
           written <Time at={shown.created_time} />
+          {writer && <> by {author(writer)}</>}
         </span>
       )}
     </span>
@@ -88,8 +92,10 @@ function NoValues({ context, shown: { state, version } }: ShownProps): VNode {
   const { put, patch } = waysToWrite(context.secret, context.rights, context.current);
   if (state === "unreadable") {
     return (
-      <Empty icon="lock" title="Your token may not read the values">
-        {put || patch ? "It may write new values." : "Ask for a policy that permits reading, or use another token."}
+      <Empty icon="lock" title="Your token cannot read the values">
+        {put || patch
+          ? "You can still write new values."
+          : "Ask for a policy that permits reading, or use another token."}
       </Empty>
     );
   }

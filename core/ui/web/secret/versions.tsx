@@ -11,6 +11,7 @@ import { Card } from "../parts/page";
 import { Table } from "../parts/table";
 import { Time } from "../parts/text";
 import { type Context, RollbackButton, VersionButton } from "./actions";
+import { useAuthors } from "./author";
 import { Changes } from "./changes";
 import { changesOf } from "./compare";
 import { readSecret, type Snapshot, type Version } from "./read";
@@ -43,10 +44,17 @@ function RowActions({ context, row: { version, state } }: { context: Context; ro
 
 export function Versions({ context, history }: { context: Context; history: Version[] }): VNode {
   const { mount, path } = context.secret;
+  const author = useAuthors(history.flatMap((row) => [row.created_by, row.deleted_by]));
+  const authors = ({ created_by, deleted_by }: Version): VNode => (
+    <>
+      {author(created_by)}
+      {deleted_by && <div class="muted">deleted by {author(deleted_by)}</div>}
+    </>
+  );
   if (history.length === 0) {
     return (
       <Empty icon="clock" title="No versions yet">
-        This secret has only metadata. Each write of values adds a version.
+        This secret has only metadata. Each write adds a version.
       </Empty>
     );
   }
@@ -65,6 +73,7 @@ export function Versions({ context, history }: { context: Context; history: Vers
         columns={[
           { title: "Version", cell: number },
           { title: "Written", kind: "optional", cell: (row) => <Time at={row.created_time} /> },
+          { title: "Author", cell: authors },
           { title: "Actions", kind: "actions", cell: (row) => <RowActions context={context} row={row} /> },
         ]}
       />

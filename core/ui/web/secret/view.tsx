@@ -50,7 +50,7 @@ export function ViewPage({ secret }: { secret: Secret }): VNode {
   const loaded = useLoad(() => Promise.all([readSecret(secret), findMetadata(secret)]), [fullPath(secret)]);
   const [current, metadata] = loaded.data ?? [];
   const view = viewOf(secret, useRoute().query, current?.version);
-  const context = current && { secret, rights, current, reload: loaded.reload };
+  const context = current && { secret, rights, current, history: metadata?.history, reload: loaded.reload };
   const actions = context && <SecretActions context={context} hasMetadata={metadata !== undefined} />;
   return (
     <Layout secret={secret} actions={actions} command={commandOf(secret, view)}>
@@ -75,7 +75,7 @@ function Content({ context, metadata, view }: { context: Context; metadata?: Met
       {view.tab === "Metadata" && metadata && <MetadataView context={context} metadata={metadata} />}
       {(view.tab === "Versions" || view.tab === "Metadata") && !metadata && (
         <Empty icon="lock" title="No metadata to show">
-          The secret does not exist, or your token may not read its metadata.
+          The secret does not exist, or your token cannot read its metadata.
         </Empty>
       )}
     </>

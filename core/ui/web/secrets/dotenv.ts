@@ -76,7 +76,7 @@ function readEntry({ data, warnings }: Variables, text: string, line: number): s
   const value = found.comment === JSON_COMMENT ? asJson(name, found.text) : found.text;
   const earlier = data.get(name);
   if (earlier !== undefined && JSON.stringify(earlier) !== JSON.stringify(value)) {
-    warn("is set again; the last value counts");
+    warn("is set again; the last value is used");
   }
   data.set(name, value);
   return found.rest;

@@ -55,7 +55,10 @@ export function FolderPage({ place }: { place: Place }): VNode {
     <Page
       title={path === "" ? mount.path : path.slice(folderOf(path).length)}
       trail={crumbsOf(mount, path)}
-      intro={mount.isCubbyhole && "Only this token can read these secrets, and they end with it."}
+      intro={
+        mount.isCubbyhole &&
+        "Only this token can read these secrets. They are deleted when the token expires or is revoked, such as at logout."
+      }
       actions={actions}
       command={command(isSearch && mayTry(reach, "scan", path) ? "kv scan" : "kv list", mount.path + path)}
     >
@@ -161,11 +164,11 @@ function OpenByName({ place, patterns }: { place: Place; patterns: string[] }): 
   };
   const allowed = patterns.map(visible).join(", ");
   const help =
-    allowed && `Your policies allow ${allowed} here.${allowed.includes("+") ? " A + stands for any one name." : ""}`;
+    allowed && `Your policies allow ${allowed} here.${allowed.includes("+") ? " A + matches one path segment." : ""}`;
   return (
-    <Card title="You may not list this folder">
+    <Card title="You cannot list this folder">
       <form class="stack" onSubmit={open}>
-        <TextField label="Name of a secret" help={help} error={problem} value={name} onChange={setName} />
+        <TextField label="Secret name" help={help} error={problem} value={name} onChange={setName} />
         <div class="row">
           <Button submit>Open</Button>
         </div>

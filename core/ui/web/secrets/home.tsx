@@ -67,8 +67,8 @@ function NoMounts(): VNode | null {
   if (!can("sys/mounts/secret", "update")) {
     return (
       <Card flush>
-        <Empty icon="lock" title="No shared secrets for you">
-          Your policies allow no key-value engine in this namespace. Ask an administrator for access.
+        <Empty icon="lock" title="No secrets available">
+          Your policies do not grant access to a KV secrets engine in this namespace. Ask an administrator for access.
         </Empty>
       </Card>
     );
@@ -80,8 +80,8 @@ function NoMounts(): VNode | null {
   );
   return (
     <Card flush>
-      <Empty icon="key" title="No place for secrets yet" actions={enable}>
-        Enable a key-value engine to store passwords, keys and settings.
+      <Empty icon="key" title="No KV secrets engine yet" actions={enable}>
+        Enable the KV secrets engine to store passwords, keys and settings.
       </Empty>
     </Card>
   );

@@ -70,7 +70,7 @@ export function ImportPage({ mount, path }: { mount: KvMount; path: string }): V
           <Form action={preview} submit="Preview" actions={<Button href={secretLink(mount, path)}>Cancel</Button>}>
             {isFolder(path) && (
               <TextField
-                label="Name of the secret"
+                label="Secret name"
                 help="A new or an existing secret."
                 value={name}
                 onChange={setName}
@@ -79,7 +79,13 @@ export function ImportPage({ mount, path }: { mount: KvMount; path: string }): V
             )}
             <FileField file={file} onChange={setFile} />
             {!file && (
-              <TextField label="Or paste its text" rows={8} placeholder="NAME=value" value={text} onChange={setText} />
+              <TextField
+                label="Or paste the contents"
+                rows={8}
+                placeholder="NAME=value"
+                value={text}
+                onChange={setText}
+              />
             )}
           </Form>
         </Card>
@@ -121,7 +127,7 @@ function Preview({ plan, setPlan, replaces, setReplaces }: PreviewProps): VNode 
     if (newer) {
       setPlan({ ...plan, stored: newer });
       throw new Error(
-        "The secret has changed meanwhile, so nothing was written. Check the new preview, and import again.",
+        "The secret has changed since you opened it, so nothing was written. Check the new preview, and import again.",
       );
     }
     toast(`Imported ${count(variables.data.size, "variable")}`);
@@ -139,20 +145,22 @@ function Preview({ plan, setPlan, replaces, setReplaces }: PreviewProps): VNode 
         <SelectField
           label="The secret exists"
           help={
-            mount.version === 2 ? "The current data stays as an older version." : "This mount keeps no older version."
+            mount.version === 2
+              ? "The current data is kept as an older version."
+              : "This mount does not keep older versions."
           }
           value={replaces ? "replace" : "merge"}
           onChange={(mode) => setReplaces(mode === "replace")}
           options={[
-            ["merge", "Keep the keys that the file lacks"],
-            ["replace", "Remove the keys that the file lacks"],
+            ["merge", "Keep keys that are not in the file"],
+            ["replace", "Remove keys that are not in the file"],
           ]}
         />
       )}
       {!stored.isReadable && (
         <CheckField
           label="Replace the secret if it exists"
-          help="You may not read it, so the preview shows only the file."
+          help="You cannot read it, so the preview shows only the file."
           value={replaces}
           onChange={setReplaces}
         />
@@ -160,7 +168,7 @@ function Preview({ plan, setPlan, replaces, setReplaces }: PreviewProps): VNode 
       <Card flush title={<Name>{mount.path + path}</Name>}>
         <ChangeTable changes={changes} />
       </Card>
-      {!isNeeded && <Notice>The secret has these values already.</Notice>}
+      {!isNeeded && <Notice>The secret already has these values.</Notice>}
     </Form>
   );
 }

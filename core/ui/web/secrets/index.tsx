@@ -56,7 +56,7 @@ function NoMount({ address }: { address: string }): VNode {
     >
       <Card flush>
         <Empty icon="search" title="No secrets at this path" actions={<Button href={home}>Show all secrets</Button>}>
-          It is in no key-value engine that your policies allow. Check the path and the namespace.
+          This path is not in a KV secrets engine that you can access. Check the path and the namespace.
         </Empty>
       </Card>
     </Page>

@@ -23,7 +23,8 @@ interface Acl {
   wildcard_paths?: Permissions;
 }
 
-function unlessDenied(error: unknown): undefined {
+/** Turns a 403 into `undefined`, and throws any other error. */
+export function unlessDenied(error: unknown): undefined {
   if (!hasStatus(error, 403)) throw error;
   return undefined;
 }
@@ -55,13 +56,14 @@ function kvMounts(mounts: Record<string, MountInfo>): KvMount[] {
   });
 }
 
-/** Returns the token's rules, relative to the page's namespace. They are missing for root, and if they are unreadable. */
-export async function loadRules(): Promise<Omit<Reach, "mount">> {
+/** Returns the token's granting rules, relative to a folder. They are missing for root, and if they are unreadable. */
+export async function loadRules(folder = ""): Promise<Omit<Reach, "mount">> {
+  const page = route.value.namespace;
   const namespace = await tokenNamespace();
   // The rules for a lower namespace begin with its path.
-  const prefix = `${route.value.namespace}/`.slice(namespace.length).replace(/^\//, "");
+  const prefix = `${page}/`.slice(namespace.length).replace(/^\//, "");
   const acl = await api.read<Acl>("sys/internal/ui/resultant-acl", { namespace }).catch(unlessDenied);
-  return { rules: acl && !acl.root ? below(rulesOf(acl), prefix) : undefined, isRoot: acl?.root === true };
+  return { rules: acl && !acl.root ? below(rulesOf(acl), prefix + folder) : undefined, isRoot: acl?.root === true };
 }
 
 /** Returns the mounts in the order of their paths, with the cubbyhole last. */

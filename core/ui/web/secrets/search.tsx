@@ -88,11 +88,11 @@ function Matches({ collection }: { collection: Collection }): VNode {
 }
 
 function Gaps({ collection: { denied, failed, isCut } }: { collection: Collection }): VNode | null {
-  const gaps = [...denied.map((folder) => `You may not list ${folder}`), ...failed];
+  const gaps = [...denied.map((folder) => `You cannot list ${folder}`), ...failed];
   if (gaps.length === 0 && !isCut) return null;
   return (
     <Notice tone="warning" title="The result may be incomplete">
-      {isCut && <p>There is too much to search. Search in a folder, or ask for the capability “scan”.</p>}
+      {isCut && <p>There are too many paths to search. Search within a folder, or ask for the scan capability.</p>}
       {gaps.slice(0, GAPS_SHOWN_MAX).map((gap) => (
         <p key={gap}>
           <Name>{gap}</Name>

@@ -1,7 +1,7 @@
 // Two folders side by side, such as staging and production, with their missing and different keys.
 
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { crumbsOf, openSecret, secretLink } from "../kv/link";
 import { folderOf } from "../kv/mount";
 import { count } from "../lib/format";
@@ -46,6 +46,7 @@ interface Row {
   isDenied: boolean[];
 }
 
+const asFolder = (text: string): string => text.replace(/^\/+/, "").replace(/\/*$/, "/");
 const addressOf = ({ reach, path }: Place): string => reach.mount.path + path;
 
 async function loadSide(place: Place, signal: AbortSignal): Promise<Side> {
@@ -88,6 +89,7 @@ export function SideBySidePage({ place, reaches }: { place: Place; reaches: Reac
   const { reach, path } = place;
   const chosen = useRoute().query.get("with") ?? "";
   const [typed, setTyped] = useState(chosen);
+  useLayoutEffect(() => setTyped(chosen), [chosen]);
   const parent = folderOf(path);
   const siblings = useLoad(
     (signal) => loadFolder({ reach, path: parent }, "", 200, signal),
@@ -102,11 +104,11 @@ export function SideBySidePage({ place, reaches }: { place: Place; reaches: Reac
     return found && { reach: found, path: address.slice(found.mount.path.length) };
   };
   const choose = useAction(async () => {
-    const address = typed.replace(/^\/+/, "").replace(/\/*$/, "/");
-    if (!find(address)) throw new Error(`Begin the folder with the path of its mount, such as ${reach.mount.path}.`);
+    const address = asFolder(typed);
+    if (!find(address)) throw new Error(`Start the path with its mount, such as ${reach.mount.path}.`);
     openSecret(reach.mount, path, { compare: 1, with: address });
   });
-  const other = find(chosen);
+  const other = asFolder(typed) === asFolder(chosen) && find(chosen);
   return (
     <Page title="Compare folders" trail={crumbsOf(reach.mount, `${path}-`)}>
       <Card>
@@ -146,7 +148,7 @@ function Comparison({ places }: { places: Place[] }): VNode {
           <>
             {unlisted.length > 0 && (
               <Notice tone="warning" title="The comparison is not complete">
-                Your token may not list <Name>{unlisted.join(", ")}</Name>.
+                Your token cannot list <Name>{unlisted.join(", ")}</Name>.
               </Notice>
             )}
             <Card

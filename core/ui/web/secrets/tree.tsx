@@ -81,8 +81,8 @@ function BranchNote({ place, page: { names, hasMore, patterns } }: { place: Plac
       {text} <a href={secretLink(place.reach.mount, place.path)}>{action}</a>
     </p>
   );
-  if (hasMore) return note("There is more.", "Open the folder");
+  if (hasMore) return note("Not all entries are shown.", "Open the folder");
   if (patterns && (patterns.length > 0 || names.length === 0))
-    return note("You may not list this folder.", "Enter a name");
+    return note("You cannot list this folder.", "Enter a name");
   return names.length === 0 ? note("No secrets yet.", "Open the folder") : null;
 }

@@ -38,7 +38,7 @@ export function UnwrapPage(): VNode {
   if (wrapping) return <SharedSecret key={wrapping.token} {...wrapping} />;
   return (
     <Panel title="Open the link again" command={command("unwrap", "TOKEN")}>
-      <p>This page forgets the link when you reload it. If you have not opened the secret yet, the link still works.</p>
+      <p>Reloading this page clears the link. If you have not opened the secret yet, the link still works.</p>
     </Panel>
   );
 }
@@ -83,7 +83,10 @@ function SharedSecret(wrapping: Wrapping): VNode {
 
 function Values({ values }: { values: JsonObject }): VNode {
   return (
-    <Panel title="A secret for you" intro="The link is used up. Copy what you need before you leave this page.">
+    <Panel
+      title="A secret for you"
+      intro="This link cannot be used again. Copy what you need before you leave this page."
+    >
       <Card flush>
         <SecretValues data={values} />
       </Card>

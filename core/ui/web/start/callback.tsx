@@ -27,7 +27,7 @@ export function Callback(): VNode {
   }, []);
   return (
     <Panel title="Return to the first tab" command="strongroom login -method=oidc">
-      <p>The login continues in the tab where you began it. If you have closed or reloaded that tab, log in again.</p>
+      <p>The login continues in the tab where you started it. If you have closed or reloaded that tab, log in again.</p>
       <div class="row">
         <Button href={uiUrl.href}>Log in again</Button>
       </div>

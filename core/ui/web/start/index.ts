@@ -6,6 +6,7 @@ export { Authorize, authorizeTarget } from "./authorize";
 export { Callback } from "./callback";
 export { setupIsHeld } from "./keys";
 export { Login } from "./login";
+export { LogoutDialog } from "./logout";
 export { Namespaces } from "./namespaces";
 export { Setup } from "./setup";
 export { logOut } from "./token";

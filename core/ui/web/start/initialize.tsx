@@ -28,13 +28,13 @@ interface InitAnswer {
 }
 
 const NO_ANSWER =
-  "The answer did not arrive. Try again. If the server is initialized by then, its keys are lost: " +
+  "The server did not respond. Try again. If the server is initialized by then, its keys are lost: " +
   "stop it, delete its new storage, and start again.";
 
 async function requestOf(plan: Plan, isAuto: boolean): Promise<object> {
   const [shares, threshold] = [Number(plan.shares), Number(plan.threshold)];
   if (!(shares >= 1 && threshold >= 1 && threshold <= shares)) {
-    throw new Error("The number of needed keys must be at least 1, and at most the number of keys.");
+    throw new Error("The key threshold must be between 1 and the number of keys.");
   }
   if (plan.keyFiles.length > 0 && plan.keyFiles.length !== shares) {
     throw new Error(`Choose ${count(shares, "PGP file")}, one for each key. You have chosen ${plan.keyFiles.length}.`);
@@ -86,8 +86,8 @@ export function Initialize({ seal, children }: { seal: SealStatus; children: Com
   const action = useAction(() => initialize(plan, isAuto));
   useUnsaved(action.isBusy);
   const intro = isAuto
-    ? `The seal ${seal.type} unseals this server. Recovery keys let several people act together in an emergency.`
-    : "The key of this server is split, so that several people are needed to unseal it.";
+    ? `The ${seal.type} seal unseals this server automatically. Recovery keys authorize operations such as generating a root token.`
+    : "The unseal key is split into shares. The threshold is the number of shares required to unseal the server.";
   return (
     <Panel title="Set up this server" intro={intro} command={commandOf(plan, isAuto)}>
       {children}
@@ -101,7 +101,7 @@ export function Initialize({ seal, children }: { seal: SealStatus; children: Com
             onChange={(shares) => change({ shares })}
           />
           <TextField
-            label="Needed together"
+            label="Key threshold"
             type="number"
             required
             value={plan.threshold}
@@ -111,7 +111,7 @@ export function Initialize({ seal, children }: { seal: SealStatus; children: Com
         <details>
           <summary>Encrypt with PGP</summary>
           <div class="stack">
-            <FileField label="Public keys of the key holders" multiple onChange={(keyFiles) => change({ keyFiles })} />
+            <FileField label="Key holders' public keys" multiple onChange={(keyFiles) => change({ keyFiles })} />
             <FileField label="Public key for the root token" onChange={(tokenFiles) => change({ tokenFiles })} />
           </div>
         </details>

@@ -4,7 +4,7 @@ import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
 import { rootCommand } from "../lib/command";
 import { sendJson } from "../lib/http";
-import { useAction } from "../lib/load";
+import { useAction, useResult } from "../lib/load";
 import { refreshStatus } from "../lib/status";
 import { CheckField, Form, TextField } from "../parts/form";
 import { Notice } from "../parts/notice";
@@ -13,9 +13,9 @@ import { useFocus } from "./focus";
 
 /** The optional texts in PEM: the field of the request, the label, and the flag of the command. */
 const PEM_FIELDS = [
-  ["leader_ca_cert", "Certificate authority", "-leader-ca-cert=@ca.pem"],
+  ["leader_ca_cert", "CA certificate", "-leader-ca-cert=@ca.pem"],
   ["leader_client_cert", "Client certificate", "-leader-client-cert=@cert.pem"],
-  ["leader_client_key", "Private key of the client certificate", "-leader-client-key=@key.pem"],
+  ["leader_client_key", "Client private key", "-leader-client-key=@key.pem"],
 ] as const;
 
 export function Join({ children }: { children: ComponentChildren }): VNode {
@@ -23,7 +23,7 @@ export function Join({ children }: { children: ComponentChildren }): VNode {
   const [tls, setTls] = useState<Record<string, string>>({});
   const [isNonVoter, setNonVoter] = useState(false);
   const [retries, setRetries] = useState(false);
-  const [result, setResult] = useState<{ warnings?: string[] }>();
+  const [result, setResult] = useResult<{ warnings?: string[] }>([address, tls, isNonVoter, retries]);
   // People copy the address from the browser, with the path of the UI.
   const leader = address.trim().replace(/\/ui(\/.*)?$|\/$/, "");
   const action = useAction(async () => {
@@ -45,14 +45,14 @@ export function Join({ children }: { children: ComponentChildren }): VNode {
   return (
     <Panel
       title="Set up this server"
-      intro="This server gets the data of a cluster, and uses the keys of that cluster."
+      intro="This node will replicate an existing cluster's data and use that cluster's keys."
       command={rootCommand("operator raft join", ...flags, leader || "ADDRESS")}
     >
       {children}
       <Form action={action} submit="Join">
         <div ref={useFocus()}>
           <TextField
-            label="Address of a node of the cluster"
+            label="Leader API address"
             placeholder="https://node-1.example.com:8200"
             required
             value={address}
@@ -65,9 +65,9 @@ export function Join({ children }: { children: ComponentChildren }): VNode {
             {PEM_FIELDS.map(([name, label]) => (
               <TextField key={name} label={label} rows={2} placeholder="PEM" {...bind(name)} />
             ))}
-            <TextField label="Name in the certificate of that node" {...bind("leader_tls_servername")} />
-            <CheckField label="Never vote in elections" value={isNonVoter} onChange={setNonVoter} />
-            <CheckField label="Keep trying until the cluster answers" value={retries} onChange={setRetries} />
+            <TextField label="TLS server name" {...bind("leader_tls_servername")} />
+            <CheckField label="Join as a non-voter" value={isNonVoter} onChange={setNonVoter} />
+            <CheckField label="Retry until the cluster responds" value={retries} onChange={setRetries} />
           </div>
         </details>
         {result && (

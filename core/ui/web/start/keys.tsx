@@ -63,9 +63,9 @@ export function SaveKeys({ created }: { created: NewKeys }): VNode {
       intro={purposeOf(created)}
       command={isEncrypted ? "base64 -d | gpg -d" : "strongroom operator init"}
     >
-      <Notice tone="warning" title="You see them only this once">
+      <Notice tone="warning" title="These keys are shown only once">
         {keys.length > 1 ? "Give each key to a different person." : "Store the key away from this server."}
-        {isEncrypted && " The command below decrypts what PGP has encrypted."}
+        {isEncrypted && " Use the command below to decrypt the PGP-encrypted values."}
       </Notice>
       <Facts facts={[...rows, ["Root token", <Masked key="token" value={rootToken} what="root token" />]]} />
       <div class="row">

@@ -66,7 +66,7 @@ export function Login(): VNode {
       <summary>
         Namespace: <Name>{namespace || "root"}</Name>
       </summary>
-      <TextField label="Path of the namespace" placeholder="root" value={typed} onChange={setTyped} />
+      <TextField label="Namespace path" placeholder="root" value={typed} onChange={setTyped} />
     </details>
   );
   const problem = error !== undefined && (
@@ -132,7 +132,7 @@ function LoginForm({ namespace, mounts, children }: LoginFormProps): VNode {
   return (
     <Panel
       title={isAgain ? "Log in again" : "Log in"}
-      intro={isAgain && "Your token has expired or was revoked. What you have typed is still on the page."}
+      intro={isAgain && "Your token has expired or was revoked. Your unsaved input is still on the page."}
       command={commandOf(attempt)}
     >
       {children}
@@ -144,7 +144,7 @@ function LoginForm({ namespace, mounts, children }: LoginFormProps): VNode {
           </p>
         )}
         {fields ? (
-          <Form action={action} submit={type === "oidc" ? "Log in at the provider" : "Log in"} actions={buttons}>
+          <Form action={action} submit={type === "oidc" ? "Log in with OIDC provider" : "Log in"} actions={buttons}>
             {choice === "other" && <OtherMethod value={other} onChange={setOther} />}
             {fields.map(({ name, argument: _, ...field }) => (
               <TextField
@@ -155,10 +155,10 @@ function LoginForm({ namespace, mounts, children }: LoginFormProps): VNode {
               />
             ))}
             <CheckField label="Stay logged in when this tab reloads" value={isKept} onChange={setKept} />
-            {isWaiting && <Notice>Continue in the window of the provider.</Notice>}
+            {isWaiting && <Notice>Continue in the provider's window.</Notice>}
           </Form>
         ) : (
-          <Notice>A browser cannot use this method. Log in with the command line, and enter that token here.</Notice>
+          <Notice>The UI does not support this auth method. Log in with the CLI, then enter the token here.</Notice>
         )}
       </div>
     </Panel>
@@ -225,7 +225,7 @@ function Secondary(): VNode {
       </p>
       <p>
         If the primary is lost, promote this cluster with <code>strongroom operator replication promote</code> and an
-        operation token. This page then continues by itself.
+        operation token. This page then updates automatically.
       </p>
     </Panel>
   );

@@ -1,5 +1,6 @@
 // The auth methods of the login form: their fields, their requests and their commands.
 
+import { type Token, tokenTitle } from "../access/token-api";
 import { rootCommand } from "../lib/command";
 import { hasStatus, sendJson } from "../lib/http";
 import type { Session } from "../lib/session";
@@ -39,7 +40,7 @@ export const CREDENTIALS = new Map<string, Credential[]>([
       { name: "secret_id", label: "Secret ID", type: "password", argument: "@FILE" },
     ],
   ],
-  ["cert", [{ name: "name", label: "Role", placeholder: "The first role that admits your certificate" }]],
+  ["cert", [{ name: "name", label: "Role", placeholder: "The first role that matches your certificate" }]],
 ]);
 
 export interface Attempt {
@@ -77,12 +78,8 @@ export function commandOf({ type, mount, namespace, values }: Attempt): string {
 /** Returns the name and the namespace of a token. A token without the default policy cannot look itself up. */
 async function describe(token: string, namespace: string): Promise<Pick<User, "name" | "namespace"> | undefined> {
   try {
-    const { data } = await sendJson<{ data: { display_name?: string; namespace_path?: string } }>(
-      "GET",
-      "auth/token/lookup-self",
-      { token, namespace },
-    );
-    return { name: data.display_name || "token", namespace: trimSlashes(data.namespace_path ?? "") };
+    const { data } = await sendJson<{ data: Token }>("GET", "auth/token/lookup-self", { token, namespace });
+    return { name: tokenTitle(data) || "token", namespace: trimSlashes(data.namespace_path ?? "") };
   } catch (error) {
     if (hasStatus(error, 403)) return undefined;
     throw error;
@@ -116,7 +113,7 @@ async function request({ type, mount, namespace, values }: Attempt, signal: Abor
     // The usual text for this status speaks of a token, which the user does not have yet.
     if (!hasStatus(error, 403) || error.message !== "permission denied") throw error;
     throw new Error(
-      "Permission denied. Check the path and the namespace. Failed logins also lock a user out for a while.",
+      "Permission denied. Check the path and the namespace. Repeated failed logins also lock a user out temporarily.",
     );
   }
 }
@@ -130,7 +127,8 @@ export async function logIn(attempt: Attempt, signal: AbortSignal): Promise<User
 }
 
 export async function userOf({ auth, warnings }: LoginAnswer, { mount, namespace }: Attempt): Promise<User> {
-  if (!auth?.client_token) throw new Error(warnings?.join("\n") || "The server has returned no token. Check the path.");
+  if (!auth?.client_token)
+    throw new Error(warnings?.join("\n") || "The server did not return a token. Check the path.");
   const token = auth.client_token;
   // The token exists now, so a failed lookup must not lose it.
   const name = auth.metadata?.username ?? (await describe(token, namespace).catch(() => undefined))?.name ?? mount;

@@ -85,7 +85,7 @@ export function Namespaces(): VNode {
     <Page
       title={namespace ? `Namespaces in ${namespace.split("/").at(-1)}` : "Namespaces"}
       trail={trail}
-      intro="Each namespace has its own secrets, policies and logins."
+      intro="Each namespace has its own secrets, policies and auth methods."
       actions={actions}
       command={command("namespace list")}
     >
@@ -176,7 +176,7 @@ function Delete({ child: { name }, onDeleted }: { child: Child; onDeleted(): voi
       title={`Delete the namespace ${name}?`}
       onConfirm={remove}
     >
-      This deletes all its secrets, policies and logins, and revokes its tokens and leases. You cannot undo it.
+      This deletes all its secrets, policies and auth methods, and revokes its tokens and leases. This cannot be undone.
     </ConfirmButton>
   );
 }
@@ -187,7 +187,8 @@ function Create({ existing, onCreated, onClose }: { existing: Child[]; onCreated
     const name = trimSlashes(typed);
     // A write to an existing namespace would erase its metadata.
     const stored = await api.read(`sys/namespaces/${name}`).catch(() => undefined);
-    if (stored || existing.some((child) => child.name === name)) throw new Error("A namespace with this name exists.");
+    if (stored || existing.some((child) => child.name === name))
+      throw new Error("A namespace with this name already exists.");
     await api.write(`sys/namespaces/${name}`);
     toast(`Created the namespace ${name}`);
     onCreated();

@@ -36,7 +36,7 @@ async function askForUrl(
     { body: { role, redirect_uri: callback.href, client_nonce: nonce }, namespace, signal },
   );
   if (/^https?:\/\//.test(data.auth_url)) return new URL(data.auth_url);
-  const reason = warnings?.join(" ") ?? "The server has returned no address of the provider.";
+  const reason = warnings?.join(" ") ?? "The server did not return the provider's URL.";
   return new Error(data.auth_url ? reason : `${reason}\n${callback.origin}${callback.pathname}`);
 }
 
@@ -83,7 +83,7 @@ export async function logInWithBrowser<T>(login: BrowserLogin): Promise<T> {
     const state = bare(url.searchParams.get("state") ?? "");
     popup.location.href = url.href;
     const { code, error } = await answerFor(state, login.signal);
-    if (error) throw new Error(`The provider has refused the login: ${error}`);
+    if (error) throw new Error(`The provider rejected the login: ${error}`);
     const query = { state, code, client_nonce: nonce };
     return await sendJson<T>("GET", `auth/${login.mount}/oidc/callback`, { query, namespace: login.namespace });
   } finally {

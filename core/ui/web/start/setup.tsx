@@ -25,7 +25,7 @@ export function Setup(): VNode | null {
       {seal.initialized && !isHeld ? <Unseal seal={seal} /> : <NewServer seal={seal} />}
       {!isReachable && (
         <div class="start-below">
-          <Notice tone="warning">This node does not answer. The page continues when it is back.</Notice>
+          <Notice tone="warning">This node is not responding. The page updates when the node is back.</Notice>
         </div>
       )}
     </>
@@ -55,8 +55,8 @@ function Witness(): VNode {
 function Removed(): VNode {
   return (
     <Panel title="This node was removed" command="strongroom status">
-      <p>It no longer belongs to its cluster, and its data is outdated. Open the address of another node.</p>
-      <p>To let it join again, stop it, delete the folder of its storage, and start it.</p>
+      <p>It no longer belongs to its cluster, and its data is stale. Open the address of another node.</p>
+      <p>To rejoin the cluster, stop the node, delete its data directory, and start it again.</p>
     </Panel>
   );
 }

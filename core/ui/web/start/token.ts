@@ -64,11 +64,14 @@ function watchToken(): void {
 session.watch(watchToken);
 watchToken();
 
-/** Forgets the token. It is revoked only if a login has created it, because a pasted token has other uses. */
-export async function logOut(): Promise<void> {
+/**
+ * Forgets the token. It is revoked only if a login has created it, because a pasted token has other uses.
+ * A token with child tokens or leases is revoked only if the user has agreed to `revokeDependents`.
+ */
+export async function logOut({ revokeDependents = false } = {}): Promise<void> {
   const user = session.value;
   session.set(undefined);
-  if (!user?.isOwn) return;
+  if (!user?.isOwn || (user.dependents && !user.isExpired && !revokeDependents)) return;
   await send("POST", "auth/token/revoke-self", { token: user.token, namespace: user.namespace }).catch((error) => {
     if (user.isExpired && hasStatus(error, 403)) return;
     toast(`You are logged out, but the token was not revoked: ${messageOf(error)}`);

@@ -29,9 +29,9 @@ async function sendKeys(keys: string[], name: string, migrate: boolean): Promise
 }
 
 function introOf(seal: SealStatus): string {
-  if (seal.migration) return "The configuration has a new seal. Enter the present keys to migrate to it.";
+  if (seal.migration) return "The configuration has a new seal. Enter the current keys to migrate to it.";
   if (!seal.recovery_seal) return "Each key holder enters a key, here or on any other machine.";
-  return `The seal ${seal.type} unseals this node after a start. If an operator has sealed it, enter recovery keys.`;
+  return `The ${seal.type} seal unseals this node automatically at startup. If an operator has sealed it, enter recovery keys.`;
 }
 
 export function Unseal({ seal }: { seal: SealStatus }): VNode {
@@ -51,11 +51,12 @@ export function Unseal({ seal }: { seal: SealStatus }): VNode {
     setNamed(undefined);
     const answer = await sendKeys(keysIn(text), name, migrates).finally(refreshStatus);
     if (name) setNamed(answer);
-    if (answer.sealed && answer.progress === 0) setNote("The node has enough keys, and waits for its cluster.");
+    if (answer.sealed && answer.progress === 0) setNote("The node has enough keys and is waiting for its cluster.");
     else if (answer.sealed && answer.progress === attempt?.progress) setNote("The node already has this key.");
   });
   const choose = (chosen: string): void => {
     setName(chosen);
+    setNote(undefined);
     setNamed(undefined);
   };
   const reset = async (): Promise<void> => {
@@ -65,11 +66,11 @@ export function Unseal({ seal }: { seal: SealStatus }): VNode {
     await refreshStatus();
   };
   const startAgain = attempt && attempt.progress > 0 && (
-    <ConfirmButton verb="Start again" title="Discard the entered keys?" onConfirm={reset}>
+    <ConfirmButton verb="Start over" title="Discard the entered keys?" onConfirm={reset}>
       All key holders must then enter their keys again.
     </ConfirmButton>
   );
-  const keyLabel = name || !(seal.recovery_seal || migrates) ? "Unseal key" : migrates ? "Present key" : "Recovery key";
+  const keyLabel = name || !(seal.recovery_seal || migrates) ? "Unseal key" : migrates ? "Current key" : "Recovery key";
   const command = rootCommand("operator unseal", migrates && "-migrate", name && `-seal=${name}`);
   return (
     <Panel title="This node is sealed" intro={introOf(seal)} command={command}>
@@ -80,7 +81,7 @@ export function Unseal({ seal }: { seal: SealStatus }): VNode {
           <TextField label={keyLabel} type="password" required value={text} onChange={setText} />
           {backends.length > 1 && (
             <SelectField
-              label="Seal of this key"
+              label="Seal for this key"
               value={name}
               onChange={choose}
               options={[["", "The main seal"], ...backends.map((backend) => backend.name)]}
@@ -114,8 +115,8 @@ function FailingSeal({ backend }: { backend: Backend }): VNode {
   );
   return (
     <Notice tone="warning" title={title}>
-      It began to fail <Time at={backend.unhealthy_since} />. The log of this node has the cause. The node keeps trying,
-      and recovery keys cannot replace the seal.
+      The seal started failing <Time at={backend.unhealthy_since} />. Check this node's log for the cause. The node
+      keeps retrying, and recovery keys cannot replace the seal.
     </Notice>
   );
 }

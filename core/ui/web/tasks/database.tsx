@@ -2,6 +2,7 @@
 
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
+import { ParentNotice } from "../access/parent";
 import type { Place } from "../forms/place";
 import { Shown } from "../forms/values";
 import { titleOf } from "../forms/words";
@@ -118,6 +119,7 @@ function Request(props: {
         </div>
       </Card>
       <Warnings warnings={given?.warnings} />
+      {given?.lease_id && <ParentNotice subject="These credentials" />}
       {given && (
         <Card title="Credentials" actions={revokeButton}>
           <Facts

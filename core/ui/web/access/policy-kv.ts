@@ -1,0 +1,148 @@
+// Finds and corrects policy rules that miss the API paths of KV version 2.
+//
+// The server checks deny rules again when the policy is saved, including those in JSON.
+
+import { codeOf, type Token } from "./policy-check";
+
+/** The prefixes of a secret's API paths, each with the capabilities that change the secret outside `data/`. */
+const PREFIXES: Record<string, string[]> = {
+  "data/": [],
+  "metadata/": ["delete", "patch", "update"],
+  "delete/": ["update"],
+  "undelete/": ["update"],
+  "destroy/": ["update"],
+  "subkeys/": [],
+  "detailed-metadata/": [],
+};
+const FINDINGS_MAX = 5;
+/** Each deny rule is compared with all rules on each keystroke, so further ones are left to the server. */
+const DENIALS_MAX = 200;
+
+interface Rule {
+  path: string;
+  pathToken: Token;
+  /** The offset after the closing brace. */
+  end: number;
+  capabilities: string[];
+}
+
+export interface Finding {
+  line: number;
+  title: string;
+  explanation: string;
+  /** The text of the button that applies `corrected`. */
+  remedy: string;
+  /** The whole policy after the correction. */
+  corrected: string;
+}
+
+function rulesOf(text: string): Rule[] {
+  const [code, rules] = [codeOf(text), [] as Rule[]];
+  let [depth, key, capabilities] = [0, "", [] as string[]];
+  let pathToken: Token | undefined;
+  for (const [at, token] of code.entries()) {
+    const value = token.text.replace(/^"|"$/g, "");
+    if (depth === 0 && token.kind === "text" && code[at - 1]?.text === "path") [pathToken, capabilities] = [token, []];
+    if (depth === 1 && code[at + 1]?.text === "=") key = value;
+    else if (depth === 1 && token.kind === "text" && /^(capabilities|policy)$/.test(key)) {
+      capabilities.push(key === "policy" && /^(write|sudo)$/.test(value) ? "update" : value);
+    }
+    if (token.text === "{") depth++;
+    if (token.text !== "}" || --depth !== 0 || !pathToken) continue;
+    rules.push({
+      path: pathToken.text.slice(1, -1).replace(/^\//, ""),
+      pathToken,
+      end: token.offset + 1,
+      capabilities,
+    });
+    pathToken = undefined;
+  }
+  return rules;
+}
+
+/** Reports whether a pattern matches a path. The wildcards in `path` stand for any name. */
+function matches(pattern: string, path: string): boolean {
+  if (!pattern.includes("+")) return pattern.endsWith("*") ? path.startsWith(pattern.slice(0, -1)) : path === pattern;
+  const [parts, names] = [pattern.split("/"), path.split("/")];
+  const filled = parts.map((part, at) => (part === "+" ? names[at] : part)).join("/");
+  return pattern.endsWith("*") ? path.startsWith(filled.slice(0, -1)) : path === filled;
+}
+
+/** Returns the capabilities of the pattern that has priority, in the order of `core/base/policy`. */
+function capabilitiesOn(rules: Rule[], path: string): string[] {
+  const rank = (it: string): number[] => [
+    `${it}.*`.search(/[+*]/),
+    -it.endsWith("*"),
+    -it.split("+").length,
+    it.length,
+  ];
+  const compare = (one: Rule, other: Rule): number =>
+    rank(other.path)
+      .map((value, at) => value - (rank(one.path)[at] ?? 0))
+      .find(Boolean) ?? 0;
+  const found = rules.filter((rule) => matches(rule.path, path)).sort(compare);
+  return found.filter((rule) => rule.path === found[0]?.path).flatMap((rule) => rule.capabilities);
+}
+
+/** Reports whether a pattern below a mount names a secret as the CLI does, without a prefix such as `data/`. */
+function lacksPrefix(rest: string): boolean {
+  if (/^(\+|\{\{|$)/.test(rest) || matches(rest, "config")) return false;
+  return !Object.keys(PREFIXES).some((prefix) => matches(rest, prefix) || `${rest}/`.startsWith(prefix));
+}
+
+function checkGrant(text: string, { path, pathToken }: Rule, mount: string): Finding | undefined {
+  const [rest, { line, offset }] = [path.slice(mount.length), pathToken];
+  if (!lacksPrefix(rest)) return undefined;
+  const meant = `${mount}data/${rest}`;
+  return {
+    line,
+    title: `Line ${line} matches no secret`,
+    explanation: `In KV version 2, the API path for ${path} is ${meant}. Listing requires a rule for metadata/.`,
+    remedy: "Insert data/",
+    corrected: `${text.slice(0, offset)}"${meant}"${text.slice(offset + pathToken.text.length)}`,
+  };
+}
+
+function checkDenial(text: string, { path, pathToken, end }: Rule, mount: string, rules: Rule[]): Finding | undefined {
+  const [rest, { line, offset }] = [path.slice(mount.length), pathToken];
+  const isDead = lacksPrefix(rest);
+  const secrets = isDead ? rest : /^(?:data|\+)\/(.+)/.exec(rest)?.[1];
+  if (!secrets) return undefined;
+  const open = Object.entries(PREFIXES)
+    .map(([prefix, writes]) => ({ prefix, writes, granted: capabilitiesOn(rules, mount + prefix + secrets) }))
+    .filter(({ granted }) => !granted.includes("deny"));
+  // A deny rule that narrows no grant of its own policy is meant for other policies, which can grant anything.
+  const isForOthers = !rules.some(
+    (it) => !it.capabilities.includes("deny") && (matches(it.path, path) || matches(path, it.path)),
+  );
+  const missesData = open[0]?.prefix === "data/";
+  const risky = open.filter(({ writes, granted }) =>
+    writes.some((it) => granted.includes(it) || (isForOthers && granted.length === 0)),
+  );
+  if (!missesData && (isDead || risky.length === 0)) return undefined;
+  // Each prefix gets its own rule, because `secret/+/app/*` loses to `secret/*`. Copies keep settings such as an expiry.
+  const body = text.slice(offset + pathToken.text.length, end);
+  const copies = open.map(({ prefix }) => `"${mount}${prefix}${secrets}"${body}`);
+  const kept = isDead ? [] : [text.slice(offset, end)];
+  const missed = (missesData ? open : risky).map(({ prefix }) => prefix).join(", ");
+  return {
+    line,
+    title: `Line ${line} ${isDead ? "matches no secret" : "does not fully protect these secrets"}`,
+    explanation: `A secret in KV version 2 has several API paths, and this rule does not block ${missed}. A token with access to them can still ${missesData ? "read, " : ""}delete or destroy ${mount}${secrets}.`,
+    remedy: "Deny all KV paths",
+    corrected: text.slice(0, offset) + [...kept, ...copies].join("\npath ") + text.slice(end),
+  };
+}
+
+/** Returns the first rules that miss their secrets in one of the KV version 2 `mounts`. */
+export function checkKvRules(text: string, mounts: string[]): Finding[] {
+  const [rules, findings] = [rulesOf(text), [] as Finding[]];
+  let denials = 0;
+  for (const rule of rules) {
+    const [mount, denies] = [mounts.find((it) => rule.path.startsWith(it)), rule.capabilities.includes("deny")];
+    if (!mount || (denies && ++denials > DENIALS_MAX)) continue;
+    const finding = denies ? checkDenial(text, rule, mount, rules) : checkGrant(text, rule, mount);
+    if (finding && findings.push(finding) === FINDINGS_MAX) break;
+  }
+  return findings;
+}
