@@ -535,6 +535,52 @@ addEventListener("beforeunload", (event) => {
   if (unsaved.size > 0) event.preventDefault();
 });
 
+// web/lib/session.ts
+var KEY = "strongroom.session";
+function restore() {
+  try {
+    const kept = JSON.parse(sessionStorage.getItem(KEY) ?? "null");
+    return typeof kept?.token === "string" ? kept : void 0;
+  } catch {
+    return void 0;
+  }
+}
+var session = new Store(restore());
+session.watch(() => {
+  const current = session.value;
+  try {
+    if (current?.isKept && !current.isExpired) sessionStorage.setItem(KEY, JSON.stringify(current));
+    else sessionStorage.removeItem(KEY);
+  } catch {
+  }
+});
+function expire(token) {
+  const current = session.value;
+  if (current?.token === token && !current.isExpired) session.set({ ...current, isExpired: true });
+}
+function addDependent(token, source) {
+  const current = session.value;
+  if (!current || current.token !== token) return;
+  session.set({ ...current, dependents: { ...current.dependents, [source]: (current.dependents?.[source] ?? 0) + 1 } });
+}
+
+// web/lib/warnings.ts
+var serverWarnings = new Store([]);
+function dismissWarnings(matches3 = () => true) {
+  if (serverWarnings.value.some(matches3)) serverWarnings.set(serverWarnings.value.filter((it) => !matches3(it)));
+}
+function reportWarnings(path, texts) {
+  const added = [...new Set(texts)].filter((text2) => !serverWarnings.value.some((it) => it.text === text2));
+  if (added.length > 0) serverWarnings.set([...serverWarnings.value, ...added.map((text2) => ({ path, text: text2 }))]);
+}
+addEventListener("hashchange", ({ newURL }) => newURL === location.href && dismissWarnings());
+session.watch(() => (!session.value || session.value.isExpired) && dismissWarnings());
+var { namespace } = route.value;
+route.watch(() => {
+  if (route.value.namespace !== namespace) dismissWarnings(({ path }) => !path.startsWith(`${route.value.namespace}/`));
+  namespace = route.value.namespace;
+});
+
 // web/lib/http.ts
 var uiUrl = new URL(".", import.meta.url);
 var serverAddress = new URL("..", uiUrl).href.replace(/\/$/, "");
@@ -580,7 +626,10 @@ async function send(method, path, options = {}) {
   return response;
 }
 async function sendJson(method, path, options = {}) {
-  return jsonOf(await send(method, path, options));
+  const answer = await jsonOf(await send(method, path, options));
+  if (!options.token && isObject(answer) && isObject(answer.auth) && answer.auth.client_token && Array.isArray(answer.warnings))
+    reportWarnings([options.namespace, path].filter(Boolean).join("/"), answer.warnings.map(String));
+  return answer;
 }
 async function jsonOf(response) {
   const text2 = await response.text().catch(() => Promise.reject(noAnswer()));
@@ -798,35 +847,6 @@ function size(bytes) {
   return power ? `${(bytes / 1024 ** power).toLocaleString("en")} ${"KMG"[power - 1]}iB` : count(bytes, "byte");
 }
 
-// web/lib/session.ts
-var KEY = "strongroom.session";
-function restore() {
-  try {
-    const kept = JSON.parse(sessionStorage.getItem(KEY) ?? "null");
-    return typeof kept?.token === "string" ? kept : void 0;
-  } catch {
-    return void 0;
-  }
-}
-var session = new Store(restore());
-session.watch(() => {
-  const current = session.value;
-  try {
-    if (current?.isKept && !current.isExpired) sessionStorage.setItem(KEY, JSON.stringify(current));
-    else sessionStorage.removeItem(KEY);
-  } catch {
-  }
-});
-function expire(token) {
-  const current = session.value;
-  if (current?.token === token && !current.isExpired) session.set({ ...current, isExpired: true });
-}
-function addDependent(token, source) {
-  const current = session.value;
-  if (!current || current.token !== token) return;
-  session.set({ ...current, dependents: { ...current.dependents, [source]: (current.dependents?.[source] ?? 0) + 1 } });
-}
-
 // web/parts/text.tsx
 var NAME_SHOWN_MAX = 300;
 var VALUE_SHOWN_MAX = 4e3;
@@ -888,23 +908,6 @@ function Moment({ at }) {
     ")"
   ] });
 }
-
-// web/lib/warnings.ts
-var serverWarnings = new Store([]);
-function dismissWarnings(matches3 = () => true) {
-  if (serverWarnings.value.some(matches3)) serverWarnings.set(serverWarnings.value.filter((it) => !matches3(it)));
-}
-function reportWarnings(path, texts) {
-  const added = [...new Set(texts)].filter((text2) => !serverWarnings.value.some((it) => it.text === text2));
-  if (added.length > 0) serverWarnings.set([...serverWarnings.value, ...added.map((text2) => ({ path, text: text2 }))]);
-}
-addEventListener("hashchange", ({ newURL }) => newURL === location.href && dismissWarnings());
-session.watch(() => (!session.value || session.value.isExpired) && dismissWarnings());
-var { namespace } = route.value;
-route.watch(() => {
-  if (route.value.namespace !== namespace) dismissWarnings();
-  namespace = route.value.namespace;
-});
 
 // web/parts/warnings.tsx
 function Warnings({ warnings }) {
@@ -6773,8 +6776,8 @@ function Details2(props) {
     return /* @__PURE__ */ a3(EditPage, { title: verb, ...{ trail, editor, method, path, target, record } });
   }
   const remove2 = async () => {
-    await api.remove(path);
-    toast(`Deleted ${name}`);
+    const { warnings } = await api.call("DELETE", path);
+    if (!warnings?.length) toast(`Deleted ${name}`);
     go(parent.href);
   };
   const edit = mayEdit && /* @__PURE__ */ a3(Button, { kind: collection ? void 0 : "primary", icon: "edit", href: pageLink(path, { edit: 1 }), children: verb });
@@ -6807,8 +6810,8 @@ function deletionOf({ place, endpoint: endpoint2, name, collection }) {
   const mount = place.path.slice(0, -1);
   if (collection) {
     const { noun } = collection;
-    const data = noun === "key" ? " Data encrypted with it can no longer be decrypted." : "";
-    const loss = `Anything that uses this ${noun} will stop working.${data}`;
+    const data = noun === "key" ? " Data encrypted with it can no longer be decrypted." : " Tokens and credentials that were already issued may remain valid.";
+    const loss = `Clients can no longer use this ${noun}.${data}`;
     return { title: `Delete the ${noun} ${name}?`, name, loss };
   }
   const what = wholeLoss(endpoint2) ?? `the setting "${name}"`;

@@ -79,6 +79,19 @@ test("warnings are shown, and late responses stay with their role and namespace"
   await server.write("sys/namespaces/team");
   for (const prefix of ["", "team/"]) await server.write(`${prefix}sys/auth/approle`, { type: "approle" });
   await server.write("auth/approle/role/gone", { token_ttl: 60 });
+  await server.write("sys/auth/userpass", {
+    type: "userpass",
+    config: { max_lease_ttl: "1h", listing_visibility: "unauth" },
+  });
+  await server.write("auth/userpass/users/ann", { password: "pw", token_ttl: "2h" });
+  await page.goto(`${server.address}/ui/`);
+  await field("User name").fill("ann");
+  await field("Password").fill("pw");
+  await press("Log in");
+  await expect(warnings).toContainText("TTL");
+  await press("Dismiss");
+  await expect(warnings).toHaveCount(0);
+
   await open(page, server, "auth/approle/role/gone");
   await press("Delete");
   await server.call("DELETE", "auth/approle/role/gone");
@@ -86,6 +99,7 @@ test("warnings are shown, and late responses stay with their role and namespace"
   await confirm("Delete");
   await heading("No roles yet");
   await expect(warnings).toContainText("nothing was deleted");
+  expect(await page.getByRole("status").textContent()).toBe("");
   await inspect(page, "server-warning");
   await visit("auth/approle/role?new=1");
   await expect(warnings).toHaveCount(0);

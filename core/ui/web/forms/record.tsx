@@ -56,8 +56,9 @@ function Details(props: RecordProps & { trail: Link[]; isEditing: boolean }): VN
     return <EditPage title={verb} {...{ trail, editor, method, path, target, record }} />;
   }
   const remove = async (): Promise<void> => {
-    await api.remove(path);
-    toast(`Deleted ${name}`);
+    const { warnings } = await api.call("DELETE", path);
+    // A warning can say that nothing was deleted.
+    if (!warnings?.length) toast(`Deleted ${name}`);
     go(parent.href);
   };
   const edit = mayEdit && (
@@ -107,8 +108,11 @@ function deletionOf({ place, endpoint, name, collection }: RecordProps): { title
   const mount = place.path.slice(0, -1);
   if (collection) {
     const { noun } = collection;
-    const data = noun === "key" ? " Data encrypted with it can no longer be decrypted." : "";
-    const loss = `Anything that uses this ${noun} will stop working.${data}`;
+    const data =
+      noun === "key"
+        ? " Data encrypted with it can no longer be decrypted."
+        : " Tokens and credentials that were already issued may remain valid.";
+    const loss = `Clients can no longer use this ${noun}.${data}`;
     return { title: `Delete the ${noun} ${name}?`, name, loss };
   }
   const what = wholeLoss(endpoint) ?? `the setting "${name}"`;

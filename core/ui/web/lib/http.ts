@@ -2,6 +2,7 @@
 
 import { isObject, type Json, parseJson } from "./json";
 import { encodePath, encodeQuery, type Query } from "./router";
+import { reportWarnings } from "./warnings";
 
 /** The URL of `/ui/`, which can be below the path prefix of a proxy. */
 export const uiUrl = new URL(".", import.meta.url);
@@ -76,7 +77,17 @@ export async function send(method: string, path: string, options: RequestOptions
 
 /** Sends a request and returns its JSON. An empty answer gives `{}`. */
 export async function sendJson<T>(method: string, path: string, options: RequestOptions = {}): Promise<T> {
-  return jsonOf<T>(await send(method, path, options));
+  const answer = await jsonOf<T>(await send(method, path, options));
+  // The first page after a login shows its warnings, such as a capped TTL.
+  if (
+    !options.token &&
+    isObject(answer) &&
+    isObject(answer.auth) &&
+    answer.auth.client_token &&
+    Array.isArray(answer.warnings)
+  )
+    reportWarnings([options.namespace, path].filter(Boolean).join("/"), answer.warnings.map(String));
+  return answer;
 }
 
 export async function jsonOf<T>(response: Response): Promise<T> {

@@ -27,6 +27,6 @@ session.watch(() => (!session.value || session.value.isExpired) && dismissWarnin
 
 let { namespace } = route.value;
 route.watch(() => {
-  if (route.value.namespace !== namespace) dismissWarnings();
+  if (route.value.namespace !== namespace) dismissWarnings(({ path }) => !path.startsWith(`${route.value.namespace}/`));
   namespace = route.value.namespace;
 });
