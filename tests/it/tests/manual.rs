@@ -1,27 +1,16 @@
 //! Runs the examples of the README and the manual that need only a development server.
 
-use std::{
-    fs,
-    panic::{AssertUnwindSafe, catch_unwind},
-};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use crate::{
     page::{self, Page},
-    support::{TestServer, repository},
+    support::TestServer,
 };
-
-/// Returns the README and the pages for users. The other pages show how to work on the source.
-fn pages() -> Vec<String> {
-    let summary = fs::read_to_string(repository().join("docs/SUMMARY.md")).unwrap();
-    let (for_users, _) = summary.split_once("\n# Internals\n").unwrap();
-    let links = for_users.lines().filter_map(|line| line.strip_suffix(')')?.split_once("]("));
-    links.map(|(_, page)| format!("docs/{page}")).chain(["README.md".to_owned()]).collect()
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_examples_work_in_the_shell_of_the_readme() {
     let (mut commands, mut failed) = (0, Vec::new());
-    for path in pages() {
+    for path in testkit::manual::user_pages() {
         let steps = Page::read(&path).basic_steps();
         if steps.is_empty() {
             continue;

@@ -43,7 +43,7 @@ use std::{
 pub use crate::system::skip;
 
 /// Returns the root folder of the repository.
-fn repository() -> PathBuf {
+pub fn repository() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap()
 }
 

@@ -174,3 +174,11 @@ pub fn escape(text: &str) -> String {
     };
     line.split('`').enumerate().map(part).collect::<Vec<_>>().join("`")
 }
+
+/// Returns the README and the pages for users. The other pages show how to work on the source.
+pub fn user_pages() -> Vec<String> {
+    let summary = fs::read_to_string(repository().join("docs/SUMMARY.md")).unwrap();
+    let (for_users, _) = summary.split_once("\n# Internals\n").unwrap();
+    let links = for_users.lines().filter_map(|line| line.strip_suffix(')')?.split_once("]("));
+    links.map(|(_, page)| format!("docs/{page}")).chain(["README.md".to_owned()]).collect()
+}

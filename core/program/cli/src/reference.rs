@@ -1,13 +1,16 @@
-//! Generates the manual's reference of the commands, and checks that the stored page is current.
+//! Generates the manual's reference of the commands, and checks the manual against them.
 
 use terminal::{
     command::Command,
     flags::Flag,
     globals::{DETAILED, FIELD, FORMAT, HTTP},
 };
-use testkit::manual::{check_generated, escape};
+use testkit::manual::{check_generated, escape, user_pages};
 
-use crate::{commands, help};
+use crate::{
+    commands, help,
+    run::{Lookup, find},
+};
 
 const START: &str = "# CLI reference
 
@@ -38,7 +41,7 @@ fn section(command: &Command) -> String {
         text += &format!("\n[Shared flags](#shared-flags): {}.\n", shared.join(", "));
     }
     let examples = command.examples.iter().map(|(what, line)| format!("# {what}\n{line}\n"));
-    text + &format!("\n```sh\n{}```\n", examples.collect::<String>())
+    text + &format!("\n```sh needs=values\n{}```\n", examples.collect::<String>())
 }
 
 #[test]
@@ -54,4 +57,44 @@ fn the_reference_of_the_commands_is_current() {
         page += &format!("\n{level} {name}\n{text}");
     }
     check_generated("reference/commands.md", &page);
+}
+
+/// Returns the text after `strongroom` if a shell command runs it, possibly through another command.
+fn arguments(call: &str) -> Option<&str> {
+    let (before, rest) = call.split_once("strongroom ")?;
+    let is_prefix = |word: &str| matches!(word, "sudo" | "xargs") || word.contains(['=', '-']);
+    // `sudo -u` names the user `strongroom` before the command.
+    let rest = if before.ends_with("-u ") { rest.strip_prefix("strongroom ")? } else { rest };
+    before.split_whitespace().all(is_prefix).then_some(rest)
+}
+
+/// Returns the first unknown command or flag in the text that follows `strongroom` in an example.
+fn unknown_word(example: &str) -> Option<String> {
+    let outside_quotes: String = example.split(['"', '\'']).step_by(2).collect();
+    let words = outside_quotes.split(['|', ';', '&', '(', ')', '#']).next()?.split_whitespace();
+    let words: Vec<_> = words.take_while(|word| *word != "--").map(str::to_owned).collect();
+    let Lookup::Command(command, rest) = find(&words) else { return Some(words.join(" ")) };
+    let is_wrapper = commands::WRAPPERS.contains(&command.name);
+    let own = rest.iter().take_while(|word| !is_wrapper || word.starts_with('-'));
+    let mut names = own.filter_map(|word| word.strip_prefix('-')?.split('=').next());
+    let exists = |name: &str| command.all_flags().flatten().any(|flag| flag.names.contains(&name));
+    names.find(|name| !matches!(*name, "" | "h") && !exists(name)).map(str::to_owned)
+}
+
+/// Also covers the examples that no test can run, such as those for a cloud.
+#[test]
+fn the_examples_of_the_manual_use_existing_commands_and_flags() {
+    assert_eq!(unknown_word("kv get -feild=a b | cut -f1").as_deref(), Some("feild"));
+    assert_eq!(unknown_word("kv fetch").as_deref(), Some("kv fetch"));
+    let mut complaints = Vec::new();
+    for path in user_pages() {
+        let page = std::fs::read_to_string(testkit::repository().join(&path)).unwrap();
+        let page = page.replace("\\\n", " ");
+        for line in page.split("```").filter(|it| it.starts_with("sh")).flat_map(str::lines) {
+            let calls = line.split(['|', '(', '&']).filter_map(arguments);
+            let unknown = calls.filter_map(unknown_word);
+            complaints.extend(unknown.map(|word| format!("{path}: {word} in {line}")));
+        }
+    }
+    assert!(complaints.is_empty(), "{}", complaints.join("\n"));
 }
