@@ -106,7 +106,10 @@ async fn the_walk_through_works_with_certbot_and_lego() {
     dns.set("mail.example.com", "A 127.0.0.1");
     let page =
         Page::read("docs/secrets/acme.md").replace("10.0.0.2:53", &dns.address().to_string());
-    page.replace("10.0.0.0/8", "127.0.0.0/8").follow("Walk-through", &server);
+    let page = page.replace("10.0.0.0/8", "127.0.0.0/8");
+    let sections =
+        ["Enable ACME", "Get a certificate with certbot", "Require external account binding (EAB)"];
+    crate::page::run(&sections.map(|heading| page.steps(heading)).concat(), &server);
 }
 
 #[tokio::test]

@@ -21,13 +21,19 @@ async fn password(client: &Client) -> String {
 async fn the_first_steps_work_and_the_server_rotates_by_time() {
     let ((server, root), database) =
         (TestServer::dev().await, postgresql::Server::start().unwrap());
-    let users = "CREATE ROLE admin CREATEROLE LOGIN PASSWORD 'first-password';
-        CREATE ROLE billing LOGIN; GRANT billing TO admin WITH ADMIN OPTION";
-    database.sql(users).unwrap();
-    database.sql("CREATE DATABASE shop OWNER admin").unwrap();
-    let page =
-        Page::read("docs/secrets/database.md").replace("db.example.com:5432", &database.address());
-    page.follow("First steps", &server);
+    database.sql("CREATE ROLE shop_owner; CREATE ROLE billing LOGIN").unwrap();
+    database.sql("CREATE TABLE orders (); ALTER TABLE orders OWNER TO shop_owner").unwrap();
+    let page = Page::read("docs/secrets/database.md")
+        .replace("postgresql://postgres@db.example.com:5432/shop", &database.url())
+        .replace("db.example.com:5432/shop", &format!("{}/postgres", database.address()))
+        .replace("psql ", &format!("{} ", postgresql::program("psql").unwrap().display()));
+    page.follow("Grant privileges to the connection's user", &server);
+    // The role's GRANT fails unless the privileges also cover tables that are created later.
+    database.sql("GRANT CREATE ON SCHEMA public TO shop_owner").unwrap();
+    database.sql("SET ROLE shop_owner; CREATE TABLE invoices ()").unwrap();
+    page.follow("Connect to PostgreSQL", &server);
+    page.follow("Issue dynamic credentials", &server);
+    page.follow("Rotate a database password automatically", &server);
     let first = password(&root).await;
     assert_eq!(database.sql("SELECT rolname FROM pg_roles WHERE rolname ~ '^v-'").unwrap(), "");
     assert!(database.accepts("billing", &first) && !database.accepts("admin", "first-password"));

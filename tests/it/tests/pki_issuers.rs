@@ -27,7 +27,8 @@ fn run(server: &TestServer, folder: &TempDir, line: &str) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_walk_through_works_and_vault_pki_understands_its_result() {
     let (server, _) = TestServer::dev().await;
-    let folder = Page::read("docs/secrets/pki.md").follow("Walk-through", &server);
+    let folder = Page::read("docs/secrets/pki.md")
+        .follow("Create a root CA and an intermediate CA", &server);
     let root = "pki-root/issuer/default";
     for (line, expected) in [
         ("strongroom list -detailed pki/issuers".to_owned(), "Example Issuing CA"),

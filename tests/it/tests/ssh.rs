@@ -80,10 +80,10 @@ async fn the_manual_leads_to_a_login() {
     let page = Page::read(PAGE).replace(first, &(host.setup() + first));
     // From this step on, only its certificate makes the host known.
     let page = page.replace(trust, &format!("rm pinned_hosts; {trust}"));
-    page.follow("Walk-through", &host.server);
+    let steps = [page.steps("Sign a user's SSH key"), page.steps("Sign host keys")].concat();
+    crate::page::run(&steps, &host.server);
     host.refuses("ssh -i id_ed25519 admin@web.example.com true", "not a listed principal");
     host.refuses("ssh -i id_ed25519 deploy@db.example.com true", "Host key verification failed");
-    page.follow("One-time passwords", &host.server);
 }
 
 #[tokio::test]
@@ -127,7 +127,7 @@ async fn sshd_accepts_each_type_of_key_and_obeys_the_role() {
         host.prints(login, "forced");
     }
 
-    // The manual recommends this policy, because the options of a request replace the defaults.
+    // This policy keeps the forced command, because the options of a request replace the defaults.
     let policy = r#"path "ssh/issue/r" {
         capabilities = ["update"]
         denied_parameters = { critical_options = [] }

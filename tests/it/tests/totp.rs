@@ -15,8 +15,7 @@ async fn the_manual_works() {
     let page =
         Page::read("docs/secrets/totp.md").replace("generate=true", "generate=true period=1h");
     let page = page.replace("oathtool --totp", "oathtool --totp --time-step-size=1h");
-    page.follow("Generate codes", &server);
-    page.follow("Verify codes", &server);
+    page.follow("Verify your users' codes", &server);
 }
 
 #[tokio::test]

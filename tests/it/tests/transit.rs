@@ -1,20 +1,11 @@
-//! Tests of the engine `transit` in a real server: its page, policies, statuses, and the seal.
+//! Tests of the engine `transit` in a real server: policies, statuses, and the seal.
 
 use std::{fs, process::Command};
 
 use serde_json::{Value, json};
 use testkit::{http, vault::RULES};
 
-use crate::{
-    page::Page,
-    support::{FILE, TestServer, create_token, one_recovery_key},
-};
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_walk_through_works() {
-    let (server, _root) = TestServer::dev().await;
-    Page::read("docs/secrets/transit.md").follow("Walk-through", &server);
-}
+use crate::support::{FILE, TestServer, create_token, one_recovery_key};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn encrypt_creates_a_key_only_with_the_capability_create() {

@@ -33,7 +33,10 @@ async fn users_and_sessions_are_issued_and_wrong_requests_are_refused() {
     );
     let page =
         Page::read("docs/secrets/aws.md").replace("access_key=AKIA… secret_key=@secret", &key);
-    page.follow("First steps", &server);
+    page.follow("Connect to AWS", &server);
+    page.follow("Assume an IAM role with STS", &server);
+    page.follow("Create temporary IAM users", &server);
+    page.follow("Rotate an IAM user's access keys", &server);
     assert!(!server.log().contains(secret));
 }
 

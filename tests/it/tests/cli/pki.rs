@@ -9,7 +9,7 @@ use crate::{page::Page, support::TestServer};
 
 async fn start() -> (TestServer, Terminal) {
     let (server, _) = TestServer::dev().await;
-    Page::read("docs/secrets/pki-commands.md").follow("Walk-through", &server);
+    Page::read("docs/reference/secrets/pki.md").follow("CLI helpers", &server);
     let terminal = Terminal::new(&server.url(), "root");
     (server, terminal)
 }
