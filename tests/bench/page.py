@@ -102,6 +102,8 @@ def condense(tables: list[Table]) -> list[Table]:
 
 def render(table: Table) -> str:
     head, alignment, *rows = [f"| {' | '.join(row)} |" for row in table]
+    # Capitalizes the headers, except for units and percentiles.
+    head = re.sub(r"\| (?!p99|ns/)[a-z]", lambda it: it[0].upper(), head)
     text = "\n".join([head, alignment.replace(" ", ""), *rows])
     return re.sub(r"\b(the )?peer\b", "Vault", text)
 
