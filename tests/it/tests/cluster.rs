@@ -3,7 +3,7 @@
 //!
 //! `nodes.rs` starts a cluster, and `raft.rs` one that stores the data itself. `faults.rs` disturbs
 //! a cluster while the clients in `workload.rs` use it and check what they have seen.
-//! The other files test one guarantee each. `docs/internals/testing.md` lists them.
+//! The other files test one guarantee each. `docs/internals/testing.md` explains the method.
 //!
 //! The environment variable `STRONGROOM_CLUSTER_SECONDS` sets how long some tests cause faults.
 

@@ -1,7 +1,7 @@
 //! Tests of replication between clusters of server processes.
 //!
 //! `site.rs` starts a cluster, and `link.rs` connects two of them and disturbs their link. The other
-//! files test one topic each. `docs/internals/testing.md` lists them.
+//! files test one topic each. `docs/internals/testing.md` explains the method.
 
 mod administration;
 mod commands;
