@@ -6601,7 +6601,8 @@ async function exists(path, list2, name) {
   const unlessDenied2 = (error) => hasStatus(error, 403) ? void 0 : Promise.reject(error);
   const record = await readRecord(path, { isQuiet: true }).catch(unlessDenied2);
   if (record !== void 0) return record !== null;
-  return (await api.list(list2).catch(unlessDenied2))?.keys.some((key) => key === name || key === name.toLowerCase());
+  const listed = await api.list(list2).catch(unlessDenied2);
+  return listed?.keys.some((key) => key === name || key === name.toLowerCase()) || void 0;
 }
 function storedValues(input, record) {
   const nested = Object.entries(record).filter(([key]) => !input.some(({ name }) => name === key));
@@ -6810,8 +6811,7 @@ function deletionOf({ place, endpoint: endpoint2, name, collection }) {
   const mount = place.path.slice(0, -1);
   if (collection) {
     const { noun } = collection;
-    const data = noun === "key" ? " Data encrypted with it can no longer be decrypted." : " Tokens and credentials that were already issued may remain valid.";
-    const loss = `Clients can no longer use this ${noun}.${data}`;
+    const loss = noun === "key" ? "Clients can no longer use this key. If it encrypted any data, that data can no longer be decrypted." : `Tokens and credentials that were already issued for this ${noun} may remain valid.`;
     return { title: `Delete the ${noun} ${name}?`, name, loss };
   }
   const what = wholeLoss(endpoint2) ?? `the setting "${name}"`;
@@ -7607,8 +7607,9 @@ ${chain}`, children: "Certificate with chain" })
 async function checkUnused(what, list2, name, advice = "Choose another name.") {
   const found = await exists(`${list2}/${name}`, list2, name);
   if (found) throw new Error(`The ${what} ${name} already exists. ${advice}`);
-  if (found === void 0)
-    throw new Error(`Your token cannot check whether the ${what} ${name} exists. It needs read on ${list2}/${name}.`);
+  const doubt = `Your token cannot check whether the ${what} ${name} exists.`;
+  if (found === void 0 && !confirm(`${doubt} If it does, this can overwrite it. Create anyway?`))
+    throw new Error(`${doubt} It needs read on ${list2}/${name}.`);
 }
 async function checkItem({ what, list: list2, name, isMountNew }, hasBegun) {
   const advice = "The failed request may have created it. Keep it, or delete it in another tab and continue.";
@@ -7628,8 +7629,8 @@ function Flow({ submit, check: check4, onDone, actions, children, ...props }) {
   const action = useAction(async () => {
     const { namespace: namespace2 } = route.value;
     if (done === 0) await check4();
-    for (const { creates } of steps.slice(done)) if (creates) await checkItem(creates, done > 0);
     if (done === 0) await checkRights(steps.flatMap(({ paths }) => paths));
+    for (const { creates } of steps.slice(done)) if (creates) await checkItem(creates, done > 0);
     for (const [at, step] of steps.entries()) {
       if (at < done) continue;
       if (route.value.namespace !== namespace2) return;
@@ -7932,7 +7933,8 @@ function DatabaseView({ place }) {
   const fixed = useChoice(place, "static-roles", { "static-creds/{name}": ["read"] });
   const [wanted, setKind] = s2("creds");
   const kind = !fixed.isOffered ? "creds" : dynamic.names && !dynamic.isOffered ? "static-creds" : wanted;
-  const role = kind === "creds" ? dynamic : fixed;
+  const isWaiting = !dynamic.isOffered && !fixed.names && !fixed.error;
+  const role = kind === "creds" && !isWaiting ? dynamic : fixed;
   const choose = (name) => {
     setKind("creds");
     dynamic.choose(name);
@@ -8196,10 +8198,13 @@ async function readAuthority(mount) {
 function SshView({ place }) {
   const role = useChoice(place, "roles", { "sign/{role}": ["write"] });
   const intro = "Your hosts trust one CA, which issues short-lived SSH certificates to users.";
-  return /* @__PURE__ */ a3(RoleTask, { ...{ place, role, intro }, verb: "New signing role", Setup: NewRole, children: (button) => /* @__PURE__ */ a3("div", { class: "flow", children: [
-    /* @__PURE__ */ a3(Sign, { mount: place.path, role, actions: button }),
-    /* @__PURE__ */ a3(Trust, { mount: place.path })
-  ] }) });
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(RoleTask, { ...{ place, role, intro }, verb: "New signing role", Setup: NewRole, children: (button) => /* @__PURE__ */ a3("div", { class: "flow", children: [
+      /* @__PURE__ */ a3(Sign, { mount: place.path, role, actions: button }),
+      /* @__PURE__ */ a3(Trust, { mount: place.path })
+    ] }) }),
+    role.names && !role.isOffered && !role.isEmpty && /* @__PURE__ */ a3(Trust, { mount: place.path }, role.names)
+  ] });
 }
 function Trust({ mount }) {
   const loaded = useLoad(() => readAuthority(mount), [mount]);
@@ -11682,7 +11687,9 @@ function Policies({ path }) {
 function ApplicationList() {
   const loaded = useLoad(loadApplications, []);
   const anyPolicy = policyPath("-");
-  const create2 = useCan([anyPolicy])(anyPolicy, "update") && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "plus", href: link("applications/new"), children: "New application" });
+  const can = useCan([anyPolicy]);
+  const mayCreate = useLoad(mayWriteSomePolicy, []).data || can(anyPolicy, "update");
+  const create2 = mayCreate && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "plus", href: link("applications/new"), children: "New application" });
   const empty = /* @__PURE__ */ a3(Empty, { icon: "terminal", title: "No applications yet", children: "Add one to give it access to its own folder of secrets." });
   return /* @__PURE__ */ a3(Page, { title: "Applications", intro: "Each application logs in with a role, which sets its policies.", actions: create2, children: /* @__PURE__ */ a3(Await, { loaded, children: ({ rows, gaps }) => /* @__PURE__ */ a3($, { children: [
     gaps.length > 0 && /* @__PURE__ */ a3(Notice, { title: "This list is incomplete", children: /* @__PURE__ */ a3("span", { class: "message", children: gaps.join("\n") }) }),
@@ -11759,7 +11766,7 @@ function stepsOf(plan) {
     }
   ];
 }
-async function check3({ name, store, folder, login, account, namespace: namespace2 }) {
+function check3({ name, store, folder, login, account, namespace: namespace2 }) {
   checkedName("name", name);
   if (/[*+]|\{\{|\$\{|\p{C}/u.test(store.name + folder))
     throw new Error("The folder cannot contain *, + or a template.");
@@ -11767,9 +11774,6 @@ async function check3({ name, store, folder, login, account, namespace: namespac
     throw new Error('Enter a folder such as apps/shop. A path segment cannot be empty, "." or "..".');
   if (login.type === "kubernetes")
     for (const it of [account, namespace2]) checkedName("service account or its namespace", it);
-  const role = `auth/${login.name}role/${name}`;
-  if (login.accessor && !(await loadCapabilities([role]))(role, "read"))
-    throw new Error(`Your token cannot check whether the role ${name} exists. It needs read on ${role}.`);
 }
 function ApplicationPage() {
   return useRoute().path === "new" ? /* @__PURE__ */ a3(NewApplication, {}) : /* @__PURE__ */ a3(ApplicationList, {});
@@ -12083,10 +12087,10 @@ function App() {
   ] });
 }
 function OldBrowser() {
-  return /* @__PURE__ */ a3(Panel, { title: "This browser is too old", children: /* @__PURE__ */ a3("p", { children: "It would round long numbers in your secrets. Update it, or use the command line." }) });
+  return /* @__PURE__ */ a3(Panel, { title: "This browser is too old", children: /* @__PURE__ */ a3("p", { children: "It would round long numbers in your secrets. Update it, or use the CLI." }) });
 }
 function NoAnswer() {
-  return /* @__PURE__ */ a3(Panel, { title: "The server does not answer", command: "strongroom status", children: /* @__PURE__ */ a3("p", { children: "Check that it runs, and that a proxy passes both /ui/ and /v1/ to it. This page continues by itself." }) });
+  return /* @__PURE__ */ a3(Panel, { title: "The server is not responding", command: "strongroom status", children: /* @__PURE__ */ a3("p", { children: "Check that it is running and that any proxy forwards /ui/ and /v1/. This page retries automatically." }) });
 }
 
 // web/main.tsx

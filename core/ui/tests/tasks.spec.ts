@@ -238,7 +238,7 @@ test("an application gets access, and its login command works", async ({ page, s
   const rules = `path "auth/kubernetes/role/" { capabilities = ["list"] }
     path "auth/approle/role/+" { capabilities = ["create", "update"] }
     path "secret/*" { capabilities = ["read"] }
-    path "sys/policies/*" { capabilities = ["read", "update"] }`;
+    path "sys/policies/acl/legacy*" { capabilities = ["read", "update"] }`;
   await open(page, server, "applications", await server.tokenWith(rules));
   await expect(main.getByRole("cell")).toHaveText(["billing", "kubernetes/", "No permission"]);
   await expect(main.getByText("Cannot list auth/approle/role")).toBeVisible();
@@ -246,6 +246,21 @@ test("an application gets access, and its login command works", async ({ page, s
   await field("Application").fill("legacy");
   await press("Create application");
   await expect(main.getByRole("alert")).toContainText("It needs read on auth/approle/role/legacy");
+
+  // The filter hides the role, so the page must ask. Playwright dismisses a question by default.
+  const filtered = `${rules}
+    path "auth/approle/role/" {
+      capabilities = ["list"]
+      list_scan_response_keys_filter_path = "{{ .path }}{{ .key }}"
+    }`;
+  await open(page, server, "applications/new", await server.tokenWith(filtered));
+  await field("Application").fill("legacy");
+  await press("Create application");
+  await expect(main.getByRole("alert")).toContainText("cannot check whether the role legacy exists");
+  await field("Application").fill("legacy-2");
+  page.once("dialog", (dialog) => dialog.accept());
+  await press("Create application");
+  await expect(main.getByText("legacy-2 has access")).toBeVisible();
 });
 
 test("transit: create keys, encrypt, rotate, decrypt, sign and verify", async ({ page, servers }) => {
@@ -325,6 +340,10 @@ test("SSH: create the CA and a role, and sign a key", async ({ page, servers }) 
   await expect(fact("Principals")).toHaveText("deploy, ubuntu");
   await expect(fact("Extensions")).toHaveText("permit-pty");
   await expect(result).toContainText("id_ecdsa -l deploy HOST");
+
+  await open(page, server, "engines/ssh/", await server.tokenWith('path "ssh/roles/" { capabilities = ["list"] }'));
+  await expect(main.getByText("No roles available")).toBeVisible();
+  expect(await download("Download ca.pub")).toContain("ssh-ed25519");
 });
 
 test("the guided flows work in a namespace @slow", async ({ page, servers }) => {

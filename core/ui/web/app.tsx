@@ -66,15 +66,15 @@ export function App(): VNode {
 function OldBrowser(): VNode {
   return (
     <Panel title="This browser is too old">
-      <p>It would round long numbers in your secrets. Update it, or use the command line.</p>
+      <p>It would round long numbers in your secrets. Update it, or use the CLI.</p>
     </Panel>
   );
 }
 
 function NoAnswer(): VNode {
   return (
-    <Panel title="The server does not answer" command="strongroom status">
-      <p>Check that it runs, and that a proxy passes both /ui/ and /v1/ to it. This page continues by itself.</p>
+    <Panel title="The server is not responding" command="strongroom status">
+      <p>Check that it is running and that any proxy forwards /ui/ and /v1/. This page retries automatically.</p>
     </Panel>
   );
 }

@@ -108,11 +108,10 @@ function deletionOf({ place, endpoint, name, collection }: RecordProps): { title
   const mount = place.path.slice(0, -1);
   if (collection) {
     const { noun } = collection;
-    const data =
+    const loss =
       noun === "key"
-        ? " Data encrypted with it can no longer be decrypted."
-        : " Tokens and credentials that were already issued may remain valid.";
-    const loss = `Clients can no longer use this ${noun}.${data}`;
+        ? "Clients can no longer use this key. If it encrypted any data, that data can no longer be decrypted."
+        : `Tokens and credentials that were already issued for this ${noun} may remain valid.`;
     return { title: `Delete the ${noun} ${name}?`, name, loss };
   }
   const what = wholeLoss(endpoint) ?? `the setting "${name}"`;

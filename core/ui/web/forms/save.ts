@@ -27,13 +27,14 @@ export async function readRecord(path: string, options?: RequestOptions): Promis
   }
 }
 
-/** Reports whether an item exists. Returns `undefined` if the token may neither read nor list it. */
+/** Reports whether an item exists. Returns `undefined` if the token cannot find out. */
 export async function exists(path: string, list: string, name: string): Promise<boolean | undefined> {
   const unlessDenied = (error: unknown) => (hasStatus(error, 403) ? undefined : Promise.reject(error));
   const record = await readRecord(path, { isQuiet: true }).catch(unlessDenied);
   if (record !== undefined) return record !== null;
-  // Some mounts store names in lower case.
-  return (await api.list(list).catch(unlessDenied))?.keys.some((key) => key === name || key === name.toLowerCase());
+  const listed = await api.list(list).catch(unlessDenied);
+  // Some mounts store names in lower case. A missing name proves nothing, because a policy can filter the list.
+  return listed?.keys.some((key) => key === name || key === name.toLowerCase()) || undefined;
 }
 
 /** Returns the stored values of the fields. A response may have some of them in a nested object. */

@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import { commas, Item, List, NameLink } from "../access/list";
-import { policyPath } from "../access/policy-api";
+import { mayWriteSomePolicy, policyPath } from "../access/policy-api";
 import { AUTH_METHODS, loadMounts, type Mount } from "../engines/mounts";
 import { api } from "../lib/api";
 import { useCan } from "../lib/capabilities";
@@ -61,7 +61,9 @@ function Policies({ path }: Application): VNode {
 export function ApplicationList(): VNode {
   const loaded = useLoad(loadApplications, []);
   const anyPolicy = policyPath("-");
-  const create = useCan([anyPolicy])(anyPolicy, "update") && (
+  const can = useCan([anyPolicy]);
+  const mayCreate = useLoad(mayWriteSomePolicy, []).data || can(anyPolicy, "update");
+  const create = mayCreate && (
     <Button kind="primary" icon="plus" href={link("applications/new")}>
       New application
     </Button>

@@ -6,7 +6,6 @@ import { policyPath, writePolicy } from "../access/policy-api";
 import { PolicyText } from "../access/policy-text";
 import { AUTH_METHODS, ENGINES, loadMounts, type Mount, typeText } from "../engines/mounts";
 import { api } from "../lib/api";
-import { loadCapabilities } from "../lib/capabilities";
 import { useLoad } from "../lib/load";
 import { link, useRoute } from "../lib/router";
 import { Button } from "../parts/button";
@@ -77,7 +76,7 @@ function stepsOf(plan: Plan): (Step<object> | false)[] {
   ];
 }
 
-async function check({ name, store, folder, login, account, namespace }: Plan): Promise<void> {
+function check({ name, store, folder, login, account, namespace }: Plan): void {
   checkedName("name", name);
   // A policy would read these as patterns, and so allow more than the folder.
   if (/[*+]|\{\{|\$\{|\p{C}/u.test(store.name + folder))
@@ -86,10 +85,6 @@ async function check({ name, store, folder, login, account, namespace }: Plan): 
     throw new Error('Enter a folder such as apps/shop. A path segment cannot be empty, "." or "..".');
   if (login.type === "kubernetes")
     for (const it of [account, namespace]) checkedName("service account or its namespace", it);
-  // A list does not prove that the name is unused, because a policy can filter its keys.
-  const role = `auth/${login.name}role/${name}`;
-  if (login.accessor && !(await loadCapabilities([role]))(role, "read"))
-    throw new Error(`Your token cannot check whether the role ${name} exists. It needs read on ${role}.`);
 }
 
 export function ApplicationPage(): VNode {

@@ -54,7 +54,9 @@ export function DatabaseView({ place }: { place: Place }): VNode {
   const fixed = useChoice(place, "static-roles", { "static-creds/{name}": ["read"] });
   const [wanted, setKind] = useState("creds");
   const kind = !fixed.isOffered ? "creds" : dynamic.names && !dynamic.isOffered ? "static-creds" : wanted;
-  const role = kind === "creds" ? dynamic : fixed;
+  // The page must not report that no role is available while the static roles are loading.
+  const isWaiting = !dynamic.isOffered && !fixed.names && !fixed.error;
+  const role = kind === "creds" && !isWaiting ? dynamic : fixed;
   // A new role is dynamic, also if the page shows the static roles.
   const choose = (name: string): void => {
     setKind("creds");

@@ -39,7 +39,7 @@ interface FlowProps<Results> {
   children: ComponentChildren;
 }
 
-/** Throws unless an item is known to be new, because a write would replace it. */
+/** Throws if an item exists, because a write would replace it. Asks the user if the token cannot check. */
 export async function checkUnused(
   what: string,
   list: string,
@@ -48,8 +48,9 @@ export async function checkUnused(
 ): Promise<void> {
   const found = await exists(`${list}/${name}`, list, name);
   if (found) throw new Error(`The ${what} ${name} already exists. ${advice}`);
-  if (found === undefined)
-    throw new Error(`Your token cannot check whether the ${what} ${name} exists. It needs read on ${list}/${name}.`);
+  const doubt = `Your token cannot check whether the ${what} ${name} exists.`;
+  if (found === undefined && !confirm(`${doubt} If it does, this can overwrite it. Create anyway?`))
+    throw new Error(`${doubt} It needs read on ${list}/${name}.`);
 }
 
 /** Throws unless an item of a step is new. Once a flow has begun, its names cannot change. */
@@ -74,8 +75,8 @@ export function Flow<Results>({ submit, check, onDone, actions, children, ...pro
   const action = useAction(async () => {
     const { namespace } = route.value;
     if (done === 0) await check();
-    for (const { creates } of steps.slice(done)) if (creates) await checkItem(creates, done > 0);
     if (done === 0) await checkRights(steps.flatMap(({ paths }) => paths));
+    for (const { creates } of steps.slice(done)) if (creates) await checkItem(creates, done > 0);
     for (const [at, step] of steps.entries()) {
       if (at < done) continue;
       if (route.value.namespace !== namespace) return;

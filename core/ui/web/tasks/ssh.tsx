@@ -33,14 +33,18 @@ export function SshView({ place }: { place: Place }): VNode {
   const role = useChoice(place, "roles", { "sign/{role}": ["write"] });
   const intro = "Your hosts trust one CA, which issues short-lived SSH certificates to users.";
   return (
-    <RoleTask {...{ place, role, intro }} verb="New signing role" Setup={NewRole}>
-      {(button) => (
-        <div class="flow">
-          <Sign mount={place.path} role={role} actions={button} />
-          <Trust mount={place.path} />
-        </div>
-      )}
-    </RoleTask>
+    <>
+      <RoleTask {...{ place, role, intro }} verb="New signing role" Setup={NewRole}>
+        {(button) => (
+          <div class="flow">
+            <Sign mount={place.path} role={role} actions={button} />
+            <Trust mount={place.path} />
+          </div>
+        )}
+      </RoleTask>
+      {/* A host administrator needs the CA key, even without permission to sign. */}
+      {role.names && !role.isOffered && !role.isEmpty && <Trust key={role.names} mount={place.path} />}
+    </>
   );
 }
 
