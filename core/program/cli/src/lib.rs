@@ -1,7 +1,7 @@
 //! The `strongroom` program as a library: [`main`] runs it with additional [`Providers`].
 //!
-//! `docs/plugins/custom-binary.md` explains this use. A binary that links this crate gets its
-//! global allocator, which wipes freed memory.
+//! `docs/reference/plugins/custom-binary.md` explains this use. A binary that links this crate
+//! gets its global allocator, which wipes freed memory.
 //!
 //! `run` finds the command of a command line, and `commands` lists all commands. Most of them
 //! send requests through a `Session`. The crate `terminal` has their flags and
