@@ -10514,7 +10514,7 @@ function Versions({ context, history: history2 }) {
       columns: [
         { title: "Version", cell: number },
         { title: "Written", kind: "optional", cell: (row) => /* @__PURE__ */ a3(Time, { at: row.created_time }) },
-        { title: "Author", cell: authors },
+        { title: "Author", kind: "optional", cell: authors },
         { title: "Actions", kind: "actions", cell: (row) => /* @__PURE__ */ a3(RowActions, { context, row }) }
       ]
     }

@@ -73,7 +73,7 @@ export function Versions({ context, history }: { context: Context; history: Vers
         columns={[
           { title: "Version", cell: number },
           { title: "Written", kind: "optional", cell: (row) => <Time at={row.created_time} /> },
-          { title: "Author", cell: authors },
+          { title: "Author", kind: "optional", cell: authors },
           { title: "Actions", kind: "actions", cell: (row) => <RowActions context={context} row={row} /> },
         ]}
       />
