@@ -405,6 +405,8 @@ fn an_error_is_one_line() {
         ("test text.so", "neither a library (ELF) nor a WASM component"),
         ("test -class=long inmem", "the class must be quick, full or soak"),
         ("test -seed=x inmem", "the seed must be a whole number"),
+        ("test -volatile -only=s01 inmem", "\"s01\" matches no case for inmem; set -only"),
+        ("test -volatile -only=K,S99 inmem", "\"K,S99\" matches no case for inmem"),
         ("test -kill-command=true inmem", "need -start-command"),
         ("test -no-service -address-setting=address inmem", "-no-service contradicts"),
         ("test -address-setting=address inmem", "has no such setting"),

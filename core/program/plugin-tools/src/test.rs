@@ -38,6 +38,9 @@ pub fn test(target: &Target, options: &TestOptions) -> Result<Report> {
         let report = run(target, &factory, &suite_options).await;
         factory.close().await;
         let mut report = report?;
+        if report.cases.is_empty() {
+            return Err(no_case_selected(&suite_options, &about.name));
+        }
         report.subject = about;
         let facts = Facts {
             is_volatile: options.volatile,
@@ -49,6 +52,15 @@ pub fn test(target: &Target, options: &TestOptions) -> Result<Report> {
         report.fitness = fitness::of(&report, facts);
         Ok(report)
     })
+}
+
+/// Returns the error for a run that has tested nothing, and so must not count as a success.
+fn no_case_selected(options: &Options, provider: &str) -> Error {
+    Error::new(format!(
+        "\"{}\" matches no case for {provider}; set -only or CONFORMANCE_ONLY to case IDs such as S01, \
+         or to groups such as S (storage), H (HA lock) or K (seal)",
+        options.only.join(",")
+    ))
 }
 
 /// Refuses flags about the service that contradict or lack each other.
