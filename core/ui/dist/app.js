@@ -558,10 +558,18 @@ function expire(token) {
   const current = session.value;
   if (current?.token === token && !current.isExpired) session.set({ ...current, isExpired: true });
 }
+function countDependent(user, source) {
+  session.set({ ...user, dependents: { ...user.dependents, [source]: (user.dependents?.[source] ?? 0) + 1 } });
+}
+var otherTabs = new BroadcastChannel(KEY);
+otherTabs.onmessage = ({ data }) => {
+  if (data.id && session.value?.id === data.id) countDependent(session.value, data.source);
+};
 function addDependent(token, source) {
   const current = session.value;
   if (!current || current.token !== token) return;
-  session.set({ ...current, dependents: { ...current.dependents, [source]: (current.dependents?.[source] ?? 0) + 1 } });
+  countDependent(current, source);
+  if (current.isKept) otherTabs.postMessage({ id: current.id, source });
 }
 
 // web/lib/warnings.ts
@@ -1467,7 +1475,7 @@ async function userOf({ auth, warnings }, { mount, namespace: namespace2 }) {
     throw new Error(warnings?.join("\n") || "The server did not return a token. Check the path.");
   const token = auth.client_token;
   const name = auth.metadata?.username ?? (await describe(token, namespace2).catch(() => void 0))?.name ?? mount;
-  return { token, namespace: namespace2, name, isOwn: true };
+  return { token, namespace: namespace2, name, isOwn: true, id: crypto.getRandomValues(new Uint32Array(2)).join("-") };
 }
 
 // web/start/token.ts
@@ -1516,7 +1524,7 @@ watchToken();
 async function logOut({ revokeDependents = false } = {}) {
   const user = session.value;
   session.set(void 0);
-  if (!user?.isOwn || user.dependents && !user.isExpired && !revokeDependents) return;
+  if (!user?.isOwn || user.dependents && !revokeDependents) return;
   await send("POST", "auth/token/revoke-self", { token: user.token, namespace: user.namespace }).catch((error) => {
     if (user.isExpired && hasStatus(error, 403)) return;
     toast(`You are logged out, but the token was not revoked: ${messageOf(error)}`);
@@ -1649,7 +1657,7 @@ function useLogin(attempt, isKept) {
     } catch (error) {
       if (!signal.aborted) throw error;
     }
-  });
+  }, [attempt.type, attempt.mount, attempt.namespace]);
   const secondStep = requirement && /* @__PURE__ */ a3(
     Challenge,
     {
@@ -2358,8 +2366,9 @@ function Progress({ attempt: { progress, t: t3 } }) {
 }
 function FailingSeal({ backend }) {
   const title = /* @__PURE__ */ a3($, { children: [
-    "Waiting for the seal ",
-    /* @__PURE__ */ a3(Name, { children: backend.name })
+    "Waiting for the ",
+    /* @__PURE__ */ a3(Name, { children: backend.name }),
+    " seal"
   ] });
   return /* @__PURE__ */ a3(Notice, { tone: "warning", title, children: [
     "The seal started failing ",
@@ -2548,9 +2557,9 @@ function loginName({ name, mount_type, metadata }) {
 function loginLabel(alias) {
   return `${loginName(alias)} (${alias.mount_path?.replace(/^auth\/|\/$/g, "") || "disabled auth method"})`;
 }
+var isGenerated = (name) => /^(entity|group)[_-][\da-f]{8}([\da-f-]{28})?(\.\w+)?$/.test(name);
 function displayName(identity) {
-  const isGenerated = /^(entity|group)[_-][\da-f]{8}/.test(identity.name);
-  return isGenerated && aliasesOf(identity).map(loginLabel).join(", ") || identity.name;
+  return isGenerated(identity.name) && aliasesOf(identity).map(loginLabel).join(", ") || identity.name;
 }
 var isSameName = (one, other) => one.toLowerCase() === other.toLowerCase();
 function readIdentity(kind, id) {
@@ -3235,7 +3244,8 @@ function IdentityForm({ kind, stored }) {
   const finish = useFinish(values);
   const action = useAction(async () => {
     const saved2 = await save(kind, changed, id);
-    if (finish(`${id ? "Saved" : "Created"} the ${kind} ${values.name}`, identityLink(kind, saved2))) return;
+    const name = displayName({ ...stored, id: saved2, name: values.name });
+    if (finish(`${id ? "Saved" : "Created"} the ${kind} ${name}`, identityLink(kind, saved2))) return;
     setId(saved2);
     setBefore(values);
   });
@@ -3406,7 +3416,7 @@ function Actions2({ lease: { id, renewable }, onRenewed }) {
   const body = (path) => path.endsWith(id) ? {} : { lease_id: id };
   const end = async (path) => {
     const { warnings } = await api.write(path, body(path));
-    toast(warnings?.join(" ") || "Revoked the lease");
+    if (!warnings?.length) toast("Revoked the lease");
     openParent(id);
   };
   return /* @__PURE__ */ a3($, { children: [
@@ -3426,7 +3436,7 @@ function RevokePrefix({ prefix }) {
   if (!can(gentle, "update", "sudo")) return null;
   const revoke = async () => {
     const { warnings } = await api.write(isForced ? forced : gentle);
-    toast(warnings?.join(" ") || `Revoked the leases below ${prefix}`);
+    if (!warnings?.length) toast(`Revoked the leases below ${prefix}`);
     openParent(prefix);
   };
   const loss = isOfToken(prefix) ? "It revokes their tokens, possibly including yours, with all child tokens and leases." : "Their credentials will stop working.";
@@ -3563,7 +3573,7 @@ function Lookup({ tabs }) {
     const id = typed.trim();
     if (!id.endsWith("/")) await readLease(id);
     go(link(`leases/${id}`));
-  });
+  }, [typed]);
   const help = "The lease_id returned with dynamic credentials. To browse a prefix, enter it with a trailing slash.";
   return /* @__PURE__ */ a3(Page, { title: "Leases", command: command("lease lookup", typed.trim() || "ID"), children: [
     tabs,
@@ -3623,7 +3633,9 @@ function describe2(rule) {
   ] });
 }
 function origins({ origins: origins2 = [] }) {
-  const texts = origins2.map(({ type, name }) => name ? `${type} ${name}` : type);
+  const texts = origins2.map(
+    ({ type, name }) => name && !(type === "entity" && isGenerated(name)) ? `${type} ${name}` : type
+  );
   return texts.length > 0 && commas(texts.map((text2) => /* @__PURE__ */ a3(Name, { children: text2 }, text2)));
 }
 function effect(rule) {
@@ -3732,7 +3744,7 @@ function Explain({ tabs }) {
     if (question.subject === "token") await readToken({ accessor: question.name.trim() });
     setSent({ parameters, text: parameterText, attempt: sent.attempt + 1 });
     go(toLink(question));
-  });
+  }, [question, parameterText]);
   const change = (part) => setQuestion({ ...question, ...part });
   const isCurrent = toLink(question) === toLink(asked) && parameterText === sent.text;
   return /* @__PURE__ */ a3(
@@ -4521,8 +4533,8 @@ function Actions4({ token, name, onRenewed, onRevoked }) {
     [token.accessor]
   ).data;
   const end = async () => {
-    const { warnings } = await api.write(revoke, name, { namespace: namespace2 });
-    toast(warnings?.join(" ") || "Revoked the token");
+    const { warnings } = await api.write(revoke, name, { namespace: namespace2, isQuiet: logsOut });
+    if (logsOut || !warnings?.length) toast(warnings?.join(" ") || "Revoked the token");
     onRevoked();
   };
   return /* @__PURE__ */ a3($, { children: [
@@ -4538,6 +4550,7 @@ function Actions4({ token, name, onRenewed, onRevoked }) {
         children: [
           "This immediately revokes the token, its child tokens and all their leases.",
           " ",
+          token.policies?.includes("root") && "If this is the last root token, you need the unseal or recovery keys to generate another. ",
           logsOut && "You will be logged out. ",
           "This cannot be undone."
         ]
@@ -4839,7 +4852,7 @@ function Lookup2({ can }) {
     const found = await readToken(isToken ? { token: text2 } : { accessor: text2 });
     if (isToken) setToken(text2);
     else go(link(`tokens/accessor/${found.accessor}`));
-  });
+  }, [kind, typed]);
   return /* @__PURE__ */ a3(Overview2, { can, tab: "Look up", command: command("token lookup", !isToken && "-accessor", kind.toUpperCase()), children: [
     /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action, submit: "Look up", children: /* @__PURE__ */ a3("div", { class: "columns", children: [
       kinds.length > 1 && /* @__PURE__ */ a3(SelectField, { label: "Find by", options: kinds, value: kind, onChange: setChosen }),
@@ -8815,7 +8828,7 @@ function NewEnforcement({ taken, methods, paths, onClose }) {
 }
 async function createKey(method_id, entity_id) {
   const path = `${METHODS}/${entity_id ? "admin-generate" : "generate"}`;
-  const { data } = await api.write(path, { method_id, entity_id });
+  const { data } = await api.write(path, { method_id, entity_id }, { isQuiet: true });
   if (!data?.url) throw new Error("A key for this method already exists. An administrator must delete it first.");
   return data;
 }
@@ -9358,8 +9371,8 @@ function matches2(key, filter) {
 function typeOf(value) {
   if (value === null) return "null";
   if (JSON.isRawJSON(value)) return "number";
-  if (Array.isArray(value)) return "list";
-  return typeof value === "string" ? "text" : typeof value;
+  if (Array.isArray(value)) return "array";
+  return typeof value;
 }
 function Key({ name, value }) {
   return /* @__PURE__ */ a3($, { children: [
@@ -9483,7 +9496,7 @@ function Chooser(props) {
   return /* @__PURE__ */ a3(
     "select",
     {
-      "aria-label": `What to keep of ${visible(key)}`,
+      "aria-label": `Value to keep for ${visible(key)}`,
       value: props.choice ?? "mine",
       onChange: (event) => props.onChange(event.currentTarget.value),
       children: [
@@ -10136,7 +10149,7 @@ function SettingsFields(props) {
           ...bind("max_versions"),
           label: "Versions to keep",
           placeholder: AS_MOUNT,
-          help: "The next write removes older versions permanently."
+          help: "The next write removes older versions permanently. If the mount has a higher limit, that limit applies."
         }
       ),
       /* @__PURE__ */ a3(
@@ -10174,14 +10187,12 @@ function MoveDialog({ mount, path, onClose }) {
   const can = useCan([deleted]);
   const mayMove = !can.isKnown || can(deleted, "delete");
   const transfer = mayMove ? wanted : { ...wanted, verb: "copy" };
-  const preview = useAction(
-    async () => setPreviewed({ transfer, plan: (await send4(transfer, { dry_run: true })).data })
-  );
+  const preview = useAction(async () => setPreviewed({ transfer, answer: await send4(transfer, { dry_run: true }) }));
   const set = (change) => setWanted({ ...wanted, ...change });
   if (previewed) {
-    const { plan } = previewed;
-    const planned = { ...previewed.transfer, inSteps: previewed.transfer.inSteps || !plan.atomic };
-    return /* @__PURE__ */ a3(PlanDialog, { transfer: planned, plan, onBack: () => setPreviewed(void 0), onClose });
+    const { answer } = previewed;
+    const planned = { ...previewed.transfer, inSteps: previewed.transfer.inSteps || !answer.data.atomic };
+    return /* @__PURE__ */ a3(PlanDialog, { transfer: planned, preview: answer, onBack: () => setPreviewed(void 0), onClose });
   }
   const cancel = /* @__PURE__ */ a3(Button, { onClick: onClose, children: "Cancel" });
   return /* @__PURE__ */ a3(Dialog, { title: `${mayMove ? "Move or copy" : "Copy"} ${source}`, onClose, children: /* @__PURE__ */ a3(Form, { action: preview, submit: "Preview", disabled: transfer.destination === source, actions: cancel, children: [
@@ -10246,7 +10257,8 @@ function linkToResult({ source, destination }, plan) {
   return link(`secrets/${isFolder(source) ? folder : plan.secrets[0]?.destination}`);
 }
 function PlanDialog(props) {
-  const { transfer, plan, onBack, onClose } = props;
+  const { transfer, preview, onBack, onClose } = props;
+  const plan = preview.data;
   const [progress, setProgress] = s2({ done: 0, after: "" });
   const [verb, past] = WORDS[transfer.verb];
   const all = count(plan.secrets.length, "secret");
@@ -10257,11 +10269,12 @@ function PlanDialog(props) {
     do {
       const answer = await send4(transfer, { after }, origin.namespace);
       for (const warning of answer.warnings ?? []) warnings.add(warning);
+      reportWarnings([origin.namespace, `sys/kv/${transfer.verb}`].filter(Boolean).join("/"), [...warnings]);
       done += answer.data.secrets.length;
       after = answer.data.next ?? "";
       setProgress({ done, after });
     } while (after !== "");
-    toast([`${past} ${count(done, "secret")}.`, ...warnings].join(" "));
+    toast(`${past} ${count(done, "secret")}.`);
     onClose();
     if (route.value === origin) go(linkToResult(transfer, plan));
   });
@@ -10272,6 +10285,7 @@ function PlanDialog(props) {
   const back = !hasBegun && !action.isBusy && /* @__PURE__ */ a3(Button, { onClick: onBack, children: "Back" });
   return /* @__PURE__ */ a3(Dialog, { wide: true, title: `${verb} ${all}?`, onClose: () => action.isBusy || onClose(), children: /* @__PURE__ */ a3(Form, { action, submit: hasBegun ? "Continue" : verb, danger: replaced > 0 || losesVersions, actions: back, children: [
     /* @__PURE__ */ a3(PlanTable, { plan }),
+    /* @__PURE__ */ a3(Warnings, { warnings: preview.warnings }),
     replaced > 0 && /* @__PURE__ */ a3(Notice, { tone: "warning", children: [
       "This replaces ",
       count(replaced, "secret"),
@@ -10360,7 +10374,7 @@ function DeleteButton({ context }) {
       title: `Delete ${fullPath(secret)}?`,
       onConfirm: remove2,
       children: /* @__PURE__ */ a3("div", { class: "stack", children: [
-        /* @__PURE__ */ a3("p", { children: isPermanent ? `${everything} removed permanently.` : "This soft-deletes the current version. You can undelete it later." }),
+        /* @__PURE__ */ a3("p", { children: isPermanent ? `${everything} removed permanently.` : `This soft-deletes the current version${version ? ` (${version})` : ""}. You can undelete it later.` }),
         mayDeleteOne && mayDeleteAll && /* @__PURE__ */ a3(CheckField, { label: "Destroy all versions and the metadata", value: wantsAll, onChange: setWantsAll }),
         /* @__PURE__ */ a3(
           Command,
@@ -10680,7 +10694,7 @@ function SecretActions({ context, hasMetadata }) {
 // web/secret/create.tsx
 function NewSecretPage({ mount, folder }) {
   const [name, setName] = s2("");
-  const [problem, setProblem] = s2();
+  const [problem, setProblem] = useResult([name]);
   const [isAsking, setAsking] = s2(false);
   const state = useDraft2(() => ({ rows: rowsOf2({}) }));
   const path = folder + name;
@@ -11106,7 +11120,7 @@ function NoMounts() {
   if (!can("sys/mounts/secret", "update")) {
     return /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(Empty, { icon: "lock", title: "No secrets available", children: "Your policies do not grant access to a KV secrets engine in this namespace. Ask an administrator for access." }) });
   }
-  const enable = /* @__PURE__ */ a3(Button, { kind: "primary", href: link("engines"), children: "Open engines" });
+  const enable = /* @__PURE__ */ a3(Button, { kind: "primary", href: link("engines"), children: "Open secrets engines" });
   return /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(Empty, { icon: "key", title: "No KV secrets engine yet", actions: enable, children: "Enable the KV secrets engine to store passwords, keys and settings." }) });
 }
 
@@ -11308,7 +11322,7 @@ function ImportPage({ mount, path }) {
   const [replaces2, setReplaces] = s2(false);
   const [plan, setPlan] = s2();
   useUnsaved(text2 !== "");
-  const target = path + name;
+  const target = plan?.path ?? path + name;
   const preview = useAction(async () => {
     const problem = pathProblem(isFolder(path) ? name : path);
     if (problem) throw new Error(problem);
@@ -11901,7 +11915,7 @@ function Summary2({ plan, onNext }) {
 // web/frame/sections.ts
 var SECTIONS = [
   { id: "secrets", label: "Secrets", icon: "key", page: SecretsPage },
-  { id: "engines", label: "Engines", icon: "engine", page: EnginesPage },
+  { id: "engines", label: "Secrets engines", icon: "engine", page: EnginesPage },
   { id: "cluster", label: "Cluster", icon: "cluster", page: ClusterPage },
   {
     id: "backups",

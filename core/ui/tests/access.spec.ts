@@ -82,12 +82,34 @@ test("a logout asks before it revokes new tokens and credentials", async ({ page
   expect(await isValid(kept)).toBe(true);
 
   await logInAndCreate({ isOrphan: true });
+  // Like a duplicated tab, this window inherits the login.
+  const [twin] = await Promise.all([page.waitForEvent("popup"), page.evaluate(() => void window.open("icon.svg"))]);
+  await twin.goto(`${server.address}/ui/`);
+  await expect(button(twin, "Log out")).toBeVisible();
   await visit(page, "engines/otp/roles/web?action=creds/{role}");
   await page.getByLabel(/^IP/).fill("127.0.0.1");
   await page.getByLabel(/^IP/).press("Enter");
   await expect(page.getByText("These credentials will stop working")).toBeVisible();
   await button(page, "Log out").click();
   await expect(dialog.getByRole("listitem")).toHaveText(["Credentials from otp/creds/web (1)"]);
+  await button(twin, "Log out").click();
+  await expect(twin.getByRole("dialog")).toContainText("Credentials from otp/creds/web (1)");
+  await twin.close();
+  await button(dialog, "Log out and keep them").click();
+
+  // The UI cannot know the children of a pasted token, so it never revokes one at logout.
+  const pasted = await server.tokenWith(ADMIN);
+  const child = (await server.call("POST", "auth/token/create", {}, as(pasted))).auth;
+  await button(page, "Token").click();
+  await field(page, "Token").fill(pasted);
+  await button(page, "Log in").click();
+  await button(page, "Log out").click();
+  await open(page, server, `tokens/accessor/${child.accessor}`);
+  await expect(fact(page, "Parent")).toBeVisible();
+  expect(await isValid(child.client_token)).toBe(true);
+  await confirm(page, "Revoke");
+  await expect(field(page, "Filter tokens")).toBeVisible();
+  expect(await page.getByText("they stay valid").count()).toBe(1);
 });
 
 test("sections, lease prefixes and token roles follow from the policies", async ({ page, servers }) => {
@@ -183,10 +205,14 @@ test("a move runs as it was previewed, even if the form changed during the previ
   await open(page, server, "secrets/secret/app");
   await page.route("**/v1/sys/kv/move", async (route) => {
     if (route.request().postDataJSON().dry_run) await field(page, "Destination").fill("secret/unseen");
-    await route.fallback();
+    const response = await route.fetch();
+    await route.fulfill({ json: { ...(await response.json()), warnings: ["Versions will expire."] } });
   });
   await confirm(page, "Move or copy", { verb: "Preview", fields: { Destination: "secret/shown" } });
+  await expect(page.getByRole("dialog")).toContainText("Versions will expire.");
   await button(page, "Move").click();
   await expect(page.getByText("Moved 1 secret")).toBeVisible();
+  await expect(page.getByRole("heading", { level: 1 })).toHaveText("shown");
+  expect(await page.getByText("Versions will expire.").count()).toBe(1);
   expect((await server.read("secret/metadata?list=true")).keys).toEqual(["shown"]);
 });

@@ -66,12 +66,12 @@ test("an edit with a conflict keeps the changes of both writers", async ({ page,
     await route.continue();
   });
   await button(page, "Save").click();
-  const theirs = ["host changed", "password changed", "port number to text", "user removed", "tls added"];
+  const theirs = ["host changed", "password changed", "port number to string", "user removed", "tls added"];
   await expect(items(page, "Their changes")).toHaveText(theirs);
   await button(items(page, "Changed by both"), "Show the difference in password").click();
   await expect(page.locator(".diff-line")).toHaveText([/their-secret$/, /my-secret$/]);
-  await field(page, "What to keep of host").selectOption("theirs");
-  await field(page, "What to keep of password").selectOption("both");
+  await field(page, "Value to keep for host").selectOption("theirs");
+  await field(page, "Value to keep for password").selectOption("both");
   await inspect(page, "secret-conflict");
   await button(page, "Merge and review").click();
   await button(page, "Save").click();

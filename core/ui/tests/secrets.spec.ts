@@ -141,7 +141,7 @@ test("empty pages say what to do next", async ({ page, servers }) => {
   await server.call("DELETE", "sys/mounts/secret");
   await page.reload();
   await named(page, "Show all secrets").click();
-  await expect(named(page, "Open engines")).toBeVisible();
+  await expect(named(page, "Open secrets engines")).toBeVisible();
   await inspect(page, "secrets-home-empty");
 });
 

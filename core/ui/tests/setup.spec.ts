@@ -157,7 +157,7 @@ test("recovery keys are encrypted with PGP, and the page waits for a KMS or take
 
   await Promise.all([kms.kill(), node.kill()]);
   await node.start();
-  await expect(page.getByText("Waiting for the seal transit")).toBeVisible();
+  await expect(page.getByText("Waiting for the transit seal")).toBeVisible();
   await inspect(page, "start-unseal-kms");
   await page.getByLabel("Seal for this key").selectOption("emergency");
   await page.getByLabel("Unseal key").focus();

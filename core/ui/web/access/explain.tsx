@@ -109,7 +109,7 @@ export function Explain({ tabs }: { tabs: VNode }): VNode {
     if (question.subject === "token") await readToken({ accessor: question.name.trim() });
     setSent({ parameters, text: parameterText, attempt: sent.attempt + 1 });
     go(toLink(question));
-  });
+  }, [question, parameterText]);
   const change = (part: Partial<Question>): void => setQuestion({ ...question, ...part });
   const isCurrent = toLink(question) === toLink(asked) && parameterText === sent.text;
   return (

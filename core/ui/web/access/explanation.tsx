@@ -6,6 +6,7 @@ import { Badge, Notice, type Tone } from "../parts/notice";
 import { Card } from "../parts/page";
 import { type Column, Table } from "../parts/table";
 import { Name } from "../parts/text";
+import { isGenerated } from "./identity-api";
 import { commas } from "./list";
 
 export interface Rule {
@@ -60,7 +61,10 @@ function describe(rule: Rule): VNode {
 }
 
 function origins({ origins = [] }: Rule) {
-  const texts = origins.map(({ type, name }) => (name ? `${type} ${name}` : type));
+  // A request has only one entity, so its generated name adds nothing.
+  const texts = origins.map(({ type, name }) =>
+    name && !(type === "entity" && isGenerated(name)) ? `${type} ${name}` : type,
+  );
   return texts.length > 0 && commas(texts.map((text) => <Name key={text}>{text}</Name>));
 }
 

@@ -68,10 +68,13 @@ export function loginLabel(alias: Alias): string {
   return `${loginName(alias)} (${alias.mount_path?.replace(/^auth\/|\/$/g, "") || "disabled auth method"})`;
 }
 
+/** Reports whether a server chose the name. Imported names can have a whole UUID or a namespace ID. */
+export const isGenerated = (name: string): boolean =>
+  /^(entity|group)[_-][\da-f]{8}([\da-f-]{28})?(\.\w+)?$/.test(name);
+
 /** Returns the name of an entity or group. Its login names replace a generated name such as `entity_be8fb963`. */
 export function displayName(identity: Summary): string {
-  const isGenerated = /^(entity|group)[_-][\da-f]{8}/.test(identity.name);
-  return (isGenerated && aliasesOf(identity).map(loginLabel).join(", ")) || identity.name;
+  return (isGenerated(identity.name) && aliasesOf(identity).map(loginLabel).join(", ")) || identity.name;
 }
 
 /** Reports whether the server takes two names for the same. */

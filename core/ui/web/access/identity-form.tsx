@@ -96,7 +96,8 @@ export function IdentityForm({ kind, stored }: { kind: Kind; stored?: Identity }
   const finish = useFinish(values);
   const action = useAction(async () => {
     const saved = await save(kind, changed, id);
-    if (finish(`${id ? "Saved" : "Created"} the ${kind} ${values.name}`, identityLink(kind, saved))) return;
+    const name = displayName({ ...stored, id: saved, name: values.name });
+    if (finish(`${id ? "Saved" : "Created"} the ${kind} ${name}`, identityLink(kind, saved))) return;
     setId(saved);
     setBefore(values);
   });

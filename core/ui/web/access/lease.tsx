@@ -86,7 +86,8 @@ function Actions({ lease: { id, renewable }, onRenewed }: { lease: Lease; onRene
   const body = (path: string): object => (path.endsWith(id) ? {} : { lease_id: id });
   const end = async (path: string): Promise<void> => {
     const { warnings } = await api.write(path, body(path));
-    toast(warnings?.join(" ") || "Revoked the lease");
+    // A warning can say that nothing was revoked.
+    if (!warnings?.length) toast("Revoked the lease");
     openParent(id);
   };
   return (
@@ -114,7 +115,7 @@ export function RevokePrefix({ prefix }: { prefix: string }): VNode | null {
   if (!can(gentle, "update", "sudo")) return null;
   const revoke = async (): Promise<void> => {
     const { warnings } = await api.write(isForced ? forced : gentle);
-    toast(warnings?.join(" ") || `Revoked the leases below ${prefix}`);
+    if (!warnings?.length) toast(`Revoked the leases below ${prefix}`);
     openParent(prefix);
   };
   const loss = isOfToken(prefix)

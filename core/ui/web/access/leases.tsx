@@ -107,7 +107,7 @@ function Lookup({ tabs }: { tabs: VNode }): VNode {
     const id = typed.trim();
     if (!id.endsWith("/")) await readLease(id);
     go(link(`leases/${id}`));
-  });
+  }, [typed]);
   const help = "The lease_id returned with dynamic credentials. To browse a prefix, enter it with a trailing slash.";
   return (
     <Page title="Leases" command={command("lease lookup", typed.trim() || "ID")}>

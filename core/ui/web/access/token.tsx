@@ -92,8 +92,9 @@ function Actions({ token, name, onRenewed, onRevoked }: TokenProps & { token: To
     [token.accessor],
   ).data;
   const end = async (): Promise<void> => {
-    const { warnings } = await api.write(revoke, name, { namespace });
-    toast(warnings?.join(" ") || "Revoked the token");
+    // A logout clears the page's warnings, so only a toast can show them then.
+    const { warnings } = await api.write(revoke, name, { namespace, isQuiet: logsOut });
+    if (logsOut || !warnings?.length) toast(warnings?.join(" ") || "Revoked the token");
     onRevoked();
   };
   return (
@@ -114,6 +115,8 @@ function Actions({ token, name, onRenewed, onRevoked }: TokenProps & { token: To
           onConfirm={end}
         >
           This immediately revokes the token, its child tokens and all their leases.{" "}
+          {token.policies?.includes("root") &&
+            "If this is the last root token, you need the unseal or recovery keys to generate another. "}
           {logsOut && "You will be logged out. "}This cannot be undone.
         </ConfirmButton>
       )}

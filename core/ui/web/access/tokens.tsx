@@ -176,7 +176,7 @@ function Lookup({ can }: { can: Can }): VNode {
     const found = await readToken(isToken ? { token: text } : { accessor: text });
     if (isToken) setToken(text);
     else go(link(`tokens/accessor/${found.accessor}`));
-  });
+  }, [kind, typed]);
   return (
     <Overview can={can} tab="Look up" command={command("token lookup", !isToken && "-accessor", kind.toUpperCase())}>
       <Card>

@@ -29,7 +29,7 @@ export interface Section {
 
 export const SECTIONS: Section[] = [
   { id: "secrets", label: "Secrets", icon: "key", page: SecretsPage },
-  { id: "engines", label: "Engines", icon: "engine", page: EnginesPage },
+  { id: "engines", label: "Secrets engines", icon: "engine", page: EnginesPage },
   { id: "cluster", label: "Cluster", icon: "cluster", page: ClusterPage },
   {
     id: "backups",

@@ -8,6 +8,7 @@ import { command } from "../lib/command";
 import { count } from "../lib/format";
 import { useAction } from "../lib/load";
 import { go, link, route, useUnsaved } from "../lib/router";
+import { reportWarnings } from "../lib/warnings";
 import { Button } from "../parts/button";
 import { Dialog } from "../parts/dialog";
 import { CheckField, Form, SelectField, TextField } from "../parts/form";
@@ -15,6 +16,7 @@ import { Badge, Notice, toast } from "../parts/notice";
 import { Card, Command } from "../parts/page";
 import { Table } from "../parts/table";
 import { Name } from "../parts/text";
+import { Warnings } from "../parts/warnings";
 import { apiPath, isFolder, type KvMount } from "./mount";
 
 interface Transfer {
@@ -54,20 +56,18 @@ export function MoveDialog({ mount, path, onClose }: { mount: KvMount; path: str
   const source = mount.path + path;
   const flags = { overwrite: false, onlyNewest: false, inSteps: false };
   const [wanted, setWanted] = useState<Transfer>({ verb: "move", source, destination: source, ...flags });
-  const [previewed, setPreviewed] = useState<{ transfer: Transfer; plan: Outcome }>();
+  const [previewed, setPreviewed] = useState<{ transfer: Transfer; answer: Answer<Outcome> }>();
   const deleted = apiPath(mount, "metadata", isFolder(path) ? `${path}*` : path);
   const can = useCan([deleted]);
   const mayMove = !can.isKnown || can(deleted, "delete");
   const transfer: Transfer = mayMove ? wanted : { ...wanted, verb: "copy" };
-  const preview = useAction(async () =>
-    setPreviewed({ transfer, plan: (await send(transfer, { dry_run: true })).data }),
-  );
+  const preview = useAction(async () => setPreviewed({ transfer, answer: await send(transfer, { dry_run: true }) }));
   const set = (change: Partial<Transfer>): void => setWanted({ ...wanted, ...change });
   if (previewed) {
     // The form can change while the preview loads. Only the transfer that was previewed may run.
-    const { plan } = previewed;
-    const planned = { ...previewed.transfer, inSteps: previewed.transfer.inSteps || !plan.atomic };
-    return <PlanDialog transfer={planned} plan={plan} onBack={() => setPreviewed(undefined)} onClose={onClose} />;
+    const { answer } = previewed;
+    const planned = { ...previewed.transfer, inSteps: previewed.transfer.inSteps || !answer.data.atomic };
+    return <PlanDialog transfer={planned} preview={answer} onBack={() => setPreviewed(undefined)} onClose={onClose} />;
   }
   const cancel = <Button onClick={onClose}>Cancel</Button>;
   return (
@@ -132,8 +132,9 @@ function linkToResult({ source, destination }: Transfer, plan: Outcome): string 
   return link(`secrets/${isFolder(source) ? folder : plan.secrets[0]?.destination}`);
 }
 
-function PlanDialog(props: { transfer: Transfer; plan: Outcome; onBack(): void; onClose(): void }): VNode {
-  const { transfer, plan, onBack, onClose } = props;
+function PlanDialog(props: { transfer: Transfer; preview: Answer<Outcome>; onBack(): void; onClose(): void }): VNode {
+  const { transfer, preview, onBack, onClose } = props;
+  const plan = preview.data;
   // After a failed step, the next attempt continues from here.
   const [progress, setProgress] = useState({ done: 0, after: "" });
   const [verb, past] = WORDS[transfer.verb];
@@ -146,11 +147,13 @@ function PlanDialog(props: { transfer: Transfer; plan: Outcome; onBack(): void; 
     do {
       const answer = await send(transfer, { after }, origin.namespace);
       for (const warning of answer.warnings ?? []) warnings.add(warning);
+      // Each response replaces the page's warnings from the previous step.
+      reportWarnings([origin.namespace, `sys/kv/${transfer.verb}`].filter(Boolean).join("/"), [...warnings]);
       done += answer.data.secrets.length;
       after = answer.data.next ?? "";
       setProgress({ done, after });
     } while (after !== "");
-    toast([`${past} ${count(done, "secret")}.`, ...warnings].join(" "));
+    toast(`${past} ${count(done, "secret")}.`);
     onClose();
     if (route.value === origin) go(linkToResult(transfer, plan));
   });
@@ -163,6 +166,7 @@ function PlanDialog(props: { transfer: Transfer; plan: Outcome; onBack(): void; 
     <Dialog wide title={`${verb} ${all}?`} onClose={() => action.isBusy || onClose()}>
       <Form action={action} submit={hasBegun ? "Continue" : verb} danger={replaced > 0 || losesVersions} actions={back}>
         <PlanTable plan={plan} />
+        <Warnings warnings={preview.warnings} />
         {replaced > 0 && <Notice tone="warning">This replaces {count(replaced, "secret")}, with all versions.</Notice>}
         {losesVersions && <Notice tone="warning">This destroys all versions but the newest.</Notice>}
         {transfer.inSteps && (

@@ -14,7 +14,9 @@ export interface Session {
   isKept: boolean;
   /** Whether the server no longer accepts the token. The page then stays below a login dialog. */
   isExpired?: boolean;
-  /** The number of child tokens and leases that this tab has created, by their source. They expire with the token. */
+  /** Identifies the login to other tabs without revealing the token. */
+  id?: string;
+  /** The number of child tokens and leases created since the login, by their source. They expire with the token. */
   dependents?: Record<string, number>;
 }
 
@@ -47,9 +49,20 @@ export function expire(token: string): void {
   if (current?.token === token && !current.isExpired) session.set({ ...current, isExpired: true });
 }
 
+function countDependent(user: Session, source: string): void {
+  session.set({ ...user, dependents: { ...user.dependents, [source]: (user.dependents?.[source] ?? 0) + 1 } });
+}
+
+// A duplicated tab has the same token, so its logout must ask, too.
+const otherTabs = new BroadcastChannel(KEY);
+otherTabs.onmessage = ({ data }: MessageEvent<{ id?: string; source: string }>) => {
+  if (data.id && session.value?.id === data.id) countDependent(session.value, data.source);
+};
+
 /** Counts a child token or a lease of `token`, so that a logout can ask before it revokes them. */
 export function addDependent(token: string | undefined, source: string): void {
   const current = session.value;
   if (!current || current.token !== token) return;
-  session.set({ ...current, dependents: { ...current.dependents, [source]: (current.dependents?.[source] ?? 0) + 1 } });
+  countDependent(current, source);
+  if (current.isKept) otherTabs.postMessage({ id: current.id, source });
 }

@@ -110,7 +110,8 @@ export function NewEnforcement({ taken, methods, paths, onClose }: EnforcementPr
 /** Creates the caller's key, or that of an entity. Throws if there is one already. */
 export async function createKey(method_id: string, entity_id?: string): Promise<NewKey> {
   const path = `${METHODS}/${entity_id ? "admin-generate" : "generate"}`;
-  const { data } = await api.write<NewKey | null>(path, { method_id, entity_id });
+  // The error below replaces the server's warning about an existing key.
+  const { data } = await api.write<NewKey | null>(path, { method_id, entity_id }, { isQuiet: true });
   if (!data?.url) throw new Error("A key for this method already exists. An administrator must delete it first.");
   return data;
 }

@@ -97,7 +97,7 @@ export function DeleteButton({ context }: { context: Context }): VNode | null {
         <p>
           {isPermanent
             ? `${everything} removed permanently.`
-            : "This soft-deletes the current version. You can undelete it later."}
+            : `This soft-deletes the current version${version ? ` (${version})` : ""}. You can undelete it later.`}
         </p>
         {mayDeleteOne && mayDeleteAll && (
           <CheckField label="Destroy all versions and the metadata" value={wantsAll} onChange={setWantsAll} />

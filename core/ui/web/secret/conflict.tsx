@@ -31,7 +31,7 @@ function Chooser(props: { clash: Change; choice?: Choice; onChange(choice: Choic
   const { key, before, after } = props.clash;
   return (
     <select
-      aria-label={`What to keep of ${visible(key)}`}
+      aria-label={`Value to keep for ${visible(key)}`}
       value={props.choice ?? "mine"}
       onChange={(event) => props.onChange(event.currentTarget.value as Choice)}
     >

@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 import { crumbsOf, secretLink } from "../kv/link";
 import { type KvMount, pathProblem } from "../kv/mount";
 import { command } from "../lib/command";
-import { useAction } from "../lib/load";
+import { useAction, useResult } from "../lib/load";
 import { useUnsaved } from "../lib/router";
 import { Button } from "../parts/button";
 import { ConfirmDialog } from "../parts/dialog";
@@ -20,7 +20,7 @@ import { save } from "./save";
 
 export function NewSecretPage({ mount, folder }: { mount: KvMount; folder: string }): VNode {
   const [name, setName] = useState("");
-  const [problem, setProblem] = useState<string>();
+  const [problem, setProblem] = useResult<string>([name]);
   const [isAsking, setAsking] = useState(false);
   const state = useDraft(() => ({ rows: rowsOf({}) }));
   const path = folder + name;

@@ -184,7 +184,7 @@ function SettingsFields(props: { settings: Settings; onChange(change: Partial<Se
           {...bind("max_versions")}
           label="Versions to keep"
           placeholder={AS_MOUNT}
-          help="The next write removes older versions permanently."
+          help="The next write removes older versions permanently. If the mount has a higher limit, that limit applies."
         />
         <TextField
           {...bind("delete_version_after")}

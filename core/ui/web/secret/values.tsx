@@ -19,8 +19,8 @@ export function matches(key: string, filter: string): boolean {
 export function typeOf(value: Json): string {
   if (value === null) return "null";
   if (JSON.isRawJSON(value)) return "number";
-  if (Array.isArray(value)) return "list";
-  return typeof value === "string" ? "text" : typeof value;
+  if (Array.isArray(value)) return "array";
+  return typeof value;
 }
 
 function Key({ name, value }: { name: string; value: Json }): VNode {

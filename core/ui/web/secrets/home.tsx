@@ -75,7 +75,7 @@ function NoMounts(): VNode | null {
   }
   const enable = (
     <Button kind="primary" href={link("engines")}>
-      Open engines
+      Open secrets engines
     </Button>
   );
   return (

@@ -46,7 +46,7 @@ export function ImportPage({ mount, path }: { mount: KvMount; path: string }): V
   const [replaces, setReplaces] = useState(false);
   const [plan, setPlan] = useState<Plan>();
   useUnsaved(text !== "");
-  const target = path + name;
+  const target = plan?.path ?? path + name;
   const preview = useAction(async () => {
     const problem = pathProblem(isFolder(path) ? name : path);
     if (problem) throw new Error(problem);

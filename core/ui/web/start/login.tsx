@@ -182,7 +182,7 @@ function useLogin(attempt: Attempt, isKept: boolean): { action: Action<[]>; canc
     } catch (error) {
       if (!signal.aborted) throw error;
     }
-  });
+  }, [attempt.type, attempt.mount, attempt.namespace]);
   const secondStep = requirement && (
     <Challenge<LoginAnswer>
       requirement={requirement}

@@ -132,5 +132,5 @@ export async function userOf({ auth, warnings }: LoginAnswer, { mount, namespace
   const token = auth.client_token;
   // The token exists now, so a failed lookup must not lose it.
   const name = auth.metadata?.username ?? (await describe(token, namespace).catch(() => undefined))?.name ?? mount;
-  return { token, namespace, name, isOwn: true };
+  return { token, namespace, name, isOwn: true, id: crypto.getRandomValues(new Uint32Array(2)).join("-") };
 }

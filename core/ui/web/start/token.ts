@@ -71,7 +71,7 @@ watchToken();
 export async function logOut({ revokeDependents = false } = {}): Promise<void> {
   const user = session.value;
   session.set(undefined);
-  if (!user?.isOwn || (user.dependents && !user.isExpired && !revokeDependents)) return;
+  if (!user?.isOwn || (user.dependents && !revokeDependents)) return;
   await send("POST", "auth/token/revoke-self", { token: user.token, namespace: user.namespace }).catch((error) => {
     if (user.isExpired && hasStatus(error, 403)) return;
     toast(`You are logged out, but the token was not revoked: ${messageOf(error)}`);

@@ -110,7 +110,7 @@ function Progress({ attempt: { progress, t } }: { attempt: SealStatus }): VNode 
 function FailingSeal({ backend }: { backend: Backend }): VNode {
   const title = (
     <>
-      Waiting for the seal <Name>{backend.name}</Name>
+      Waiting for the <Name>{backend.name}</Name> seal
     </>
   );
   return (
