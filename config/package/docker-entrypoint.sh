@@ -1,6 +1,6 @@
 #!/bin/sh
 # Entry point of vault-image. It takes the arguments and variables of the images of Vault and OpenBao.
-# The manual describes them in start/vault-image.md.
+# The manual describes them in reference/packages.md.
 set -eu
 FOLDERS='/vault /openbao'
 
