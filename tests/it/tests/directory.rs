@@ -13,7 +13,10 @@ use testkit::{
     slapd::{PASSWORD, Slapd},
 };
 
-use crate::support::{INMEM, TestServer, binary, free_address};
+use crate::{
+    page::Page,
+    support::{INMEM, TestServer, binary, free_address},
+};
 
 const BEHIND_PROXY: &str = "x_forwarded_for_authorized_addrs = \"127.0.0.2\"\n\
                             x_forwarded_for_client_cert_header = \"Cert\"\n\
@@ -115,6 +118,18 @@ async fn the_command_lines_log_in_with_ldap() {
     let locked = root.read("sys/locked-users").await.unwrap().unwrap();
     assert_eq!(locked.data().unwrap()["total"], 1);
     assert!(!server.log().contains(PASSWORD));
+}
+
+#[tokio::test]
+async fn the_ldap_example_of_the_manual_works() {
+    let (slapd, (server, _)) = (Slapd::start(), TestServer::dev().await);
+    Page::read("docs/access/ldap.md")
+        .replace("ldaps://ldap.example.org", &slapd.tls_url())
+        .replace("ca.pem", &slapd.authority.path("root.pem").display().to_string())
+        .replace("dc=example,dc=org", "dc=test")
+        .replace("$BIND_PASSWORD", PASSWORD)
+        .replace("username=ada", &format!("username=ada password={PASSWORD}"))
+        .follow("Connect to OpenLDAP", &server);
 }
 
 #[tokio::test]

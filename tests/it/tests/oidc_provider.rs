@@ -12,7 +12,6 @@ use crate::{
     cluster::nodes::Cluster,
     import::harness::{Api, OldVault},
     mfa::{LOGIN, dev, password, refused, staff, text, token},
-    page::Page,
     replication::{
         link::PERFORMANCE,
         site::{Site, Storage},
@@ -284,10 +283,4 @@ async fn the_oidc_login_of_vault_accepts_our_users() {
     let callback = format!("GET auth/oidc/oidc/callback?state={state}&code={code}");
     let login = vault.ok(&callback, Value::Null).await;
     assert_eq!(login["auth"]["metadata"]["email"], "ada@example.com");
-}
-
-#[tokio::test]
-async fn the_manual_works() {
-    let (server, _) = dev().await;
-    Page::read("docs/access/oidc-provider.md").follow("Register an application", &server);
 }

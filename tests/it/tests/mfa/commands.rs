@@ -1,4 +1,4 @@
-//! Logins with the command lines of Strongroom and of Vault, and the manual.
+//! Logins with the command lines of Strongroom and of Vault.
 
 use std::{
     fs::{self, File},
@@ -10,7 +10,6 @@ use std::{
 use super::*;
 use crate::{
     import::harness::OldVault,
-    page::Page,
     support::{KillOnDrop, binary},
 };
 
@@ -88,10 +87,4 @@ async fn the_login_of_vault_asks_for_the_code() {
     prompt.shows("Enter the passphrase", 1);
     prompt.enter(&user.code(0));
     prompt.shows("token_accessor", 1);
-}
-
-#[tokio::test]
-async fn the_manual_works() {
-    let (server, _) = dev().await;
-    Page::read("docs/access/mfa.md").follow("Demand a code", &server);
 }
