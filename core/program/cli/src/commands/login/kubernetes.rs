@@ -1,4 +1,4 @@
-//! `login -method=kubernetes`: logs in with the pod's token's service account.
+//! `login -method=kubernetes`: logs in with the pod's service account token.
 
 use serde_json::Value;
 use terminal::{

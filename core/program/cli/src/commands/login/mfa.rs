@@ -98,10 +98,8 @@ fn ask(methods: &[&Value]) -> Outcome<Map<String, Value>> {
 }
 
 fn send(session: &Session, path: &str, body: Value) -> Outcome<Secret> {
-    let reply =
-        session.request("Error validating the second factor", &ApiRequest::put(path, body))?;
-    Secret::of(&reply)
-        .ok_or_else(|| Failure::remote("Error validating the second factor: the response is empty"))
+    let reply = session.request("Error validating MFA", &ApiRequest::put(path, body))?;
+    Secret::of(&reply).ok_or_else(|| Failure::remote("Error validating MFA: the response is empty"))
 }
 
 fn text<'v>(object: &'v Value, name: &str) -> &'v str {
