@@ -1,7 +1,7 @@
 # Like file.hcl, with auto-unseal by a key of Google Cloud KMS.
 #
 # On Google Cloud, remove "credentials": the server then uses the service account of its machine or pod.
-# docs/reference/seals/gcpckms.md has the commands that create the key and permit its use.
+# docs/seals/auto-unseal.md has the commands that create the key and permit its use.
 
 storage "file" {
   path = "/var/lib/strongroom/data"

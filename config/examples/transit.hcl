@@ -1,6 +1,6 @@
 # Like file.hcl, with auto-unseal by a key in the transit engine of Vault or OpenBao.
 #
-# docs/reference/seals/transit.md has the commands that create the key, its policy and the token.
+# docs/seals/auto-unseal.md has the commands that create the key, its policy and the token.
 
 storage "file" {
   path = "/var/lib/strongroom/data"

@@ -142,9 +142,8 @@ async fn only_members_log_in_and_renewals_ask_again() {
 
     assert_eq!(root.send("DELETE sys/auth/github", Value::Null).await.0, 204);
     let settings = format!("organization=acme base_url={}", github.url());
-    let page = Page::read("docs/reference/access/auth-methods.md")
-        .replace("organization=example-corp", &settings);
-    page.replace("token=@token", "token=token-of-bob").follow("GitHub", &server);
+    let page = Page::read("docs/access/github.md").replace("organization=example-corp", &settings);
+    page.replace("token=@token", "token=token-of-bob").follow("Map teams to policies", &server);
 }
 
 #[tokio::test]

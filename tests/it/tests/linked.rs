@@ -235,7 +235,7 @@ fn a_name_that_is_taken_stops_every_command() {
 fn the_manual_shows_the_example() {
     let read = |path: &str| fs::read_to_string(repository().join(path)).unwrap();
     let example = read("plugins/examples/custom-binary/src/main.rs");
-    assert!(read("docs/reference/plugins/custom-binary.md").contains(&example));
+    assert!(read("docs/plugins/custom-binary.md").contains(&example));
 }
 
 #[test]
