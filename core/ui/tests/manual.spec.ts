@@ -25,6 +25,10 @@ const ANSWERS = {
   troubleshooting: "operate/troubleshooting",
   quickstart: "start/quickstart",
   "2FA": "access/mfa",
+  "docker compose": "start/docker",
+  "auto unseal aws kms": "seals/auto-unseal",
+  "rotate unseal keys": "seals/rekey",
+  "FIPS 140": "operate/security-model",
 };
 
 test("the manual's search has the answer among its first three hits", async ({ page }, info) => {
