@@ -1,5 +1,5 @@
 output "address" {
-  description = "URL of the load balancer, for STRONGROOM_ADDR."
+  description = "URL of the load balancer, for VAULT_ADDR."
   value       = "https://${lower(aws_lb.this.dns_name)}:8200"
 }
 

@@ -1,5 +1,5 @@
 output "address" {
-  description = "URL of the load balancer, for STRONGROOM_ADDR."
+  description = "URL of the load balancer, for VAULT_ADDR."
   value       = "https://${var.certificate == null ? local.host : try(var.tls_names[0], local.host)}:8200"
 
   precondition {
