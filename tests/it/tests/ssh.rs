@@ -77,6 +77,7 @@ impl Host {
 async fn the_manual_leads_to_a_login() {
     let Some(host) = Host::start().await else { return };
     let (first, trust) = ("strongroom secrets enable ssh", "echo \"@cert-authority");
+    host.save(".vault-token", &json!("root"));
     let page = Page::read(PAGE).replace(first, &(host.setup() + first));
     // From this step on, only its certificate makes the host known.
     let page = page.replace(trust, &format!("rm pinned_hosts; {trust}"));
