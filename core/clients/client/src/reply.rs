@@ -81,7 +81,10 @@ impl Reply {
     }
 
     fn into_error(self) -> Error {
-        let listed = self.member("errors").and_then(Value::as_array).map(|errors| {
+        // KV version 2 explains a wrong path in a warning. For reads, `found` returns that warning.
+        let warnings = self.member("warnings").filter(|_| self.method != Method::GET);
+        let messages = self.member("errors").or(warnings);
+        let listed = messages.and_then(Value::as_array).map(|errors| {
             errors.iter().map(|error| error.as_str().unwrap_or_default().to_owned()).collect()
         });
         Error::Api(Box::new(ApiError {

@@ -181,7 +181,7 @@ impl Answers {
             self.forbid(&[JOIN_ADDRESS], problem)?;
         }
         if self.has(WITNESS) {
-            let problem = "a witness has no access to the KMS key; use -join=CREDENTIAL instead";
+            let problem = "a witness has no access to the KMS key; use -join=JOIN_TOKEN instead";
             self.forbid(&[JOIN_ADDRESS], problem)?;
         }
         if self.text(JOIN) == Some("-") && self.text(UNSEAL_KEYS_FILE) == Some("-") {

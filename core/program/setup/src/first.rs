@@ -185,7 +185,7 @@ fn initialized_by_another(wizard: &Wizard, plan: &Plan) -> Failure {
             wizard.layout.how_to_start_anew()
         ),
         false => format!(
-            "The storage in {} already has a cluster; join it with -join=CREDENTIAL, or give an \
+            "The storage in {} already has a cluster; join it with -join=JOIN_TOKEN, or give an \
              empty storage.",
             plan.storage.kind
         ),

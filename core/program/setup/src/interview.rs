@@ -99,7 +99,7 @@ impl Interview<'_> {
         if !self.dialog.asks() {
             return Err(Failure::local(
                 "The role of this machine is missing; give -first for a new cluster, or \
-                 -join=CREDENTIAL for a further node.",
+                 -join=JOIN_TOKEN for a further node.",
             ));
         }
         Ok(match self.dialog.choose(FIRST.prompt, FIRST.help, &ROLES, "first")?.as_str() {

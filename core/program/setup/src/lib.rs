@@ -76,7 +76,7 @@ pub const COMMAND: Command = Command {
         ),
         (
             "Add a node, which keeps all its files in one directory:",
-            "strongroom operator setup -join=CREDENTIAL -dir=node-2 -yes",
+            "strongroom operator setup -join=JOIN_TOKEN -dir=node-2 -yes",
         ),
         (
             "Rebuild a lost cluster from a snapshot:",

@@ -213,11 +213,17 @@ pub(super) fn after_keys(wizard: &Wizard, plan: &Plan, result: &FirstNode<'_>) {
         vec![format!("Use the cluster:\n\n{}\n  strongroom login", exports(&wizard.layout, plan))];
     if plan.has_lock() {
         let sudo = if wizard.layout.is_packaged() { "sudo " } else { "" };
-        let credential = result.credential.as_deref().filter(|_| !has_file).unwrap_or("CREDENTIAL");
+        let (credential, source) = match result.credential.as_deref() {
+            Some(credential) if !has_file => (credential, ""),
+            Some(_) => {
+                ("JOIN_TOKEN", "JOIN_TOKEN is the peer_credential field in the keys file.\n")
+            }
+            None => ("JOIN_TOKEN", ""),
+        };
         parts.push(format!(
             "Add a node. Run this on its machine within 15 minutes:\n\n  \
              {sudo}strongroom operator setup -join={credential}\n\n\
-             Each node needs its own join token. Create one, and check the cluster, with:\n\n  \
+             {source}Each node needs its own join token. Create one, and check the cluster, with:\n\n  \
              strongroom operator peer create\n  strongroom operator connectivity"
         ));
     }

@@ -33,7 +33,7 @@ pub(crate) const SPLIT_BRAIN: &str = "the node knows a second cluster with a cop
      other and delete its data";
 pub(crate) const NO_RENEWAL: &str = "the cluster does not renew the certificate of the node, for \
      example after a restore; create a credential with \"strongroom operator peer create \
-     -node-id=ID\", and run \"strongroom operator setup -join=CREDENTIAL\" on the node";
+     -node-id=ID\", and run \"strongroom operator setup -join=JOIN_TOKEN\" on the node";
 
 /// Records the result of a health check of the storage.
 pub(crate) fn note_storage_health(facts: &Facts, result: &plugin_api::Result<()>) {

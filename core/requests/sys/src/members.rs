@@ -108,7 +108,12 @@ async fn change(sys: &Services, cx: Context<'_>, id: &str, change: MemberChange)
     let members = cluster.members().await?;
     let found = members.iter().map(|state| &state.member).find(|member| member.node.id == id);
     let is_done = match (found, change) {
-        (None, MemberChange::Remove) => true,
+        (None, MemberChange::Remove) => {
+            return Ok(Reply::none().with_notice(
+                "No member has this ID, so nothing was removed. To list the IDs, run \"strongroom \
+                 operator raft list-peers\".",
+            ));
+        }
         (None, _) => return Err(Error::invalid(format!("the cluster has no member \"{id}\""))),
         (Some(member), MemberChange::Promote) => member.voter,
         (Some(member), _) if member.leader => {

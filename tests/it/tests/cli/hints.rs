@@ -19,13 +19,16 @@ async fn each_kind_of_denial_gets_its_remedy() {
     let (server, _client) = TestServer::dev().await;
     Terminal::new(&server.url(), "root").output("token create -id=weak -policy=default");
     let terminal = Terminal::new(&server.url(), "weak");
+    terminal.output("STRONGROOM_TOKEN=root namespace create team");
     terminal.check(&[
+        fails(2, "policy explain -ns=team a/b", &["or its entity", "parent", "-accessor="]),
+        fails(3, "policy explain team/a/b", &[]).out(&["Denied"]),
         fails(
             2,
             "policy list",
             &["Code: 403", "strongroom policy explain list sys/policies/acl\n"],
         ),
-        fails(2, "write secret/data/a␣b k=v", &["explain write 'secret/data/a b'\n"]),
+        fails(2, "write secret/data/a␣b k=v", &["same token", "explain write 'secret/data/a b'\n"]),
         fails(1, "pki verify-sign a/issuer/a b", &["explain read a/issuer/a\n"]),
         fails(3, "transit import a/keys/b YWJj", &["explain read a/wrapping_key\n"]),
         fails(2, "kv get secret/a", &["No secrets engine", "explain read secret/a\n"]),
@@ -41,6 +44,10 @@ async fn each_kind_of_denial_gets_its_remedy() {
     for (line, remedy) in [
         ("STRONGROOM_TOKEN= kv get secret/a", "had no token"),
         ("STRONGROOM_TOKEN=bad read secret/data/a", "Replace the token"),
+        ("STRONGROOM_TOKEN=bad kv get secret/a", "another namespace"),
+        ("kv get -ns=taem secret/a", "\"taem\" does not exist"),
+        ("read -ns=taem secret/a", "\"taem\" does not exist"),
+        ("STRONGROOM_TOKEN=root read nosuch/a", "No secrets engine"),
         ("login bad", "Get a new token"),
         ("login -method=userpass username=a password=b", "the auth method's path"),
     ] {

@@ -96,6 +96,10 @@ const CASES: &[Case] = &[
     ok("secrets enable -path=kv1 kv", &["Success! Enabled the kv secrets engine at: kv1/\n"]),
     ok("kv put kv1/a k=v", &["Success! Data written to: kv1/a\n"]),
     ok("kv get kv1/a", &["== Data ==\nKey    Value\n---    -----\nk      v\n"]),
+    ok("kv delete kv1/*", &["if it existed"]).err(&["nothing was deleted"]),
+    ok("kv delete secret/*", &["if it existed"]).err(&["nothing was deleted"]),
+    ok("kv metadata delete secret/b", &["if it existed"]).err(&["nothing was deleted"]),
+    fails(2, "kv metadata delete secret/", &["Errors:", "* Non-listing operations on the root"]),
     fails(1, "kv metadata get kv1/a", &["Metadata not supported on KV Version 1"]),
     fails(2, "kv patch kv1/a k=v", &["must be version 2 for patch support"]),
     ok("kv enable-versioning kv1/", &["Success! Tuned the secrets engine at: kv1/\n"]),
@@ -123,8 +127,9 @@ async fn a_folder_is_not_taken_for_the_secret_of_its_name() {
         "write secret/destroy/shop/ versions=1",
         "STRONGROOM_TOKEN=limited delete kv1/shop//",
     ];
-    terminal
-        .check(&lines.map(|line| fails(1, line, &["shop/ is a folder", "remove the trailing"])));
+    terminal.check(
+        &lines.map(|line| fails(1, line, &["shop/ is a folder", "remove the trailing", "kv list"])),
+    );
     terminal.check(&[
         ok("kv get -field=k secret/shop/", &["kept"]),
         ok("STRONGROOM_TOKEN=limited read -field=k kv1/shop", &["kept"]),

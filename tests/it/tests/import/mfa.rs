@@ -83,7 +83,7 @@ impl Area for Mfa {
         let enforcement = json!({"mfa_method_ids": id, "identity_entity_ids": entity["id"]});
         vault.write("identity/mfa/login-enforcement/admins", enforcement).await;
         vec![
-            Unmovable::new("identity/mfa/login-enforcement/admins", "no second factor"),
+            Unmovable::new("identity/mfa/login-enforcement/admins", "do not require MFA"),
             Unmovable::new(format!("identity/mfa/method/{id}"), "no MFA with duo"),
         ]
     }

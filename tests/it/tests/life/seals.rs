@@ -89,7 +89,10 @@ async fn seals_are_added_replaced_and_migrated() {
     server.configure(&[stanza("second", '2', "")]);
     server.server.restart().await;
     server.server.logged("auto unseal failed, retrying").await;
-    server.run(&["operator", "unseal", "-seal=emergency", &emergency]);
+    let start = std::time::Instant::now();
+    let state = server.run(&["operator", "unseal", "-format=json", "-seal=emergency", &emergency]);
+    let has_timed_out = start.elapsed().as_secs() >= 3;
+    assert!(has_timed_out || !state.to_string().contains("does not work"), "{state}");
     server.server.active().await;
     server.has_seals(&["second", "emergency"]).await;
     server.restart().await;

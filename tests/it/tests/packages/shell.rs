@@ -19,7 +19,9 @@ const LINES: [(&str, &str); 6] = [
 ];
 
 /// Command lines that end in a part of a name on the server, and the completed word in bash and zsh.
-const NAMES: [(&str, &str); 8] = [
+const NAMES: [(&str, &str); 10] = [
+    ("strongroom kv get -namespace=t", "-namespace=team"),
+    ("strongroom namespace lookup t", "team/"),
     ("strongroom secrets tune sec", "secret/"),
     ("strongroom kv get -mount=s", "-mount=secret/"),
     ("strongroom kv get -mount secret sh", "shop/"),

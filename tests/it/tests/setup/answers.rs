@@ -154,6 +154,7 @@ fn a_keys_file_gets_all_secrets_and_odd_texts_stay_text() {
     let output = first.wizard(&flags).output().unwrap();
     let printed = text(&output.stdout) + &text(&output.stderr);
     assert!(output.status.success(), "{printed}");
+    assert!(printed.contains("JOIN_TOKEN is the peer_credential field"), "{printed}");
     let file = first.home().join("new/keys.json");
     assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
     let keys: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();

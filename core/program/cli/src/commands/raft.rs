@@ -3,7 +3,7 @@
 mod autopilot;
 mod take_over;
 
-use client::ApiRequest;
+use client::{ApiRequest, Reply};
 use serde_json::{Map, Value, json};
 use terminal::{
     args::Args,
@@ -193,8 +193,11 @@ fn list_peers(args: &Args) -> Outcome {
 }
 
 fn remove_peer(args: &Args) -> Outcome {
-    change(args, "remove-peer", "Error removing the peer from raft cluster")?;
-    out::line("Peer removed successfully!");
+    let reply = change(args, "remove-peer", "Error removing the peer from raft cluster")?;
+    // As in Vault, an unknown ID is not an error. The session has printed the server's warning.
+    if !reply.notice().is_some_and(|text| text.contains("nothing was removed")) {
+        out::line("Peer removed successfully!");
+    }
     Ok(())
 }
 
@@ -210,9 +213,8 @@ fn demote(args: &Args) -> Outcome {
     Ok(())
 }
 
-fn change(args: &Args, endpoint: &str, context: &str) -> Outcome {
+fn change(args: &Args, endpoint: &str, context: &str) -> Outcome<Reply> {
     let body = json!({ "server_id": args.name(0) });
     let request = ApiRequest::put(format!("sys/storage/raft/{endpoint}"), body);
-    session(args)?.request(context, &request)?;
-    Ok(())
+    session(args)?.request(context, &request)
 }

@@ -16,8 +16,8 @@ pub(super) const COMMANDS: &[Command] = &[
         summary: "Print the completion script for a shell",
         usage: "bash|zsh|fish",
         about: "Prints a script with which the shell completes commands and flags. The script also \
-                asks the server for the mounts, paths and policies that your token can list. The \
-                Debian package and the RPM install all three scripts.",
+                asks the server for the namespaces, mounts, paths and policies that your token can \
+                list. The Debian package and the RPM install all three scripts.",
         examples: &[
             (
                 "Enable completion in the current bash session:",

@@ -117,7 +117,7 @@ pub(super) fn print(args: &Args, session: &Session, state: &Reply) -> Outcome {
         out::warning(
             "WARNING! This node was removed from its cluster. To add it again, stop it, delete the \
              folder of its storage, and start it. A node of \"operator setup\" also needs \
-             \"strongroom operator setup -join=CREDENTIAL\".",
+             \"strongroom operator setup -join=JOIN_TOKEN\".",
         );
     }
     Ok(())

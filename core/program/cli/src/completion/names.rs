@@ -1,10 +1,10 @@
-//! `strongroom __complete`: asks the server for the mounts, paths or policies that complete a word.
+//! `strongroom __complete`: asks the server for the names, such as paths, that complete a word.
 //!
 //! The scripts pass the command line up to the cursor on standard input, because it may contain
 //! secrets. The output is the last word, followed by its completions, one on each line and unquoted.
 //! All requests are previews, so they spend no use of a use-limited token.
 
-use std::{sync::mpsc, thread, time::Duration};
+use std::{collections::BTreeSet, sync::mpsc, thread, time::Duration};
 
 use client::ApiRequest;
 use serde_json::Value;
@@ -32,6 +32,9 @@ const NAMES_MAX: usize = 10_000;
 #[derive(Clone, Copy, PartialEq)]
 enum Wanted {
     Policy,
+    /// The full path of a namespace.
+    Namespace,
+    ChildNamespace,
     SecretsEngine,
     KvMount,
     /// The path of an auth method, after this prefix.
@@ -106,6 +109,8 @@ impl Query {
         };
         let names = match self.wanted {
             Wanted::Policy => list(&session, "sys/policies/acl")?,
+            Wanted::Namespace => namespaces(session, &self.typed)?,
+            Wanted::ChildNamespace => list(&session, "sys/namespaces")?,
             wanted => paths(&session, wanted, &format!("{base}{}", self.typed))?,
         };
         let names = names.iter().filter_map(|name| name.strip_prefix(&base));
@@ -119,6 +124,7 @@ impl Query {
 fn of_flag(command: &str, flag: &str) -> Option<Wanted> {
     Some(match (command, flag) {
         ("token create" | "policy explain", "policy") => Wanted::Policy,
+        (_, "namespace") => Wanted::Namespace,
         ("login", "path") => Wanted::AuthMethod(""),
         ("run", "path") => Wanted::KvPath,
         ("ssh", "mount-point") => Wanted::SecretsEngine,
@@ -135,6 +141,11 @@ fn of_argument(command: &str, before: &[String]) -> Option<Wanted> {
             Wanted::SecretsEngine
         }
         ("auth tune" | "auth disable", []) => Wanted::AuthMethod(""),
+        (
+            "namespace lookup" | "namespace patch" | "namespace delete" | "namespace lock"
+            | "namespace unlock",
+            [],
+        ) => Wanted::ChildNamespace,
         ("auth move", []) => Wanted::AuthMethod("auth/"),
         ("kv enable-versioning", []) => Wanted::KvMount,
         ("kv copy" | "kv move", [_]) => Wanted::KvPath,
@@ -188,8 +199,26 @@ fn mounts(session: &Session, wanted: Wanted) -> Option<Vec<(String, bool)>> {
     Some(mounts)
 }
 
+/// Returns the full paths of the namespaces that the token can use.
+fn namespaces(session: Session, typed: &str) -> Option<Vec<String>> {
+    let current = session.client().settings().namespace.trim_matches('/').to_owned();
+    let session = session.with_settings(|settings| settings.namespace.clear()).ok()?;
+    // A token is invalid above its own namespace, so the request to the root namespace may fail.
+    let parents = ["", current.as_str(), typed.rsplit_once('/').unwrap_or_default().0];
+    BTreeSet::from(parents).into_iter().find_map(|parent| {
+        let join = |name: &str| format!("{parent}/{name}").trim_matches('/').to_owned();
+        let below = keys(&session, &ApiRequest::get(join("sys/internal/ui/namespaces")))?;
+        let own = (!parent.is_empty()).then(|| parent.to_owned());
+        Some(own.into_iter().chain(below.iter().map(String::as_str).map(join)).collect())
+    })
+}
+
 fn list(session: &Session, path: &str) -> Option<Vec<String>> {
-    let reply = session.send_preview(&ApiRequest::list(path)).ok()?;
+    keys(session, &ApiRequest::list(path))
+}
+
+fn keys(session: &Session, request: &ApiRequest) -> Option<Vec<String>> {
+    let reply = session.send_preview(request).ok()?;
     let keys = reply.data()?.get("keys")?.as_array()?;
     Some(keys.iter().filter_map(Value::as_str).map(str::to_owned).collect())
 }

@@ -21,6 +21,6 @@ function __strongroom_ask
   set -e __strongroom_found[1]
 end
 complete -c strongroom -f -n __strongroom_ask -a '$__strongroom_found'
-complete -c strongroom -x -n __strongroom_ask -a '$__strongroom_found' -o mount -o mount-point -o path -o policy
+complete -c strongroom -x -n __strongroom_ask -a '$__strongroom_found' -o mount -o mount-point -o namespace -o ns -o path -o policy
 complete -c strongroom -o help -d 'Explain the command'
 @CASES@

@@ -1,4 +1,4 @@
-//! Tells the user what to do after a response with status 403.
+//! Tells the user what to do after status 403, or after status 404 for a namespace or mount.
 //!
 //! Many commands recover from such a response, or add their own remedy. So the session only records
 //! the denial. The hint appears if the command's error message ends with that denial.
@@ -28,43 +28,69 @@ const REPEATED_FLAGS: [&str; 10] = [
     "tls-skip-verify",
     "wrap-ttl",
 ];
-const INVALID_TOKEN: &str =
-    "The token may be mistyped, expired or revoked, or belong to another server.";
+const INVALID_TOKEN: &str = "If the token belongs to another namespace, set -namespace or \
+    VAULT_NAMESPACE. Otherwise, it may be mistyped, expired or revoked, or belong to another server.";
 const NO_TOKEN: &str = "The request had no token. Run \"strongroom login\", or set VAULT_TOKEN.";
 const FAILED_LOGIN: &str = "Check the credentials, the namespace and the auth method's path. The \
     user may also be locked out, or restricted to other CIDRs.";
 const NO_MOUNT: &str = "No secrets engine is enabled at this path, or the token has no access to \
-    it. To check the token's policies, run:";
-const BY_POLICY: &str = "To see why the token's policies deny this request, run:";
-const BY_POLICY_WITH_DATA: &str = "To see why the token's policies deny this request, run this \
-    command. If a policy restricts parameters, add the request's K=V data.";
+    it. To check the token's policies";
+const BY_POLICY: &str = "To see why the token's policies deny this request";
+const ADD_DATA: &str = ". If a policy restricts parameters, add the request's K=V data.";
+const NOT_EXPLAINED: &str = "This token cannot get the explanation. Possible causes:
+
+  - Its policies do not allow it. The default policy lets a token explain only its own requests.
+  - Its entity is disabled or deleted, so its policies grant nothing.
+  - It belongs to a parent namespace. Run the command there, with a path such as team/secret/data/app.
+
+An administrator can run the command instead, in the token's namespace. To explain this token's \
+requests, they add -accessor=ACCESSOR, -entity=NAME or -policy=NAME.";
 
 thread_local! {
-    /// The error message of the last denied request, and its hint.
+    /// The text with which the command's error message must end, and the hint for that error.
     static LAST: Cell<Option<(String, Hint)>> = const { Cell::new(None) };
 }
 
 enum Hint {
     Text(String),
-    Explain { lead: &'static str, operation: &'static str, path: String },
+    Explain { lead: String, operation: &'static str, path: String },
 }
 
 impl Session {
-    /// Records a response for [`with_hint`] if it has status 403.
+    /// Records a response for [`with_hint`] if it has status 403 or 404.
     pub(super) fn note_denial(&self, request: &ApiRequest, reply: &client::Result<Reply>) {
         if let Ok(reply) = reply
-            && reply.status == StatusCode::FORBIDDEN
+            && [StatusCode::FORBIDDEN, StatusCode::NOT_FOUND].contains(&reply.status)
             && let Err(error) = reply.clone().check()
         {
-            let hint = self.hint(request, &error.errors().concat());
-            LAST.set(hint.map(|hint| (error.to_string(), hint)));
+            let message = error.errors().concat();
+            if reply.status == StatusCode::FORBIDDEN {
+                LAST.set(self.hint(request, &message).map(|hint| (error.to_string(), hint)));
+            } else if request.method == Method::GET {
+                self.note_missing(&request.path, &message);
+            }
+        }
+    }
+
+    /// Records the cause of a read's status 404, which commands report as a missing value.
+    fn note_missing(&self, path: &str, message: &str) {
+        let namespace = &self.client.settings().namespace;
+        if message == "namespace not found" && !namespace.is_empty() {
+            let hint = format!(
+                "The namespace {namespace:?} does not exist. Check -namespace and VAULT_NAMESPACE."
+            );
+            // Every request fails in a missing namespace, so this hint fits any error message.
+            LAST.set(Some((String::new(), Hint::Text(hint))));
+        } else if message.starts_with("no handler for route") {
+            let hint = "No secrets engine or auth method is enabled at this path.".to_owned();
+            LAST.set(Some((path.trim_end_matches('/').to_owned(), Hint::Text(hint))));
         }
     }
 
     /// Returns the hint for the server's message, or `None` if the message names its own cause.
     fn hint(&self, request: &ApiRequest, message: &str) -> Option<Hint> {
+        let has_variable = pasted::variable("TOKEN").is_some_and(|token| !token.is_empty());
         if message.contains("* invalid token") {
-            let has_variable = pasted::variable("TOKEN").is_some_and(|token| !token.is_empty());
             let remedy = match (self.has_default_token, has_variable) {
                 (false, _) => "Get a new token.",
                 (true, false) => "Run \"strongroom login\".",
@@ -84,12 +110,18 @@ impl Session {
         if is_bare && self.client.settings().token.is_none() {
             return Some(Hint::Text(NO_TOKEN.to_owned()));
         }
-        let (lead, path) = match request.path.strip_prefix("sys/internal/ui/mounts/") {
+        if matches!(request.path.as_str(), "sys/policies/explain" | "sys/policies/who-can") {
+            return Some(Hint::Text(NOT_EXPLAINED.to_owned()));
+        }
+        let (purpose, path) = match request.path.strip_prefix("sys/internal/ui/mounts/") {
             Some(path) if message.starts_with("preflight") => (NO_MOUNT, path),
             _ if !message.trim_end().ends_with("* permission denied") => return None,
-            _ if request.body.is_some() => (BY_POLICY_WITH_DATA, request.path.as_str()),
             _ => (BY_POLICY, request.path.as_str()),
         };
+        // The variable may have been set for only one command.
+        let token = if has_variable { " with the same token" } else { "" };
+        let end = if request.body.is_some() { ADD_DATA } else { ":" };
+        let lead = format!("{purpose}, run this command{token}{end}");
         Some(Hint::Explain { lead, operation: operation(request), path: path.to_owned() })
     }
 }

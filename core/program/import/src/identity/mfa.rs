@@ -161,7 +161,7 @@ async fn enforcement(
     }
     if methods.is_empty() {
         return Err(Error::item(
-            "none of its methods moves; without it, these logins need no second factor",
+            "none of its methods moves; without it, these logins do not require MFA",
         ));
     }
     if found.types.iter().any(|kind| kind == "plugin") {

@@ -18,7 +18,7 @@ pub(super) fn consequence(what: &str) -> Option<&'static str> {
     Some(match what {
         "policies" => "Tokens lose the deny rules and all other limits of these policies.",
         "audit devices" => "These audit devices log nothing. Without a device, nothing is audited.",
-        "MFA enforcements" => "These logins need no second factor.",
+        "MFA enforcements" => "These logins do not require MFA.",
         "MFA keys" => {
             "With self-enrolment, whoever has the password of these users can create a key."
         }

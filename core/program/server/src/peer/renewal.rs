@@ -29,7 +29,7 @@ const LATE: &str = "the node cannot ask its cluster for a new certificate; its l
 /// Remedy for an enrollment that the cluster does not accept.
 const ENROLL_AGAIN: &str = "if a snapshot was restored, create a credential with \"strongroom \
                             operator peer create -node-id=ID\", and run \"strongroom operator setup \
-                            -join=CREDENTIAL\" on this node";
+                            -join=JOIN_TOKEN\" on this node";
 
 /// Asks for the node's certificate at the start, regularly, on SIGHUP, and when the node has unsealed
 /// the data of another cluster. Reloads the listeners when the certificate has changed.

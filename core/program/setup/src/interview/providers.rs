@@ -131,7 +131,7 @@ impl Interview<'_> {
     pub(super) fn seal_with_key(&self) -> Outcome<Selection> {
         if self.answers.text(SEAL).map_or(!self.dialog.asks(), |name| name == SHAMIR) {
             let problem = "-join-address needs the KMS seal of the cluster; give it, or use \
-                           -join=CREDENTIAL";
+                           -join=JOIN_TOKEN";
             return Err(self.answers.refuse(SEAL, problem));
         }
         let has_key = |seal: &ProviderInfo| seal.name != SHAMIR;

@@ -9,7 +9,7 @@ use crate::facts::Facts;
 
 /// Reason why a witness cannot answer the challenge of a cluster, which needs the seal.
 pub(crate) const NEEDS_CREDENTIAL: &str = "it joins only with a peer credential; run \"strongroom \
-                                           operator setup -witness -join=CREDENTIAL\"";
+                                           operator setup -witness -join=JOIN_TOKEN\"";
 
 /// Remedy on a witness whose only other voter is lost.
 pub(crate) const TAKE_OVER: &str = "if it is lost, remove the key witness from this node's \

@@ -231,7 +231,7 @@ async fn issue_token(
         response.mfa_requirement = Some(Box::new(requirement));
         response
             .warnings
-            .push("This login needs a second factor. Send it to sys/mfa/validate.".to_owned());
+            .push("This login requires MFA. Send the passcode to sys/mfa/validate.".to_owned());
         // A plugin's data is meant for a client that has logged in.
         (response.data, response.encoded_data, response.raw) = (None, None, None);
         return Ok(());

@@ -30,6 +30,9 @@ const OF_NAMESPACE: &str = "With performance replication, the tokens and leases 
 const NOTHING_DELETED: &str =
     "No object matched, so nothing was deleted. Check the namespace and the spelling.";
 
+const NO_SECRET: &str = "No secret has this path, so nothing was deleted. Check the spelling. A \
+    deletion applies to one secret, not to a folder or a wildcard.";
+
 /// Says what a revocation leaves on the other clusters of a performance replication.
 pub(super) fn warn_of_other_clusters(request: &Authorized<'_>, response: &mut Response) {
     // The secondary that has forwarded a request adds the warning itself.
@@ -52,7 +55,7 @@ pub(super) fn warn_of_other_clusters(request: &Authorized<'_>, response: &mut Re
     response.add_notice(text);
 }
 
-/// Executes a deletion. Warns if a policy, an identity or an object of an auth method did not exist.
+/// Executes a deletion. Warns if a secret, policy, identity or auth method's object did not exist.
 pub(super) async fn delete(
     active: &Active,
     request: &Authorized<'_>,
@@ -66,16 +69,17 @@ pub(super) async fn delete(
         || mount.path() == "identity/"
         || system_path(request)
             .is_some_and(|path| path.starts_with("policy/") || path.starts_with("policies/"));
+    let stores_secrets = matches!(mount.record.kind.as_str(), "kv" | "generic");
     // A plugin may keep its objects in another system.
     let is_handled =
         !(mount.record.is_external || response.is_pending || Replica(active).defers(request, memo));
-    if grants_access
+    if (grants_access || stores_secrets)
         && is_handled
         && response.is_empty()
         && !response.is_unmatched
         && transaction.changes_no_value().await
     {
-        response.add_notice(NOTHING_DELETED);
+        response.add_notice(if stores_secrets { NO_SECRET } else { NOTHING_DELETED });
     }
     Ok(response)
 }

@@ -10,8 +10,8 @@ use logical::{
 use crate::{active::Active, request::stages::Authorized};
 
 /// `strongroom login` recognizes this warning by the path in it.
-const WRAPPED_MFA: &str = "The wrapped response has no token, because this login needs a second \
-                           factor. Unwrap it, and send the code to sys/mfa/validate.";
+const WRAPPED_MFA: &str = "The wrapped response has no token, because this login requires MFA. \
+                           Unwrap it, and send the code to sys/mfa/validate.";
 
 /// Stores the response and returns a wrapping token instead, if the client or the backend asks
 /// for that.

@@ -93,7 +93,12 @@ impl Subject {
 
     async fn caller(sys: &Services, cx: &Context<'_>, permissions: &Permissions) -> Result<Self> {
         let caller = cx.caller.ok_or_else(Error::no_token)?;
-        permissions.require(Operation::Update, "sys/capabilities-self", &Data::new())?;
+        // A token with a disabled entity has no rules. The error does not reveal which cause applies.
+        let text = "permission denied: the token lacks update on \"sys/capabilities-self\" in this \
+                    namespace, or its entity is disabled or deleted";
+        permissions
+            .require(Operation::Update, "sys/capabilities-self", &Data::new())
+            .map_err(|_| Error::new(sdk::Code::PermissionDenied, text))?;
         let is_local = caller.namespace.path == cx.request.namespace.path;
         let profile = if is_local { profile(sys, cx, &caller.entity_id).await? } else { None };
         let token_policies = caller.token_policies.clone();

@@ -52,7 +52,7 @@ impl SecretPath {
         Err(Failure::Local(format!(
             "{name}/ is a folder path, but this command applies to one secret. Nothing was deleted.\n\
              If you mean the secret {name}, remove the trailing slash. Otherwise, run the command \
-             for each secret in the folder. To list them, run:\n\n    strongroom kv scan {}",
+             for each secret in the folder. To list them, run:\n\n    strongroom kv list {}",
             shell_word(name)
         )))
     }

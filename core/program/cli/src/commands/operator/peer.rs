@@ -25,7 +25,7 @@ pub(super) const CREATE: Command = Command {
             machine can join the cluster with it, within 15 minutes. It contains no seal keys.",
     examples: &[
         ("Print only the join token:", "strongroom operator peer create -field=peer_credential"),
-        ("Use it on the new machine:", "strongroom operator setup -join=CREDENTIAL"),
+        ("Use it on the new machine:", "strongroom operator setup -join=JOIN_TOKEN"),
     ],
     flags: &[&[
         Flag::new(

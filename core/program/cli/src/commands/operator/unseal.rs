@@ -1,6 +1,6 @@
 //! `operator unseal`: sends an unseal key to the server.
 
-use client::ApiRequest;
+use client::{ApiRequest, Reply};
 use serde_json::{Value, json};
 use terminal::{
     args::Args,
@@ -62,7 +62,25 @@ fn unseal(args: &Args) -> Outcome {
         }
         reply = submit(key)?;
     }
+    if !seal.is_empty() && reply.member("sealed") == Some(&Value::Bool(false)) {
+        wait_for_new_seal(&session, &mut reply);
+    }
     status::print(args, &session, &reply)
+}
+
+/// Refreshes the warnings of `reply` for up to 3 seconds while they report a failing seal. After an
+/// emergency unseal, a new seal fails until the server has encrypted the root key with it.
+fn wait_for_new_seal(session: &Session, reply: &mut Reply) {
+    let Some(warnings) = reply.json.as_mut().and_then(|it| it.get_mut("warnings")) else { return };
+    for _ in 0..12 {
+        if !warnings.to_string().contains("the seal does not work") {
+            return;
+        }
+        std::thread::sleep(std::time::Duration::from_millis(250));
+        let state = session.send_once(&ApiRequest::get("sys/seal-status"));
+        let Ok(state) = state.and_then(Reply::check) else { return };
+        *warnings = state.member("warnings").cloned().unwrap_or_else(|| json!([]));
+    }
 }
 
 /// Returns the text with the keys: the argument, standard input, or what the user types.
