@@ -1287,7 +1287,8 @@ async function remove(path, options) {
 var api = { raw, call, read, list, write, remove };
 
 // web/access/token-api.ts
-function tokenTitle({ display_name, path, meta }) {
+function tokenTitle({ display_name, path, meta, policies }) {
+  if (!display_name && policies?.includes("response-wrapping")) return "Wrapping token";
   const role = !path.includes("auth/token/") && meta?.role_name;
   return role ? `${role} (${display_name})` : display_name;
 }
@@ -3659,6 +3660,7 @@ function Explanation({ decision }) {
   ];
   return /* @__PURE__ */ a3("div", { class: "stack", "aria-live": "polite", children: [
     /* @__PURE__ */ a3(Notice, { tone: allowed2 ? "good" : "bad", title, children: /* @__PURE__ */ a3("span", { class: "message", children: [
+      "Reason: ",
       message,
       "."
     ] }) }),
@@ -3841,6 +3843,17 @@ function QuestionFields({ question, change }) {
   ] });
 }
 
+// web/access/lockout.tsx
+function LockoutWarning({ policy, path }) {
+  const { namespace: namespace2 } = useRoute();
+  const token = useLoad(readOwnToken, []).data;
+  if (!token || (token.namespace_path ?? "").replace(/\/$/, "") !== namespace2) return null;
+  const hasPolicy = policy && [token.policies, token.identity_policies].flat().includes(policy);
+  const isLogin = path?.endsWith("/") ? token.path.startsWith(path) : token.path.toLowerCase() === path?.replace(/\/users(\/[^/]+)$/, "/login$1").toLowerCase();
+  if (!hasPolicy && !isLogin) return null;
+  return /* @__PURE__ */ a3("strong", { children: "Your own login uses it, so you could lock yourself out. " });
+}
+
 // web/access/policy-check.ts
 var KINDS2 = ["comment", "text", "word", "space", "sign"];
 var TOKEN = /(#.*|\/\/.*|\/\*[\s\S]*?(?:\*\/|$))|("(?:[^"\\\n]|\\.)*"?)|([\w.-]+)|(\s+)|([\s\S])/g;
@@ -4002,7 +4015,10 @@ function Actions3({ name }) {
   };
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Button, { href: link("policies/explain", { for: "policies", policy: name }), children: "Explain a request" }),
-    name !== "default" && can(path, "delete") && /* @__PURE__ */ a3(ConfirmButton, { verb: "Delete", icon: "trash", name, title: `Delete the policy ${name}?`, onConfirm: remove2, children: "Tokens, entities and groups with this policy immediately lose its rules, including deny rules. This cannot be undone." }),
+    name !== "default" && can(path, "delete") && /* @__PURE__ */ a3(ConfirmButton, { verb: "Delete", icon: "trash", name, title: `Delete the policy ${name}?`, onConfirm: remove2, children: [
+      /* @__PURE__ */ a3(LockoutWarning, { policy: name }),
+      "Tokens, entities and groups with this policy immediately lose its rules, including deny rules. This cannot be undone."
+    ] }),
     can(path, "update") && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "edit", href: link(`policies/edit/${name}`), children: "Edit" })
   ] });
 }
@@ -4116,6 +4132,7 @@ function rulesOf2(text2) {
     if (depth === 1 && code[at + 1]?.text === "=") key = value;
     else if (depth === 1 && token.kind === "text" && /^(capabilities|policy)$/.test(key)) {
       capabilities.push(key === "policy" && /^(write|sudo)$/.test(value) ? "update" : value);
+      if (key === "policy" && value !== "deny") capabilities.push("list");
     }
     if (token.text === "{") depth++;
     if (token.text !== "}" || --depth !== 0 || !pathToken) continue;
@@ -4150,16 +4167,35 @@ function lacksPrefix(rest) {
   if (/^(\+|\{\{|$)/.test(rest) || matches(rest, "config")) return false;
   return !Object.keys(PREFIXES).some((prefix) => matches(rest, prefix) || `${rest}/`.startsWith(prefix));
 }
-function checkGrant(text2, { path, pathToken }, mount) {
+function withCapabilities(body, capabilities) {
+  const code = codeOf(body);
+  let [result, from, depth] = ["", 0, 0];
+  for (const [at, { text: text2, offset }] of code.entries()) {
+    depth += Number(text2 === "{") - Number(text2 === "}");
+    if (depth !== 1 || !/^"?(capabilities|policy)"?$/.test(text2) || code[at + 1]?.text !== "=") continue;
+    const last = code[at + 2]?.text === "[" ? code.slice(at).find((it) => it.text === "]") : code[at + 2];
+    result += body.slice(from, offset) + (from === 0 ? `capabilities = ["${capabilities.join('", "')}"]` : "");
+    from = last ? last.offset + last.text.length : body.length;
+  }
+  return result + body.slice(from);
+}
+function checkGrant(text2, rule, mount, rules2) {
+  const { path, pathToken, end, capabilities } = rule;
   const [rest, { line, offset }] = [path.slice(mount.length), pathToken];
   if (!lacksPrefix(rest)) return void 0;
-  const meant = `${mount}data/${rest}`;
+  const [meant, listed] = [`${mount}data/${rest}`, `${mount}metadata/${rest}`];
+  const body = text2.slice(offset + pathToken.text.length, end);
+  const listing = ["list", "scan"].filter((it) => capabilities.includes(it));
+  const granted = capabilitiesOn(rules2, listed);
+  const needsRule = listing.some((it) => !granted.includes(it));
+  const added = needsRule ? `
+path "${listed}"${withCapabilities(body, listing)}` : "";
   return {
     line,
     title: `Line ${line} matches no secret`,
-    explanation: `In KV version 2, the API path for ${path} is ${meant}. Listing requires a rule for metadata/.`,
+    explanation: `In KV version 2, the API path for ${path} is ${meant}.${needsRule ? ` The fix also adds a rule for ${listed}, which listing requires.` : ""}`,
     remedy: "Insert data/",
-    corrected: `${text2.slice(0, offset)}"${meant}"${text2.slice(offset + pathToken.text.length)}`
+    corrected: `${text2.slice(0, offset)}"${meant}"${body}${added}${text2.slice(end)}`
   };
 }
 function checkDenial(text2, { path, pathToken, end }, mount, rules2) {
@@ -4194,7 +4230,7 @@ function checkKvRules(text2, mounts) {
   for (const rule of rules2) {
     const [mount, denies] = [mounts.find((it) => rule.path.startsWith(it)), rule.capabilities.includes("deny")];
     if (!mount || denies && ++denials > DENIALS_MAX) continue;
-    const finding = denies ? checkDenial(text2, rule, mount, rules2) : checkGrant(text2, rule, mount);
+    const finding = (denies ? checkDenial : checkGrant)(text2, rule, mount, rules2);
     if (finding && findings.push(finding) === FINDINGS_MAX) break;
   }
   return findings;
@@ -4340,6 +4376,42 @@ function Review(props) {
   ] }) });
 }
 
+// web/access/logins.ts
+var LOGINS_MAX = 200;
+var PARALLEL_READS = 4;
+function listsOf(type) {
+  if (type === "userpass") return ["users"];
+  if (type === "ldap") return ["users", "groups"];
+  if (type === "cert") return ["certs"];
+  return /^(approle|aws|azure|gcp|jwt|kubernetes|oidc)$/.test(type) ? ["role"] : [];
+}
+async function loadLogins(signal) {
+  const [logins, gaps, options] = [[], /* @__PURE__ */ new Set(), { signal, isQuiet: true }];
+  let remaining = LOGINS_MAX;
+  for (const { name: mount, type } of await loadMounts(AUTH_METHODS)) {
+    const skip = () => void gaps.add(mount);
+    if (listsOf(type).length === 0 && !type.endsWith("token")) skip();
+    for (const list2 of listsOf(type)) {
+      const names2 = (await api.list(`auth/${mount}${list2}`, options).catch(skip))?.keys ?? [];
+      if (names2.splice(remaining).length > 0) skip();
+      remaining -= names2.length;
+      const icon = list2 === "users" ? "user" : list2 === "groups" ? "group" : "terminal";
+      const read2 = async (name) => {
+        const path = `auth/${mount}${list2}/${name}`;
+        const data = await api.read(path, options).catch(skip);
+        return {
+          label: `${name} (${mount.slice(0, -1)})`,
+          icon,
+          path,
+          policies: data?.token_policies ?? data?.policies ?? []
+        };
+      };
+      while (names2.length > 0) logins.push(...await Promise.all(names2.splice(0, PARALLEL_READS).map(read2)));
+    }
+  }
+  return { logins, gaps: [...gaps] };
+}
+
 // web/access/who-can.tsx
 var HOLDERS_SHOWN = 8;
 function WhoCan({ tabs }) {
@@ -4374,15 +4446,24 @@ function Result({ found }) {
     "entity",
     found.policies.flatMap(({ entities }) => entities.map(({ id }) => id))
   );
+  const { data, error } = useLoad(loadLogins, []);
   const columns = [
     { title: "Rules", cell: rules },
     { title: "Access", cell: access },
-    { title: "Attached to", cell: (reach) => holders(reach, names2) }
+    { title: "Attached to", cell: (reach) => holders(reach, names2, error ? [] : data?.logins) }
   ];
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Card, { flush: true, children: found.policies.length > 0 ? /* @__PURE__ */ a3(Table, { label: "Access", rows: found.policies, rowKey: ({ name }) => name, columns }) : /* @__PURE__ */ a3(Empty, { icon: "policy", title: "No policy has a rule for this path", children: "Root tokens can always reach it. Add a rule to a policy to give others access." }) }),
+    /* @__PURE__ */ a3(ErrorNotice, { error }),
+    !!data?.gaps.length && /* @__PURE__ */ a3(Notice, { title: "This list may be incomplete", children: [
+      "Some users or roles in ",
+      data.gaps.join(", "),
+      " were not checked. This page reads up to ",
+      LOGINS_MAX,
+      ", from the auth methods that it supports and your token may read."
+    ] }),
     /* @__PURE__ */ a3(Hints, { notes: found }),
-    /* @__PURE__ */ a3("p", { class: "muted", children: "Each policy is evaluated separately. Group members inherit the group's policies. Tokens, auth method roles and policies in other namespaces are not listed." })
+    /* @__PURE__ */ a3("p", { class: "muted", children: "Each policy is evaluated separately. Group members inherit the group's policies. The list omits individual tokens, other namespaces, auth methods that you cannot see, and policies that an auth method gives to everyone." })
   ] });
 }
 function rules(reach) {
@@ -4395,12 +4476,13 @@ function access({ allows: allows2, may_allow, denies }) {
     denies && /* @__PURE__ */ a3(Badge, { tone: "bad", children: "Denies" })
   ] });
 }
-function holders({ groups, entities, truncated }, names2) {
+function holders({ name: policy, groups, entities, truncated }, names2, logins) {
   const all = [
     ...groups.map(({ id, name }) => /* @__PURE__ */ a3(Item, { icon: "group", name, href: link(`groups/id/${id}`) }, id)),
-    ...entities.map(({ id, name }) => /* @__PURE__ */ a3(Item, { icon: "user", name: names2.get(id) ?? name, href: link(`entities/id/${id}`) }, id))
+    ...entities.map(({ id, name }) => /* @__PURE__ */ a3(Item, { icon: "user", name: names2.get(id) ?? name, href: link(`entities/id/${id}`) }, id)),
+    ...(logins ?? []).filter(({ policies }) => policies.includes(policy)).map(({ path, icon, label }) => /* @__PURE__ */ a3(Item, { icon, name: label, href: link(path) }, path))
   ];
-  if (all.length === 0) return /* @__PURE__ */ a3("span", { class: "muted", children: "No entity or group" });
+  if (all.length === 0) return /* @__PURE__ */ a3("span", { class: "muted", children: logins ? "None found" : "…" });
   return /* @__PURE__ */ a3($, { children: [
     all.slice(0, HOLDERS_SHOWN),
     all.length > HOLDERS_SHOWN && /* @__PURE__ */ a3("details", { children: [
@@ -6799,6 +6881,7 @@ function Details2(props) {
   const buttons = record && /* @__PURE__ */ a3($, { children: [
     edit,
     endpoint2.delete && can(path, "delete") && /* @__PURE__ */ a3(ConfirmButton, { verb: "Delete", icon: "trash", ...question, onConfirm: remove2, children: [
+      /* @__PURE__ */ a3(LockoutWarning, { path }),
       loss,
       " This cannot be undone."
     ] })
@@ -6976,6 +7059,7 @@ var PURPOSES = /* @__PURE__ */ new Map([
   ["aws", "IAM users and roles"],
   ["azure", "Managed identities and service principals"],
   ["cert", "Clients with a TLS certificate"],
+  ["github", "GitHub users, with a personal access token"],
   ["jwt", "Applications and CI jobs, with a JWT"],
   ["kubernetes", "Pods, with their service account"],
   ["ldap", "Users in LDAP or Active Directory"],
@@ -7506,6 +7590,14 @@ function CertificatePage({ place, name: serial, parent }) {
 }
 
 // web/pki/issue.tsx
+function allowedNames(role) {
+  if (role.allow_any_name) return "any name";
+  const names2 = role.allowed_domains.flatMap((domain) => [
+    (role.allow_bare_domains || role.allow_glob_domains && domain.includes("*")) && domain,
+    role.allow_subdomains && `subdomains of ${domain}`
+  ]);
+  return new Intl.ListFormat("en").format(names2.filter((name) => name !== false));
+}
 var USES = { "issue/{role}": ["write"], "sign/{role}": ["write"] };
 function IssuePage({ place }) {
   const role = useChoice(place, "roles", USES, useRoute().query.get("role") ?? void 0);
@@ -7531,7 +7623,7 @@ function IssuePage({ place }) {
     Object.entries(given).flatMap(([name, it]) => it.trim() ? [[name, it.trim()]] : [])
   );
   const issue = useAction(async () => setIssued(await api.write(path, body)), [path]);
-  const domains = rules2?.allow_any_name ? "any name" : rules2?.allowed_domains.join(", ");
+  const domains = rules2 && allowedNames(rules2);
   return /* @__PURE__ */ a3(Page, { title: "Issue a certificate", trail: place.trail, command: requestCommand("write", path, body), children: issued ? /* @__PURE__ */ a3(Files, { answer: issued, place, onNext: () => setIssued(void 0) }) : !role.isOffered ? /* @__PURE__ */ a3(NoChoice, { choice: role, what: "roles", actions: /* @__PURE__ */ a3(SetupButton, { place }), children: 'A role defines which names a certificate can contain. Create a CA with its first role, or add one under "Roles".' }) : /* @__PURE__ */ a3("div", { class: "generated", children: /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
     Form,
     {
@@ -8664,6 +8756,7 @@ function DisableDialog({ kind, mount, onClose }) {
       onConfirm: disable,
       onClose,
       children: [
+        /* @__PURE__ */ a3(LockoutWarning, { path: kind.prefix + mount.name }),
         kind.loss,
         " This cannot be undone."
       ]
@@ -11704,7 +11797,7 @@ function ApplicationList() {
   const can = useCan([anyPolicy]);
   const mayCreate = useLoad(mayWriteSomePolicy, []).data || can(anyPolicy, "update");
   const create2 = mayCreate && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "plus", href: link("applications/new"), children: "New application" });
-  const empty = /* @__PURE__ */ a3(Empty, { icon: "terminal", title: "No applications yet", children: "Add one to give it access to its own folder of secrets." });
+  const empty = /* @__PURE__ */ a3(Empty, { icon: "terminal", title: mayCreate ? "No applications yet" : "No applications that you can see", children: mayCreate ? "Add one to give it access to its own folder of secrets." : "Ask an administrator if you need access." });
   return /* @__PURE__ */ a3(Page, { title: "Applications", intro: "Each application logs in with a role, which sets its policies.", actions: create2, children: /* @__PURE__ */ a3(Await, { loaded, children: ({ rows, gaps }) => /* @__PURE__ */ a3($, { children: [
     gaps.length > 0 && /* @__PURE__ */ a3(Notice, { title: "This list is incomplete", children: /* @__PURE__ */ a3("span", { class: "message", children: gaps.join("\n") }) }),
     /* @__PURE__ */ a3(
@@ -12040,6 +12133,7 @@ function Frame({ user }) {
   const { isReachable } = useStore(nodeStatus);
   const current = section || "secrets";
   const Content3 = current === "namespaces" ? Namespaces : SECTIONS.find(({ id }) => id === current)?.page ?? NotFound;
+  const isOutside = user.namespace !== "" && !`${namespace2}/`.startsWith(`${user.namespace}/`);
   const main = _2(null);
   y2(() => {
     scrollTo(0, 0);
@@ -12050,6 +12144,16 @@ function Frame({ user }) {
     /* @__PURE__ */ a3(Navigation, { user, current }),
     /* @__PURE__ */ a3("main", { ref: main, tabIndex: -1, children: [
       !isReachable && /* @__PURE__ */ a3(Notice, { tone: "warning", title: "This node is not responding", children: "This page may be stale. Your input is kept, and the page updates when the node is back." }),
+      isOutside && /* @__PURE__ */ a3(Notice, { title: "This page is outside your namespace", children: [
+        "You logged in to ",
+        user.namespace,
+        ", so your token may not work here.",
+        " ",
+        /* @__PURE__ */ a3("a", { href: link(current, { ns: user.namespace }), children: [
+          "Return to ",
+          user.namespace
+        ] })
+      ] }),
       /* @__PURE__ */ a3(Boundary, { children: /* @__PURE__ */ a3(Content3, {}) }, `${namespace2} ${current}`)
     ] })
   ] });

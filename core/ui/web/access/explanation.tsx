@@ -89,7 +89,7 @@ export function Explanation({ decision }: { decision: Decision }): VNode {
   return (
     <div class="stack" aria-live="polite">
       <Notice tone={allowed ? "good" : "bad"} title={title}>
-        <span class="message">{message}.</span>
+        <span class="message">Reason: {message}.</span>
       </Notice>
       {rules.length > 0 && (
         <Card flush>

@@ -46,6 +46,7 @@ function rulesOf(text: string): Rule[] {
     if (depth === 1 && code[at + 1]?.text === "=") key = value;
     else if (depth === 1 && token.kind === "text" && /^(capabilities|policy)$/.test(key)) {
       capabilities.push(key === "policy" && /^(write|sudo)$/.test(value) ? "update" : value);
+      if (key === "policy" && value !== "deny") capabilities.push("list");
     }
     if (token.text === "{") depth++;
     if (token.text !== "}" || --depth !== 0 || !pathToken) continue;
@@ -90,16 +91,37 @@ function lacksPrefix(rest: string): boolean {
   return !Object.keys(PREFIXES).some((prefix) => matches(rest, prefix) || `${rest}/`.startsWith(prefix));
 }
 
-function checkGrant(text: string, { path, pathToken }: Rule, mount: string): Finding | undefined {
+/** Returns a rule's block with other capabilities. It keeps settings such as an expiry. */
+function withCapabilities(body: string, capabilities: string[]): string {
+  const code = codeOf(body);
+  let [result, from, depth] = ["", 0, 0];
+  for (const [at, { text, offset }] of code.entries()) {
+    depth += Number(text === "{") - Number(text === "}");
+    if (depth !== 1 || !/^"?(capabilities|policy)"?$/.test(text) || code[at + 1]?.text !== "=") continue;
+    const last = code[at + 2]?.text === "[" ? code.slice(at).find((it) => it.text === "]") : code[at + 2];
+    result += body.slice(from, offset) + (from === 0 ? `capabilities = ["${capabilities.join('", "')}"]` : "");
+    from = last ? last.offset + last.text.length : body.length;
+  }
+  return result + body.slice(from);
+}
+
+function checkGrant(text: string, rule: Rule, mount: string, rules: Rule[]): Finding | undefined {
+  const { path, pathToken, end, capabilities } = rule;
   const [rest, { line, offset }] = [path.slice(mount.length), pathToken];
   if (!lacksPrefix(rest)) return undefined;
-  const meant = `${mount}data/${rest}`;
+  const [meant, listed] = [`${mount}data/${rest}`, `${mount}metadata/${rest}`];
+  const body = text.slice(offset + pathToken.text.length, end);
+  // Only these capabilities are copied, because `delete` on metadata/ would destroy all versions.
+  const listing = ["list", "scan"].filter((it) => capabilities.includes(it));
+  const granted = capabilitiesOn(rules, listed);
+  const needsRule = listing.some((it) => !granted.includes(it));
+  const added = needsRule ? `\npath "${listed}"${withCapabilities(body, listing)}` : "";
   return {
     line,
     title: `Line ${line} matches no secret`,
-    explanation: `In KV version 2, the API path for ${path} is ${meant}. Listing requires a rule for metadata/.`,
+    explanation: `In KV version 2, the API path for ${path} is ${meant}.${needsRule ? ` The fix also adds a rule for ${listed}, which listing requires.` : ""}`,
     remedy: "Insert data/",
-    corrected: `${text.slice(0, offset)}"${meant}"${text.slice(offset + pathToken.text.length)}`,
+    corrected: `${text.slice(0, offset)}"${meant}"${body}${added}${text.slice(end)}`,
   };
 }
 
@@ -141,7 +163,7 @@ export function checkKvRules(text: string, mounts: string[]): Finding[] {
   for (const rule of rules) {
     const [mount, denies] = [mounts.find((it) => rule.path.startsWith(it)), rule.capabilities.includes("deny")];
     if (!mount || (denies && ++denials > DENIALS_MAX)) continue;
-    const finding = denies ? checkDenial(text, rule, mount, rules) : checkGrant(text, rule, mount);
+    const finding = (denies ? checkDenial : checkGrant)(text, rule, mount, rules);
     if (finding && findings.push(finding) === FINDINGS_MAX) break;
   }
   return findings;

@@ -12,6 +12,7 @@ import { Await, Empty, toast } from "../parts/notice";
 import { type Link, Page } from "../parts/page";
 import { Time } from "../parts/text";
 import { Warnings } from "../parts/warnings";
+import { LockoutWarning } from "./lockout";
 import { operand, type Policy, policyPath, readPolicy } from "./policy-api";
 import { PolicyText } from "./policy-text";
 
@@ -74,6 +75,7 @@ function Actions({ name }: { name: string }): VNode {
       <Button href={link("policies/explain", { for: "policies", policy: name })}>Explain a request</Button>
       {name !== "default" && can(path, "delete") && (
         <ConfirmButton verb="Delete" icon="trash" name={name} title={`Delete the policy ${name}?`} onConfirm={remove}>
+          <LockoutWarning policy={name} />
           Tokens, entities and groups with this policy immediately lose its rules, including deny rules. This cannot be
           undone.
         </ConfirmButton>

@@ -25,7 +25,8 @@ export interface Token {
 }
 
 /** Returns the display name of a token. All AppRole logins have the same one, so it adds their role. */
-export function tokenTitle({ display_name, path, meta }: Pick<Token, "display_name" | "path" | "meta">): string {
+export function tokenTitle({ display_name, path, meta, policies }: Token): string {
+  if (!display_name && policies?.includes("response-wrapping")) return "Wrapping token";
   // The creator of a token can choose any metadata, so only that of a login counts.
   const role = !path.includes("auth/token/") && meta?.role_name;
   return role ? `${role} (${display_name})` : display_name;

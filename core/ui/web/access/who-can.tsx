@@ -1,4 +1,4 @@
-// The policies that reach a path, with the entities and groups that have them.
+// The policies that reach a path, with the entities, groups, users and roles that have them.
 
 import type { VNode } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
@@ -7,12 +7,13 @@ import { command } from "../lib/command";
 import { useAction, useLoad } from "../lib/load";
 import { go, link, useRoute } from "../lib/router";
 import { Form, TextField } from "../parts/form";
-import { Await, Badge, Empty } from "../parts/notice";
+import { Await, Badge, Empty, ErrorNotice, Notice } from "../parts/notice";
 import { Card, Page } from "../parts/page";
 import { Table } from "../parts/table";
 import { PATH_HELP } from "./explain";
 import { Hints, type Notes, type Rule, RuleLink } from "./explanation";
 import { Item } from "./list";
+import { LOGINS_MAX, type Login, loadLogins } from "./logins";
 import { type Names, useNames } from "./names";
 import { operand } from "./policy-api";
 
@@ -67,10 +68,11 @@ function Result({ found }: { found: Found }): VNode {
     "entity",
     found.policies.flatMap(({ entities }) => entities.map(({ id }) => id)),
   );
+  const { data, error } = useLoad(loadLogins, []);
   const columns = [
     { title: "Rules", cell: rules },
     { title: "Access", cell: access },
-    { title: "Attached to", cell: (reach: Reach) => holders(reach, names) },
+    { title: "Attached to", cell: (reach: Reach) => holders(reach, names, error ? [] : data?.logins) },
   ];
   return (
     <>
@@ -83,10 +85,17 @@ function Result({ found }: { found: Found }): VNode {
           </Empty>
         )}
       </Card>
+      <ErrorNotice error={error} />
+      {!!data?.gaps.length && (
+        <Notice title="This list may be incomplete">
+          Some users or roles in {data.gaps.join(", ")} were not checked. This page reads up to {LOGINS_MAX}, from the
+          auth methods that it supports and your token may read.
+        </Notice>
+      )}
       <Hints notes={found} />
       <p class="muted">
-        Each policy is evaluated separately. Group members inherit the group's policies. Tokens, auth method roles and
-        policies in other namespaces are not listed.
+        Each policy is evaluated separately. Group members inherit the group's policies. The list omits individual
+        tokens, other namespaces, auth methods that you cannot see, and policies that an auth method gives to everyone.
       </p>
     </>
   );
@@ -109,14 +118,17 @@ function access({ allows, may_allow, denies }: Reach): VNode {
   );
 }
 
-function holders({ groups, entities, truncated }: Reach, names: Names): VNode {
+function holders({ name: policy, groups, entities, truncated }: Reach, names: Names, logins?: Login[]): VNode {
   const all = [
     ...groups.map(({ id, name }) => <Item key={id} icon="group" name={name} href={link(`groups/id/${id}`)} />),
     ...entities.map(({ id, name }) => (
       <Item key={id} icon="user" name={names.get(id) ?? name} href={link(`entities/id/${id}`)} />
     )),
+    ...(logins ?? [])
+      .filter(({ policies }) => policies.includes(policy))
+      .map(({ path, icon, label }) => <Item key={path} icon={icon} name={label} href={link(path)} />),
   ];
-  if (all.length === 0) return <span class="muted">No entity or group</span>;
+  if (all.length === 0) return <span class="muted">{logins ? "None found" : "…"}</span>;
   return (
     <>
       {all.slice(0, HOLDERS_SHOWN)}

@@ -25,6 +25,7 @@ const PURPOSES = new Map([
   ["aws", "IAM users and roles"],
   ["azure", "Managed identities and service principals"],
   ["cert", "Clients with a TLS certificate"],
+  ["github", "GitHub users, with a personal access token"],
   ["jwt", "Applications and CI jobs, with a JWT"],
   ["kubernetes", "Pods, with their service account"],
   ["ldap", "Users in LDAP or Active Directory"],

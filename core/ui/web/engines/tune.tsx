@@ -2,6 +2,7 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
+import { LockoutWarning } from "../access/lockout";
 import { useFields } from "../forms/fields";
 import type { Property, Schema } from "../forms/openapi";
 import { pageLink } from "../forms/place";
@@ -164,6 +165,7 @@ function DisableDialog({ kind, mount, onClose }: MountProps & { onClose(): void 
       onConfirm={disable}
       onClose={onClose}
     >
+      <LockoutWarning path={kind.prefix + mount.name} />
       {kind.loss} This cannot be undone.
     </ConfirmDialog>
   );

@@ -1,6 +1,7 @@
 // The page of one item of a collection, or of one setting.
 
 import type { VNode } from "preact";
+import { LockoutWarning } from "../access/lockout";
 import { api } from "../lib/api";
 import { useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
@@ -72,6 +73,7 @@ function Details(props: RecordProps & { trail: Link[]; isEditing: boolean }): VN
       {edit}
       {endpoint.delete && can(path, "delete") && (
         <ConfirmButton verb="Delete" icon="trash" {...question} onConfirm={remove}>
+          <LockoutWarning path={path} />
           {loss} This cannot be undone.
         </ConfirmButton>
       )}

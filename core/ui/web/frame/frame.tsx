@@ -20,6 +20,7 @@ export function Frame({ user }: { user: Session }): VNode {
   const { isReachable } = useStore(nodeStatus);
   const current = section || "secrets";
   const Content = current === "namespaces" ? Namespaces : (SECTIONS.find(({ id }) => id === current)?.page ?? NotFound);
+  const isOutside = user.namespace !== "" && !`${namespace}/`.startsWith(`${user.namespace}/`);
   const main = useRef<HTMLElement>(null);
   // A new page starts at its top.
   useEffect(() => {
@@ -37,6 +38,12 @@ export function Frame({ user }: { user: Session }): VNode {
         {!isReachable && (
           <Notice tone="warning" title="This node is not responding">
             This page may be stale. Your input is kept, and the page updates when the node is back.
+          </Notice>
+        )}
+        {isOutside && (
+          <Notice title="This page is outside your namespace">
+            You logged in to {user.namespace}, so your token may not work here.{" "}
+            <a href={link(current, { ns: user.namespace })}>Return to {user.namespace}</a>
           </Notice>
         )}
         <Boundary key={`${namespace} ${current}`}>

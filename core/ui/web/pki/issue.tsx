@@ -27,7 +27,24 @@ interface Issued {
   private_key?: string;
 }
 
-type Role = { allowed_domains: string[]; allow_any_name: boolean; ttl: number };
+type Role = {
+  allowed_domains: string[];
+  allow_any_name: boolean;
+  allow_bare_domains: boolean;
+  allow_subdomains: boolean;
+  allow_glob_domains: boolean;
+  ttl: number;
+};
+
+/** Describes the names that a role allows. An entry in `allowed_domains` has no effect without one of the flags. */
+function allowedNames(role: Role): string {
+  if (role.allow_any_name) return "any name";
+  const names = role.allowed_domains.flatMap((domain) => [
+    (role.allow_bare_domains || (role.allow_glob_domains && domain.includes("*"))) && domain,
+    role.allow_subdomains && `subdomains of ${domain}`,
+  ]);
+  return new Intl.ListFormat("en").format(names.filter((name) => name !== false));
+}
 
 const USES: Uses = { "issue/{role}": ["write"], "sign/{role}": ["write"] };
 
@@ -61,7 +78,7 @@ export function IssuePage({ place }: { place: Place }): VNode {
     Object.entries(given).flatMap(([name, it]) => (it.trim() ? [[name, it.trim()]] : [])),
   );
   const issue = useAction(async () => setIssued(await api.write<Issued>(path, body)), [path]);
-  const domains = rules?.allow_any_name ? "any name" : rules?.allowed_domains.join(", ");
+  const domains = rules && allowedNames(rules);
   return (
     <Page title="Issue a certificate" trail={place.trail} command={requestCommand("write", path, body)}>
       {issued ? (

@@ -69,8 +69,10 @@ export function ApplicationList(): VNode {
     </Button>
   );
   const empty = (
-    <Empty icon="terminal" title="No applications yet">
-      Add one to give it access to its own folder of secrets.
+    <Empty icon="terminal" title={mayCreate ? "No applications yet" : "No applications that you can see"}>
+      {mayCreate
+        ? "Add one to give it access to its own folder of secrets."
+        : "Ask an administrator if you need access."}
     </Empty>
   );
   return (
