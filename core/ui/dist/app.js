@@ -4188,12 +4188,13 @@ function checkGrant(text2, rule, mount, rules2) {
   const listing = ["list", "scan"].filter((it) => capabilities.includes(it));
   const granted = capabilitiesOn(rules2, listed);
   const needsRule = listing.some((it) => !granted.includes(it));
-  const added = needsRule ? `
+  const added = needsRule && granted.length === 0 ? `
 path "${listed}"${withCapabilities(body, listing)}` : "";
+  const note = added ? ` The fix also adds a rule for ${listed}, which listing requires.` : ` Listing uses ${listed}, where another rule does not allow it.`;
   return {
     line,
     title: `Line ${line} matches no secret`,
-    explanation: `In KV version 2, the API path for ${path} is ${meant}.${needsRule ? ` The fix also adds a rule for ${listed}, which listing requires.` : ""}`,
+    explanation: `In KV version 2, the API path for ${path} is ${meant}.${needsRule ? note : ""}`,
     remedy: "Insert data/",
     corrected: `${text2.slice(0, offset)}"${meant}"${body}${added}${text2.slice(end)}`
   };
@@ -4438,15 +4439,15 @@ function WhoCan({ tabs }) {
         onChange: setTyped
       }
     ) }) }),
-    typed.trim() === path && /* @__PURE__ */ a3(Await, { loaded, children: (found) => found && /* @__PURE__ */ a3(Result, { found }) })
+    typed.trim() === path && /* @__PURE__ */ a3(Await, { loaded, children: (found) => found && /* @__PURE__ */ a3(Result, { found, loadedAt: loaded.loadedAt }) })
   ] });
 }
-function Result({ found }) {
+function Result({ found, loadedAt }) {
   const names2 = useNames(
     "entity",
     found.policies.flatMap(({ entities }) => entities.map(({ id }) => id))
   );
-  const { data, error } = useLoad(loadLogins, []);
+  const { data, error } = useLoad(loadLogins, [loadedAt]);
   const columns = [
     { title: "Rules", cell: rules },
     { title: "Access", cell: access },

@@ -10,9 +10,12 @@ test("a corrected KV grant can list, but cannot destroy", async ({ page, servers
   await open(page, server, "policies/new");
   const rule = (prefix, body) => `path "secret/${prefix}shop/*" { ${body} }`;
   const [list, expiry] = ['capabilities = ["list"]', 'expiration = "2099-01-01T00:00:00Z"'];
-  await field("Rules").fill(`${rule("", list)}\n${rule("metadata/", list)}`);
-  await press("Insert data/ in line 1");
-  await expect(field("Rules")).toHaveValue(`${rule("data/", list)}\n${rule("metadata/", list)}`);
+  for (const capability of ["list", "read", "deny"]) {
+    const broader = `path "secret/metadata/*" { capabilities = ["${capability}"] }`;
+    await field("Rules").fill(`${rule("", list)}\n${broader}`);
+    await press("Insert data/ in line 1");
+    await expect(field("Rules")).toHaveValue(`${rule("data/", list)}\n${broader}`);
+  }
   for (const [given, added] of [
     ['policy = "write"', list],
     [`capabilities = ["read", "list", "delete"]\n${expiry}`, `${list}\n${expiry}`],
@@ -54,6 +57,9 @@ test("a namespace administrator sees who has access, and is warned of a lockout"
   await expect(main.locator("td:last-child a")).toHaveText(["deploy (approle)", "ada (userpass)"]);
   await expect(main).toContainText("Some users or roles in approle/ were not checked");
   await inspect(page, "access-who-logins");
+  await server.write("team/auth/approle/role/deploy", { token_policies: "other" });
+  await press("Show access");
+  await expect(main.locator("td:last-child a")).toHaveText(["ada (userpass)"]);
 
   for (const [target, title, verb, warnings] of [
     ["policies/acl/admin?", "admin", "Delete", 1],

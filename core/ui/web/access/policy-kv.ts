@@ -115,11 +115,15 @@ function checkGrant(text: string, rule: Rule, mount: string, rules: Rule[]): Fin
   const listing = ["list", "scan"].filter((it) => capabilities.includes(it));
   const granted = capabilitiesOn(rules, listed);
   const needsRule = listing.some((it) => !granted.includes(it));
-  const added = needsRule ? `\npath "${listed}"${withCapabilities(body, listing)}` : "";
+  // A new rule would take priority over a broader one, and so lift its deny or drop its capabilities.
+  const added = needsRule && granted.length === 0 ? `\npath "${listed}"${withCapabilities(body, listing)}` : "";
+  const note = added
+    ? ` The fix also adds a rule for ${listed}, which listing requires.`
+    : ` Listing uses ${listed}, where another rule does not allow it.`;
   return {
     line,
     title: `Line ${line} matches no secret`,
-    explanation: `In KV version 2, the API path for ${path} is ${meant}.${needsRule ? ` The fix also adds a rule for ${listed}, which listing requires.` : ""}`,
+    explanation: `In KV version 2, the API path for ${path} is ${meant}.${needsRule ? note : ""}`,
     remedy: "Insert data/",
     corrected: `${text.slice(0, offset)}"${meant}"${body}${added}${text.slice(end)}`,
   };

@@ -58,17 +58,19 @@ export function WhoCan({ tabs }: { tabs: VNode }): VNode {
           />
         </Form>
       </Card>
-      {typed.trim() === path && <Await loaded={loaded}>{(found) => found && <Result found={found} />}</Await>}
+      {typed.trim() === path && (
+        <Await loaded={loaded}>{(found) => found && <Result found={found} loadedAt={loaded.loadedAt} />}</Await>
+      )}
     </Page>
   );
 }
 
-function Result({ found }: { found: Found }): VNode {
+function Result({ found, loadedAt }: { found: Found; loadedAt?: number }): VNode {
   const names = useNames(
     "entity",
     found.policies.flatMap(({ entities }) => entities.map(({ id }) => id)),
   );
-  const { data, error } = useLoad(loadLogins, []);
+  const { data, error } = useLoad(loadLogins, [loadedAt]);
   const columns = [
     { title: "Rules", cell: rules },
     { title: "Access", cell: access },
