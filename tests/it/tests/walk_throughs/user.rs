@@ -89,11 +89,14 @@ impl<'m> User<'m> {
     }
 
     fn reboot(&self, machine: &str, command: &str) {
-        let boot_id = || self.machines.run(machine, "cat /proc/sys/kernel/random/boot_id");
-        let before = boot_id().unwrap();
+        // A shutdown suspends all processes. `nsenter` then suspends itself and does not reap its
+        // child, which keeps the container alive. So this watches the container from outside.
+        let pid = || self.machines.run("switch", &format!("grep . /run/machines/{machine}.nspawn"));
+        let before = pid().unwrap();
         // The restart can end the command before it reports its success.
         drop(self.machines.run(machine, command));
-        wait_for("the restart", || boot_id().ok().filter(|now| *now != before));
+        wait_for("the restart", || pid().ok().filter(|now| *now != before));
+        self.machines.run(machine, "true").unwrap();
     }
 
     /// Runs a command in a terminal with 80 columns, and answers its questions. Returns its exit code
