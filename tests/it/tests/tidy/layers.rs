@@ -83,6 +83,7 @@ const FOR_PROVIDERS: &[&str] = &[
     "plugin-api",
     "atomic-file",
     "backoff",
+    "dial",
     "watched",
     "tls",
     "outbound",
@@ -102,6 +103,7 @@ const LARGE: [(&str, &[&str]); 20] = [
         "reqwest",
         &[
             "client",
+            "dial",
             "objects",
             "plugin-host",
             "outbound",

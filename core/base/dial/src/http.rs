@@ -1,0 +1,104 @@
+//! Settings that make `reqwest` connect like the rest of this crate.
+//!
+//! `reqwest` accepts no sockets from outside. It tries IPv4 and IPv6 in parallel, 300 ms apart, and
+//! divides its connect timeout among the addresses of each family. That timeout includes the lookup.
+
+use std::{
+    io,
+    net::{Ipv4Addr, SocketAddr, UdpSocket},
+    sync::LazyLock,
+    time::Duration,
+};
+
+use futures_util::{FutureExt, future::BoxFuture};
+use reqwest::{
+    Client, ClientBuilder,
+    dns::{Addrs, Name, Resolve, Resolving},
+};
+use tower::{BoxError, ServiceBuilder};
+
+#[cfg(test)]
+mod tests;
+
+/// Ratio of the connect timeout of `reqwest` to ours. The difference leaves time for the lookup.
+const TIMEOUT_FACTOR: u8 = 4;
+
+/// Whether the IPv6 sockets of this system can use IPv4-mapped addresses.
+static CAN_MAP: LazyLock<bool> =
+    LazyLock::new(|| UdpSocket::bind((Ipv4Addr::LOCALHOST.to_ipv6_mapped(), 0)).is_ok());
+
+/// Returns a builder for a client that resolves names with [`lookup`](crate::lookup).
+pub fn builder() -> ClientBuilder {
+    Client::builder().dial_addresses(|host| async move { crate::lookup(&host, 0).await })
+}
+
+/// Connection settings of a [`builder`].
+pub trait DialSettings: Sized {
+    /// Limits the time for a connection, with the TLS handshake but without the lookup.
+    fn dial_timeout(self, limit: Duration) -> Self;
+
+    /// Connects only to the addresses that `find` returns for a name. Port 0 means the URL's port.
+    fn dial_addresses<F>(self, find: impl Fn(String) -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static;
+
+    /// Connects to `host`, so that the name in the URL is only the TLS server name.
+    fn dial_host(self, host: &str) -> Self {
+        let host = host.to_owned();
+        self.dial_addresses(move |_| {
+            let host = host.clone();
+            async move { crate::lookup(&host, 0).await }
+        })
+    }
+}
+
+impl DialSettings for ClientBuilder {
+    fn dial_timeout(self, limit: Duration) -> Self {
+        let layer = ServiceBuilder::new().map_future(move |connecting| within(limit, connecting));
+        self.connector_layer(layer).connect_timeout(limit.saturating_mul(TIMEOUT_FACTOR.into()))
+    }
+
+    fn dial_addresses<F>(self, find: impl Fn(String) -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static,
+    {
+        self.dns_resolver(Resolver(move |host| find(host).boxed()))
+    }
+}
+
+async fn within<T>(
+    limit: Duration,
+    connecting: impl Future<Output = Result<T, BoxError>>,
+) -> Result<T, BoxError> {
+    crate::timeout(limit, connecting).await.map_err(io::Error::from)?
+}
+
+struct Resolver<F>(F);
+
+impl<F> Resolve for Resolver<F>
+where
+    F: Fn(String) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> + Send + Sync,
+{
+    fn resolve(&self, name: Name) -> Resolving {
+        let finding = (self.0)(name.as_str().to_owned());
+        Box::pin(async move { Ok(Box::new(arrange(finding.await?).into_iter()) as Addrs) })
+    }
+}
+
+/// Gives the first IPv4 address the whole timeout, while the other addresses take turns beside it.
+fn arrange(mut addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
+    for address in addresses.iter_mut().filter(|address| address.is_ipv4()).skip(1) {
+        if let SocketAddr::V4(plain) = *address
+            && *CAN_MAP
+        {
+            address.set_ip(plain.ip().to_ipv6_mapped().into());
+        }
+    }
+
+    // Repetition shortens the turns, so that each address gets one within our timeout.
+    let (ipv4, ipv6): (Vec<SocketAddr>, _) = addresses.iter().partition(|it| it.is_ipv4());
+    for family in [ipv4, ipv6].iter().filter(|family| family.len() > 1) {
+        addresses.extend(family.repeat(usize::from(TIMEOUT_FACTOR - 1)));
+    }
+    addresses
+}

@@ -1,0 +1,51 @@
+//! Host name lookups and outgoing TCP connections.
+//!
+//! [`connect`] tries every address of a name, and uses the last known addresses while DNS is slow
+//! or down. Limit it with [`timeout`], which does not count the time of lookups.
+
+mod attempts;
+#[cfg(feature = "http")]
+pub mod http;
+mod lookup;
+mod time_limit;
+
+use std::{io, net::SocketAddr, time::Duration};
+
+use tokio::net::TcpStream;
+
+pub use crate::{
+    attempts::first_success,
+    lookup::{lookup, lookup_fresh},
+    time_limit::timeout,
+};
+
+/// Head start of each address over the next one, as RFC 8305 recommends.
+const HEAD_START: Duration = Duration::from_millis(250);
+/// Maximum number of sockets that one call opens at the same time.
+const SOCKETS_MAX: usize = 16;
+
+/// Connects to a host name or an IP address.
+pub async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
+    connect_any(&lookup(host, port).await?).await
+}
+
+/// Connects to an address of the form `host:port`.
+pub async fn connect_to(address: &str) -> io::Result<TcpStream> {
+    let (host, port) = split(address)?;
+    connect(host, port).await
+}
+
+/// Connects to the address that accepts first. If all fail, returns the error of the last one.
+pub async fn connect_any(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
+    let attempts = addresses.iter().copied().map(TcpStream::connect).collect();
+    let connected = first_success(attempts, HEAD_START, SOCKETS_MAX).await;
+    connected.map_err(|mut errors| errors.pop().unwrap_or_else(lookup::no_address))
+}
+
+/// Splits `host:port`.
+pub fn split(address: &str) -> io::Result<(&str, u16)> {
+    let parts = address.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
+    parts.ok_or_else(|| {
+        io::Error::new(io::ErrorKind::InvalidInput, "the address must have the form host:port")
+    })
+}

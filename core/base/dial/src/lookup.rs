@@ -1,0 +1,181 @@
+//! Host name lookups, and the last known addresses of each name.
+//!
+//! A timeout cannot cancel the system's resolver. So calls to a host whose name server hangs would
+//! occupy all blocking threads of the runtime, which the storage also needs. Here, concurrent
+//! lookups of one name share one separate thread. Its answer is kept even if no caller still waits.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    net::{IpAddr, SocketAddr},
+    time::{Duration, Instant},
+};
+
+use dns_lookup::{AddrInfoHints, LookupErrorKind, SockType};
+use parking_lot::Mutex;
+use tokio::{sync::watch, time::timeout};
+
+use crate::time_limit::StoppedClocks;
+
+#[cfg(test)]
+mod tests;
+
+/// Maximum time that a caller waits for a lookup.
+pub(crate) const LOOKUP_TIME_MAX: Duration = Duration::from_secs(30);
+/// Maximum number of different names that are looked up at the same time.
+const RUNNING_MAX: usize = 512;
+/// Maximum number of names whose addresses are kept.
+const KNOWN_MAX: usize = 4096;
+/// Time for which a name counts as recently looked up.
+const RECENT: Duration = Duration::from_secs(60);
+/// Duration of a lookup after which callers use the known addresses of a recent name.
+const WAIT_IF_RECENT: Duration = Duration::from_millis(250);
+/// The wait for other names. Their addresses have more likely changed, and left the DNS caches.
+const WAIT_IF_OLD: Duration = Duration::from_secs(2);
+
+static SYSTEM: Lookups = Lookups::new(ask_system);
+
+/// The addresses of a name. The error kind `NotFound` means that DNS works and has no such record.
+type Found = io::Result<Vec<SocketAddr>>;
+
+/// Returns the addresses of a host name or an IP address, which may be in brackets.
+///
+/// Every call asks the system, so a changed or deleted record takes effect at once. If the name
+/// servers are slow or fail, returns the last known addresses.
+pub async fn lookup(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    SYSTEM.find(host, port, Accept::LastKnown).await
+}
+
+/// Works like [`lookup`], but never returns the last known addresses. This is for checks of DNS.
+pub async fn lookup_fresh(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    SYSTEM.find(host, port, Accept::OnlyFresh).await
+}
+
+pub(crate) fn no_address() -> io::Error {
+    io::Error::new(io::ErrorKind::NotFound, "the host has no address")
+}
+
+fn ask_system(host: &str) -> Found {
+    let hints = AddrInfoHints { socktype: SockType::Stream.into(), ..AddrInfoHints::default() };
+    let found = dns_lookup::getaddrinfo(Some(host), None, Some(hints)).map_err(|error| {
+        let kind = match error.kind() {
+            LookupErrorKind::NoName | LookupErrorKind::NoData => io::ErrorKind::NotFound,
+            _ => io::ErrorKind::Other,
+        };
+        io::Error::new(kind, io::Error::from(error))
+    })?;
+
+    let addresses: Vec<_> = found.flatten().map(|entry| entry.sockaddr).collect();
+    if addresses.is_empty() { Err(no_address()) } else { Ok(addresses) }
+}
+
+#[derive(Clone, Copy)]
+enum Accept {
+    LastKnown,
+    OnlyFresh,
+}
+
+/// The running lookups and the last known addresses, by host name.
+struct Lookups {
+    running: Mutex<BTreeMap<String, Running>>,
+    known: Mutex<BTreeMap<String, Known>>,
+    resolve: fn(&str) -> Found,
+}
+
+#[derive(Clone)]
+struct Running {
+    start: Instant,
+    result: watch::Receiver<Option<Found>>,
+}
+
+struct Known {
+    addresses: Vec<SocketAddr>,
+    /// End of the last lookup, even if it failed.
+    asked: Instant,
+}
+
+impl Lookups {
+    const fn new(resolve: fn(&str) -> Found) -> Self {
+        Self { running: Mutex::new(BTreeMap::new()), known: Mutex::new(BTreeMap::new()), resolve }
+    }
+
+    async fn find(&'static self, host: &str, port: u16, accept: Accept) -> Found {
+        let host = host.trim_matches(['[', ']']);
+        if let Ok(address) = host.parse::<IpAddr>() {
+            return Ok(vec![SocketAddr::new(address, port)]);
+        }
+
+        let _stopped = StoppedClocks::new();
+        let mut addresses = match accept {
+            Accept::LastKnown => self.ask_or_recall(host).await?,
+            Accept::OnlyFresh => self.ask(host, LOOKUP_TIME_MAX).await?,
+        };
+        addresses.iter_mut().for_each(|address| address.set_port(port));
+        Ok(addresses)
+    }
+
+    async fn ask_or_recall(&'static self, host: &str) -> Found {
+        let wait = match self.known.lock().get(host) {
+            Some(known) if known.asked.elapsed() < RECENT => WAIT_IF_RECENT,
+            Some(_) => WAIT_IF_OLD,
+            None => LOOKUP_TIME_MAX,
+        };
+
+        let found = self.ask(host, wait).await;
+        found.or_else(|error| Ok(self.known.lock().get(host).ok_or(error)?.addresses.clone()))
+    }
+
+    /// Waits until the lookup of a name has finished, or has run for the time `wait`.
+    async fn ask(&'static self, host: &str, wait: Duration) -> Found {
+        let Running { start, mut result } = self.start(host)?;
+        let left = wait.saturating_sub(start.elapsed());
+        let _ = timeout(left, result.changed()).await;
+
+        match &*result.borrow() {
+            Some(Ok(addresses)) => Ok(addresses.clone()),
+            Some(Err(error)) => Err(io::Error::new(error.kind(), error.to_string())),
+            None => Err(io::Error::other("the DNS lookup timed out; check the name servers")),
+        }
+    }
+
+    /// Starts the lookup of a name, or joins the running one.
+    fn start(&'static self, host: &str) -> io::Result<Running> {
+        let mut running = self.running.lock();
+        if let Some(lookup) = running.get(host) {
+            return Ok(lookup.clone());
+        }
+        if running.len() >= RUNNING_MAX {
+            let text = format!("{RUNNING_MAX} DNS lookups wait already; check the name servers");
+            return Err(io::Error::other(text));
+        }
+
+        let (sender, result) = watch::channel(None);
+        let name = host.to_owned();
+        std::thread::Builder::new().name("dns".to_owned()).spawn(move || {
+            let found = (self.resolve)(&name);
+            self.remember(&name, &found);
+            self.running.lock().remove(&name);
+            sender.send_replace(Some(found));
+        })?;
+
+        let lookup = Running { start: Instant::now(), result };
+        running.insert(host.to_owned(), lookup.clone());
+        Ok(lookup)
+    }
+
+    fn remember(&self, host: &str, found: &Found) {
+        let mut known = self.known.lock();
+        let addresses = match (found, known.remove(host)) {
+            (Ok(addresses), _) => addresses.clone(),
+            (Err(error), Some(last)) if error.kind() != io::ErrorKind::NotFound => last.addresses,
+            // The address of a deleted record may soon belong to another machine.
+            (Err(_), _) => return,
+        };
+
+        if known.len() >= KNOWN_MAX {
+            let oldest = known.values().map(|entry| entry.asked).min();
+            known.retain(|_, entry| Some(entry.asked) != oldest);
+        }
+        known.insert(host.to_owned(), Known { addresses, asked: Instant::now() });
+    }
+}
