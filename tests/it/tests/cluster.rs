@@ -33,6 +33,7 @@ pub(crate) mod raft;
 mod record_locks;
 mod revocations;
 mod slow;
+mod slow_network;
 mod standby_reads;
 mod start;
 pub(crate) mod store;

@@ -66,6 +66,14 @@ pub(crate) fn earlier_binary() -> PathBuf {
     path.expect("set STRONGROOM_OLD_BIN to the program of an earlier release").into()
 }
 
+/// Commit of release 0.3.0, whose leases and election timeouts do not follow the round trip.
+pub(crate) const FIXED_TIMEOUTS: &str = "809f4b12";
+
+/// Returns the program `strongroom-COMMIT` in the directory of `STRONGROOM_OLD_BIN`.
+pub(crate) fn release(commit: &str) -> PathBuf {
+    earlier_binary().with_file_name(format!("strongroom-{commit}"))
+}
+
 impl TestServer {
     /// Starts an unsealed dev server with the root token `root`.
     pub(crate) async fn dev() -> (Self, Client) {

@@ -14,6 +14,8 @@ const ISOLATED: Duration = Duration::from_millis(1500);
 const SLOW_SYNC: Duration = Duration::from_millis(800);
 /// Time for which all disks are throttled.
 const THROTTLED: Duration = Duration::from_secs(5);
+/// Time for which the delay changes before another fault begins.
+const JUMPING: Duration = Duration::from_millis(1500);
 
 /// A fault that a test causes in a cluster.
 #[derive(Clone, Copy, Debug)]
@@ -38,6 +40,11 @@ pub(crate) enum Fault {
     SlowDisks,
     /// The disk of the active Raft node takes this long for a sync, until another node is active.
     SlowActiveDisk(Duration),
+    /// The active node does not reach its store until another node is active. Its requests arrive
+    /// afterwards.
+    IsolateFromStore,
+    /// Another fault occurs while the round trip jumps between zero and a second.
+    Delayed(&'static Self),
 }
 
 /// All faults that tests inject into clusters on etcd and PostgreSQL.
@@ -53,6 +60,21 @@ pub(crate) const RAFT_FAULTS: [Fault; 7] = [
     Fault::IsolateStandby,
     Fault::Kill,
     Fault::Pause,
+];
+
+/// Faults of clusters with an external store, on a network whose delay changes.
+pub(crate) const DELAYED_FAULTS: [Fault; 3] = [
+    Fault::Delayed(&Fault::IsolateFromStore),
+    Fault::Delayed(&Fault::Pause),
+    Fault::Delayed(&Fault::StepDown),
+];
+
+/// Faults of Raft clusters on a network whose delay changes.
+pub(crate) const DELAYED_RAFT_FAULTS: [Fault; 4] = [
+    Fault::Delayed(&Fault::IsolateActive),
+    Fault::Delayed(&Fault::Pause),
+    Fault::Delayed(&Fault::StepDown),
+    Fault::Delayed(&Fault::StoreCrash),
 ];
 
 /// Faults of the disks of Raft nodes.
@@ -99,11 +121,28 @@ impl Fault {
                 sleep(ISOLATED).await;
                 cluster.reconnect();
             }
+            Self::IsolateFromStore => isolate_from_store(cluster, active).await,
+            Self::Delayed(fault) => cause_with_delays(cluster, *fault).await,
             Self::SlowDisks => slow_down_disks(cluster).await,
             Self::SlowActiveDisk(time) => slow_down_active(cluster, active, time).await,
         }
         cluster.wait_until_serving().await;
     }
+}
+
+async fn isolate_from_store(cluster: &Cluster, active: usize) {
+    cluster.store_links[active].hold();
+    cluster.active_except(active).await;
+    cluster.store_links[active].pass();
+}
+
+async fn cause_with_delays(cluster: &mut Cluster, fault: Fault) {
+    let delay = cluster.delay.clone().expect("start the cluster with a delay");
+    let cause = async {
+        sleep(JUMPING).await;
+        Box::pin(fault.cause(cluster)).await;
+    };
+    delay.jump_during(cause).await;
 }
 
 async fn slow_down_disks(cluster: &Cluster) {

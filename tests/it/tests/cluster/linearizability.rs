@@ -1,26 +1,50 @@
 //! Tests that clients of all nodes see one consistent state, whatever fails.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use client::ApiRequest;
 use serde_json::json;
 
 use super::{
-    faults::{DISK_FAULTS, FAULTS, Fault, RAFT_FAULTS},
+    delay::Delay,
+    faults::{DELAYED_FAULTS, DELAYED_RAFT_FAULTS, DISK_FAULTS, FAULTS, Fault, RAFT_FAULTS},
     nodes::{Cluster, NODES, SHORT_LOCK_TTLS},
     raft::RaftSettings,
     revocations::Revocations,
     store::{Store, StoreKind},
     workload::Workload,
 };
-use crate::{dynamodb::Dynamodb, large::fill};
+use crate::{
+    dynamodb::Dynamodb,
+    large::fill,
+    support::{FIXED_TIMEOUTS, binary, release},
+};
 
 /// Time for which faults are caused, unless `STRONGROOM_CLUSTER_SECONDS` is set.
 const DURATION: Duration = Duration::from_secs(30);
 
 #[tokio::test]
 async fn clients_on_etcd_see_one_state_during_faults() {
-    check(Cluster::start_with_ttls(StoreKind::Etcd, SHORT_LOCK_TTLS).await, &FAULTS).await;
+    let faults = [
+        Fault::StepDown,
+        Fault::Disconnect,
+        Fault::StoreCrash,
+        Fault::Kill,
+        Fault::Delayed(&Fault::Pause),
+    ];
+    check(Cluster::start_with_delay(StoreKind::Etcd, binary()).await, &faults).await;
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn clients_on_etcd_see_one_state_with_changing_delays() {
+    check(Cluster::start_with_delay(StoreKind::Etcd, binary()).await, &DELAYED_FAULTS).await;
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn clients_on_postgresql_see_one_state_with_changing_delays() {
+    check(Cluster::start_with_delay(StoreKind::Postgresql, binary()).await, &DELAYED_FAULTS).await;
 }
 
 #[tokio::test]
@@ -74,7 +98,8 @@ async fn clients_on_dynamodb_see_one_state_during_faults() {
 
 #[tokio::test]
 async fn clients_on_raft_see_one_state_during_faults() {
-    check(Cluster::start_raft(NODES).await, &RAFT_FAULTS).await;
+    let faults = [RAFT_FAULTS.as_slice(), &[Fault::Delayed(&Fault::IsolateActive)]].concat();
+    check(Cluster::start_raft_with_delay(binary()).await, &faults).await;
 }
 
 #[tokio::test]
@@ -94,10 +119,38 @@ async fn clients_on_raft_see_one_state_with_slow_disks_and_mixed_settings() {
 #[tokio::test]
 #[ignore = "slow: tests/run full runs it"]
 async fn clients_on_raft_see_one_state_with_delayed_links() {
-    let link_delay = Some(Duration::from_millis(50));
-    let settings = RaftSettings { link_delay, ..RaftSettings::new(NODES) };
+    let delay = Delay::default();
+    delay.set_round_trip(Duration::from_millis(100));
+    let settings = RaftSettings { delay: Some(delay), ..RaftSettings::new(NODES) };
     let faults = [Fault::StepDown, Fault::Kill, Fault::IsolateActive];
     check(Cluster::start_raft_with(&settings).await, &faults).await;
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn clients_on_raft_see_one_state_with_changing_delays() {
+    check(Cluster::start_raft_with_delay(binary()).await, &DELAYED_RAFT_FAULTS).await;
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn clients_on_raft_see_one_state_with_mixed_releases() {
+    let cluster = Cluster::start_raft_with_delay(release(FIXED_TIMEOUTS)).await;
+    check_upgrade(cluster, Fault::Delayed(&Fault::IsolateActive)).await;
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn clients_on_etcd_see_one_state_with_mixed_releases() {
+    let cluster = Cluster::start_with_delay(StoreKind::Etcd, release(FIXED_TIMEOUTS)).await;
+    check_upgrade(cluster, Fault::Delayed(&Fault::IsolateFromStore)).await;
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn clients_on_postgresql_see_one_state_with_mixed_releases() {
+    let cluster = Cluster::start_with_delay(StoreKind::Postgresql, release(FIXED_TIMEOUTS)).await;
+    check_upgrade(cluster, Fault::Delayed(&Fault::IsolateFromStore)).await;
 }
 
 #[tokio::test]
@@ -128,6 +181,35 @@ async fn check_large_lists(count: usize) {
         workload.survive(&format!("the list of {path}")).await;
     }
     assert_eq!(cluster.activations(), activations, "{}", cluster[active].server.log_tail());
+    workload.finish().await;
+}
+
+/// Upgrades all nodes but the last, one by one. After each upgrade, `partition` and a pause hit an
+/// active node of each release. Checks that clients see a linearizable history.
+async fn check_upgrade(mut cluster: Cluster, partition: Fault) {
+    let mut workload = Workload::start(&cluster).await;
+    let revocations = Revocations::start(&cluster);
+    for upgraded in 0..NODES - 1 {
+        cluster.kill(upgraded);
+        cluster[upgraded].server.program = binary();
+        cluster.restart(upgraded).await;
+        workload.survive(&format!("the upgrade of node {upgraded}")).await;
+
+        for fault in [partition, Fault::Delayed(&Fault::Pause)] {
+            for same_release in [0..=upgraded, upgraded + 1..=NODES - 1] {
+                let start = Instant::now();
+                while !same_release.contains(&cluster.active().await) {
+                    Fault::StepDown.cause(&mut cluster).await;
+                    cluster.pause(start, &format!("no node of {same_release:?} leads")).await;
+                }
+
+                fault.cause(&mut cluster).await;
+                workload.survive(&format!("{fault:?} of a node in {same_release:?}")).await;
+            }
+        }
+    }
+
+    revocations.finish().await;
     workload.finish().await;
 }
 

@@ -2,6 +2,7 @@
 
 use std::{
     ops::{Index, IndexMut},
+    path::PathBuf,
     time::{Duration, Instant},
 };
 
@@ -10,8 +11,11 @@ use conformance::Proxy;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
-use super::store::{Store, StoreKind};
-use crate::support::{TestServer, create_token, free_address, one_recovery_key};
+use super::{
+    delay::{self, Delay},
+    store::{Store, StoreKind},
+};
+use crate::support::{TestServer, Variables, binary, create_token, free_address, one_recovery_key};
 
 /// Usual number of nodes in a cluster.
 pub(crate) const NODES: usize = 3;
@@ -38,6 +42,10 @@ pub(crate) struct Cluster {
     /// Empty if the nodes store the data themselves.
     pub(crate) stores: Vec<Store>,
     pub(crate) keys: InitResult,
+    /// Delay between the nodes and to the store, if the test can change it.
+    pub(crate) delay: Option<Delay>,
+    /// Proxy through which each node reaches the store. Empty without `delay`.
+    pub(crate) store_links: Vec<Proxy>,
 }
 
 /// A node of a cluster.
@@ -89,9 +97,33 @@ impl Cluster {
         let mut servers = Vec::new();
         for ttl in ttls {
             let setting = ttl.map(|ttl| format!("ha_lock_ttl = {ttl}\n")).unwrap_or_default();
-            servers.push(start_server(&format!("{stanzas}{setting}")).await);
+            servers.push(start_server(&format!("{stanzas}{setting}"), binary(), None).await);
         }
         Self::form(servers, stores).await
+    }
+
+    /// Starts a storage server and three nodes of this program with a short lock, on a network
+    /// whose delay the test can change.
+    pub(crate) async fn start_with_delay(kind: StoreKind, program: PathBuf) -> Self {
+        let store = Store::start(kind).await;
+        let delay = Some(Delay::default());
+        let mut stanza = store.stanza("storage");
+        if kind == StoreKind::Etcd {
+            // The nodes would otherwise learn the direct address from etcd.
+            stanza = stanza.replace('}', " sync = false\n}");
+        }
+
+        let mut servers = Vec::new();
+        let mut store_links = Vec::new();
+        for ttl in SHORT_LOCK_TTLS.into_iter().flatten() {
+            let link = delay::proxy(&store.address(), delay.as_ref()).await;
+            let storage = stanza.replace(&store.address(), &link.address());
+            let stanzas = format!("{storage}ha_lock_ttl = {ttl}\n");
+            servers.push(start_server(&stanzas, program.clone(), delay.as_ref()).await);
+            store_links.push(link);
+        }
+
+        Self { delay, store_links, ..Self::form(servers, vec![store]).await }
     }
 
     /// Initializes the first server, and unseals all of them. Each server comes with the proxy of
@@ -106,7 +138,7 @@ impl Cluster {
             Node { server, link, root }
         };
         let nodes: Vec<Node> = servers.into_iter().map(node).collect();
-        let cluster = Self { nodes, stores, keys };
+        let cluster = Self { nodes, stores, keys, delay: None, store_links: Vec::new() };
         for number in 0..cluster.nodes.len() {
             cluster.unseal(number).await;
         }
@@ -277,10 +309,17 @@ impl Node {
 }
 
 /// Starts a server whose `cluster_addr` leads through a proxy.
-async fn start_server(stanzas: &str) -> (TestServer, Proxy) {
+async fn start_server(
+    stanzas: &str,
+    program: PathBuf,
+    delay: Option<&Delay>,
+) -> (TestServer, Proxy) {
     let cluster_address = free_address();
-    let link = Proxy::start(&cluster_address).await.unwrap();
+    let link = delay::proxy(&cluster_address, delay).await;
     let text = format!("{stanzas}cluster_addr = \"https://{}\"\n", link.address());
     let listener = format!(" cluster_address = \"{cluster_address}\"\n");
-    (TestServer::with_listener(&text, &listener).await, link)
+    let server =
+        TestServer::launch_program(program, free_address(), &text, &listener, Variables::new());
+    server.ready().await;
+    (server, link)
 }

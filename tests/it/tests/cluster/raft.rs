@@ -4,6 +4,7 @@ use std::{
     collections::BTreeMap,
     fs,
     net::{IpAddr, Ipv4Addr},
+    path::PathBuf,
     process::Command,
     sync::OnceLock,
     time::{Duration, Instant},
@@ -13,10 +14,10 @@ use conformance::Proxy;
 use serde_json::{Value, json};
 
 use super::{
-    delay,
-    nodes::{Cluster, Node},
+    delay::{self, Delay},
+    nodes::{Cluster, NODES, Node},
 };
-use crate::support::{TestServer, Variables, free_address};
+use crate::support::{TestServer, Variables, binary, free_address};
 
 /// Settings of a Raft cluster.
 pub(crate) struct RaftSettings<'a> {
@@ -30,8 +31,10 @@ pub(crate) struct RaftSettings<'a> {
     pub(crate) stanzas: &'a str,
     /// `performance_multiplier` of the first nodes. The others have the default.
     pub(crate) multipliers: &'a [u32],
-    /// Delay of the links between the nodes, in each direction.
-    pub(crate) link_delay: Option<Duration>,
+    /// Delay of the links between the nodes.
+    pub(crate) delay: Option<Delay>,
+    /// Program with which the nodes start.
+    pub(crate) program: PathBuf,
 }
 
 impl RaftSettings<'_> {
@@ -44,7 +47,8 @@ impl RaftSettings<'_> {
             storage: "",
             stanzas: "",
             multipliers: &[],
-            link_delay: None,
+            delay: None,
+            program: binary(),
         }
     }
 
@@ -61,11 +65,7 @@ impl RaftSettings<'_> {
             .map(|address| format!(" retry_join {{ leader_api_addr = \"http://{address}\" }}\n"));
         let join: String = join.collect();
         let cluster_address = free_address();
-        let upstream = match self.link_delay {
-            Some(delay) => delay::start(cluster_address.clone(), delay).await,
-            None => cluster_address.clone(),
-        };
-        let link = Proxy::start(&upstream).await.unwrap();
+        let link = delay::proxy(&cluster_address, self.delay.as_ref()).await;
         let multiplier = self.multipliers.get(number);
         let timing =
             multiplier.map_or_else(String::new, |it| format!(" performance_multiplier = {it}\n"));
@@ -78,7 +78,8 @@ impl RaftSettings<'_> {
         );
         let listener = format!(" cluster_address = \"{cluster_address}\"\n");
         let address = self.addresses[number].clone();
-        (TestServer::launch_at(address, &text, &listener, variables(number)), link)
+        let program = self.program.clone();
+        (TestServer::launch_program(program, address, &text, &listener, variables(number)), link)
     }
 }
 
@@ -93,6 +94,12 @@ impl Cluster {
         Self::start_raft_with(&RaftSettings::steady(nodes)).await
     }
 
+    /// Starts three Raft nodes of this program, on a network whose delay the test can change.
+    pub(crate) async fn start_raft_with_delay(program: PathBuf) -> Self {
+        let delay = Some(Delay::default());
+        Self::start_raft_with(&RaftSettings { delay, program, ..RaftSettings::new(NODES) }).await
+    }
+
     /// Starts a Raft cluster with these settings. Returns when all of its nodes vote.
     pub(crate) async fn start_raft_with(settings: &RaftSettings<'_>) -> Self {
         let mut servers = Vec::new();
@@ -102,7 +109,9 @@ impl Cluster {
         for (server, _) in &servers {
             server.ready().await;
         }
-        let cluster = Self::form(servers, Vec::new()).await;
+        let mut cluster = Self::form(servers, Vec::new()).await;
+        cluster.delay.clone_from(&settings.delay);
+
         let autopilot = json!({"server_stabilization_time": "1s"});
         let path = "sys/storage/raft/autopilot/configuration";
         cluster[0].root.write(path, &autopilot).await.unwrap();

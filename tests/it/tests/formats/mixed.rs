@@ -20,7 +20,7 @@ use crate::{
         link::{DR, PERFORMANCE},
         site::{Site, SiteSettings, Storage},
     },
-    support::{TestServer, binary, earlier_binary},
+    support::{TestServer, binary, release},
 };
 
 const FORMAT_1: &str = "0404d27e";
@@ -28,10 +28,6 @@ const FORMAT_2: &str = "493be298";
 const ENFORCEMENT: &str = "identity/mfa/login-enforcement/all";
 const SNAPSHOT: &str = "sys/storage/raft/snapshot";
 const ROLE: &str = "ssh/roles/backup";
-
-fn release(commit: &str) -> PathBuf {
-    earlier_binary().with_file_name(format!("strongroom-{commit}"))
-}
 
 async fn api(site: &Site) -> Api {
     Api::of(site.client().await)

@@ -4,6 +4,7 @@
 //! tests follow the procedure in the manual. Their clients do not retry.
 
 use std::{
+    path::PathBuf,
     sync::{
         Arc, Mutex,
         atomic::{AtomicBool, AtomicU64, Ordering::SeqCst},
@@ -19,7 +20,7 @@ use tokio::{sync::RwLock, task::JoinSet, time::sleep};
 use crate::{
     cluster::{nodes::NODES, store::StoreKind},
     replication::site::{Site, SiteSettings, Storage},
-    support::{binary, earlier_binary},
+    support::{FIXED_TIMEOUTS, binary, earlier_binary, release},
 };
 
 const CLIENTS: usize = 6;
@@ -40,26 +41,43 @@ struct Load {
 #[tokio::test]
 #[ignore = "needs an earlier release in STRONGROOM_OLD_BIN"]
 async fn a_cluster_on_raft_is_upgraded() {
-    upgrade(Storage::Raft).await;
+    upgrade(Storage::Raft, earlier_binary()).await;
 }
 
 #[tokio::test]
 #[ignore = "needs an earlier release in STRONGROOM_OLD_BIN"]
 async fn a_cluster_on_etcd_is_upgraded() {
-    upgrade(Storage::Server(StoreKind::Etcd)).await;
+    upgrade(Storage::Server(StoreKind::Etcd), earlier_binary()).await;
 }
 
 #[tokio::test]
 #[ignore = "needs an earlier release in STRONGROOM_OLD_BIN"]
 async fn a_cluster_on_postgresql_is_upgraded() {
-    upgrade(Storage::Server(StoreKind::Postgresql)).await;
+    upgrade(Storage::Server(StoreKind::Postgresql), earlier_binary()).await;
 }
 
-async fn upgrade(storage: Storage) {
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_cluster_on_raft_is_upgraded_from_0_3_0() {
+    upgrade(Storage::Raft, release(FIXED_TIMEOUTS)).await;
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_cluster_on_etcd_is_upgraded_from_0_3_0() {
+    upgrade(Storage::Server(StoreKind::Etcd), release(FIXED_TIMEOUTS)).await;
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_cluster_on_postgresql_is_upgraded_from_0_3_0() {
+    upgrade(Storage::Server(StoreKind::Postgresql), release(FIXED_TIMEOUTS)).await;
+}
+
+async fn upgrade(storage: Storage, program: PathBuf) {
     let is_raft = matches!(storage, Storage::Raft);
     let settings = SiteSettings::new("west", storage);
-    let mut site =
-        SiteSettings { nodes: NODES, program: earlier_binary(), ..settings }.start().await;
+    let mut site = SiteSettings { nodes: NODES, program, ..settings }.start().await;
     wait_until_one_may_stop(&site, is_raft).await;
     let load = Arc::new(Load {
         targets: site.nodes().iter().map(|node| RwLock::new(node.root.clone())).collect(),
