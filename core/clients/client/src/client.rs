@@ -163,7 +163,7 @@ impl Client {
         file: Option<Transfer<'_>>,
     ) -> Result<Reply, Failure> {
         let mut url = self.target(request);
-        let mut visited = vec![url.clone()];
+        let mut redirects = 0;
         loop {
             let reply = self.send_once(request, &url, file).await?;
             let next = match (reply.status, reply.headers.get(LOCATION)) {
@@ -182,11 +182,12 @@ impl Client {
             if url.scheme() == "https" && next.scheme() != "https" {
                 return Err(failed(format!("refused a redirect away from https, to {next}")));
             }
-            if visited.contains(&next) || visited.len() > REDIRECTS_MAX {
+            // Behind a load balancer, the same URL can lead to another node.
+            if redirects == REDIRECTS_MAX {
                 let hint = "check api_addr of the active node and the load balancer";
                 return Err(failed(format!("redirected in a circle, to {next}: {hint}")));
             }
-            visited.push(next.clone());
+            redirects += 1;
             url = next;
         }
     }

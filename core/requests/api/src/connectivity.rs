@@ -11,8 +11,8 @@ use node::HealthState;
 use serde_json::{Map, Value};
 
 use crate::{
-    decode::RequestHead, error_log::logged, json_writer::line, memory::Reservation, redirect,
-    response::HttpResponse, router::Router, run,
+    decode::RequestHead, error_log::logged, json_writer::line, memory::Reservation,
+    response::HttpResponse, router::Router, run, standby::redirect,
 };
 
 /// API path of the test of the cluster's connections.
@@ -41,8 +41,7 @@ impl Router {
         let local = run::without_time_limit(work, &|| self.shared.backlog.abandon(head)).await;
         let local = local.map_err(logged)?;
         if let Some(active) = local.active.as_ref().filter(|_| self.node.is_witness()) {
-            let own_address = &self.node.settings().identity.api_addr;
-            return Ok(redirect::to_active_node(head.parts, active, own_address)?);
+            return Ok(redirect(head, active));
         }
         let mut body: Map<String, Value> =
             serde_json::from_slice(&response.body).unwrap_or_default();

@@ -45,7 +45,6 @@ mod public;
 mod query;
 mod rate_limit;
 mod redact;
-mod redirect;
 mod relay;
 mod response;
 mod router;

@@ -20,7 +20,6 @@ use crate::{
     connectivity::CONNECTIVITY,
     decode::RequestHead,
     forwarder::{Link, RequestBody, SendOutcome, Target, full_body},
-    redirect,
     response::HttpResponse,
     router::{METRICS, Router, key_holders::TOKEN_PREFIX},
 };
@@ -149,18 +148,18 @@ impl Router {
     ) -> Result<Option<Arc<Link>>, HttpResponse> {
         match self.shared.forwarder.target(&self.node, deadline).await {
             Target::Node(link) if wants_redirect(&head.parts.headers) || is_not_forwarded(head) => {
-                Err(self.redirect(head, &link.active))
+                Err(redirect(head, &link.active))
             }
             Target::Node(link) => Ok(Some(link)),
-            Target::ForwardingDisabled(active) => Err(self.redirect(head, &active)),
+            Target::ForwardingDisabled(active) => Err(redirect(head, &active)),
             // The last active node that this node knows has probably failed with the others.
             Target::Unreachable { .. } if self.node.missing_majority().is_some() => {
                 Err(self.no_active_node().into())
             }
             // This node was the last active one, and cannot become active again.
             Target::Unreachable { active, .. }
-                if active.api_addr == self.node.settings().identity.api_addr
-                    && self.node.outage_cause().is_some() =>
+                if active.cluster_addr == self.node.settings().identity.cluster_addr
+                    && active.api_addr == self.node.settings().identity.api_addr =>
             {
                 Err(self.no_active_node().into())
             }
@@ -168,16 +167,18 @@ impl Router {
             Target::Unreachable { error, .. } if head.path == CONNECTIVITY => {
                 Err(Error::new(Code::Unavailable, error).into())
             }
-            Target::Unreachable { active, .. } => Err(self.redirect(head, &active)),
+            Target::Unreachable { active, .. } => Err(redirect(head, &active)),
             Target::Unknown if Instant::now() >= deadline => Err(self.no_active_node().into()),
             Target::Unknown => Ok(None),
         }
     }
+}
 
-    fn redirect(&self, head: &RequestHead<'_>, active: &ActiveNode) -> HttpResponse {
-        let own_address = &self.node.settings().identity.api_addr;
-        redirect::to_active_node(head.parts, active, own_address).unwrap_or_else(Into::into)
-    }
+/// Returns the redirect to the active node. Its `api_addr` may be a load balancer that all nodes
+/// share, so the client may have used the same address already.
+pub(crate) fn redirect(head: &RequestHead<'_>, active: &ActiveNode) -> HttpResponse {
+    let path = head.parts.uri.path_and_query().map_or("/", |path| path.as_str());
+    HttpResponse::redirect(&format!("{}{path}", active.api_addr), false)
 }
 
 fn is_metrics(head: &RequestHead<'_>) -> bool {

@@ -115,8 +115,8 @@ async fn redirects_are_followed() {
     let put = || ApiRequest::put("x", json!({"a": 1}));
     check(put(), &[&there, &ok], "200", &["PUT /v1/x", "PUT /v1/y?z=1"]).await;
     check(put(), &[&relative, &ok], "200", &["PUT /v1/x", "PUT /v1/w"]).await;
-    check(put(), &[&back], "redirected in a circle", &["PUT /v1/x"]).await;
-    check(put(), &[&there, &back], "redirected in a circle", &["PUT /v1/x", "PUT /v1/y?z=1"]).await;
+    check(put(), &[&back, &ok], "200", &["PUT /v1/x"; 2]).await;
+    check(put(), &[back.as_str(); 6], "redirected in a circle", &["PUT /v1/x"; 6]).await;
 }
 
 #[tokio::test]
