@@ -1,6 +1,10 @@
 //! The members of the cluster, and the import and export of all entries.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use openraft::{
     ChangeMembers, Instant as _, ServerState,
@@ -13,11 +17,10 @@ use plugin_api::{
     Candidate, ClusteredStorage, Describe, EntryStream, Error, ErrorKind, Member, Membership,
     NodeIdentity, Op, Probe, Progress, Result, Storage, async_trait,
 };
-use tokio::time::timeout;
+use tokio::{sync::MutexGuard, time::timeout};
 
 use crate::{
     command::Change,
-    message::AddressChange,
     node::Node,
     types::{self, NodeId, NodeInfo, Outcome, Payload, TypeConfig},
 };
@@ -27,6 +30,14 @@ const IMPORT_STEP_MAX: Duration = Duration::from_secs(60);
 
 /// Management of the Raft cluster through this node: members, leadership and snapshots.
 pub(crate) struct RaftCluster(pub(crate) Arc<Node>);
+
+/// Role that a member has after a change.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Role {
+    Voter,
+    NonVoter,
+    Removed,
+}
 
 #[async_trait]
 impl ClusteredStorage for RaftCluster {
@@ -65,21 +76,35 @@ impl ClusteredStorage for RaftCluster {
 
     async fn add(&self, op: Op, node: NodeIdentity, candidate: Candidate) -> Result<()> {
         let id = NodeId::new(node.fingerprint.clone());
-        if let Some((present, _)) = self.0.member_with_name(&node.id) {
-            if present != id {
-                let problem = format!(
-                    "the cluster has another member with the ID \"{0}\": if its data is lost, remove \
-                     it with \"strongroom operator raft remove-peer {0}\"; otherwise choose another \
-                     node_id",
-                    node.id
-                );
-                return Err(Error::new(ErrorKind::Conflict, problem));
-            }
-            let change = AddressChange { address: node.address, is_witness: None };
-            return self.0.update_member(&id, &change).await;
+        // A node that does not respond must not delay other changes, so the lock comes second.
+        let reply = self.0.ping(&id, &node.address).await;
+        let changing = self.0.lock_members(op).await?;
+
+        let present = self.0.member_with_name(&node.id);
+        if present.as_ref().is_some_and(|(present, _)| *present != id) {
+            let problem = format!(
+                "the cluster has another member with the ID \"{0}\": if its data is lost, remove it \
+                 with \"strongroom operator raft remove-peer {0}\"; otherwise choose another node_id",
+                node.id
+            );
+            return Err(Error::new(ErrorKind::Conflict, problem));
         }
-        let change = ChangeMembers::AddNodes(BTreeMap::from([(id, node_info(&node, candidate))]));
-        self.0.change_members(op, change, true).await
+        if let Err(error) = reply {
+            let problem = format!(
+                "the leader cannot reach the cluster port of {:?} at its cluster_addr {}: {}",
+                node.id, node.address, error.message
+            );
+            return Err(Error::new(ErrorKind::Conflict, problem));
+        }
+
+        let change = match present {
+            None => ChangeMembers::AddNodes([(id, node_info(&node, candidate))].into()),
+            Some((_, member)) if member.address == node.address => return Ok(()),
+            Some((_, member)) => {
+                ChangeMembers::SetNodes([(id, NodeInfo { address: node.address, ..member })].into())
+            }
+        };
+        self.0.change_locked(&changing, op, change, true).await
     }
 
     async fn members(&self, _: Op) -> Result<Vec<Member>> {
@@ -129,33 +154,15 @@ impl ClusteredStorage for RaftCluster {
     }
 
     async fn remove(&self, op: Op, id: &str) -> Result<()> {
-        self.refuse_self(id)?;
-        if self.0.member_with_name(id).is_none() {
-            return Ok(());
-        }
-        // An interrupted removal leaves a member without a vote, which autopilot must not promote.
-        let id = self.set_candidate(op, id, Candidate::NonVoter).await?;
-        let ids = [id.clone()].into();
-        let change = match self.0.members().voter_ids().any(|voter| voter == id) {
-            true => ChangeMembers::RemoveVoters(ids),
-            false => ChangeMembers::RemoveNodes(ids),
-        };
-        self.0.change_members(op, change, false).await
+        self.0.change_role(op, id, Role::Removed).await
     }
 
     async fn promote(&self, op: Op, id: &str) -> Result<()> {
-        let id = self.set_candidate(op, id, Candidate::Voter).await?;
-        self.0.limit_lease(op, &id).await?;
-        self.0.change_members(op, ChangeMembers::AddVoterIds([id].into()), true).await
+        self.0.change_role(op, id, Role::Voter).await
     }
 
     async fn demote(&self, op: Op, id: &str) -> Result<()> {
-        self.refuse_self(id)?;
-        let id = self.set_candidate(op, id, Candidate::NonVoter).await?;
-        if !self.0.members().voter_ids().any(|voter| voter == id) {
-            return Ok(());
-        }
-        self.0.change_members(op, ChangeMembers::RemoveVoters([id].into()), true).await
+        self.0.change_role(op, id, Role::NonVoter).await
     }
 
     async fn transfer_leadership(&self, _: Op) -> Result<()> {
@@ -258,35 +265,64 @@ impl ClusteredStorage for RaftCluster {
     }
 }
 
-impl RaftCluster {
-    fn refuse_self(&self, id: &str) -> Result<()> {
-        if id != self.0.name {
-            return Ok(());
+impl Node {
+    /// Promotes, demotes or removes a member, unless the cluster could lose its quorum.
+    async fn change_role(&self, op: Op, name: &str, role: Role) -> Result<()> {
+        if name == self.name && role != Role::Voter {
+            let problem = format!(
+                "\"{name}\" is the leader: run \"strongroom operator step-down\" first, and repeat \
+                 this command"
+            );
+            return Err(Error::new(ErrorKind::InvalidArgument, problem));
         }
-        let problem = format!(
-            "\"{id}\" is the leader: run \"strongroom operator step-down\" first, and repeat this \
-             command"
-        );
-        Err(Error::new(ErrorKind::InvalidArgument, problem))
-    }
 
-    /// Records whether a Raft member may be promoted automatically.
-    async fn set_candidate(&self, op: Op, id: &str, candidate: Candidate) -> Result<NodeId> {
-        let Some((id, member)) = self.0.member_with_name(id) else {
-            let problem = format!("the cluster has no member with the ID \"{id}\"");
+        // Two changes that are each safe can cost the quorum together.
+        let changing = self.lock_members(op).await?;
+        let Some((id, member)) = self.member_with_name(name) else {
+            if role == Role::Removed {
+                return Ok(());
+            }
+            let problem = format!("the cluster has no member with the ID \"{name}\"");
             return Err(Error::new(ErrorKind::InvalidArgument, problem));
         };
-        let is_non_voter = candidate == Candidate::NonVoter;
-        if member.is_non_voter != is_non_voter {
-            let changed = NodeInfo { is_non_voter, ..member };
-            let change = ChangeMembers::SetNodes(BTreeMap::from([(id.clone(), changed)]));
-            self.0.change_members(op, change, true).await?;
-        }
-        Ok(id)
-    }
-}
 
-impl Node {
+        // The change needs a majority of the present voters, and one of the future voters. A new
+        // voter that works always completes the second majority.
+        let members = self.members();
+        let ids = BTreeSet::from([id.clone()]);
+        let mut groups = members.get_joint_config().clone();
+        groups.extend(match role {
+            Role::Voter => Some(ids.clone()),
+            Role::NonVoter | Role::Removed => groups.last().map(|voters| voters - &ids),
+        });
+        self.check_quorums(&groups).await?;
+
+        // An interrupted removal leaves a member without a vote, which autopilot must not promote.
+        let is_non_voter = role != Role::Voter;
+        if member.is_non_voter != is_non_voter {
+            let changed = [(id.clone(), NodeInfo { is_non_voter, ..member })].into();
+            self.change_locked(&changing, op, ChangeMembers::SetNodes(changed), true).await?;
+        }
+
+        let change = match role {
+            Role::Voter => {
+                self.limit_lease(op, &id).await?;
+                ChangeMembers::AddVoterIds(ids)
+            }
+            _ if members.voter_ids().any(|voter| voter == id) => ChangeMembers::RemoveVoters(ids),
+            Role::NonVoter => return Ok(()),
+            Role::Removed => ChangeMembers::RemoveNodes(ids),
+        };
+        self.change_locked(&changing, op, change, role != Role::Removed).await
+    }
+
+    /// Waits until no other change of the members is running.
+    async fn lock_members(&self, op: Op) -> Result<MutexGuard<'_, ()>> {
+        timeout(op.remaining(), self.member_change.lock()).await.map_err(|_| {
+            Error::new(ErrorKind::Timeout, "another change of the members is still running")
+        })
+    }
+
     /// Changes the Raft members. If `retain` is set, removed voters stay as members without a vote.
     pub(crate) async fn change_members(
         &self,
@@ -294,11 +330,18 @@ impl Node {
         change: ChangeMembers<NodeId, NodeInfo>,
         retain: bool,
     ) -> Result<()> {
-        let change = async {
-            let _changing = self.member_change.lock().await;
-            self.change_jointly(change, retain).await
-        };
-        match timeout(op.remaining(), change).await {
+        self.change_locked(&self.lock_members(op).await?, op, change, retain).await
+    }
+
+    /// Works like [`change_members`](Self::change_members) for a caller that holds the lock.
+    async fn change_locked(
+        &self,
+        _changing: &MutexGuard<'_, ()>,
+        op: Op,
+        change: ChangeMembers<NodeId, NodeInfo>,
+        retain: bool,
+    ) -> Result<()> {
+        match timeout(op.remaining(), self.change_jointly(change, retain)).await {
             Ok(changed) => changed.map_err(|error| self.write_error(&error)),
             Err(_) => {
                 let problem = "a majority of the members has not confirmed the change in time";

@@ -1,12 +1,12 @@
 //! Tests the connections between the members. This needs no leader and no unsealed node.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
 
 use bytes::Bytes;
-use futures_util::future::join_all;
+use futures_util::{StreamExt as _, future::join_all, stream::FuturesUnordered};
 use plugin_api::{Error, ErrorKind, Op, Probe, Result};
 use prost::Message;
 
@@ -14,12 +14,13 @@ use crate::{
     link::Link,
     message::{Empty, ReplyBody, RequestBody},
     node::Node,
-    types::{NodeId, NodeInfo},
+    space::Space,
+    types::NodeId,
 };
 
-/// Time for which a node waits for a connection or a reply. It exceeds the timeout of the transport,
-/// whose error names the remedy.
-const WAIT_MAX: Duration = Duration::from_secs(6);
+/// Time for which a node waits for a connection or a reply. It allows for a slow name lookup and
+/// several round trips of 2 s.
+const WAIT_MAX: Duration = Duration::from_secs(15);
 /// A request that all releases answer from memory.
 const PING: RequestBody = RequestBody::ListMembers(Empty {});
 
@@ -34,13 +35,57 @@ pub(crate) struct ProbeReply {
 }
 
 impl Node {
+    /// Sends a request on a new connection. Even a refusal proves that the node runs at this address
+    /// with the expected key.
+    pub(crate) async fn ping(&self, id: &NodeId, address: &str) -> Result<ReplyBody> {
+        self.link_to(id, address).call(PING, WAIT_MAX).await
+    }
+
+    /// Fails unless a majority of each group of members responds and has space for writes. Returns
+    /// as soon as that is certain, so a dead member delays only a refusal.
+    pub(crate) async fn check_quorums(&self, groups: &[BTreeSet<NodeId>]) -> Result<()> {
+        let members = self.members();
+        let mut pings = FuturesUnordered::new();
+        for (id, member) in members.nodes() {
+            if *id != self.id && groups.iter().any(|group| group.contains(id)) {
+                pings.push(async move { (id, &member.name, self.ping(id, &member.address).await) });
+            }
+        }
+
+        let full = self.followers.with_less_space(Space::Reserve);
+        let mut working = BTreeSet::from([self.id.clone()]);
+        let mut failures = Vec::new();
+        while groups.iter().any(|group| group.intersection(&working).count() <= group.len() / 2) {
+            match pings.next().await {
+                Some((id, name, Ok(_))) if full.contains(id) => {
+                    failures.push(format!("{name:?} has a full disk"));
+                }
+                Some((id, _, Ok(_))) => {
+                    working.insert(id.clone());
+                }
+                Some((_, name, Err(error))) => {
+                    failures.push(format!("{name:?} does not respond ({})", error.message));
+                }
+                None => {
+                    let problem = format!(
+                        "this change would put the quorum at risk, because {}; repair or remove \
+                         each failed member first",
+                        failures.join(" and ")
+                    );
+                    return Err(Error::new(ErrorKind::Conflict, problem));
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Opens a new connection to a member, measures the round trip, and asks for its report.
     pub(crate) async fn probe(&self, op: Op, name: &str) -> Result<Probe> {
         let Some((id, member)) = self.member_with_name(name) else {
             let problem = format!("the cluster has no member with the ID \"{name}\"");
             return Err(Error::new(ErrorKind::InvalidArgument, problem));
         };
-        let mut link = self.link_to(&id, &member);
+        let mut link = self.link_to(&id, &member.address);
         if let ReplyBody::Refused(_) = link.call(PING, WAIT_MAX).await? {
             let problem = "the member does not know this node; check its log";
             return Err(Error::new(ErrorKind::Conflict, problem));
@@ -63,9 +108,9 @@ impl Node {
         let members = self.members();
         let mut tests = Vec::new();
         for (id, member) in members.nodes().filter(|(id, _)| **id != self.id) {
-            let (mut link, name) = (self.link_to(id, member), member.name.clone());
             tests.push(async move {
-                link.call(PING, WAIT_MAX).await.err().map(|error| (name, error.message))
+                let error = self.ping(id, &member.address).await.err()?;
+                Some((member.name.clone(), error.message))
             });
         }
         let unreachable = join_all(tests).await.into_iter().flatten().collect();
@@ -73,7 +118,7 @@ impl Node {
         ProbeReply { description: self.describe.get().map(|describe| describe()), unreachable }
     }
 
-    fn link_to(&self, id: &NodeId, member: &NodeInfo) -> Link {
-        Link::new(self.transport.clone(), id.clone(), member.address.clone())
+    fn link_to(&self, id: &NodeId, address: &str) -> Link {
+        Link::new(self.transport.clone(), id.clone(), address.to_owned())
     }
 }

@@ -23,8 +23,7 @@ use plugin_api::{Error, ErrorKind, NodeIdentity, Op, Result};
 use tokio::time::sleep;
 
 use crate::{
-    link::Link,
-    message::{Candidacy, Empty, ReplyBody, RequestBody},
+    message::{Candidacy, ReplyBody},
     node::Node,
     settings::HEARTBEAT,
     state::Preview,
@@ -33,8 +32,6 @@ use crate::{
 
 /// ID of the imaginary leader. No key has this fingerprint.
 const IMAGINARY_LEADER: &str = "take-over";
-/// Time that the other voter has to accept a connection, and again to answer a request.
-const ANSWER_MAX: Duration = Duration::from_secs(3);
 /// Time without a majority after which the leader of two voters resigns.
 const LEADER_WITHOUT_MAJORITY_MAX: Duration = Duration::from_secs(5);
 
@@ -148,8 +145,7 @@ impl Node {
     /// Fails if the other voter answers a request, or has just been in contact with this node.
     async fn check_silence(&self, id: &NodeId, voter: &NodeInfo) -> Result<()> {
         let address = self.known_members.address(id).unwrap_or_else(|| voter.address.clone());
-        let mut link = Link::new(self.transport.clone(), id.clone(), address);
-        let reply = link.call(RequestBody::ListMembers(Empty {}), ANSWER_MAX).await;
+        let reply = self.ping(id, &address).await;
         if let Ok(ReplyBody::Refused(refused)) = &reply {
             self.known_members.detect_removal(refused);
             self.other_voter(&self.members())?;

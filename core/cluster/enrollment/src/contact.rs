@@ -7,13 +7,15 @@
 use std::time::Duration;
 
 use client::{ApiRequest, Client, ClientSettings, Reply};
-use peering::{OTHER_CLUSTER, STALE_CHALLENGE, Ticket};
+use peering::{ADMIT, OTHER_CLUSTER, STALE_CHALLENGE, Ticket};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 /// Time limit of one request.
 const TIMEOUT: Duration = Duration::from_secs(15);
+/// Time limit of the request that adds a Raft member, in which the leader connects to the new node.
+const ADMIT_TIMEOUT: Duration = Duration::from_secs(45);
 /// Pause after no address has answered.
 const PAUSE: Duration = Duration::from_millis(500);
 /// Maximum length of a server's error text that is passed on.
@@ -50,7 +52,7 @@ pub async fn send(
     body: Value,
 ) -> Result<Value, Failure> {
     let settings = ClientSettings {
-        timeout: TIMEOUT,
+        timeout: if path == ADMIT { ADMIT_TIMEOUT } else { TIMEOUT },
         max_retries: 0,
         tls_skip_verify: ca_pem.is_none(),
         ca_cert_pem: ca_pem.map(str::to_owned),

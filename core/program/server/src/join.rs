@@ -6,7 +6,7 @@ use client::{ApiRequest, Client, ClientIdentity, ClientSettings, Reply};
 use config::{Config, JoinAddress, Pem, RetryJoin};
 use discovery::Search;
 use logical::{Code, Data, Error, Result};
-use node::{ClusterContact, JoinRequest, JoinSettings, JoinTarget};
+use node::{ClusterContact, JOIN_ANSWER, JoinRequest, JoinSettings, JoinTarget};
 use plugin_api::{Candidate, async_trait};
 use serde_json::Value;
 use tokio::{
@@ -17,7 +17,9 @@ use tokio::{
 use crate::self_init::address_of;
 
 /// Time limit of a join request to another node.
-const TIMEOUT: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(15);
+/// Time limit of the request that adds this node, in which the leader connects to it.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(45);
 /// Time in which a server accepts a connection, and in which a load balancer without nodes closes it.
 const PROBE_TIME: Duration = Duration::from_secs(2);
 /// Parts of the client's errors for a connection that was refused, or closed without any response.
@@ -99,7 +101,7 @@ struct Contact {
 impl Contact {
     /// Returns an API client for one node of the cluster to join. Reads the certificates again each
     /// time, because they may have been replaced.
-    fn client(&self, node: &str) -> Result<Client> {
+    fn client(&self, node: &str, path: &str) -> Result<Client> {
         let RetryJoin { leader, leader_tls_servername, leader_ca_cert, leader_client_cert, .. } =
             &self.block;
         let server_name = match (leader_tls_servername, leader) {
@@ -108,7 +110,7 @@ impl Contact {
         };
         let mut settings = ClientSettings {
             tls_server_name: server_name,
-            timeout: TIMEOUT,
+            timeout: if path == JOIN_ANSWER { ANSWER_TIMEOUT } else { TIMEOUT },
             max_retries: 0,
             ..ClientSettings::at(node)
         };
@@ -164,7 +166,7 @@ impl ClusterContact for Contact {
             Some(body) => ApiRequest::put(path, body),
             None => ApiRequest::get(path),
         };
-        let reply = self.client(node)?.send(&request).await.and_then(Reply::check);
+        let reply = self.client(node, path)?.send(&request).await.and_then(Reply::check);
         let reply = reply.map_err(|error| failed(node, &error))?;
         Ok(reply.data().cloned().unwrap_or_default())
     }

@@ -77,7 +77,7 @@ pub use sys::{
 
 pub use crate::{
     background::presence::{HEARTBEAT_KEY, HEARTBEAT_PERIOD},
-    cluster::{connections::UnsealedPeriod, connectivity::LocalConnectivity},
+    cluster::{connections::UnsealedPeriod, connectivity::LocalConnectivity, join::JOIN_ANSWER},
     lifecycle::self_init::{FounderRule, InitScript, InitSession, SelfInitOutcome},
     links::{LinkPort, Replication},
     node::{

@@ -15,6 +15,12 @@ pub(crate) fn op() -> Op {
     Op::within(STORAGE_TIMEOUT)
 }
 
+/// Returns the deadline of a membership change, which opens new connections and then commits up to
+/// three times.
+pub(crate) fn member_op() -> Op {
+    Op::within(3 * STORAGE_TIMEOUT)
+}
+
 pub(crate) fn storage_error(error: plugin_api::Error) -> Error {
     barrier_error(barrier::Error::Storage(error))
 }

@@ -93,6 +93,47 @@ async fn a_wiped_node_is_refused_until_it_is_removed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_change_that_needs_a_dead_member_is_refused_and_changes_nothing() {
+    let mut nodes = Nodes::start(3).await;
+    let leader = nodes.leader().await;
+    let healthy = nodes.node((leader + 1) % 3).name.clone();
+    let dead = nodes.node((leader + 2) % 3).name.clone();
+    put(&nodes, leader, "a", "1").await;
+    nodes.stop((leader + 2) % 3).await;
+    let cluster = nodes.cluster(leader);
+    let is_refused = |changed: plugin_api::Result<()>| {
+        let error = changed.unwrap_err();
+        assert_eq!(error.kind, ErrorKind::Conflict);
+        assert!(error.message.contains(&format!("{dead:?} does not respond")), "{error}");
+    };
+
+    let before = nodes.node(leader).members();
+    is_refused(cluster.remove(op(), &healthy).await);
+    is_refused(cluster.demote(op(), &healthy).await);
+    put(&nodes, leader, "a", "2").await;
+    assert_eq!(nodes.node(leader).members(), before);
+
+    cluster.demote(op(), &dead).await.unwrap();
+    cluster.remove(op(), &healthy).await.unwrap();
+    is_refused(cluster.promote(op(), &dead).await);
+    cluster.remove(op(), &dead).await.unwrap();
+    put(&nodes, leader, "a", "3").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_removals_at_once_keep_the_quorum() {
+    let mut nodes = Nodes::start(4).await;
+    let leader = nodes.leader().await;
+    nodes.stop((leader + 3) % 4).await;
+
+    let name = |offset: usize| &nodes.node((leader + offset) % 4).name;
+    let cluster = nodes.cluster(leader);
+    let removed = tokio::join!(cluster.remove(op(), name(1)), cluster.remove(op(), name(2)));
+    assert_ne!(removed.0.is_ok(), removed.1.is_ok(), "{removed:?}");
+    put(&nodes, leader, "a", "1").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_moved_node_is_found() {
     let mut nodes = Nodes::start(3).await;
     let leader = nodes.leader().await;
@@ -224,7 +265,8 @@ async fn an_incomplete_promotion_is_not_shown() {
     };
     nodes.network.isolate(nodes.address(1 - leader));
     let short = Op::within(Duration::from_millis(100));
-    nodes.cluster(leader).promote(short, name).await.unwrap_err();
+    let change = ChangeMembers::AddVoterIds([nodes.node(new).id.clone()].into());
+    nodes.node(leader).change_members(short, change, true).await.unwrap_err();
     let has_begun = async || nodes.node(leader).members().voter_ids().count() == 3;
     until("the promotion has begun", has_begun).await;
     assert!(!is_voter().await);

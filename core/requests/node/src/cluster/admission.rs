@@ -8,7 +8,7 @@ use std::{
 use base64::{Engine, engine::general_purpose::STANDARD};
 use logical::{Error, Result};
 use peering::SharedKey;
-use plugin_api::{Candidate, Member, NodeIdentity};
+use plugin_api::{Candidate, ErrorKind, Member, NodeIdentity};
 use seal::SealConfig;
 use tokio::{sync::MutexGuard, time::timeout};
 
@@ -18,7 +18,7 @@ use crate::{
     facts::Facts,
     proof::{Challenge, IssuedSecret, JoinSecret, SecretCache},
     snapshots::Archives,
-    storage_calls::{STORAGE_TIMEOUT, member_error, op, storage_error},
+    storage_calls::{STORAGE_TIMEOUT, member_error, member_op, op, storage_error},
 };
 
 /// Age at which a new secret for joining nodes replaces the previous one. Within this time, all
@@ -111,8 +111,7 @@ async fn current_secret<'c>(
     Ok(issued)
 }
 
-/// Adds a new node to the cluster, if its answer to the join challenge is correct. Nodes are
-/// added one at a time.
+/// Adds a new node to the cluster, if its answer to the join challenge is correct.
 pub(crate) async fn admit(
     facts: &Facts,
     node: NodeIdentity,
@@ -122,14 +121,24 @@ pub(crate) async fn admit(
     let clustered = facts.clustered()?;
     let state = facts.state.load_full();
     let active = state.active().ok_or_else(no_longer_active)?;
-    let mut cache = lock_secret(active).await?;
+    let cache = lock_secret(active).await?;
     let members = clustered.members(op()).await.map_err(storage_error)?;
-    let issued = cache.issued.as_mut().filter(|issued| {
+    let is_correct = cache.issued.as_ref().is_some_and(|issued| {
         issued.is_valid(LIFETIME, &members) && issued.secret.accepts(&node, candidate, answer)
     });
-    let issued = issued.ok_or_else(|| Error::invalid("invalid answer given"))?;
-    issued.members.insert(node.id.clone());
-    clustered.add(op(), node, candidate).await.map_err(member_error)
+    if !is_correct {
+        return Err(Error::invalid("invalid answer given"));
+    }
+
+    // An unreachable node must neither block nor invalidate the secret, which other nodes need.
+    drop(cache);
+    let id = node.id.clone();
+    let added = clustered.add(member_op(), node, candidate).await;
+    let is_refused = added.as_ref().is_err_and(|error| error.kind == ErrorKind::Conflict);
+    if !is_refused && let Some(issued) = &mut active.join_secret.lock().await.issued {
+        issued.members.insert(id);
+    }
+    added.map_err(member_error)
 }
 
 async fn issue_secret(

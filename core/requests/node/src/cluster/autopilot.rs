@@ -8,11 +8,11 @@
 //!   storage tolerates at least as many failures as before.
 //! - There is one voter, and two new members are ready. This is the usual start of a cluster.
 //!
-//! In all cases, the member must have all writes that were committed at the previous check. A member
+//! In all cases, the member must have all writes that were committed at an earlier check. A member
 //! with a full disk responds but stores nothing, so with a vote it could block all writes.
 //!
-//! A member is removed only if `cleanup_dead_servers` is set, the healthy voters are the majority,
-//! and `min_quorum` voters remain.
+//! A member is removed only if `cleanup_dead_servers` is set and `min_quorum` voters remain. The
+//! storage refuses each change that would cost the quorum.
 
 use std::{
     collections::BTreeMap,
@@ -34,7 +34,7 @@ use crate::{
     facts::Facts,
     health,
     readiness::standbys,
-    storage_calls::{member_error, op, storage_error},
+    storage_calls::{member_error, member_op, op, storage_error},
 };
 
 #[cfg(test)]
@@ -48,17 +48,34 @@ const PERIOD: Duration = Duration::from_secs(2);
 pub(crate) async fn run(active: Arc<Active>, facts: Weak<Facts>) -> Result<StepResult> {
     let progress = facts.upgrade().and_then(|facts| Some(facts.clustered().ok()?.progress()));
     let Some(previous) = progress else { return Ok(StepResult::Done) };
-    sleep(PERIOD).await;
-    let Some(facts) = facts.upgrade() else { return Ok(StepResult::Done) };
+    loop {
+        sleep(PERIOD).await;
+        let Some(facts) = facts.upgrade() else { return Ok(StepResult::Done) };
+        let members = make_changes(&facts, &active, previous.committed).await?;
+
+        // On a slow link, a member would never reach an index that rises with each check.
+        let is_behind = |state: &MemberState| state.member.last_index < Some(previous.committed);
+        if !members.iter().any(|state| awaits_vote(state) && is_behind(state)) {
+            return Ok(StepResult::Repeat);
+        }
+    }
+}
+
+/// Makes all changes that are due, and returns the resulting members.
+async fn make_changes(
+    facts: &Facts,
+    active: &Active,
+    required_index: u64,
+) -> Result<Vec<MemberState>> {
     let config = {
         let transaction = active.begin();
         AutopilotConfig::read(&TransactionView(&transaction)).await?
     };
     loop {
-        let members = member_states(&facts, &active, &config).await?;
-        let next = next_change(&members, &config, active.clock.now(), previous.committed);
-        let Some((id, change)) = next else { return Ok(StepResult::Repeat) };
-        change_member(&facts, id, change).await?;
+        let members = member_states(facts, active, &config).await?;
+        let next = next_change(&members, &config, active.clock.now(), required_index);
+        let Some((id, change)) = next else { return Ok(members) };
+        change_member(facts, id, change).await?;
         tracing::info!("autopilot has {} the cluster member {id:?}", change.verb());
     }
 }
@@ -109,9 +126,9 @@ pub(crate) async fn member_states(
 pub(crate) async fn change_member(facts: &Facts, id: &str, change: MemberChange) -> Result<()> {
     let clustered = facts.clustered()?;
     let changed = match change {
-        MemberChange::Promote => clustered.promote(op(), id).await,
-        MemberChange::Demote => clustered.demote(op(), id).await,
-        MemberChange::Remove => clustered.remove(op(), id).await,
+        MemberChange::Promote => clustered.promote(member_op(), id).await,
+        MemberChange::Demote => clustered.demote(member_op(), id).await,
+        MemberChange::Remove => clustered.remove(member_op(), id).await,
     };
     changed.map_err(member_error)
 }
@@ -151,6 +168,11 @@ fn is_healthy(member: &Member, committed: u64, config: &AutopilotConfig) -> bool
     member.leader || (is_reached && missing <= config.max_trailing_logs)
 }
 
+/// Reports whether a member is healthy and may be promoted automatically.
+fn awaits_vote(state: &MemberState) -> bool {
+    state.healthy && !state.member.voter && state.member.candidate == Candidate::Voter
+}
+
 /// Returns the next cluster member that autopilot must change. Promotions come first, and need the
 /// log up to `required_index`.
 fn next_change<'m>(
@@ -164,10 +186,7 @@ fn next_change<'m>(
     };
     let voters = members.iter().filter(|state| state.member.voter).count();
     let is_ready = |state: &&MemberState| {
-        state.healthy
-            && !state.member.voter
-            && state.member.candidate == Candidate::Voter
-            && state.member.last_index >= Some(required_index)
+        awaits_vote(state) && state.member.last_index >= Some(required_index)
     };
     let ready = members.iter().filter(is_ready).count();
     let at_once = voters.is_multiple_of(2) || (voters == 1 && ready >= 2);
@@ -178,8 +197,7 @@ fn next_change<'m>(
     if let Some(state) = promoted {
         return Some((state.member.node.id.as_str(), MemberChange::Promote));
     }
-    let healthy = members.iter().filter(|state| state.member.voter && state.healthy).count();
-    let may_remove_voter = healthy * 2 > voters && voters as u64 > config.min_quorum;
+    let may_remove_voter = voters as u64 > config.min_quorum;
     let is_removed = |state: &&MemberState| {
         let MemberState { member, healthy, .. } = state;
         // A leader that was elected after the failure had no contact with the member at all.

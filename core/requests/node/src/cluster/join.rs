@@ -5,7 +5,8 @@
 //! 2. The node unwraps the secret. A Shamir seal needs the unseal keys for this, so the node waits
 //!    until an operator has entered them.
 //! 3. The storage of the node accepts connections of the members from now on.
-//! 4. The node proves that it knows the secret, and the active node adds it to the cluster.
+//! 4. The node proves that it knows the secret, and the active node adds it to the cluster if it
+//!    can connect to the node.
 //! 5. The members send the data, and the node unseals itself.
 //!
 //! After a failure, the node starts again from the beginning. `admission` contains the side of the
@@ -34,7 +35,8 @@ use crate::{
 };
 
 const CHALLENGE: &str = "sys/storage/raft/bootstrap/challenge";
-const ANSWER: &str = "sys/storage/raft/bootstrap/answer";
+/// API path at which a joining node answers its challenge, and the cluster adds the node.
+pub const JOIN_ANSWER: &str = "sys/storage/raft/bootstrap/answer";
 
 /// Time that an accepted node waits for the cluster's data before it asks to join again.
 const DATA_TIMEOUT: Duration = Duration::from_secs(60);
@@ -243,7 +245,7 @@ impl Joining {
             "non_voter": *candidate == Candidate::NonVoter,
             "answer": secret.answer(&this, *candidate),
         });
-        self.send_to_member(contact.as_ref(), address, ANSWER, answer).await?;
+        self.send_to_member(contact.as_ref(), address, JOIN_ANSWER, answer).await?;
         tracing::info!(
             node = address,
             "the cluster has accepted this node and replicates data to it"

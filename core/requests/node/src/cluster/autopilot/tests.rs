@@ -82,8 +82,6 @@ fn dead_members_are_removed_while_enough_voters_remain() {
     check(&four, &config, remove("d"));
     check(&four, &AutopilotConfig::default(), None);
     check(&[leader(), voter("b", true), voter("c", false)], &config, None);
-    // Half of the voters cannot remove the others.
-    check(&[leader(), voter("b", true), voter("c", false), voter("d", false)], &config, None);
     let observer = member("e", "observer", false, day);
     check(&[leader(), voter("b", true), voter("c", true), observer], &config, remove("e"));
     let recent = member("d", "voter", false, day - 1);

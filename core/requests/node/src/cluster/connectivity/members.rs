@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// Time limit of a probe, in which the member also tests its own connections.
-const PROBE_MAX: Duration = Duration::from_secs(15);
+const PROBE_MAX: Duration = Duration::from_secs(40);
 /// Time between two checks whether the members have stored the writes of the leader.
 const LAG_PERIOD: Duration = Duration::from_millis(50);
 /// Replaces an error with addresses in a report that needs no token.

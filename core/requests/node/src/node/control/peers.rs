@@ -14,7 +14,7 @@ use crate::{
     },
     errors::no_longer_active,
     node::control::NodeControl,
-    storage_calls::{member_error, op},
+    storage_calls::{member_error, member_op},
 };
 
 #[async_trait]
@@ -37,7 +37,7 @@ impl PeerAccess for NodeControl {
         let node = self.node()?;
         node.facts
             .clustered()?
-            .add(op(), identity(member), Candidate::Voter)
+            .add(member_op(), identity(member), Candidate::Voter)
             .await
             .map_err(member_error)
     }
