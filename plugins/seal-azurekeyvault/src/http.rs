@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use azure_core::http::HttpClient;
 use cloud::azure::IdentityClient;
+use dial::http::DialSettings;
 use plugin_api::{Error, ErrorKind, Result};
 
 use crate::config::Network;
@@ -23,8 +24,7 @@ impl HttpClients {
     pub(crate) fn new(network: &Network) -> Result<Self> {
         let trust = outbound::trust(network.ca_file.as_deref(), "the setting \"tls_ca_file\"")?;
         let azure = outbound::client(trust.clone(), None, network.proxies.clone())?;
-        let client =
-            outbound::builder(trust, None)?.connect_timeout(IDENTITY_CONNECT_TIMEOUT).build();
+        let client = outbound::builder(trust, None)?.dial_timeout(IDENTITY_CONNECT_TIMEOUT).build();
         let client =
             client.map_err(|error| invalid(format!("cannot create an HTTP client: {error}")))?;
         let identity = IdentityClient::new(Arc::new(client), network.identity_endpoint.as_deref())?;

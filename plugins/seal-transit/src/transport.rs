@@ -1,15 +1,13 @@
 //! Connections to a transit server: the TLS settings, proxies, and Unix sockets.
 
-use std::{fmt::Display, net::IpAddr, path::Path, sync::Arc};
+use std::{fmt::Display, net::IpAddr, path::Path};
 
 use bytes::Bytes;
+use dial::http::DialSettings;
 use http::{HeaderValue, Request, Response, header::HOST};
 use outbound::{BoundedClient, Limits, Proxies};
 use plugin_api::{Error, ErrorKind, Result, Secret, Settings, settings::invalid};
-use reqwest::{
-    Url,
-    dns::{Addrs, Name, Resolve, Resolving},
-};
+use reqwest::Url;
 use tls::{Identity, Trust, Verification};
 use watched::{Credential, Files};
 
@@ -30,9 +28,6 @@ pub(crate) struct Connection {
     /// DNS name that replaces the host in URLs, from which `reqwest` takes the name for TLS.
     server_name: Option<String>,
 }
-
-/// Resolver that returns the addresses of this host for every name.
-struct FixedHost(String);
 
 // === impl Transport ===
 
@@ -83,8 +78,7 @@ impl Transport {
         let server_name = self.server_name.clone().filter(|_| address.url.scheme() == "https");
         let mut proxies = self.proxies.clone();
         if server_name.is_some() {
-            let host = address.url.host_str().unwrap_or_default().trim_matches(['[', ']']);
-            builder = builder.dns_resolver(Arc::new(FixedHost(host.to_owned())));
+            builder = builder.dial_host(address.url.host_str().unwrap_or_default());
             // A proxy would connect to the server with this name, and not to the host.
             proxies = Proxies::default();
         }
@@ -114,17 +108,6 @@ impl Connection {
         }
         *request.uri_mut() = url.as_str().parse().map_err(|_| invalid())?;
         self.client.send(request).await
-    }
-}
-
-impl Resolve for FixedHost {
-    fn resolve(&self, _: Name) -> Resolving {
-        let host = self.0.clone();
-        Box::pin(async move {
-            // `reqwest` replaces the port 0 by the port of the URL.
-            let found = outbound::dns::lookup(&host, 0).await?;
-            Ok(Box::new(found.into_iter()) as Addrs)
-        })
     }
 }
 

@@ -8,18 +8,20 @@ use std::{io, path::Path, sync::Arc, time::Duration};
 use hyper_util::rt::TokioIo;
 use plugin_api::{Error, ErrorKind, Result};
 use tls::{Files, Identity, Trust, Verification};
-use tokio::{net::TcpStream, sync::OnceCell, task::spawn_blocking, time::timeout};
+use tokio::{net::TcpStream, sync::OnceCell, task::spawn_blocking};
 use tokio_rustls::{TlsConnector, client::TlsStream, rustls::pki_types::ServerName};
 use tonic::transport::{Channel, Endpoint, Uri};
 
 use crate::config::Tls;
 
-/// Timeout for opening a connection to an etcd member.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Timeout for opening a connection to an etcd member, and for its TLS handshake.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval of the pings that detect a dead connection. etcd permits one ping in 5 s.
 const PING_INTERVAL: Duration = Duration::from_secs(6);
 /// Maximum time until an etcd member answers a keep-alive ping.
-const PING_TIMEOUT: Duration = Duration::from_secs(4);
+const PING_TIMEOUT: Duration = Duration::from_secs(9);
+/// Port of an `http` URL without a port.
+const HTTP_PORT: u16 = 80;
 /// Port of an `https` URL without a port.
 const HTTPS_PORT: u16 = 443;
 
@@ -31,7 +33,10 @@ pub(crate) async fn open(
     shared: &OnceCell<TlsConnector>,
 ) -> Result<Channel> {
     let Some(authority) = url.strip_prefix("https://") else {
-        return Ok(endpoint(url)?.connect_timeout(CONNECT_TIMEOUT).connect_lazy());
+        let service = tower::service_fn(|uri: Uri| async move {
+            connect_tcp(&uri, HTTP_PORT).await.map(TokioIo::new)
+        });
+        return Ok(endpoint(url)?.connect_with_connector_lazy(service));
     };
     let files = files.clone();
     let read = async {
@@ -61,10 +66,16 @@ fn endpoint(url: &str) -> Result<Endpoint> {
 async fn connect(uri: Uri, connector: TlsConnector) -> io::Result<TokioIo<TlsStream<TcpStream>>> {
     let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
     let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-    let port = uri.port_u16().unwrap_or(HTTPS_PORT);
-    let socket = timeout(CONNECT_TIMEOUT, TcpStream::connect((host, port))).await??;
+    let socket = connect_tcp(&uri, HTTPS_PORT).await?;
+    dial::timeout(CONNECT_TIMEOUT, connector.connect(name, socket)).await?.map(TokioIo::new)
+}
+
+async fn connect_tcp(uri: &Uri, default_port: u16) -> io::Result<TcpStream> {
+    let host = uri.host().unwrap_or_default();
+    let port = uri.port_u16().unwrap_or(default_port);
+    let socket = dial::timeout(CONNECT_TIMEOUT, dial::connect(host, port)).await??;
     socket.set_nodelay(true)?;
-    connector.connect(name, socket).await.map(TokioIo::new)
+    Ok(socket)
 }
 
 /// Reads the TLS files, and returns the settings of a connection. This function blocks.

@@ -22,9 +22,9 @@ use crate::{
 };
 
 /// Default time for opening a connection, including TLS and the login.
-const CONNECT_TIME: Duration = Duration::from_secs(5);
-/// Default time for opening a connection if other hosts can be tried afterwards.
-const CONNECT_TIME_PER_HOST: Duration = Duration::from_secs(3);
+const CONNECT_TIME: Duration = Duration::from_secs(15);
+/// Default head start of a server over the next one.
+const HEAD_START: Duration = Duration::from_secs(3);
 /// Default idle time after which TCP sends keepalive probes on a database connection.
 const KEEPALIVE: Duration = Duration::from_secs(30);
 /// Default port of PostgreSQL.
@@ -60,6 +60,9 @@ pub(crate) struct Address {
     pub(crate) encryption: Encryption,
     /// Maximum time for opening a connection to one IP address or socket.
     pub(crate) connect_time: Duration,
+    /// Time after which the next server is tried, too. With `connect_timeout`, the servers take
+    /// strict turns, as in libpq.
+    pub(crate) head_start: Duration,
     /// Names and values of the parameters that PostgreSQL evaluates, such as `search_path`.
     pub(crate) session: Vec<(String, String)>,
     /// Whether messages must not repeat hosts and the names in `session`.
@@ -107,7 +110,6 @@ impl Address {
         }
         let uses_tcp = !hosts.iter().all(Host::is_socket);
         let encryption = Encryption::take(&mut parameters, environment, uses_tcp, &mut warnings)?;
-        let default_time = if hosts.len() > 1 { CONNECT_TIME_PER_HOST } else { CONNECT_TIME };
         let connect_time = take_seconds(&mut parameters, "connect_timeout")?;
         // The client library always uses UTF-8, and the stored values are bytes.
         parameters.take("client_encoding");
@@ -119,7 +121,8 @@ impl Address {
             passwords,
             config,
             encryption,
-            connect_time: connect_time.unwrap_or(default_time),
+            connect_time: connect_time.unwrap_or(CONNECT_TIME),
+            head_start: if connect_time.is_some() { Duration::MAX } else { HEAD_START },
             may_contain_password: parameters.may_contain_password,
             session: parameters.into_rest(),
             warnings,

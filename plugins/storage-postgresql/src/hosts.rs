@@ -1,13 +1,13 @@
 //! Opens database connections: finds the primary server among the hosts of `connection_url`.
 //!
-//! The hosts are tried one after the other, as in libpq. If they were tried at the same time, a
+//! Each host has a long head start over the next one. If all were tried at the same time, a
 //! former primary server that still accepts writes could answer first.
 
 use std::{net::IpAddr, sync::Arc};
 
 use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Result, Secret};
-use tokio::{net::lookup_host, task::spawn_blocking, time::timeout};
+use tokio::{task::spawn_blocking, time::timeout};
 use tokio_postgres::config::SslMode;
 
 use crate::{
@@ -16,6 +16,9 @@ use crate::{
     environment::Environment,
     session,
 };
+
+/// Maximum number of hosts, and of addresses of each host, that are tried at the same time.
+const ATTEMPTS_MAX: usize = 4;
 
 /// The database servers that `connection_url` names.
 pub(crate) struct Hosts {
@@ -81,32 +84,43 @@ impl Hosts {
 
     async fn try_hosts(&self, purpose: Purpose) -> Result<Connection> {
         let address = self.address.lock().clone();
-        let (first, preferred_ip) = *self.preferred.lock();
-        let mut errors = Vec::new();
+        let (first, _) = *self.preferred.lock();
         let hosts = address.hosts.iter().enumerate().cycle().skip(first).take(address.hosts.len());
-        for (index, host) in hosts {
-            let mut failed = |error: Error| {
-                let name = match address.may_contain_password {
-                    true => format!("host {}", index + 1),
-                    false => format!("{}:{}", host.name, host.port),
-                };
-                errors.push(Error { message: format!("{name}: {}", error.message), ..error });
-            };
-            let mut ips = resolve(&address, host).await.map_err(&mut failed).unwrap_or_default();
-            ips.sort_by_key(|ip| *ip != preferred_ip);
-            let password = address.password(index);
-            for ip in ips {
-                let settings = settings(&address, host, ip, password.as_deref());
-                match connect(&address, &settings, purpose).await {
-                    Ok(connection) => {
-                        *self.preferred.lock() = (index, ip);
-                        return Ok(connection);
-                    }
-                    Err(error) => failed(error),
-                }
+        let attempts =
+            hosts.map(|(index, host)| self.try_host(&address, index, host, purpose)).collect();
+
+        let connected = dial::first_success(attempts, address.head_start, ATTEMPTS_MAX).await;
+        connected.map_err(|errors| combine(&errors.concat()))
+    }
+
+    /// Tries the IP addresses of one host.
+    async fn try_host(
+        &self,
+        address: &Address,
+        index: usize,
+        host: &Host,
+        purpose: Purpose,
+    ) -> std::result::Result<Connection, Vec<Error>> {
+        let name = match address.may_contain_password {
+            true => format!("host {}", index + 1),
+            false => format!("{}:{}", host.name, host.port),
+        };
+        let named = |error: Error| Error { message: format!("{name}: {}", error.message), ..error };
+
+        let mut ips = resolve(host).await.map_err(|error| vec![named(error)])?;
+        let (_, preferred_ip) = *self.preferred.lock();
+        ips.sort_by_key(|ip| *ip != preferred_ip);
+
+        let password = address.password(index);
+        let attempts = ips.into_iter().map(|ip| {
+            let settings = settings(address, host, ip, password.as_deref());
+            async move {
+                let connection = connect(address, &settings, purpose).await.map_err(named)?;
+                *self.preferred.lock() = (index, ip);
+                Ok(connection)
             }
-        }
-        Err(combine(&errors))
+        });
+        dial::first_success(attempts.collect(), address.head_start, ATTEMPTS_MAX).await
     }
 }
 
@@ -123,13 +137,12 @@ fn is_about_credentials(error: &Error) -> bool {
 }
 
 /// Returns the IP addresses of a host. A Unix socket has the single address `None`.
-async fn resolve(address: &Address, host: &Host) -> Result<Vec<Option<IpAddr>>> {
+async fn resolve(host: &Host) -> Result<Vec<Option<IpAddr>>> {
     if host.is_socket() || host.ip.is_some() {
         return Ok(vec![host.ip]);
     }
-    let lookup = timeout(address.connect_time, lookup_host((host.name.as_str(), host.port))).await;
-    match lookup.unwrap_or_else(|elapsed| Err(elapsed.into())) {
-        Ok(found) => Ok(found.map(|socket| Some(socket.ip())).collect()),
+    match dial::lookup(&host.name, host.port).await {
+        Ok(found) => Ok(found.iter().map(|socket| Some(socket.ip())).collect()),
         Err(error) => {
             Err(Error::new(ErrorKind::Unavailable, format!("cannot look up the host: {error}")))
         }

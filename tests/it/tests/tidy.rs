@@ -2,6 +2,7 @@
 
 mod components;
 mod configs;
+mod dialers;
 mod files;
 mod layers;
 mod links;

@@ -112,7 +112,7 @@ impl Connection {
         let time = limited(config.connection_timeout, share);
         let mut failures = Vec::new();
         for server in servers {
-            let why = match timeout(time, wire::connect(server)).await {
+            let why = match dial::timeout(time, wire::connect(server)).await {
                 Ok(Ok(stream)) => return Self::on(stream, config).await,
                 Ok(Err(why)) => why,
                 Err(_) => format!("no answer within {time:?}"),

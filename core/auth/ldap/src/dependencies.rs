@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use sdk::{Code, Dependency, Error, Result};
-use tokio::time::timeout;
 
 use crate::{config::Config, servers::servers, wire};
 
@@ -26,7 +25,7 @@ pub(crate) fn directory(config: Config) -> Dependency {
 async fn reach_any(config: Config) -> Result<()> {
     let (all, mut causes) = (servers(&config, "url", &config.url)?, Vec::new());
     for server in &all {
-        let cause = match timeout(SERVER_TIME_MAX, wire::connect(server)).await {
+        let cause = match dial::timeout(SERVER_TIME_MAX, wire::connect(server)).await {
             Ok(Ok(_)) => return Ok(()),
             Ok(Err(cause)) => cause,
             Err(_) => format!("no answer within {SERVER_TIME_MAX:?}"),

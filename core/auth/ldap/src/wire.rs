@@ -41,7 +41,7 @@ pub(crate) async fn connect(server: &Server) -> Result<Box<dyn Stream>, String> 
     }
     let (host, port) = server.address.rsplit_once(':').unwrap_or_default();
     let (host, port) = (host.trim_matches(['[', ']']), port.parse::<u16>().unwrap_or_default());
-    let mut stream = outbound::dns::connect(host, port).await.map_err(explain)?;
+    let mut stream = dial::connect(host, port).await.map_err(explain)?;
     stream.set_nodelay(true).map_err(explain)?;
     let Encryption::Tls { settings, name, needs_start } = &server.encryption else {
         return Ok(Box::new(stream));

@@ -31,7 +31,7 @@ const RECENT: Duration = Duration::from_secs(60);
 /// Duration of a lookup after which callers use the known addresses of a recent name.
 const WAIT_IF_RECENT: Duration = Duration::from_millis(250);
 /// The wait for other names. Their addresses have more likely changed, and left the DNS caches.
-const WAIT_IF_OLD: Duration = Duration::from_secs(2);
+const WAIT_IF_OLD: Duration = Duration::from_secs(1);
 
 static SYSTEM: Lookups = Lookups::new(ask_system);
 

@@ -30,7 +30,7 @@ pub(crate) fn parse(text: &str) -> Result<Url> {
 /// Creates the connection pool for an address such as `unix:///run/strongroom.sock`. Returns `None`
 /// for other addresses.
 pub(crate) fn connect_to_socket(settings: &ClientSettings) -> Option<Result<reqwest::Client>> {
-    let builder = reqwest::Client::builder()
+    let builder = dial::http::builder()
         .user_agent(concat!("strongroom/", env!("CARGO_PKG_VERSION")))
         .unix_socket(socket(&settings.address)?)
         .redirect(Policy::none())

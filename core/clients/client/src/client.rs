@@ -238,7 +238,7 @@ impl Client {
         let named = url.scheme() == "https" && !self.settings.tls_server_name.is_empty();
         let mut headers = self.headers(request)?;
         let call = if named {
-            let (pool, named_url) = transport::connect_as(&self.settings, url).await?;
+            let (pool, named_url) = transport::connect_as(&self.settings, url)?;
             if let Ok(host) = HeaderValue::from_str(url.authority()) {
                 headers.insert(HOST, host);
             }

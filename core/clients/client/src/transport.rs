@@ -1,11 +1,9 @@
 //! Creates HTTP connection pools with the TLS, proxy and timeout settings of a client, and explains
 //! their errors.
 
-use std::{
-    net::{IpAddr, SocketAddr},
-    path::Path,
-};
+use std::{net::IpAddr, path::Path};
 
+use dial::http::DialSettings;
 use reqwest::{ClientBuilder, Proxy, Url, redirect::Policy};
 use tls::{Identity, Trust, Verification};
 use zeroize::Zeroizing;
@@ -21,32 +19,20 @@ pub(crate) fn connect(settings: &ClientSettings) -> Result<reqwest::Client> {
 ///
 /// `reqwest` takes the name for SNI and verification from the URL. So the URL gets that name, and
 /// the pool resolves it to the addresses of the real host.
-pub(crate) async fn connect_as(
-    settings: &ClientSettings,
-    url: &Url,
-) -> Result<(reqwest::Client, Url)> {
+pub(crate) fn connect_as(settings: &ClientSettings, url: &Url) -> Result<(reqwest::Client, Url)> {
     let name = settings.tls_server_name.as_str();
     // SNI has no form for an address, so only the verification changes.
     if let Ok(address) = name.parse::<IpAddr>() {
         return Ok((finish(builder(settings, Some(address))?)?, url.clone()));
     }
-    let addresses = resolve(url).await?;
+    let host = url.host_str().unwrap_or_default();
     let mut named = url.clone();
     named
         .set_host(Some(name))
         .map_err(|_| Error::Settings(format!("{name:?} is not a TLS server name")))?;
-    // A proxy would connect to the server with this name, and not to these addresses.
-    let pool = finish(builder(settings, None)?.no_proxy().resolve_to_addrs(name, &addresses))?;
+    // A proxy would connect to the server with this name, and not to the host.
+    let pool = finish(builder(settings, None)?.no_proxy().dial_host(host))?;
     Ok((pool, named))
-}
-
-async fn resolve(url: &Url) -> Result<Vec<SocketAddr>> {
-    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']).to_owned();
-    let port = url.port_or_known_default().unwrap_or(443);
-    match tokio::net::lookup_host((host.as_str(), port)).await {
-        Ok(found) => Ok(found.collect()),
-        Err(error) => Err(Error::Settings(format!("cannot resolve {host}: {error}"))),
-    }
 }
 
 fn finish(builder: ClientBuilder) -> Result<reqwest::Client> {
@@ -66,7 +52,7 @@ fn builder(settings: &ClientSettings, address: Option<IpAddr>) -> Result<ClientB
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     // The client follows redirects and retries itself, because `reqwest` does not send the token to
     // another host.
-    let mut builder = reqwest::Client::builder()
+    let mut builder = dial::http::builder()
         .tls_backend_preconfigured(config)
         .redirect(Policy::none())
         .retry(reqwest::retry::never())

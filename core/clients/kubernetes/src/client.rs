@@ -23,8 +23,8 @@ const RESPONSE_BYTES_MAX: usize = 16 << 20;
 /// Maximum number of characters that an error quotes from the API server.
 const QUOTED_CHARACTERS_MAX: usize = 400;
 const LIMITS: Limits = Limits {
-    connect_timeout: Duration::from_secs(5),
-    timeout: Duration::from_secs(10),
+    connect_timeout: Duration::from_secs(10),
+    timeout: Duration::from_secs(20),
     response_bytes_max: RESPONSE_BYTES_MAX,
     redirects_max: 0,
 };

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use dial::http::DialSettings;
 use plugin_api::{Error, ErrorKind, Result};
 use reqwest::{Client, ClientBuilder, Url, redirect::Policy};
 use tls::{Identity, Trust};
@@ -12,7 +13,7 @@ use crate::{Proxies, builder, client::creation_error, connection_error};
 /// The limits of one exchange.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Limits {
-    /// Time for a connection, including the TLS handshake.
+    /// Time for a connection, including the TLS handshake but not the DNS lookup.
     pub connect_timeout: Duration,
     /// Time from the start of the request to the last byte of the response.
     pub timeout: Duration,
@@ -68,7 +69,7 @@ impl BoundedClient {
         });
         let proxy = proxies.into_setting();
         let builder = builder.proxy(proxy).redirect(redirects).referer(false);
-        let builder = builder.connect_timeout(limits.connect_timeout).timeout(limits.timeout);
+        let builder = builder.dial_timeout(limits.connect_timeout).timeout(limits.timeout);
         Ok(Self { client: builder.build().map_err(creation_error)?, limits })
     }
 

@@ -1,12 +1,13 @@
 //! Creation of HTTP clients, and the errors of their connections.
 
-use std::{error::Error as StdError, iter::successors, path::Path, sync::Arc, time::Duration};
+use std::{error::Error as StdError, iter::successors, path::Path, time::Duration};
 
+use dial::http::DialSettings;
 use plugin_api::{Error, ErrorKind, Result};
 use reqwest::{Client, ClientBuilder, redirect::Policy};
 use tls::{Identity, Trust, Verification};
 
-use crate::{Proxies, dns::Resolver};
+use crate::Proxies;
 
 /// Time limit for a connection to a cloud service.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -36,8 +37,7 @@ pub fn builder_with(
 ) -> Result<ClientBuilder> {
     let tls = tls::client_config(verification, identity).map_err(creation_error)?;
     // A broken HTTP/2 connection would fail all requests until the system notices it.
-    let builder = Client::builder().http1_only().tls_backend_preconfigured(tls).no_proxy();
-    let builder = builder.dns_resolver(Arc::new(Resolver));
+    let builder = dial::http::builder().http1_only().tls_backend_preconfigured(tls).no_proxy();
     Ok(builder.user_agent(USER_AGENT).redirect(Policy::none()).retry(reqwest::retry::never()))
 }
 
@@ -53,7 +53,7 @@ pub fn cloud_builder(
     proxies: Proxies,
 ) -> Result<ClientBuilder> {
     let proxy = proxies.into_setting();
-    Ok(builder(trust, identity)?.proxy(proxy).connect_timeout(CONNECT_TIMEOUT))
+    Ok(builder(trust, identity)?.proxy(proxy).dial_timeout(CONNECT_TIMEOUT))
 }
 
 pub(crate) fn creation_error(error: impl std::fmt::Display) -> Error {

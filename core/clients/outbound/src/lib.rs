@@ -7,7 +7,6 @@
 
 mod bounded;
 mod client;
-pub mod dns;
 mod pause;
 mod proxy;
 mod retries;

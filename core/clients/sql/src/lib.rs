@@ -3,6 +3,7 @@
 //! The callers keep their own pools and sessions, on top of [`IdleConnections`]. Each database has a
 //! module and a cargo feature.
 
+mod addresses;
 mod idle;
 #[cfg(feature = "mysql")]
 pub mod mysql;
@@ -10,4 +11,5 @@ pub mod notation;
 #[cfg(feature = "postgresql")]
 pub mod postgresql;
 
+pub use addresses::log_in_at_any;
 pub use idle::IdleConnections;

@@ -37,7 +37,7 @@ impl Encryption {
 /// Connects to a host, or to the Unix socket at a `host` that begins with `/`, and logs in.
 ///
 /// The client library panics if the server asks for the plugin `ed25519` or `parsec`, so the caller
-/// must run this function in a task.
+/// must catch the panic.
 pub async fn connect(
     options: OptsBuilder,
     (host, port): (&str, u16),
@@ -49,8 +49,19 @@ pub async fn connect(
         return Conn::new(options.socket(Some(host))).await;
     }
     let options = options.ip_or_hostname(host).tcp_port(port);
-    match encryption {
-        Some(encryption) => Box::pin(relay::connect(options, (host, port), encryption)).await,
-        None => Conn::new(options).await,
+    if let Some(encryption) = encryption {
+        return Box::pin(relay::connect(options, (host, port), encryption)).await;
     }
+
+    let connected = crate::log_in_at_any(host, |address| {
+        let login = Conn::new(options.clone().resolved_ips(address.map(|it| vec![it])));
+        async move {
+            match login.await {
+                Err(error @ mysql_async::Error::Io(_)) => Err(error),
+                // A refused login is final, because more attempts could lock the account.
+                answer => Ok(answer),
+            }
+        }
+    });
+    connected.await??
 }

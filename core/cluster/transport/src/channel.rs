@@ -20,8 +20,8 @@ use crate::{ClusterSecret, ConnectError, Stream, connect, http2};
 #[cfg(test)]
 mod tests;
 
-/// Time limit for connecting to another node.
-const CONNECT_MAX: Duration = Duration::from_secs(5);
+/// Time limit for connecting to another node, which takes three round trips.
+const CONNECT_MAX: Duration = Duration::from_secs(10);
 /// Number of connections that a request tries, if the other node closes them before the request is
 /// sent.
 const CONNECTIONS_MAX: usize = 2;
@@ -30,12 +30,12 @@ const CONNECTIONS_MAX: usize = 2;
 /// bodies.
 ///
 /// The first request opens the connection, and a request after its loss opens a new one. If the
-/// node no longer answers, all its requests fail after about 5 seconds.
+/// node no longer answers, all its requests fail after about 10 seconds.
 pub struct Channel<B> {
     address: String,
     /// `None` if the channel has only the connection with which it was created.
     secret: Option<ClusterSecret>,
-    state: Mutex<State<B>>,
+    state: Arc<Mutex<State<B>>>,
 }
 
 enum State<B> {
@@ -56,14 +56,18 @@ where
 {
     /// Creates a channel to the cluster port of a node, given as `host:port`. Does not connect yet.
     pub fn new(address: impl Into<String>, secret: ClusterSecret) -> Self {
-        Self { address: address.into(), secret: Some(secret), state: Mutex::new(State::New) }
+        Self {
+            address: address.into(),
+            secret: Some(secret),
+            state: Arc::new(Mutex::new(State::New)),
+        }
     }
 
     /// Creates a channel on an open connection. After its loss, no further request is sent.
     pub async fn on_stream(stream: Stream) -> Result<Self, ConnectError> {
         let address = stream.peer_address().to_string();
         let state = Mutex::new(State::Connected(Self::start(stream, address.clone()).await?));
-        Ok(Self { address, secret: None, state })
+        Ok(Self { address, secret: None, state: Arc::new(state) })
     }
 
     /// Returns the address of the other node.
@@ -102,7 +106,7 @@ where
     /// Returns the open connection to the other node, or opens one.
     async fn connection(&self) -> Result<SendRequest<B>, Arc<ConnectError>> {
         let begin = Instant::now();
-        let mut state = self.state.lock().await;
+        let mut state = Arc::clone(&self.state).lock_owned().await;
         match &*state {
             State::Connected(connection) if !connection.is_closed() => {
                 return Ok(connection.clone());
@@ -112,23 +116,26 @@ where
             State::Failed { at, error } if *at >= begin => return Err(Arc::clone(error)),
             _ => {}
         }
-        match self.open().await {
-            Ok(connection) => {
-                *state = State::Connected(connection.clone());
-                Ok(connection)
-            }
-            Err(error) => {
-                let error = Arc::new(error);
-                *state = State::Failed { at: Instant::now(), error: Arc::clone(&error) };
-                Err(error)
-            }
-        }
+
+        // The attempt outlives a caller that gives up, so that the next request finds a connection.
+        let opening = Self::open(self.address.clone(), self.secret.clone());
+        let task = tokio::spawn(async move {
+            let opened = opening.await.map_err(Arc::new);
+            *state = match opened.clone() {
+                Ok(connection) => State::Connected(connection),
+                Err(error) => State::Failed { at: Instant::now(), error },
+            };
+            opened
+        });
+        task.await.map_err(|_| ConnectError::Closed { address: self.address.clone() })?
     }
 
-    async fn open(&self) -> Result<SendRequest<B>, ConnectError> {
-        let address = self.address.clone();
-        let Some(secret) = &self.secret else { return Err(ConnectError::Closed { address }) };
-        Self::start(connect(&address, secret, CONNECT_MAX).await?, address).await
+    async fn open(
+        address: String,
+        secret: Option<ClusterSecret>,
+    ) -> Result<SendRequest<B>, ConnectError> {
+        let Some(secret) = secret else { return Err(ConnectError::Closed { address }) };
+        Self::start(connect(&address, &secret, CONNECT_MAX).await?, address).await
     }
 
     /// Starts HTTP/2 on a connection.

@@ -31,11 +31,14 @@ mod tests;
 /// the time between such checks.
 const PROBE_PERIOD: Duration = Duration::from_secs(1);
 /// Time without any response of the other node after which a connection is closed.
-const SILENCE_MAX: Duration = Duration::from_secs(5);
+const SILENCE_MAX: Duration = Duration::from_secs(10);
+/// Maximum number of unsent bytes in a socket. On a narrow link, pings wait behind these bytes.
+#[cfg(target_os = "linux")]
+const UNSENT_BYTES_MAX: u32 = 128 << 10;
 
 /// Connects to the cluster port of another node, given as `host:port`.
 ///
-/// `timeout` limits everything until the connection is ready for use.
+/// `timeout` limits everything until the connection is ready for use, except the DNS lookup.
 pub async fn connect(
     address: &str,
     secret: &ClusterSecret,
@@ -60,7 +63,7 @@ pub(crate) async fn within<T>(
     address: &str,
     connecting: impl Future<Output = Result<T, Failure>>,
 ) -> Result<T, ConnectError> {
-    match time::timeout(timeout, connecting).await {
+    match dial::timeout(timeout, connecting).await {
         Ok(connected) => connected.map_err(|failure| failure.into_connect_error(address)),
         Err(_) => Err(ConnectError::Timeout { address: address.to_owned(), timeout }),
     }
@@ -132,7 +135,7 @@ pub(crate) async fn open(
     address: &str,
     key: &NodeKey,
 ) -> Result<client::TlsStream<TcpStream>, Failure> {
-    let tcp = TcpStream::connect(address).await.map_err(Failure::Unreachable)?;
+    let tcp = dial::connect_to(address).await.map_err(Failure::Unreachable)?;
     set_options(&tcp)?;
     let name = ServerName::from(tcp.peer_addr()?.ip());
     let tls = key.connector.connect(name, tcp).await?;
@@ -167,6 +170,8 @@ fn set_options(tcp: &TcpStream) -> io::Result<()> {
     // Elsewhere, only the probes of an idle connection have a limit.
     #[cfg(target_os = "linux")]
     socket.set_tcp_user_timeout(Some(SILENCE_MAX))?;
+    #[cfg(target_os = "linux")]
+    socket.set_tcp_notsent_lowat(UNSENT_BYTES_MAX)?;
     tcp.set_nodelay(true)
 }
 

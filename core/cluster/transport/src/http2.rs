@@ -15,8 +15,8 @@ use crate::Stream;
 /// Time without data after which a node sends a ping to the other one.
 const PING_AFTER: Duration = Duration::from_secs(1);
 /// Maximum time until the response to an HTTP/2 ping between nodes. After it, the connection is
-/// closed. The limit leaves time for a node whose processors are busy.
-const PING_TIMEOUT: Duration = Duration::from_secs(4);
+/// closed. The limit leaves time for a narrow link, and for a node whose processors are busy.
+const PING_TIMEOUT: Duration = Duration::from_secs(9);
 /// Maximum number of concurrent requests on a connection between nodes.
 const REQUESTS_MAX: u32 = 10_000;
 /// Maximum size of all headers of a message between nodes. API requests have up to 64 KiB, and a

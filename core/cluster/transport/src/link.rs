@@ -6,7 +6,7 @@
 //! `server`) and streams of messages (`duplex`).
 //!
 //! HTTP/2 limits the unread data of each stream, so a slow receiver delays no call. Its pings detect
-//! a stalled connection within 5 seconds.
+//! a stalled connection within 10 seconds.
 
 mod client;
 mod duplex;

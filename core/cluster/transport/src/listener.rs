@@ -28,7 +28,7 @@ use crate::{
 };
 
 /// Time limit for the handshake of a connection to the cluster port.
-const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
+const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
 /// Maximum number of clients that have not completed their handshake. If more clients connect, all
 /// of them are disconnected. A node needs only a few milliseconds, and tries again.
 const HANDSHAKES_MAX: usize = if cfg!(test) { 16 } else { 1024 };

@@ -22,8 +22,8 @@ use crate::{
 /// Connects this node to the other nodes of a clustered storage. Their connections arrive at a
 /// [`ClusterListener`](crate::ClusterListener).
 ///
-/// If a node does not respond for 5 seconds, its connections fail. This also happens if the
-/// receiver of a connection reads nothing for 5 seconds while the socket buffers are full.
+/// If a node does not respond for 10 seconds, its connections fail. This also happens if the
+/// receiver of a connection reads nothing for 10 seconds while the socket buffers are full.
 pub struct PeerTransport {
     address: String,
     node: Mutex<Option<PeerNode>>,

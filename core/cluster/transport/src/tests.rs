@@ -17,7 +17,7 @@ use crate::{AcceptError, ClusterListener, ClusterSecret, Members, PeerTransport,
 mod port;
 mod storage;
 
-const TIMEOUT: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A sealed node whose storage is not open yet.
 struct TestNode {

@@ -105,7 +105,7 @@ impl Account {
                 let port = if host.port == 0 { 3306 } else { host.port };
                 endpoints.push(("localhost".to_owned(), port));
             } else if let Ok(Ok(found)) =
-                timeout(WAIT_MAX, outbound::dns::lookup(&host.name, host.port)).await
+                timeout(WAIT_MAX, dial::lookup(&host.name, host.port)).await
             {
                 endpoints.extend(found.iter().map(|it| (host_name(it.ip()), host.port)));
             }

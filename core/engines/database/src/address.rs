@@ -278,16 +278,6 @@ impl Host {
         (!name.is_empty()).then(|| Self { name: name.to_owned(), port })
     }
 
-    /// Looks the host up, because the drivers would do so on the blocking threads of the runtime.
-    /// Returns `None` for a socket, and for an IPv6 address, which would lose its zone.
-    pub(crate) async fn resolve(&self) -> std::io::Result<Option<Vec<std::net::IpAddr>>> {
-        if self.is_socket() || self.name.contains(':') {
-            return Ok(None);
-        }
-        let found = outbound::dns::lookup(&self.name, self.port).await?;
-        Ok(Some(found.iter().map(|it| it.ip()).collect()))
-    }
-
     pub(crate) fn is_socket(&self) -> bool {
         self.name.starts_with('/')
     }

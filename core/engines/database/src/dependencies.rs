@@ -9,7 +9,6 @@ use logical::{PluginId, ProgramKind};
 use sdk::{Data, Dependency, Error, MountInfo, Result, View};
 use serde_json::{Value, json};
 use sql::notation::split_port;
-use tokio::time::timeout;
 
 use crate::{
     address::{HOSTS_MAX, Host},
@@ -111,7 +110,7 @@ fn url_hosts(url: &str) -> Option<(&str, u16)> {
 async fn reach_any(connection: &Connection, hosts: &[Host]) -> Result<()> {
     let mut causes = Vec::new();
     for host in hosts {
-        match timeout(HOST_TIME_MAX, reach(connection, host)).await {
+        match dial::timeout(HOST_TIME_MAX, reach(connection, host)).await {
             Ok(Ok(())) => return Ok(()),
             Ok(Err(failure)) => causes.push(format!("{host}: {}", failure.text)),
             Err(_) => causes.push(format!("{host}: no answer within {HOST_TIME_MAX:?}")),
@@ -123,7 +122,7 @@ async fn reach_any(connection: &Connection, hosts: &[Host]) -> Result<()> {
 
 async fn reach(connection: &Connection, host: &Host) -> Answer<()> {
     if connection.is_external() {
-        let connected = outbound::dns::connect(&host.name, host.port).await;
+        let connected = dial::connect(&host.name, host.port).await;
         return connected.map(drop).map_err(|error| Failure::of_transport(&error));
     }
     let (address, details) = (connection.address()?, &connection.details);

@@ -101,7 +101,7 @@ impl Session {
             };
             let time = address.connect_time();
             let late = || Failure::unavailable(format!("no login within {} s", time.as_secs()));
-            match tokio::time::timeout(time, opened).await.unwrap_or_else(|_| Err(late())) {
+            match dial::timeout(time, opened).await.unwrap_or_else(|_| Err(late())) {
                 Ok(session) => return Ok(session),
                 // The caller tries another password after a refused login.
                 Err(_) if failure.kind == FailureKind::Login => {}

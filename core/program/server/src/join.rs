@@ -9,10 +9,7 @@ use logical::{Code, Data, Error, Result};
 use node::{ClusterContact, JOIN_ANSWER, JoinRequest, JoinSettings, JoinTarget};
 use plugin_api::{Candidate, async_trait};
 use serde_json::Value;
-use tokio::{
-    net::{TcpStream, lookup_host},
-    time::timeout,
-};
+use tokio::time::timeout;
 
 use crate::self_init::address_of;
 
@@ -141,10 +138,10 @@ impl ClusterContact for Contact {
         match &self.block.leader {
             JoinAddress::Api(url) => Ok(vec![url.clone()]),
             JoinAddress::Host { name, scheme, port } => {
-                let found = lookup_host((name.as_str(), *port)).await.map_err(|error| {
+                let found = dial::lookup_fresh(name, *port).await.map_err(|error| {
                     Error::new(Code::Upstream, format!("cannot resolve the host {name}: {error}"))
                 })?;
-                Ok(found.map(|address| format!("{scheme}://{address}")).collect())
+                Ok(found.iter().map(|address| format!("{scheme}://{address}")).collect())
             }
             JoinAddress::Search { scheme, port, .. } => {
                 let Some(search) = &self.search else { return Ok(Vec::new()) };
@@ -173,7 +170,7 @@ impl ClusterContact for Contact {
 
     async fn is_listening(&self, node: &str) -> bool {
         let Some(address) = address_of(node) else { return false };
-        let connected = timeout(PROBE_TIME, TcpStream::connect((address.host, address.port))).await;
+        let connected = dial::timeout(PROBE_TIME, dial::connect(&address.host, address.port)).await;
         let Ok(Ok(stream)) = connected else { return false };
         let mut byte = [0];
         timeout(PROBE_TIME, stream.peek(&mut byte)).await.is_err()

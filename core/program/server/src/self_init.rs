@@ -12,10 +12,7 @@ use std::{future::pending, net::SocketAddr, time::Duration};
 use config::{Address, Bind, Config, FirstNode, InitStanza, JoinAddress};
 use logical::Code;
 use node::{FounderRule, Node, SelfInitOutcome};
-use tokio::{
-    net::lookup_host,
-    time::{Instant, sleep},
-};
+use tokio::time::{Instant, sleep};
 
 use crate::{error::Error, self_init::script::Script};
 
@@ -201,9 +198,9 @@ async fn rule_of_first_block(config: &Config) -> Option<FounderRule> {
     if config.raft.as_ref()?.retry_join.len() == 1 {
         return None;
     }
-    let listed: Vec<SocketAddr> = lookup_host((first.host, 0)).await.ok()?.collect();
-    let mut addresses = lookup_host((own.host, 0)).await.ok()?;
-    addresses.any(|it| listed.contains(&it)).then_some(FounderRule::ListedByAlias)
+    let listed = dial::lookup_fresh(&first.host, 0).await.ok()?;
+    let addresses = dial::lookup_fresh(&own.host, 0).await.ok()?;
+    addresses.iter().any(|it| listed.contains(it)).then_some(FounderRule::ListedByAlias)
 }
 
 /// Fails if the first `retry_join` block has a name for several nodes, such as a headless service of
@@ -211,8 +208,8 @@ async fn rule_of_first_block(config: &Config) -> Option<FounderRule> {
 async fn check_first_address(config: &Config) -> Result<(), String> {
     let Some(Address { host, .. }) = first_url(config).and_then(address_of) else { return Ok(()) };
     // The request to the node reports a name that does not resolve.
-    let Ok(found) = lookup_host((host.as_str(), 0)).await else { return Ok(()) };
-    let (mut v4, mut v6): (Vec<_>, Vec<_>) = found.partition(SocketAddr::is_ipv4);
+    let Ok(found) = dial::lookup_fresh(&host, 0).await else { return Ok(()) };
+    let (mut v4, mut v6): (Vec<_>, Vec<_>) = found.into_iter().partition(SocketAddr::is_ipv4);
     v4.dedup();
     v6.dedup();
     if v4.len().max(v6.len()) <= 1 {

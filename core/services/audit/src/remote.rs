@@ -90,7 +90,8 @@ impl TimeLimited {
 #[async_trait]
 impl Device for TimeLimited {
     async fn reach(&self) -> io::Result<()> {
-        let (name, reached) = (&self.name, timeout(self.timeout, self.device.reach()).await);
+        let name = &self.name;
+        let reached = dial::timeout(self.timeout, self.device.reach()).await;
         let reached = reached.unwrap_or_else(|elapsed| Err(elapsed.into()));
         reached.map_err(|it| io::Error::other(format!("cannot reach {name}: {it}")))
     }

@@ -2,7 +2,10 @@
 
 use bytes::Bytes;
 use plugin_api::ErrorKind;
-use tokio::net::TcpListener;
+use tokio::{
+    io::copy_bidirectional,
+    net::{TcpListener, TcpStream},
+};
 
 use crate::server::{Postgres, op};
 
@@ -30,6 +33,26 @@ async fn a_host_that_hangs_is_skipped_and_then_tried_last() {
         error.message.contains(&closed) && error.message.contains(&server.address()),
         "{error}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slow_host_is_not_given_up_for_the_next() {
+    let server = Postgres::start();
+    let slow = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let hung = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let both = format!("{},{}", slow.local_addr().unwrap(), hung.local_addr().unwrap());
+
+    // The first host answers only once the second is tried.
+    let upstream = server.address();
+    tokio::spawn(async move {
+        let _unanswered = hung.accept().await.unwrap();
+        while let Ok((mut client, _)) = slow.accept().await {
+            let mut server = TcpStream::connect(&upstream).await.unwrap();
+            tokio::spawn(async move { copy_bidirectional(&mut client, &mut server).await });
+        }
+    });
+
+    Postgres::open_in(Postgres::settings_at(&both, "sslmode=disable"), &[]).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -7,10 +7,9 @@
 use std::{
     hash::{BuildHasher, RandomState},
     io,
-    net::SocketAddr,
 };
 
-use mysql_async::{Conn, DriverError, Opts, OptsBuilder, consts::CapabilityFlags};
+use mysql_async::{Conn, DriverError, OptsBuilder, consts::CapabilityFlags};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, copy, split},
@@ -42,15 +41,10 @@ struct Packet {
 /// Logs in over TLS. Sends no credentials before the certificate of the server is accepted.
 pub(super) async fn connect(
     options: OptsBuilder,
-    address: (&str, u16),
+    (host, port): (&str, u16),
     Encryption { connector, name }: Encryption,
 ) -> mysql_async::Result<Conn> {
-    let resolved = Opts::from(options.clone()).resolved_ips().clone().unwrap_or_default();
-    let resolved: Vec<_> = resolved.into_iter().map(|it| SocketAddr::new(it, address.1)).collect();
-    let mut server = match resolved.as_slice() {
-        [] => TcpStream::connect(address).await?,
-        known => TcpStream::connect(known).await?,
-    };
+    let mut server = dial::connect(host, port).await?;
     server.set_nodelay(true)?;
     SockRef::from(&server).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE_TIME))?;
     let greeting = read(&mut server).await?.payload;

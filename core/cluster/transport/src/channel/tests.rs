@@ -240,7 +240,7 @@ async fn a_dead_node_is_noticed() {
         () = network => panic!("the connection was closed"),
     };
     assert!(matches!(error, SendError::UnknownOutcome { .. }), "{error}");
-    assert!(begin.elapsed() < Duration::from_secs(8), "{:?}", begin.elapsed());
+    assert!(begin.elapsed() < Duration::from_secs(18), "{:?}", begin.elapsed());
 }
 
 #[tokio::test]
@@ -264,4 +264,20 @@ async fn waiting_requests_share_a_failed_attempt_to_connect() {
         assert!(matches!(response, Err(SendError::NotSent { .. })), "{response:?}");
     }
     assert_eq!(attempts, 1);
+}
+
+#[tokio::test]
+async fn a_slow_attempt_to_connect_outlives_its_request() {
+    let node = TestNode::start("127.0.0.1:0").await;
+    let relay = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let channel = Channel::new(relay.local_addr().unwrap().to_string(), secret());
+    let (mut client, _) = tokio::select! {
+        accepted = relay.accept() => accepted.unwrap(),
+        _ = channel.send(request("/", "abandoned")) => panic!("the request has ended"),
+    };
+    drop(relay);
+
+    let mut server = TcpStream::connect(&node.address).await.unwrap();
+    tokio::spawn(async move { copy_bidirectional(&mut client, &mut server).await });
+    assert_eq!(text(channel.send(request("/", "hello")).await).await, "hello");
 }

@@ -1,10 +1,13 @@
 //! Opens sessions of MySQL and MariaDB, with the parameters of the driver of Go.
 
+use std::panic::AssertUnwindSafe;
+
+use futures_util::FutureExt;
 use mysql_async::{Conn, DriverError, OptsBuilder};
 use sdk::{Error, Result};
 use sql::mysql;
 use tls::{Identity, Trust, Verification};
-use tokio::task::{JoinSet, spawn_blocking};
+use tokio::task::spawn_blocking;
 
 use super::Session;
 use crate::{
@@ -100,10 +103,9 @@ impl Options {
 
     pub(crate) async fn open(mut self, host: &Host, user: &str, password: &str) -> Answer<Session> {
         self.builder = self.builder.user(Some(user)).pass(Some(password));
-        // The library panics for some plugins, so the login has its own task, which ends with the set.
-        let host = host.clone();
-        let mut login = JoinSet::from_iter([Box::pin(async move { self.log_in(&host).await })]);
-        login.join_next().await.and_then(Result::ok).unwrap_or_else(|| {
+        // The library panics for some plugins.
+        let login = AssertUnwindSafe(self.log_in(host).boxed()).catch_unwind();
+        login.await.unwrap_or_else(|_panic| {
             Err(Failure::unavailable(
                 "the client does not support this login; use another plugin than ed25519 or parsec",
             ))
@@ -114,10 +116,9 @@ impl Options {
     /// `max_connect_errors`.
     pub(crate) async fn reach(mut self, host: &Host) -> Answer<()> {
         self.builder = self.builder.user(Some(CHECK_USER));
-        let host = host.clone();
-        let mut login = JoinSet::from_iter([Box::pin(async move { self.connect(&host).await })]);
+        let login = AssertUnwindSafe(self.connect(host).boxed()).catch_unwind();
         // An unknown user may get any authentication plugin, also one that the library lacks.
-        let Some(Ok(connected)) = login.join_next().await else { return Ok(()) };
+        let Ok(connected) = login.await else { return Ok(()) };
         match connected? {
             Err(mysql_async::Error::Server(it)) if HOST_REJECTIONS.contains(&it.code) => {
                 Err(Failure::unavailable(it.message))
@@ -135,9 +136,7 @@ impl Options {
         }
     }
 
-    async fn connect(mut self, host: &Host) -> Answer<mysql_async::Result<Conn>> {
-        let addresses = host.resolve().await.map_err(|it| Failure::of_transport(&it))?;
-        self.builder = self.builder.resolved_ips(addresses);
+    async fn connect(self, host: &Host) -> Answer<mysql_async::Result<Conn>> {
         let (address, name) = ((host.name.as_str(), host.port), host.name.clone());
         let tls = self.tls.filter(|_| !host.is_socket());
         let tls = spawn_blocking(move || tls.map(|tls| tls.for_host(&name)).transpose());

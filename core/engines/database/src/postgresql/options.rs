@@ -118,18 +118,19 @@ impl Options {
     async fn connect(self, host: &Host, user: &str) -> Answer<Session> {
         let Self { mut config, encryption, setup, hashes_passwords } = self;
         let mode = if host.is_socket() { SslMode::Disable } else { encryption.mode.to_ssl_mode() };
-        if let Some(addresses) = host.resolve().await.map_err(|it| Failure::of_transport(&it))? {
-            // The driver needs the name with each address, for TLS.
-            for address in addresses {
-                config.host(&host.name).hostaddr(address);
-            }
-        } else {
-            config.host(&host.name);
-        }
-        config.port(host.port).user(user).ssl_mode(mode);
+        config.host(&host.name).port(host.port).user(user).ssl_mode(mode);
         let connector = tokio::task::spawn_blocking(|| encryption.connector());
         let connector = connector.await.map_err(Error::internal)??;
-        let connected = postgresql::connect(&config, &connector).await;
+
+        let connected = sql::log_in_at_any(&host.name, |address| {
+            let mut config = config.clone();
+            if let Some(address) = address {
+                config.hostaddr(address);
+            }
+            let connector = &connector;
+            async move { postgresql::connect(&config, connector).await }
+        });
+        let connected = connected.await.map_err(|error| Failure::of_transport(&error))?;
         let (client, socket) = connected.map_err(|error| match error.as_db_error() {
             // Connection poolers refuse a password with various codes.
             Some(refusal) => Failure { kind: FailureKind::Login, text: refusal.message().into() },

@@ -6,6 +6,7 @@ use std::{net::SocketAddr, time::Duration};
 
 use bytes::Bytes;
 use crypto::hash::sha256;
+use dial::http::DialSettings;
 use hickory_resolver::{
     TokioResolver,
     config::{LookupIpStrategy, NameServerConfig, ResolveHosts, ResolverConfig},
@@ -180,7 +181,7 @@ impl Validation<'_> {
         let sending = async {
             // A server that asks for its first certificate has no valid one.
             let builder = outbound::builder_with(Verification::Off, None)?;
-            let builder = builder.resolve_to_addrs(host, &sockets);
+            let builder = builder.dial_addresses(move |_| std::future::ready(Ok(sockets.clone())));
             let proxies = Proxies::from_environment(&|_| None)?;
             BoundedClient::from_builder(builder, proxies, LIMITS)?.send(request).await
         };

@@ -11,7 +11,7 @@ use std::{
 
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
-    net::{TcpStream, UnixStream, lookup_host},
+    net::UnixStream,
     time::timeout,
 };
 
@@ -27,11 +27,12 @@ pub(super) async fn answers(address: &str) -> bool {
         if address.contains('/') || !address.contains(':') {
             return ask(UnixStream::connect(address).await).await;
         }
+        let Ok((host, port)) = dial::split(address) else { return false };
         // Go listens on all interfaces if the host is missing.
-        let host = if address.starts_with(':') { "0.0.0.0" } else { "" };
-        let found = lookup_host(format!("{host}{address}")).await.into_iter().flatten();
+        let host = if host.is_empty() { "0.0.0.0" } else { host };
+        let found = dial::lookup_fresh(host, port).await.into_iter().flatten();
         for socket in found.filter_map(on_this_machine).collect::<Vec<_>>() {
-            if ask(TcpStream::connect(socket).await).await {
+            if ask(dial::connect_any(&[socket]).await).await {
                 return true;
             }
         }

@@ -11,7 +11,7 @@ use logical::{Error, Result};
 use rustix::io::Errno;
 use tokio::{
     io::AsyncWriteExt,
-    net::{TcpStream, UdpSocket, UnixDatagram, UnixStream, lookup_host},
+    net::{TcpStream, UdpSocket, UnixDatagram, UnixStream},
     sync::Mutex,
 };
 
@@ -93,7 +93,7 @@ impl SocketDevice {
         let stream = async { UnixStream::connect(address).await.map(Connection::UnixStream) };
         match self.transport {
             Transport::Tcp => {
-                let stream = TcpStream::connect(address).await?;
+                let stream = dial::connect_to(address).await?;
                 stream.set_nodelay(true)?;
                 Ok(Connection::Tcp(stream))
             }
@@ -177,7 +177,8 @@ fn check_open(stream: impl AsFd) -> io::Result<()> {
 }
 
 async fn connect_udp(address: &str) -> io::Result<Connection> {
-    let mut addresses: Vec<SocketAddr> = lookup_host(address).await?.collect();
+    let (host, port) = dial::split(address)?;
+    let mut addresses = dial::lookup(host, port).await?;
     // UDP cannot try the addresses in turn, and more receivers listen on IPv4.
     addresses.sort_by_key(SocketAddr::is_ipv6);
     let remote = *addresses.first().ok_or_else(|| io::Error::other("the host has no address"))?;

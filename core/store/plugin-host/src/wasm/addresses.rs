@@ -2,39 +2,29 @@
 
 use std::{
     io,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr},
-    sync::Arc,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
 };
 
-use tokio::sync::Semaphore;
+/// Returns the addresses of a granted host that a plugin may reach, with port 0. Fails with
+/// `PermissionDenied` if the host has only other addresses.
+pub(crate) async fn resolve(host: String) -> io::Result<Vec<SocketAddr>> {
+    // The URL parser converts an international name to ASCII.
+    let url = reqwest::Url::parse(&format!("http://{host}")).ok();
+    let ascii = url.as_ref().and_then(reqwest::Url::domain).unwrap_or(&host);
 
-/// Maximum number of concurrent DNS lookups of a plugin, counted separately for HTTP and TCP.
-pub(crate) const LOOKUPS_MAX: usize = 8;
+    let found = dial::lookup(ascii, 0).await?;
+    let found = found.iter().map(|address| SocketAddr::new(address.ip().to_canonical(), 0));
+    let (denied, allowed): (Vec<_>, Vec<_>) = found.partition(|address| is_denied(address.ip()));
 
-/// Limit on the concurrent DNS lookups for one plugin's HTTP requests. A lookup occupies one of the
-/// server's threads until the system answers, even if its caller gives up.
-#[derive(Clone)]
-pub(crate) struct Lookups(Arc<Semaphore>);
-
-impl Default for Lookups {
-    fn default() -> Self {
-        Self(Arc::new(Semaphore::new(LOOKUPS_MAX)))
+    if let Some(example) = denied.last().map(SocketAddr::ip)
+        && allowed.is_empty()
+    {
+        let why = format!(
+            "the name {host} leads only to addresses that no plugin may reach, as {example}"
+        );
+        return Err(io::Error::new(io::ErrorKind::PermissionDenied, why));
     }
-}
-
-impl Lookups {
-    /// Resolves a host name to its IP addresses.
-    pub(crate) async fn resolve(self, host: String) -> io::Result<Vec<IpAddr>> {
-        let permit = self.0.acquire_owned().await.map_err(io::Error::other)?;
-        // A task of its own, which holds the permit until the system answers.
-        let task = tokio::spawn(async move {
-            let found = tokio::net::lookup_host((host.as_str(), 0)).await;
-            let found = found.map(|all| all.map(|it| it.ip().to_canonical()).collect());
-            drop(permit);
-            found
-        });
-        task.await.map_err(io::Error::other)?
-    }
+    Ok(allowed)
 }
 
 /// Returns the address if the host is an IP address and not a name.

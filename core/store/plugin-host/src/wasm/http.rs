@@ -5,20 +5,15 @@
 //! granted origin resolves to them. `grant_tls.rs` has the certificates of a grant.
 
 use std::{
-    io,
-    net::SocketAddr,
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use ::http::{Method, Request, Response, Uri, header::HOST, uri::Scheme};
 use bytes::Bytes;
+use dial::http::DialSettings;
 use http_body_util::{BodyExt, Full};
-use reqwest::{
-    Client, ClientBuilder,
-    dns::{Addrs, Name, Resolve, Resolving},
-    redirect::Policy,
-};
+use reqwest::{Client, ClientBuilder, redirect::Policy};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tracing::Level;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody, WasiHttpHooks};
@@ -27,7 +22,7 @@ use crate::{
     PluginSpec, SandboxGrant,
     telemetry::PluginTelemetry,
     wasm::{
-        addresses::{Lookups, ip_literal, is_denied},
+        addresses::{ip_literal, is_denied, resolve},
         component_error::ComponentError,
         grant_tls::{causes, client_config},
     },
@@ -85,9 +80,6 @@ pub(crate) struct HttpHooks {
     pub(crate) deadline: Instant,
 }
 
-/// A resolver that leaves out the addresses that no plugin may reach.
-struct Resolver(Lookups);
-
 // === impl HttpGrants ===
 
 impl HttpGrants {
@@ -99,7 +91,6 @@ impl HttpGrants {
         let timeout = with_margin(spec.limits.call_time);
         let memory = usize::try_from(spec.limits.memory_bytes).unwrap_or(usize::MAX);
         let memory = Arc::new(Semaphore::new(memory.min(Semaphore::MAX_PERMITS)));
-        let lookups = Lookups::default();
         let mut clients = Vec::new();
         for grant in &spec.grants {
             if let SandboxGrant::Http { name, origins, methods, tls } = grant {
@@ -111,7 +102,7 @@ impl HttpGrants {
                 let origins = origins.collect::<Result<_, _>>().map_err(refused)?;
                 let mut tls = client_config(tls).map_err(refused)?;
                 tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-                let client = client(timeout, &lookups).tls_backend_preconfigured(tls);
+                let client = client(timeout).tls_backend_preconfigured(tls);
                 let client = client.build().map_err(|why| refused(causes(&why)))?;
                 clients.push(GrantedClient { origins, client });
             }
@@ -260,13 +251,13 @@ impl Origin {
 }
 
 /// Returns an HTTP client builder with the settings for all addresses that a WASM plugin may call.
-fn client(timeout: Duration, lookups: &Lookups) -> ClientBuilder {
-    Client::builder()
+fn client(timeout: Duration) -> ClientBuilder {
+    dial::http::builder()
         .user_agent(concat!("strongroom/", env!("CARGO_PKG_VERSION")))
         .redirect(Policy::none())
         .no_proxy()
-        .dns_resolver(Arc::new(Resolver(lookups.clone())))
-        .connect_timeout(CONNECT_TIMEOUT)
+        .dial_addresses(resolve)
+        .dial_timeout(CONNECT_TIMEOUT)
         .timeout(timeout)
         .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
         .pool_idle_timeout(IDLE_TIMEOUT)
@@ -291,24 +282,6 @@ fn port(uri: &Uri) -> Option<u16> {
         _ => return None,
     };
     Some(uri.port_u16().unwrap_or(default))
-}
-
-// === impl Resolver ===
-
-impl Resolve for Resolver {
-    fn resolve(&self, name: Name) -> Resolving {
-        let lookups = self.0.clone();
-        Box::pin(async move {
-            let found = lookups.resolve(name.as_str().to_owned()).await?;
-            let allowed = found.into_iter().filter(|it| !is_denied(*it));
-            let allowed: Vec<_> = allowed.map(|it| SocketAddr::new(it, 0)).collect();
-            if allowed.is_empty() {
-                let why = "the name leads only to addresses that no plugin may reach";
-                return Err(io::Error::new(io::ErrorKind::PermissionDenied, why).into());
-            }
-            Ok(Box::new(allowed.into_iter()) as Addrs)
-        })
-    }
 }
 
 // === impl HttpHooks ===

@@ -21,27 +21,29 @@ mod transport;
 use std::{
     collections::BTreeMap,
     future::ready,
+    io,
     net::{IpAddr, SocketAddr},
     sync::{Arc, Weak},
-    time::Duration,
 };
 
-use parking_lot::Mutex;
-use tokio::{
-    runtime::Handle,
-    sync::{OwnedSemaphorePermit, Semaphore},
+use futures_util::{
+    FutureExt,
+    future::{BoxFuture, MaybeDone, maybe_done},
 };
+use parking_lot::Mutex;
 use tracing::Level;
 use wasmtime::component::Resource;
 use wasmtime_wasi::{
     WasiCtxBuilder,
     p2::{
-        DynPollable, SocketError, SocketResult,
+        DynPollable, Pollable, SocketError, SocketResult,
         bindings::sockets::{
             ip_name_lookup::{self, HostResolveAddressStream, ResolveAddressStream},
             network::{self, ErrorCode, HostNetwork, IpAddress, Network},
         },
+        subscribe,
     },
+    runtime::with_ambient_tokio_runtime,
     sockets::{SocketAddrUse, WasiSocketsCtxView},
 };
 
@@ -51,20 +53,14 @@ use crate::{
     PluginSpec, SandboxGrant, TcpTls,
     telemetry::PluginTelemetry,
     wasm::{
-        addresses::{LOOKUPS_MAX, ip_literal, is_denied},
+        addresses::{ip_literal, is_denied, resolve},
         component_error::ComponentError,
     },
 };
 
-/// Assumed maximum duration of a DNS lookup by the operating system.
-const LOOKUP_TIME_MAX: Duration = Duration::from_secs(30);
-
 /// The granted hosts and ports of a plugin.
 pub(crate) struct TcpGrants {
     targets: Vec<Target>,
-    /// Permits for the plugin's DNS lookups. Each occupies one of the server's threads until the
-    /// system answers.
-    lookups: Arc<Semaphore>,
     telemetry: Arc<PluginTelemetry>,
 }
 
@@ -82,8 +78,6 @@ struct Target {
 pub(crate) struct TcpAccess {
     tcp: Arc<TcpGrants>,
     found: Arc<Mutex<ResolvedAddresses>>,
-    /// The WASM instance's current DNS lookups, by the number of their resource.
-    lookups: BTreeMap<u32, Lookup>,
     /// The TLS sessions, by the number of their socket's resource. The guest's streams own them.
     sessions: BTreeMap<u32, Weak<Mutex<Session>>>,
     tls_failure: LastFailure,
@@ -96,27 +90,17 @@ struct ResolvedAddresses(BTreeMap<usize, Vec<IpAddr>>);
 
 /// A DNS lookup of a WASM guest. The guest reads its addresses one by one.
 struct Lookup {
-    host: String,
     /// Indices of the TCP grants for this host.
     targets: Vec<usize>,
-    /// Whether the WASM guest has read an allowed IP address from this DNS lookup.
-    has_address: bool,
-    /// The last resolved address that no plugin may reach.
-    denied: Option<IpAddr>,
-    /// Permit for the DNS lookup. Held until the system answers. If the guest gives up first, it is
-    /// held for [`LOOKUP_TIME_MAX`], because nothing reports the end of the lookup.
-    permit: Option<OwnedSemaphorePermit>,
+    result: MaybeDone<BoxFuture<'static, io::Result<Vec<SocketAddr>>>>,
+    /// Number of addresses that the guest has read.
+    read: usize,
 }
 
-impl Drop for Lookup {
-    fn drop(&mut self) {
-        let (Some(permit), Ok(runtime)) = (self.permit.take(), Handle::try_current()) else {
-            return;
-        };
-        runtime.spawn(async move {
-            tokio::time::sleep(LOOKUP_TIME_MAX).await;
-            drop(permit);
-        });
+#[async_trait::async_trait]
+impl Pollable for Lookup {
+    async fn ready(&mut self) {
+        (&mut self.result).await;
     }
 }
 
@@ -143,8 +127,7 @@ impl TcpGrants {
                 targets.push(target);
             }
         }
-        let lookups = Arc::new(Semaphore::new(LOOKUPS_MAX));
-        Ok(Arc::new(Self { targets, lookups, telemetry }))
+        Ok(Arc::new(Self { targets, telemetry }))
     }
 
     /// Returns the granted host that a name stands for, and the indices of the matching TCP grants.
@@ -263,13 +246,7 @@ fn host_name(name: &str) -> String {
 
 impl TcpAccess {
     pub(crate) fn new(tcp: Arc<TcpGrants>) -> Self {
-        Self {
-            tcp,
-            found: Arc::default(),
-            lookups: BTreeMap::new(),
-            sessions: BTreeMap::new(),
-            tls_failure: Arc::default(),
-        }
+        Self { tcp, found: Arc::default(), sessions: BTreeMap::new(), tls_failure: Arc::default() }
     }
 
     /// Returns and forgets the description of the instance's last TLS failure.
@@ -302,14 +279,14 @@ impl TcpAccess {
         builder
             .allow_tcp(true)
             .allow_udp(false)
-            .allow_ip_name_lookup(true)
             .socket_addr_check(move |address, usage| Box::pin(ready(is_allowed(address, usage))));
     }
 }
 
 // === impl NameLookup ===
 
-/// The name lookups of a WASM instance. Granted names are passed on to WASI.
+/// The name lookups of a WASM instance. Each `ResolveAddressStream` of the guest is a [`Lookup`]
+/// in the resource table.
 pub(crate) struct NameLookup<'a> {
     pub(crate) wasi: WasiSocketsCtxView<'a>,
     pub(crate) tcp_access: &'a mut TcpAccess,
@@ -337,7 +314,7 @@ impl HostNetwork for NameLookup<'_> {
 impl ip_name_lookup::Host for NameLookup<'_> {
     fn resolve_addresses(
         &mut self,
-        network: Resource<Network>,
+        _network: Resource<Network>,
         name: String,
     ) -> SocketResult<Resource<ResolveAddressStream>> {
         let tcp = &self.tcp_access.tcp;
@@ -345,16 +322,10 @@ impl ip_name_lookup::Host for NameLookup<'_> {
             tcp.warn(&format!("the name {name} is not granted: a grant \"tcp\" may add it"));
             return Err(ErrorCode::AccessDenied.into());
         };
-        let Ok(permit) = Arc::clone(&tcp.lookups).try_acquire_owned() else {
-            tcp.warn("a DNS lookup was refused: too many names are being looked up at once");
-            return Err(ErrorCode::TemporaryResolverFailure.into());
-        };
-        let host = host.to_owned();
-        let stream = self.wasi.resolve_addresses(network, host.clone())?;
-        let lookup =
-            Lookup { host, targets, has_address: false, denied: None, permit: Some(permit) };
-        self.tcp_access.lookups.insert(stream.rep(), lookup);
-        Ok(stream)
+
+        let result = maybe_done(resolve(host.to_owned()).boxed());
+        let lookup = self.wasi.table.push(Lookup { targets, result, read: 0 })?;
+        Ok(Resource::new_own(lookup.rep()))
     }
 }
 
@@ -363,63 +334,38 @@ impl HostResolveAddressStream for NameLookup<'_> {
         &mut self,
         stream: Resource<ResolveAddressStream>,
     ) -> SocketResult<Option<IpAddress>> {
-        let number = stream.rep();
-        let gone =
-            || SocketError::trap(wasmtime::Error::msg("the plugin used an unknown DNS lookup"));
-        let lookup = self.tcp_access.lookups.get_mut(&number).ok_or_else(gone)?;
-        loop {
-            let again = Resource::new_borrow(number);
-            let answer = self.wasi.resolve_next_address(again);
-            let code = answer.as_ref().err().and_then(SocketError::downcast_ref);
-            if !matches!(code, Some(ErrorCode::WouldBlock)) {
-                // The system has answered, also if it found no address. Its thread is free again.
-                lookup.permit = None;
-            }
-            let Some(address) = answer? else {
-                let (Some(denied), false) = (lookup.denied, lookup.has_address) else {
-                    return Ok(None);
-                };
-                self.tcp_access.tcp.warn(&format!(
-                    "the name {} leads only to addresses that no plugin may reach, as {denied}",
-                    lookup.host
-                ));
+        let lookup: &mut Lookup = self.wasi.table.get_mut(&Resource::new_borrow(stream.rep()))?;
+        with_ambient_tokio_runtime(|| lookup.ready().now_or_never());
+        let addresses = match &lookup.result {
+            MaybeDone::Done(Ok(addresses)) => addresses,
+            MaybeDone::Done(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => {
+                self.tcp_access.tcp.warn(&error.to_string());
                 return Err(ErrorCode::AccessDenied.into());
-            };
-            let ip = ip(&address).to_canonical();
-            if is_denied(ip) {
-                lookup.denied = Some(ip);
-                continue;
             }
-            let mut found = self.tcp_access.found.lock();
-            for target in &lookup.targets {
-                let addresses = found.0.entry(*target).or_default();
-                if !lookup.has_address {
-                    addresses.clear();
-                }
-                addresses.push(ip);
-            }
-            lookup.has_address = true;
-            return Ok(Some(address));
+            MaybeDone::Done(Err(_)) => return Err(ErrorCode::NameUnresolvable.into()),
+            _ => return Err(ErrorCode::WouldBlock.into()),
+        };
+
+        let Some(next) = addresses.get(lookup.read) else { return Ok(None) };
+        lookup.read += 1;
+
+        let mut found = self.tcp_access.found.lock();
+        for target in &lookup.targets {
+            found.0.insert(*target, addresses.iter().map(SocketAddr::ip).collect());
         }
+        Ok(Some(next.ip().into()))
     }
 
     fn subscribe(
         &mut self,
         stream: Resource<ResolveAddressStream>,
     ) -> wasmtime::Result<Resource<DynPollable>> {
-        self.wasi.subscribe(stream)
+        subscribe(self.wasi.table, Resource::<Lookup>::new_borrow(stream.rep()))
     }
 
     fn drop(&mut self, stream: Resource<ResolveAddressStream>) -> wasmtime::Result<()> {
-        self.tcp_access.lookups.remove(&stream.rep());
-        HostResolveAddressStream::drop(&mut self.wasi, stream)
-    }
-}
-
-fn ip(address: &IpAddress) -> IpAddr {
-    match *address {
-        IpAddress::Ipv4((a, b, c, d)) => IpAddr::from([a, b, c, d]),
-        IpAddress::Ipv6((a, b, c, d, e, f, g, h)) => IpAddr::from([a, b, c, d, e, f, g, h]),
+        self.wasi.table.delete(Resource::<Lookup>::new_own(stream.rep()))?;
+        Ok(())
     }
 }
 

@@ -67,6 +67,6 @@ async fn a_vanished_node_is_noticed() {
     }
     let (idle, busy) = join!(time_to_notice(false), time_to_notice(true));
     for time in [idle, busy] {
-        assert!(time > Duration::from_secs(3) && time < Duration::from_secs(8), "{time:?}");
+        assert!(time > Duration::from_secs(8) && time < Duration::from_secs(18), "{time:?}");
     }
 }

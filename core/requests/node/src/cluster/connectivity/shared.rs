@@ -1,16 +1,15 @@
 //! Tests the nodes of a shared storage: those that send heartbeats, and those that once did.
 
-use std::time::{Duration, Instant};
+use std::{
+    net::SocketAddr,
+    time::{Duration, Instant},
+};
 
 use ::cluster::{ClusterSecret, ConnectError, connect};
 use futures_util::future::join_all;
 use jiff::SignedDuration;
 use logical::Result;
 use sys::{HaNode, NodeConnection, NodeRole};
-use tokio::{
-    net::{TcpStream, lookup_host},
-    time::timeout,
-};
 
 use super::findings::{self, Findings, SEALED};
 use crate::{
@@ -19,7 +18,7 @@ use crate::{
 };
 
 /// Time limit for testing the connection to a node.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
 const ALONE: &str = "this server is alone, because its storage has no HA lock; set ha_enabled in \
                      the storage stanza, or add an ha_storage stanza";
@@ -53,12 +52,12 @@ async fn test_node(facts: &Facts, node: HaNode, secret: Option<&ClusterSecret>) 
         tested.mark_disconnected();
         return tested;
     };
-    match connect(address, secret, TIMEOUT).await.map(drop) {
-        Ok(()) => {
+    match connect(address, secret, TIMEOUT).await.map(|stream| stream.peer_address()) {
+        Ok(peer) => {
             let times = node.sent_at.zip(node.last_echo);
             let ahead = times.map(|(sent, received)| sent.duration_since(received));
             let ahead = if node.active { Some(SignedDuration::ZERO) } else { ahead };
-            if let Ok(Some(round_trip)) = timeout(TIMEOUT, round_trip(address)).await {
+            if let Ok(Some(round_trip)) = dial::timeout(TIMEOUT, round_trip(peer)).await {
                 tested.measure(round_trip, ahead);
             }
             if !node.active {
@@ -85,14 +84,9 @@ async fn test_node(facts: &Facts, node: HaNode, secret: Option<&ClusterSecret>) 
     tested
 }
 
-/// Measures the time for opening a TCP connection, without the lookup of the host name.
-async fn round_trip(address: &str) -> Option<Duration> {
-    let addresses: Vec<_> = lookup_host(address).await.ok()?.collect();
-    for address in addresses {
-        let start = Instant::now();
-        if TcpStream::connect(address).await.is_ok() {
-            return Some(start.elapsed());
-        }
-    }
-    None
+/// Measures the time for opening a TCP connection.
+async fn round_trip(address: SocketAddr) -> Option<Duration> {
+    let start = Instant::now();
+    dial::connect_any(&[address]).await.ok()?;
+    Some(start.elapsed())
 }

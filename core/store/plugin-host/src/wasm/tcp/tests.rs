@@ -2,16 +2,13 @@
 
 use std::{net::IpAddr, sync::Arc};
 
-use tokio::sync::Semaphore;
-
 use super::{ResolvedAddresses, Target, TcpGrants};
 use crate::{TcpTls, telemetry::PluginTelemetry};
 
 fn tcp(grants: &[(&str, &str)]) -> TcpGrants {
     let targets = grants.iter().map(|(name, address)| Target::parse(name, address).unwrap());
-    let (lookups, telemetry) =
-        (Arc::new(Semaphore::new(1)), Arc::new(PluginTelemetry::new("tested", 100)));
-    TcpGrants { targets: targets.collect(), lookups, telemetry }
+    let telemetry = Arc::new(PluginTelemetry::new("tested", 100));
+    TcpGrants { targets: targets.collect(), telemetry }
 }
 
 fn refused(address: &str, words: &str) {

@@ -1,0 +1,43 @@
+//! Only the crate `dial` looks up host names and opens TCP connections.
+
+use super::{assert_none, files};
+
+/// Calls that bypass the dialer.
+const BYPASSES: [&str; 11] = [
+    "TcpStream::connect",
+    "lookup_host",
+    "to_socket_addrs",
+    " Client::builder(",
+    "reqwest::Client::builder(",
+    "reqwest::Client::new(",
+    "reqwest::get(",
+    ".dns_resolver(",
+    ".resolve_to_addrs(",
+    ".connect_timeout(",
+    ".connect_lazy(",
+];
+
+const EXCEPTIONS: [&str; 4] = [
+    "core/base/dial/",
+    // Resolves the addresses of listeners.
+    "core/base/config/src/address.rs",
+    // Finds the address for a one-time password. The program `ssh` connects.
+    "core/program/cli/src/commands/ssh/target.rs",
+    "plugins/examples/",
+];
+
+#[test]
+fn outgoing_connections_use_the_dialer() {
+    let mut complaints = Vec::new();
+    for file in files(".rs") {
+        if file.is_test() || EXCEPTIONS.iter().any(|path| file.path.starts_with(path)) {
+            continue;
+        }
+
+        let code = file.text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+        for call in BYPASSES.iter().filter(|call| code.contains(*call)) {
+            complaints.push(format!("{}: use the crate `dial` instead of `{call}`", file.path));
+        }
+    }
+    assert_none(complaints);
+}
