@@ -309,7 +309,7 @@ impl Node {
 }
 
 /// Starts a server whose `cluster_addr` leads through a proxy.
-async fn start_server(
+pub(crate) async fn start_server(
     stanzas: &str,
     program: PathBuf,
     delay: Option<&Delay>,
