@@ -12,7 +12,6 @@ mod acknowledged;
 mod address_templates;
 pub(crate) mod clock;
 mod connection;
-pub(crate) mod delay;
 mod discovery;
 mod faults;
 mod forming;
@@ -41,3 +40,5 @@ mod takeover;
 mod two_nodes;
 pub(crate) mod witness;
 pub(crate) mod workload;
+
+pub(crate) use testkit::delay;

@@ -22,17 +22,18 @@ const JUMPS: [u64; 6] = [1000, 0, 350, 1000, 100, 0];
 
 /// The delay of a network's relays. Clones share the value, and a change affects open connections.
 #[derive(Clone, Default)]
-pub(crate) struct Delay {
+pub struct Delay {
     one_way: Arc<Mutex<Duration>>,
 }
 
 impl Delay {
-    pub(crate) fn set_round_trip(&self, time: Duration) {
+    /// Sets the sum of the delays in both directions.
+    pub fn set_round_trip(&self, time: Duration) {
         *self.one_way.lock().unwrap() = time / 2;
     }
 
     /// Changes the round trip at random intervals until `work` ends, and then removes the delay.
-    pub(crate) async fn jump_during(&self, work: impl Future<Output = ()>) {
+    pub async fn jump_during(&self, work: impl Future<Output = ()>) {
         let mut random = Random::new(conformance::seed());
         let jump = async {
             for millis in JUMPS.into_iter().cycle() {
@@ -49,7 +50,7 @@ impl Delay {
     }
 
     /// Starts a relay to `upstream`, and returns its address. The relay ends with the test.
-    pub(crate) async fn relay_to(&self, upstream: String) -> String {
+    pub async fn relay_to(&self, upstream: String) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let delay = self.clone();
@@ -63,12 +64,12 @@ impl Delay {
 }
 
 /// Starts a relay to `upstream` with a fixed delay in each direction, and returns its address.
-pub(crate) async fn start(upstream: String, one_way: Duration) -> String {
+pub async fn start(upstream: String, one_way: Duration) -> String {
     Delay { one_way: Arc::new(Mutex::new(one_way)) }.relay_to(upstream).await
 }
 
 /// Starts a proxy whose connections to `upstream` have this delay, if there is one.
-pub(crate) async fn proxy(upstream: &str, delay: Option<&Delay>) -> Proxy {
+pub async fn proxy(upstream: &str, delay: Option<&Delay>) -> Proxy {
     let upstream = match delay {
         Some(delay) => delay.relay_to(upstream.to_owned()).await,
         None => upstream.to_owned(),
@@ -94,7 +95,7 @@ async fn forward(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, delay: &Delay)
         let mut buffer = vec![0; 1 << 16];
         while let Ok(length @ 1..) = from.read(&mut buffer).await {
             let arrival = Instant::now() + *delay.one_way.lock().unwrap();
-            sender.send((arrival, buffer[..length].to_vec())).ok();
+            sender.send((arrival, buffer.get(..length).unwrap().to_vec())).ok();
         }
         Ok(())
     };
