@@ -292,6 +292,7 @@ slow_programs() {
   has vault-plugin-auth-jwt || go_plugin vault-plugin-auth-jwt
   etcd_from_source
   release 7ac64174
+  release 809f4b12
   release_programs
 }
 
