@@ -29,6 +29,7 @@ mod partition;
 pub(crate) mod paused_request;
 mod plugins;
 pub(crate) mod raft;
+mod reachability;
 mod record_locks;
 mod revocations;
 mod slow;
