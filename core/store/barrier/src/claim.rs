@@ -74,6 +74,9 @@ impl Barrier {
         let store = &self.inner.store;
         let before = store.rollback.last();
         let entry = store.get(key).await?;
+        let unchanged = unchanged(key.to_owned(), entry.as_ref());
+        store.rollback.note_poll(&unchanged);
+
         let value = match &entry {
             Some(entry) => self.decrypt_claim(key, &entry.value).await?,
             None => Bytes::new(),
@@ -83,7 +86,7 @@ impl Barrier {
             store.rollback.note_read(before, stamp);
         }
         let lineage = rest.and_then(|rest| rest.strip_prefix(&[FORMAT])?.try_into().ok());
-        Ok(FoundClaim { unchanged: unchanged(key.to_owned(), entry.as_ref()), stamp, lineage })
+        Ok(FoundClaim { unchanged, stamp, lineage })
     }
 
     /// Replaces the stored claim (fencing token) with a new one of this node. Fails with

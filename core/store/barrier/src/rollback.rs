@@ -15,9 +15,12 @@ mod guard;
 mod recent;
 mod stamp;
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::{Duration, Instant},
 };
 
 use arc_swap::ArcSwapOption;
@@ -29,6 +32,9 @@ pub(crate) use self::stamp::Stamp;
 use crate::{
     Barrier, Claim, Error, Result, Store, commit::explain, detached::detached, keyring::KEYRING,
 };
+
+/// Time for which a read of the claim shows that the storage is idle. Nodes read it every second.
+const POLL_AGE_MAX: Duration = Duration::from_secs(2);
 
 /// What the barrier must know to guard a claim.
 #[derive(Clone, Copy)]
@@ -46,12 +52,29 @@ pub(crate) struct Memory {
     seen: Mutex<Option<(Stamp, u32)>>,
     /// The guard of the last claim of this process.
     pub(crate) guard: ArcSwapOption<Guard>,
+    polls: Mutex<Option<Polls>>,
     has_rollback: AtomicBool,
     /// Whether a rollback was noticed since this process has last opened the commit log.
     pub(crate) affects_log: AtomicBool,
 }
 
+/// The latest series of reads that have found the same version of the claim.
+struct Polls {
+    version: Check,
+    first: Instant,
+    last: Instant,
+}
+
 impl Memory {
+    /// Records the version that a read of the claim has found.
+    pub(crate) fn note_poll(&self, version: &Check) {
+        let now = Instant::now();
+        match &mut *self.polls.lock() {
+            Some(polls) if polls.version == *version => polls.last = now,
+            polls => *polls = Some(Polls { version: version.clone(), first: now, last: now }),
+        }
+    }
+
     pub(crate) fn last(&self) -> Option<Stamp> {
         self.seen.lock().map(|(stamp, _)| stamp)
     }
@@ -90,6 +113,16 @@ impl Memory {
 }
 
 impl Store {
+    /// Reports whether the storage responds, and its claim is unchanged since `time`. A renewal
+    /// follows each commit, so a task that polls other entries can skip its read.
+    ///
+    /// This is only a hint: it lags by seconds, and misses writes outside the barrier. So the
+    /// result is `false` once `time` is older than `age_max`.
+    pub fn is_idle_since(&self, time: Instant, age_max: Duration) -> bool {
+        let is_idle = |polls: &Polls| polls.first <= time && polls.last.elapsed() < POLL_AGE_MAX;
+        time.elapsed() < age_max && self.rollback.polls.lock().as_ref().is_some_and(is_idle)
+    }
+
     /// Reports whether this process has noticed a rollback since the last call.
     pub fn take_rollback(&self) -> bool {
         self.rollback.has_rollback.swap(false, Ordering::SeqCst)

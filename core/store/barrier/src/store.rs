@@ -118,6 +118,11 @@ impl Store {
         Self { storage, limits, mode, commits, waiting, pending, old_values, views, rollback }
     }
 
+    /// Returns the storage below this store.
+    pub fn storage(&self) -> &Arc<dyn Storage> {
+        &self.storage
+    }
+
     pub(crate) async fn get(&self, key: &str) -> Result<Option<Entry>> {
         if let Some(pending) = self.pending()
             && let Some(entry) = pending.get(key)

@@ -16,6 +16,7 @@ use std::iter;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use crypto::{RootKey, Secret};
+use futures_util::future::try_join_all;
 use plugin_api::{Check, Storage};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
@@ -112,9 +113,12 @@ impl Records {
 
     /// Reads the entries of the records, each with the check that it is unchanged.
     pub(crate) async fn read_entries(storage: &dyn Storage) -> Result<(Entries, Vec<Check>)> {
-        let (mut entries, mut checks) = (Entries::default(), Vec::new());
-        for (key, value) in KEYS.into_iter().zip(&mut entries) {
-            let entry = storage.get(stored::op(), key).await.map_err(Error::Storage)?;
+        let reads = KEYS.map(|key| storage.get(stored::op(), key));
+        let found = try_join_all(reads).await.map_err(Error::Storage)?;
+
+        let mut entries = Entries::default();
+        let mut checks = Vec::new();
+        for ((key, entry), value) in KEYS.into_iter().zip(found).zip(&mut entries) {
             checks.push(match &entry {
                 Some(entry) => Check::VersionIs(key.to_owned(), entry.version),
                 None => Check::Absent(key.to_owned()),

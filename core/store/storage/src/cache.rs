@@ -22,11 +22,16 @@ use plugin_api::{
     Version, Write,
 };
 
+pub use self::pinned::PinGuard;
 use crate::{
     LargeValues,
-    cache::shard::{Lookup, Outcome, Shard},
+    cache::{
+        pinned::Pins,
+        shard::{Lookup, Outcome, Shard},
+    },
 };
 
+mod pinned;
 mod shard;
 #[cfg(test)]
 mod tests;
@@ -62,6 +67,7 @@ pub struct Cache {
     large_bytes_max: usize,
     hasher: RandomState,
     excluded: Vec<String>,
+    pins: Pins,
     counters: Counters,
 }
 
@@ -115,6 +121,7 @@ impl Cache {
             large_bytes_max: options.bytes / 2,
             hasher: RandomState::new(),
             excluded: options.excluded.clone(),
+            pins: Pins::default(),
             counters: Counters {
                 hit: counter("hit"),
                 miss: counter("miss"),
@@ -124,8 +131,15 @@ impl Cache {
         }
     }
 
+    /// Reads these keys and lists these folders only once while the guard lives, unless this process
+    /// changes them. No other process, and no earlier write, may change them during that time.
+    pub fn pin(&self, names: &[&'static str]) -> PinGuard<'_> {
+        self.pins.set(names)
+    }
+
     /// Removes a key from the storage cache, because another node has changed it.
     pub fn forget(&self, key: &str) {
+        self.pins.forget(key);
         if let Some((shard, hash)) = self.shard(key) {
             shard.forget(hash, key);
         }
@@ -133,6 +147,7 @@ impl Cache {
 
     /// Removes all cache entries, because other nodes may have changed any key.
     pub fn purge(&self) {
+        self.pins.clear();
         self.shards.iter().for_each(Shard::purge);
     }
 
@@ -181,6 +196,7 @@ impl Cache {
         keys.sort_unstable_by_key(|&(key, index)| (key, Reverse(index)));
         keys.dedup_by_key(|&mut (key, _)| key);
         let written = |(key, index): (&'a str, usize)| {
+            self.pins.forget(key);
             let (shard, hash) = self.shard(key)?;
             shard.begin(hash, key);
             Some(TrackedKey { shard, hash, key, index })
@@ -207,7 +223,11 @@ impl Storage for Cache {
             }
             Lookup::Miss(version) => {
                 self.counters.miss.increment(1);
-                let entry = self.inner.get(op, key).await?;
+                let read = || self.inner.get(op, key);
+                let entry = match self.pins.get(key) {
+                    Some(first) => Box::pin(first.entry.get_or_try_init(read)).await?.clone(),
+                    None => read().await?,
+                };
                 if self.is_cacheable(key)
                     && let Some(bytes) = shard.install(hash, key, entry.clone(), version)
                 {
@@ -219,7 +239,11 @@ impl Storage for Cache {
     }
 
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
-        self.inner.list(op, prefix, after, limit).await
+        let list = || self.inner.list(op, prefix, after, limit);
+        match self.pins.get(prefix).filter(|_| after.is_empty() && limit == 0) {
+            Some(first) => first.page.get_or_try_init(list).await.cloned(),
+            None => list().await,
+        }
     }
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {

@@ -21,7 +21,7 @@ mod stack;
 mod tenants;
 
 pub use crate::{
-    cache::{Cache, CacheOptions},
+    cache::{Cache, CacheOptions, PinGuard},
     group_commit::{Group, GroupCommit, GroupMember},
     inmem::{Inmem, InmemProvider},
     inmem_lock::InmemLock,

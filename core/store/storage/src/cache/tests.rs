@@ -337,3 +337,24 @@ async fn large_values_share_a_budget() {
     put(&cache, "a", "new").await.unwrap();
     check(&cache, &probe, "a", Some("new"), 6).await;
 }
+
+#[tokio::test]
+async fn a_pin_lasts_until_a_write_or_the_end_of_its_guard() {
+    let op = Op::within(Duration::from_secs(60));
+    let probe = Probe::new();
+    let cache = Cache::new(probe.clone(), &CacheOptions::default());
+    let exists = async |key| cache.get(op, key).await.unwrap().is_some();
+    let names = async || cache.list(op, "core/", "", 0).await.unwrap().keys;
+
+    let pins = cache.pin(&["core/", "core/a", "core/b"]);
+    assert!(!exists("core/a").await && !exists("core/b").await && names().await.is_empty());
+    probe.put(op, "core/b", "1".into()).await.unwrap();
+    assert!(!exists("core/b").await && names().await.is_empty());
+
+    cache.put(op, "core/a", "1".into()).await.unwrap();
+    assert!(exists("core/a").await);
+    assert_eq!(names().await, ["a", "b"]);
+
+    drop(pins);
+    assert!(exists("core/b").await);
+}
