@@ -5,10 +5,10 @@
 //! the process itself, so the server polls its health. A storage for one server reports `conflict`
 //! if another server has taken it over, because the caches of this one are then outdated.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use node::Node;
-use plugin_api::{ErrorKind, Op, Storage};
+use node::{HEARTBEAT_KEY, Node};
+use plugin_api::{ErrorKind, Op, Placement, Storage};
 
 use crate::error::Error;
 
@@ -16,37 +16,60 @@ use crate::error::Error;
 mod tests;
 
 const INTERVAL: Duration = Duration::from_secs(1);
+/// Time between two checks of an idle shared storage, which the rollback detection reads anyway.
+const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 /// Time limit for one health check of the storage.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Waits until the storage reports damage or a conflict, and returns the error to stop the server with.
 /// The node gets the result of each check.
 pub(crate) async fn wait_for_damage(storage: &dyn Storage, node: &Node) -> Error {
-    poll(storage, INTERVAL, |result| node.note_storage_health(result)).await
+    let is_shared = node.settings().storage_placement == Placement::Shared;
+    let mut passed = None;
+    loop {
+        tokio::time::sleep(INTERVAL).await;
+        if is_shared && passed.is_some_and(|at| node.is_storage_idle_since(at, IDLE_INTERVAL)) {
+            continue;
+        }
+
+        let mut result = storage.health(Op::within(TIMEOUT)).await;
+        if let Some(error) = result.as_ref().err().and_then(reason_to_stop) {
+            return error;
+        }
+
+        // A plugin may have no health check, or pass it while its reads hang.
+        let has_failed = result.as_ref().is_err_and(|error| error.kind != ErrorKind::Unsupported);
+        let answers_reads = node.is_storage_idle_since(Instant::now(), IDLE_INTERVAL);
+        if is_shared
+            && node.has_ha()
+            && node.unsealed_period().is_some()
+            && !has_failed
+            && !answers_reads
+        {
+            result = storage.get(Op::within(TIMEOUT), HEARTBEAT_KEY).await.map(drop);
+        }
+
+        node.note_storage_health(&result);
+        passed = result.is_ok().then(Instant::now);
+    }
 }
 
-async fn poll(
-    storage: &dyn Storage,
-    interval: Duration,
-    note: impl Fn(&plugin_api::Result<()>),
-) -> Error {
-    loop {
-        tokio::time::sleep(interval).await;
-        let result = storage.health(Op::within(TIMEOUT)).await;
-        note(&result);
-        let Err(error) = result else { continue };
-        if error.kind == ErrorKind::Conflict {
+/// Logs and returns the reason to stop the server after a failed health check, if there is one.
+fn reason_to_stop(error: &plugin_api::Error) -> Option<Error> {
+    match error.kind {
+        ErrorKind::Conflict => {
             tracing::error!(%error, "another server uses the storage; stopping the server");
-            return Error::new(format!("the server stopped because {error}"));
+            Some(Error::new(format!("the server stopped because {error}")))
         }
-        // Other errors may pass, and requests that fail because of them are logged.
-        if error.kind == ErrorKind::Corrupt {
+        ErrorKind::Corrupt => {
             tracing::error!(%error, "the storage is damaged; stopping the server");
-            return Error::new(format!(
+            Some(Error::new(format!(
                 "the server stopped because its storage is damaged: {error}. Find and repair the \
                  fault (see the system's log for disk errors), then start the server: it reads the \
                  storage again and reports missing data"
-            ));
+            )))
         }
+        // Other errors may pass, and requests that fail because of them are logged.
+        _ => None,
     }
 }

@@ -264,8 +264,12 @@ async fn record_heartbeat(node: &Node, request: Request<Incoming>) -> HttpRespon
     let body = Limited::new(request.into_body(), HEARTBEAT_BYTES_MAX).collect().await;
     match body.ok().and_then(|body| heartbeat::decode(&body.to_bytes())) {
         Some(standby) => {
-            node.record_heartbeat(standby);
+            node.record_heartbeat(standby.clone());
+
             let mut response = HttpResponse::no_content();
+            if node.is_outranked(&standby) {
+                response.headers.extend([(heartbeat::OUTRANKED, http::HeaderValue::from(1))]);
+            }
             response.headers.extend(heartbeat::outage_headers(&node.outages()));
             response
                 .headers

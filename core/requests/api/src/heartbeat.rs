@@ -18,6 +18,8 @@ pub(crate) const PATH: &str = "/heartbeat";
 const OUTAGE: HeaderName = HeaderName::from_static("x-strongroom-outage");
 /// Header of the response with a number that changes when the standby must repeat its probes.
 pub(crate) const PROBES: HeaderName = HeaderName::from_static("x-strongroom-probes");
+/// Header of the response to a standby that must let another one take over first.
+pub(crate) const OUTRANKED: HeaderName = HeaderName::from_static("x-strongroom-outranked");
 
 #[derive(Deserialize, Serialize)]
 struct Heartbeat {

@@ -13,6 +13,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use arc_swap::ArcSwap;
 use audit::DeclaredDevice;
+use barrier::Store;
 use jiff::{SignedDuration, Timestamp};
 use logical::{Clock, Error, Result};
 use parking_lot::Mutex;
@@ -45,6 +46,8 @@ pub(crate) struct Facts {
     /// Audit devices that the configuration declares at present. A reload replaces them.
     pub(crate) declared_audit: ArcSwap<Vec<DeclaredDevice>>,
     pub(crate) storage: Arc<dyn Storage>,
+    /// The same storage, in the form that [`barrier::Barrier`] takes.
+    pub(crate) store: Store,
     pub(crate) cache: Option<Arc<Cache>>,
     pub(crate) protection: Arc<Protection>,
     pub(crate) clock: Clock,
@@ -88,7 +91,7 @@ pub(crate) enum JoinKey {
 impl Facts {
     pub(crate) fn new(
         settings: NodeSettings,
-        storage: Arc<dyn Storage>,
+        store: Store,
         cache: Option<Arc<Cache>>,
         protection: Protection,
         clock: Clock,
@@ -99,7 +102,8 @@ impl Facts {
             id: crypto::random::uuid(),
             declared_audit: ArcSwap::from_pointee(settings.audit_devices.clone()),
             settings,
-            storage,
+            storage: Arc::clone(store.storage()),
+            store,
             cache,
             protection: Arc::new(protection),
             clock,

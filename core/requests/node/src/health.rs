@@ -2,14 +2,14 @@
 //!
 //! The list comes from memory, so it is available while the storage hangs. What needs a call is
 //! observed by a task. `active` has the conditions that only the active node knows, and
-//! `successor` reacts to an outage of the audit log. `seals` and `rollback` check the stored data.
+//! `successor` reacts to its outages. `seals` and `rollback` check the stored data.
 
 pub(crate) mod active;
 pub(crate) mod issuers;
 pub(crate) mod plugins;
 pub(crate) mod rollback;
 pub(crate) mod seals;
-mod successor;
+pub(crate) mod successor;
 
 use std::{sync::Arc, time::Duration};
 
@@ -40,6 +40,9 @@ pub(crate) fn note_storage_health(facts: &Facts, result: &plugin_api::Result<()>
     let mut checks = facts.checks.lock();
     let failures = checks.storage.as_ref().map_or(0, |(failures, _)| *failures);
     let error = result.as_ref().err().filter(|error| error.kind != ErrorKind::Unsupported);
+    if failures > 0 && error.is_none() {
+        checks.has_failed_reload = false;
+    }
     checks.storage = error.map(|error| (failures.saturating_add(1), error.clone()));
 }
 

@@ -11,6 +11,7 @@ mod audit_stanzas;
 pub(crate) mod hold;
 mod init;
 mod leadership;
+mod read_ahead;
 mod reopen;
 mod restore;
 mod seals;

@@ -142,7 +142,7 @@ impl Node {
             stored::await_state(&store, &storage, cache.as_deref(), &protection, &settings).await?;
         let facts = Arc::new(Facts::new(
             settings,
-            storage,
+            store.clone(),
             cache,
             protection,
             clock,
@@ -158,7 +158,7 @@ impl Node {
             initialization: Initialization::new(pending_cleanup),
             joining: Joining::new(&facts, &transition),
             seal_proofs: Arc::new(SealProofs::new(&facts, &archives)),
-            rollback: Arc::new(RollbackDetector::new(&facts, store.clone())),
+            rollback: Arc::new(RollbackDetector::new(&facts)),
             rounds: Arc::new(Rounds::new(&facts, &archives)),
             facts,
             store,

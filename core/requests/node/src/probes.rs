@@ -25,7 +25,7 @@ use tokio::{
     time::{Instant, timeout, timeout_at},
 };
 
-use crate::{active::Active, facts::Facts, snapshots::Archives};
+use crate::{active::Active, facts::Facts, snapshots::Archives, storage_calls::IDLE_READ_PERIOD};
 
 /// Time for which a call waits for its probes. Slower ones continue.
 const WAIT_MAX: Duration = Duration::from_secs(10);
@@ -80,6 +80,7 @@ pub(crate) struct Probes {
 struct State {
     entries: BTreeMap<Key, Entry>,
     next_scan: Option<Instant>,
+    earlier: parking_lot::Mutex<view::EarlierReads>,
 }
 
 /// The kind of a probe, and a text that is equal for all mounts that can share its result.
@@ -137,10 +138,17 @@ impl Probes {
     ) -> Result<Vec<Outcome>> {
         let mut state = self.state.lock().await;
         let is_due = state.next_scan.is_none_or(|time| time <= Instant::now());
+        let is_outdated = self.is_outdated.swap(false, Ordering::Relaxed) || is_fresh;
+
         let mut deadline = None;
-        if self.is_outdated.swap(false, Ordering::Relaxed) || is_fresh || is_due {
+        if is_outdated || is_due {
+            let earlier = state.earlier.get_mut();
+            if is_outdated || !facts.store.is_idle_since(earlier.since, IDLE_READ_PERIOD) {
+                *earlier = view::EarlierReads::default();
+            }
+
             state.next_scan = None;
-            let (found, reads) = scan::scan(facts, archives, barrier).await?;
+            let (found, reads) = scan::scan(facts, archives, barrier, &state.earlier).await?;
             self.start_due(&mut state, found, facts.clock.now().as_second(), is_fresh);
             let pause = (PAUSE_PER_READ * reads).clamp(PAUSE_MIN, PAUSE_MAX);
             state.next_scan = Some(Instant::now() + pause);

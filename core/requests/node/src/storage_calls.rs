@@ -9,6 +9,8 @@ use crate::errors::barrier_error;
 
 /// Timeout of a storage operation.
 pub(crate) const STORAGE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time after which a task that polls an idle storage reads its entries again.
+pub(crate) const IDLE_READ_PERIOD: Duration = Duration::from_mins(1);
 
 /// Returns the deadline of a storage operation that begins now.
 pub(crate) fn op() -> Op {

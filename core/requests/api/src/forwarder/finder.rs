@@ -1,117 +1,187 @@
 //! The task that finds the active node and sends it heartbeats.
+//!
+//! Lookups and heartbeats run concurrently. So a storage that hangs stops no heartbeat, and a slow
+//! heartbeat does not hide a failover.
 
 use std::{
+    pin::pin,
     sync::{Arc, Weak},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
-use node::{ActiveNode, HealthState, Node};
-use tokio::time::{Instant, sleep, timeout};
+use node::{ActiveNode, Fault, HealthState, Node};
+use tokio::{
+    sync::watch,
+    time::{sleep, timeout},
+};
 
 use super::{Forwarder, Link, Target};
 
-/// Time between two heartbeats from a standby to the active node.
+/// Time between two heartbeats from a standby to the active node, and between two lookups.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
-/// Minimum pause between two searches for the active node. It limits the load during a failover.
+/// Time between two lookups while heartbeats succeed and the storage is idle.
+const IDLE_LOOKUP_INTERVAL: Duration = Duration::from_secs(30);
+/// Minimum pause between two lookups or heartbeats. It limits the load during a failover.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// State of the task that searches for the active node, kept between two searches.
-#[derive(Default)]
-struct Finder {
-    link: Option<Arc<Link>>,
-    /// Time of the first failed heartbeat since the last one that was answered.
-    failing_since: Option<Instant>,
-    has_begun: bool,
+/// The link to the node that the storage names as active, if that node takes forwarded requests.
+type Found = watch::Sender<Option<Arc<Link>>>;
+
+/// Follows the active node until this node is dropped.
+pub(super) async fn run(forwarder: Arc<Forwarder>, node: Weak<Node>) {
+    let found = Found::new(None);
+    let mut links = found.subscribe();
+    let heartbeats = async {
+        loop {
+            let Some(link) = links.borrow_and_update().clone() else {
+                let _ = links.changed().await;
+                continue;
+            };
+            tokio::select! {
+                biased;
+                _ = links.changed() => {}
+                () = forwarder.send_heartbeats(&node, &link) => return,
+            }
+        }
+    };
+    tokio::select! {
+        () = forwarder.repeat_lookups(&node, &found) => {}
+        () = heartbeats => {}
+    }
 }
 
-/// Searches for the active node again and again, until this node is dropped.
-pub(super) async fn run(forwarder: Arc<Forwarder>, node: Weak<Node>) {
-    let mut finder = Finder::default();
-    loop {
-        let Some(node) = node.upgrade() else { return };
-        let target = finder.search(&node, forwarder.takeover_max).await;
-        let is_urgent =
-            matches!(target, Target::Unknown) && node.health_state() == HealthState::Standby;
-        let news = node.probe_news();
-        drop(node);
-        forwarder.publish(target);
-        if !is_urgent {
-            // A request that cannot be forwarded ends this pause.
+impl Forwarder {
+    async fn repeat_lookups(&self, node: &Weak<Node>, found: &Found) {
+        let mut last = None;
+        while let Some(node) = node.upgrade() {
+            if !is_standby(&node) || last.is_none() {
+                self.note_contact(&node, Vec::new());
+            }
+
+            let is_linked = is_standby(&node)
+                && found.borrow().is_some()
+                && matches!(*self.target.borrow(), Target::Node(_));
+            let is_idle =
+                last.is_some_and(|at| node.is_storage_idle_since(at, IDLE_LOOKUP_INTERVAL));
+            if !is_linked || !is_idle {
+                last = Some(Instant::now());
+                self.look_up(&node, found).await;
+            }
+
+            let is_urgent = is_standby(&node) && matches!(*self.target.borrow(), Target::Unknown);
+            drop(node);
+            if !is_urgent {
+                // A request that cannot be forwarded ends this pause.
+                let _ = timeout(HEARTBEAT_INTERVAL, self.wake.notified()).await;
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    /// Reads which node is active, and replaces the link if it leads to another activation.
+    async fn look_up(&self, node: &Node, found: &Found) {
+        let known = found.borrow().as_ref().map(|link| link.active.clone());
+        let active = node.active_node().await.unwrap_or_else(|error| {
+            tracing::debug!(%error, "cannot read which node is active");
+            // The active node may still reach the storage.
+            known.clone()
+        });
+
+        match active {
+            Some(active) if active.cluster_addr.is_empty() => {
+                found.send_replace(None);
+                self.note_contact(node, Vec::new());
+                self.publish(Target::ForwardingDisabled(active));
+            }
+            Some(active) if known.as_ref() == Some(&active) => {}
+            Some(active) => {
+                // A node that has only reloaded its state still serves the previous link.
+                if known.is_none_or(|known| known.cluster_addr != active.cluster_addr) {
+                    found.send_replace(None);
+                    self.publish(Target::Unknown);
+                }
+                found.send_replace(link_to(node, active).await);
+            }
+            None => {
+                found.send_replace(None);
+                self.publish(Target::Unknown);
+            }
+        }
+    }
+
+    /// Sends heartbeats on a link, and publishes whether it works. Returns when this node is dropped.
+    async fn send_heartbeats(&self, node: &Weak<Node>, link: &Arc<Link>) {
+        let mut targets = self.target.subscribe();
+        let mut failing_since = None;
+        let mut round_trip = Duration::ZERO;
+        while let Some(node) = node.upgrade() {
+            let start = Instant::now();
+            let target = match self.send_heartbeat(&node, link, round_trip).await {
+                None => Target::Unknown,
+                Some(Ok(outages)) => {
+                    self.note_contact(&node, outages);
+                    failing_since = None;
+                    round_trip = start.elapsed();
+                    Target::Node(Arc::clone(link))
+                }
+                // If the active node had crashed, another one would be active by now. So the node
+                // still runs, and only the connection to it does not work.
+                Some(Err(error))
+                    if failing_since.get_or_insert(start).elapsed() >= self.takeover_max =>
+                {
+                    Target::Unreachable { active: link.active.clone(), error }
+                }
+                Some(Err(_)) => Target::Unknown,
+            };
+            if matches!(target, Target::Unknown) {
+                self.wake.notify_one();
+            }
+            self.publish(target);
+
+            let news = node.probe_news();
+            drop(node);
+            let outdated = targets.wait_for(|target| matches!(target, Target::Unknown));
             tokio::select! {
-                _ = timeout(HEARTBEAT_INTERVAL, forwarder.wake.notified()) => {}
+                _ = timeout(HEARTBEAT_INTERVAL, outdated) => {}
                 () = news.notified() => {}
             }
+            sleep(PAUSE).await;
         }
-        sleep(PAUSE).await;
+    }
+
+    /// Sends one heartbeat if this node is a standby. New requests wait while the response is
+    /// overdue, because a request that is sent to a dead node cannot be sent again.
+    async fn send_heartbeat(
+        &self,
+        node: &Node,
+        link: &Arc<Link>,
+        round_trip: Duration,
+    ) -> Option<Result<Vec<Fault>, String>> {
+        if !is_standby(node) {
+            return None;
+        }
+
+        let mut heartbeat = pin!(link.send_heartbeat(node));
+        if let Ok(result) = timeout(HEARTBEAT_INTERVAL + round_trip, heartbeat.as_mut()).await {
+            return Some(result);
+        }
+        self.mark_outdated(link);
+        Some(heartbeat.await)
+    }
+
+    /// Records that this node can serve. Requests wait during a failover, so that is no outage.
+    fn note_contact(&self, node: &Node, outages: Vec<Fault>) {
+        node.note_active_node(self.takeover_max + HEARTBEAT_INTERVAL, outages);
     }
 }
 
-impl Finder {
-    async fn search(&mut self, node: &Node, takeover_max: Duration) -> Target {
-        // Requests wait for `takeover_max`, so a failover is not an outage.
-        let can_serve = |outages| node.note_active_node(takeover_max + HEARTBEAT_INTERVAL, outages);
-        if node.health_state() != HealthState::Standby || !self.has_begun {
-            can_serve(Vec::new());
-            self.has_begun = true;
-        }
-        let Some(active) = self.active_node(node).await else {
-            (self.link, self.failing_since) = (None, None);
-            return Target::Unknown;
-        };
-        if active.cluster_addr.is_empty() {
-            can_serve(Vec::new());
-            return Target::ForwardingDisabled(active);
-        }
-        let Some(link) = self.link_to(node, active).await else { return Target::Unknown };
-        let error = match link.send_heartbeat(node).await {
-            Ok(outages) => {
-                can_serve(outages);
-                self.failing_since = None;
-                return Target::Node(link);
-            }
-            Err(error) => error,
-        };
-        // If the active node had crashed, another one would be active by now. So the node still
-        // runs, and only the connection to it does not work.
-        let since = *self.failing_since.get_or_insert_with(Instant::now);
-        if since.elapsed() < takeover_max {
-            return Target::Unknown;
-        }
-        Target::Unreachable { active: link.active.clone(), error }
-    }
+async fn link_to(node: &Node, active: ActiveNode) -> Option<Arc<Link>> {
+    let link = Link::new(node, active).await.inspect_err(|error| {
+        tracing::warn!(%error, "cannot prepare the connection to the active node, retrying");
+    });
+    link.ok()?.map(Arc::new)
+}
 
-    async fn active_node(&self, node: &Node) -> Option<ActiveNode> {
-        let found = match self.link.as_ref().filter(|_| self.failing_since.is_none()) {
-            // A storage that hangs must not end the heartbeats on a link that works.
-            Some(link) => match timeout(HEARTBEAT_INTERVAL, node.active_node()).await {
-                Ok(found) => found,
-                Err(_) => return Some(link.active.clone()),
-            },
-            None => node.active_node().await,
-        };
-        match found {
-            Ok(active) => active,
-            Err(error) => {
-                tracing::debug!(%error, "cannot read which node is active");
-                // The active node may still reach the storage.
-                self.link.as_ref().map(|link| link.active.clone())
-            }
-        }
-    }
-
-    /// Returns the current connection if it leads to this active node, or else creates a new one.
-    async fn link_to(&mut self, node: &Node, active: ActiveNode) -> Option<Arc<Link>> {
-        if let Some(link) = self.link.as_ref().filter(|link| link.active == active) {
-            return Some(Arc::clone(link));
-        }
-        self.failing_since = None;
-        self.link = match Link::new(node, active).await {
-            Ok(link) => link.map(Arc::new),
-            Err(error) => {
-                tracing::warn!(%error, "cannot prepare the connection to the active node, retrying");
-                None
-            }
-        };
-        self.link.clone()
-    }
+fn is_standby(node: &Node) -> bool {
+    node.health_state() == HealthState::Standby
 }

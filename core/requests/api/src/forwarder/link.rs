@@ -21,8 +21,8 @@ use crate::{
     response::{HttpResponse, REPEATABLE},
 };
 
-/// Maximum time until the response to a heartbeat.
-const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Maximum time until the response to a heartbeat. The first one also opens the connection.
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(crate) type BoxError = Box<dyn StdError + Send + Sync>;
 /// Body of a request to another node.
@@ -95,6 +95,7 @@ impl Link {
         match response.status() {
             StatusCode::NO_CONTENT => {
                 node.note_probes_asked(heartbeat::probes_asked(response.headers()).unwrap_or(0));
+                node.note_outranked(response.headers().contains_key(heartbeat::OUTRANKED));
                 Ok(heartbeat::outages(response.headers()))
             }
             StatusCode::MISDIRECTED_REQUEST => Err(format!(

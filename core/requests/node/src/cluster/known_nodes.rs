@@ -6,7 +6,7 @@
 
 use std::{
     sync::{Arc, Weak},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use barrier::Transaction;
@@ -18,7 +18,7 @@ use tokio::time::sleep;
 
 use crate::{
     active::Active, background::workers::StepResult, cluster::leader, errors::no_longer_active,
-    facts::Facts,
+    facts::Facts, storage_calls::IDLE_READ_PERIOD,
 };
 
 /// Storage key of the list.
@@ -43,20 +43,29 @@ impl From<&HaNode> for KnownNode {
     }
 }
 
-/// Waits until the next comparison, and stores the nodes that are new.
+/// Stores the nodes that are new, for as long as this node is active.
 pub(crate) async fn run(active: Arc<Active>, facts: Weak<Facts>) -> Result<StepResult> {
     if !facts.upgrade().is_some_and(|facts| facts.has_ha()) {
         return Ok(StepResult::Done);
     }
-    sleep(PERIOD).await;
-    let Some(nodes) = facts.upgrade().map(|facts| leader::cluster_nodes(&facts)) else {
-        return Ok(StepResult::Done);
-    };
-    // Other log lines report a storage that fails.
-    if let Err(error) = remember(&active, nodes.iter().map(KnownNode::from).collect()).await {
-        tracing::debug!(%error, "cannot read the list of known nodes, retrying");
+
+    let mut compared = Vec::new();
+    let mut compared_at = Instant::now();
+    loop {
+        sleep(PERIOD).await;
+        let Some(facts) = facts.upgrade() else { return Ok(StepResult::Done) };
+        let present: Vec<_> = leader::cluster_nodes(&facts).iter().map(KnownNode::from).collect();
+        if present == compared && facts.store.is_idle_since(compared_at, IDLE_READ_PERIOD) {
+            continue;
+        }
+
+        compared_at = Instant::now();
+        match remember(&active, present.clone()).await {
+            Ok(_) => compared = present,
+            // Other log lines report a storage that fails.
+            Err(error) => tracing::debug!(%error, "cannot read the list of known nodes, retrying"),
+        }
     }
-    Ok(StepResult::Repeat)
 }
 
 /// Adds the present nodes to the stored list, and returns the list.

@@ -19,19 +19,19 @@ pub(crate) struct Checks {
     pub(crate) lacks_majority: bool,
     /// The end of the last failed attempt to become active, and whether the one before has failed too.
     pub(crate) failed_activation: Option<(Instant, bool)>,
+    /// Whether the last reload of the state has failed, and no storage outage has ended since.
+    pub(crate) has_failed_reload: bool,
     pub(crate) succession: Succession,
 }
 
-/// What a node knows about its audit devices during an outage of the audit log.
+/// What a node knows about its fitness to replace the active node.
 #[derive(Default)]
 pub(crate) struct Succession {
-    /// Whether the devices of this standby work. `None` unless the active node has the outage.
+    /// Whether the audit devices of this standby work. `None` unless those of the active node fail.
     pub(crate) would_log: Option<bool>,
     pub(crate) is_testing: bool,
-    /// Time when this node last made way.
-    pub(crate) stepped_down: Option<Instant>,
-    /// Time when this node last logged that it has no successor.
-    pub(crate) warned: Option<Instant>,
+    /// Whether the active node has last said that another standby is a better successor.
+    pub(crate) is_outranked: bool,
 }
 
 impl Checks {
@@ -42,6 +42,7 @@ impl Checks {
 
     /// Records the result of an attempt to become active with the HA lock.
     pub(crate) fn note_activation(&mut self, has_failed: bool) {
+        self.has_failed_reload = false;
         let again = self.failed_activation.is_some();
         self.failed_activation = has_failed.then(|| (Instant::now(), again));
     }

@@ -12,14 +12,12 @@ use logical::Result;
 use parking_lot::Mutex;
 use quota::Kind;
 use sys::{Condition, Fault};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use crate::{active::Active, background::workers::StepResult, facts::Facts, health::successor};
 
 /// Time between two tests of what has failed.
 const PERIOD: Duration = Duration::from_secs(2);
-/// Time for which the audit log must fail before the node steps down.
-const AUDIT_OUTAGE_MAX: Duration = Duration::from_secs(10);
 /// Time after which requests that wait for a reload of the state count as refused.
 const RELOAD_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of namespaces that a report names for one kind of condition.
@@ -112,28 +110,15 @@ fn damage(active: &Active) -> Vec<Condition> {
     all
 }
 
-/// Tests what has failed, because no request may come that would notice a repair. Lets a standby
-/// take over while the audit log of this node fails.
-pub(crate) async fn run(
-    active: Arc<Active>,
-    facts: Weak<Facts>,
-    step_down: impl Fn(&str),
-) -> Result<StepResult> {
+/// Tests what has failed, because no request may come that would notice a repair.
+pub(crate) async fn run(active: Arc<Active>, facts: Weak<Facts>) -> Result<StepResult> {
     // What has stopped the previous active node may stop this one too.
     if facts.upgrade().is_some_and(|facts| successor::take_audit_doubt(&facts)) {
         active.audit.suspect_devices();
     }
-    let mut audit_worked = Instant::now();
     loop {
         active.audit.test_failed_devices().await;
         active.health.is_applying.store(active.performance.enter().await.is_err(), Relaxed);
-        if !active.audit.health().refuses_requests {
-            audit_worked = Instant::now();
-        } else if audit_worked.elapsed() > AUDIT_OUTAGE_MAX
-            && let Some(facts) = facts.upgrade()
-        {
-            successor::make_way(&facts, &step_down);
-        }
         sleep(PERIOD).await;
     }
 }

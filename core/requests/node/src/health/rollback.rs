@@ -6,10 +6,10 @@
 
 use std::{
     sync::{Arc, Weak},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
-use barrier::{Barrier, Claim, GuardOptions, Store};
+use barrier::{Barrier, Claim, GuardOptions};
 use jiff::Timestamp;
 use logical::Result;
 use mount::translate;
@@ -26,20 +26,22 @@ use crate::{
 const ROLLBACK_MARKER: &str = "core/check-rollback";
 /// Time between two checks.
 const PERIOD: Duration = Duration::from_secs(1);
+/// Time between two reads of a missing marker while the storage is idle.
+const IDLE_MARKER_PERIOD: Duration = Duration::from_secs(10);
 
 /// Compares the storage with the commits that this node has seen.
 pub(crate) struct RollbackDetector {
     facts: Arc<Facts>,
-    store: Store,
     /// The time at which this node has noticed a rollback, until the storage has the marker.
     unstored: Mutex<Option<Timestamp>>,
 }
 
 /// Checks the storage of an unsealed node regularly.
 pub(crate) async fn watch(detector: Weak<RollbackDetector>, barrier: &Barrier) {
+    let mut marker_read = None;
     while let Some(detector) = detector.upgrade().filter(|it| it.facts.watches_for_rollback()) {
         // Other log lines report a storage that fails.
-        if let Err(error) = detector.check_for_rollback(barrier).await {
+        if let Err(error) = detector.check_for_rollback(barrier, &mut marker_read).await {
             tracing::debug!(error = error.with_cause(), "cannot check for a rollback, retrying");
         }
         drop(detector);
@@ -48,11 +50,15 @@ pub(crate) async fn watch(detector: Weak<RollbackDetector>, barrier: &Barrier) {
 }
 
 impl RollbackDetector {
-    pub(crate) fn new(facts: &Arc<Facts>, store: Store) -> Self {
-        Self { facts: Arc::clone(facts), store, unstored: Mutex::default() }
+    pub(crate) fn new(facts: &Arc<Facts>) -> Self {
+        Self { facts: Arc::clone(facts), unstored: Mutex::default() }
     }
 
-    async fn check_for_rollback(&self, barrier: &Barrier) -> Result<()> {
+    async fn check_for_rollback(
+        &self,
+        barrier: &Barrier,
+        marker_read: &mut Option<Instant>,
+    ) -> Result<()> {
         let active = self.facts.state.load().active().cloned();
         let claim = active.as_ref().and_then(|active| Some((active, active.claim.as_ref()?)));
         match claim {
@@ -64,7 +70,16 @@ impl RollbackDetector {
                 Err(error) => tracing::debug!(%error, "cannot renew the claim, retrying"),
             },
         }
-        self.report_rollback(self.store.take_rollback()).await
+
+        let store = &self.facts.store;
+        let is_new = store.take_rollback();
+        let is_idle = marker_read.is_some_and(|at| store.is_idle_since(at, IDLE_MARKER_PERIOD));
+        if is_idle && !is_new && !self.facts.observed.has(Fault::STORAGE_ROLLBACK) {
+            return Ok(());
+        }
+
+        *marker_read = Some(Instant::now());
+        self.report_rollback(is_new).await
     }
 
     /// Compares the storage with the memory of this node. An activation calls this before its claim
@@ -82,7 +97,7 @@ impl RollbackDetector {
             }
             looked => looked.map_err(translate)?,
         }
-        if self.store.take_rollback() { self.report_rollback(true).await } else { Ok(()) }
+        if self.facts.store.take_rollback() { self.report_rollback(true).await } else { Ok(()) }
     }
 
     /// Makes the commits of an activation fail if the storage loses what they depend on.

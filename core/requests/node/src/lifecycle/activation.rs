@@ -1,7 +1,7 @@
 //! Begin and end of an activation: the node claims the storage, loads its state, and starts the
 //! background workers. Afterwards it is a standby or sealed.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use barrier::{
     Barrier, Claim,
@@ -17,7 +17,7 @@ use crate::{
     active::{self, Active},
     background::{
         intents, keyring, namespaces, periodic, presence,
-        workers::{StepResult, Workers, start},
+        workers::{Workers, start},
     },
     cluster::{autopilot, known_nodes, leader},
     errors::{seal_error, unfinished_restore},
@@ -26,7 +26,7 @@ use crate::{
         state::{Activation, LeadershipCommand, SealedBy, State, Unsealed},
     },
     health,
-    lifecycle::{hold, reopen, seals},
+    lifecycle::{hold, read_ahead, reopen, seals},
     node::control::NodeControl,
     replication_metrics, roles,
     snapshots::{schedules, stage},
@@ -55,6 +55,20 @@ impl Node {
             cache.purge();
         }
         barrier.reset_parsed_values(self.facts.cache.is_some());
+
+        // Without a claim, another server could change what was read ahead.
+        let cache = self.facts.cache.as_deref().filter(|_| claim.is_some());
+        read_ahead::during(cache, Box::pin(self.load_state(unsealed, lease, claim))).await
+    }
+
+    /// Loads the server state under a new claim, and announces this node to the standbys.
+    async fn load_state(
+        &self,
+        unsealed: &Unsealed,
+        lease: &Arc<LeaderLease>,
+        claim: Option<Claim>,
+    ) -> Result<Arc<Active>> {
+        let barrier = unsealed.barrier.clone();
         self.refresh_keys(unsealed).await?;
         let claim = active::keep_claim_readable(&barrier, lease, claim).await?;
         self.rollback.guard_claim(&barrier, claim.as_ref()).await?;
@@ -131,7 +145,7 @@ impl Node {
                 crate::background::stream::trim,
             ),
             start(active, "the hold on work", with(node, hold::run)),
-            start(active, "testing what has failed", with(node, watch_health)),
+            start(active, "testing what has failed", with(facts, health::active::run)),
             start(active, "finding the data format", crate::data_format::search::run),
             start(active, "keyring maintenance", keyring::run),
             start(active, "updating the seals", with(node, seals::run)),
@@ -235,17 +249,6 @@ fn with<T: Clone + Send, F>(
 ) -> impl Fn(Arc<Active>) -> F + Send + use<T, F> {
     let part = part.clone();
     move |active| step(active, part.clone())
-}
-
-/// Tests what has failed, and steps down if the health of this node calls for that.
-async fn watch_health(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
-    let facts = node.upgrade().map(|node| Arc::downgrade(&node.facts)).unwrap_or_default();
-    let step_down = |reason: &str| {
-        if let Some(node) = node.upgrade() {
-            node.step_down(reason);
-        }
-    };
-    health::active::run(active, facts, step_down).await
 }
 
 async fn store_seal_key(active: &Active, key: &Secret<Vec<u8>>) -> Result<()> {

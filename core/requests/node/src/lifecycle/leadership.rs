@@ -28,6 +28,10 @@ const LOCK_WAIT: Duration = Duration::from_secs(30);
 const RETRY: Duration = Duration::from_secs(1);
 /// Time for which a node does not try to acquire the lock after it has stepped down.
 const STEP_DOWN_PAUSE: Duration = Duration::from_secs(10);
+/// Minimum time for which a standby leaves a free lock to a better successor.
+const HEAD_START: Duration = Duration::from_secs(2);
+/// Number of round trips to the lock service that are added to [`HEAD_START`].
+const HEAD_START_ROUND_TRIPS: u32 = 3;
 
 impl Node {
     /// Starts the task that makes this node active whenever it gets the HA lock, and the checks that
@@ -56,6 +60,19 @@ impl Node {
             self.facts.checks.lock().note_activation(false);
             return Ok(());
         };
+
+        // The better successor may have failed too, so this node passes only once.
+        if std::mem::take(&mut self.facts.checks.lock().succession.is_outranked) {
+            tracing::info!(
+                "this node is not ready, so it lets another standby try to become active first"
+            );
+            let start = Instant::now();
+            held_lock.release().await;
+            sleep((HEAD_START + start.elapsed() * HEAD_START_ROUND_TRIPS).min(STEP_DOWN_PAUSE))
+                .await;
+            return Ok(());
+        }
+
         let held_lock = Arc::new(held_lock);
         let lead = async {
             let transition = self.transition.lock().await;
@@ -185,12 +202,18 @@ async fn run_checks(node: Weak<Node>, unsealed: Arc<Unsealed>) {
     let seals = health::seals::watch(Arc::downgrade(&parts.seal_proofs), &unsealed.barrier);
     let rollback = health::rollback::watch(Arc::downgrade(&parts.rollback), &unsealed.barrier);
     let probes = readiness::rounds::watch(Arc::downgrade(&parts.rounds));
+    let outages = health::successor::watch(Arc::downgrade(&parts.facts), |reason| {
+        if let Some(node) = node.upgrade() {
+            node.step_down(reason);
+        }
+    });
     drop(parts);
+
     tokio::select! {
         biased;
         () = unsealed.wait_for_seal() => {}
         () = probes => {}
-        _ = futures_util::future::join(seals, rollback) => {}
+        _ = futures_util::future::join3(seals, rollback, outages) => {}
     }
     if let Some(node) = node.upgrade() {
         node.facts.protection.end_proofs();

@@ -124,7 +124,10 @@ impl Node {
         claim: Option<&Claim>,
     ) -> Result<bool> {
         let Activation { active: retired, unsealed, .. } = activation;
-        match self.activate(unsealed, &retired.leader_lease, claim).await {
+        let loaded = self.activate(unsealed, &retired.leader_lease, claim).await;
+        self.facts.checks.lock().has_failed_reload = loaded.is_err();
+
+        match loaded {
             Ok(fresh) => Ok(self.install(unsealed, fresh, Some(retired))),
             Err(error) if is_deposed(&error) => {
                 self.yield_to_other_node(retired);

@@ -19,7 +19,7 @@ use crate::{
 
 /// Time after which a standby whose storage does not respond reports that it knows no active node.
 /// A Raft leader that has lost its majority answers no reads.
-const LOOKUP_MAX: Duration = Duration::from_secs(2);
+const LOOKUP_MAX: Duration = Duration::from_secs(5);
 
 impl Node {
     /// Returns the active node of the cluster, as reported by `sys/leader`. Fails if this node is

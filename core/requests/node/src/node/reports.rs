@@ -1,8 +1,11 @@
 //! The entry points of `health` and `readiness` for the server and the HTTP layer.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
-use sys::{Condition, Fault};
+use sys::{Condition, Fault, HaNode};
 use tokio::sync::Notify;
 
 use crate::{
@@ -35,6 +38,21 @@ impl Node {
     /// Returns the signal for a new result of the probes, which a heartbeat should carry at once.
     pub fn probe_news(&self) -> Arc<Notify> {
         Arc::clone(&self.rounds.has_news)
+    }
+
+    /// Reports whether another standby would replace this active node better than `standby`.
+    pub fn is_outranked(&self, standby: &HaNode) -> bool {
+        health::successor::is_outranked(&self.facts, standby)
+    }
+
+    /// Records whether the active node knows a better successor than this standby.
+    pub fn note_outranked(&self, is_outranked: bool) {
+        self.facts.checks.lock().succession.is_outranked = is_outranked;
+    }
+
+    /// Reports whether a poll of the storage can be skipped. See [`barrier::Store::is_idle_since`].
+    pub fn is_storage_idle_since(&self, time: Instant, age_max: Duration) -> bool {
+        self.facts.store.is_idle_since(time, age_max)
     }
 
     /// Records the result of a health check of the storage.

@@ -21,9 +21,13 @@ use logical::{
     PrefixView, Program, Programs, Result, View, read_each,
 };
 use mount::{BackendCatalog, MountClass, MountRecord, TransactionView, UnsupportedBackend};
+use parking_lot::Mutex;
 use sys::{NAMESPACE_RECORDS, NamespaceRecord};
 
-use super::{Key, Probe, Verdict, view::ScanView};
+use super::{
+    Key, Probe, Verdict,
+    view::{EarlierReads, ScanView},
+};
 use crate::{
     active::hold::Restored,
     builtin::catalog,
@@ -59,6 +63,7 @@ pub(super) async fn scan(
     facts: &Facts,
     archives: &Archives,
     barrier: &Barrier,
+    earlier: &Mutex<EarlierReads>,
 ) -> Result<(BTreeMap<Key, Probe>, u32)> {
     let is_standby = matches!(**facts.state.load(), State::Standby(_));
     let (transaction, outdated_cache) =
@@ -67,10 +72,18 @@ pub(super) async fn scan(
         barrier,
         inner: TransactionView(&transaction),
         outdated_cache,
+        earlier,
         reads: AtomicU32::new(0),
     };
-    let has_flag = facts.hold_flag.lock().is_some();
-    let is_held = has_flag || archives.restored().await? == Some(Restored::TestCopy);
+
+    let known = earlier.lock().is_test_copy;
+    let is_test_copy = match known {
+        Some(known) => known,
+        None => archives.restored().await? == Some(Restored::TestCopy),
+    };
+    earlier.lock().is_test_copy = Some(is_test_copy);
+    let is_held = is_test_copy || facts.hold_flag.lock().is_some();
+
     let unused = || -> Arc<dyn Backend> { Arc::new(UnsupportedBackend) };
     let catalog =
         catalog(unused(), unused(), unused(), (facts.settings.backend_types)(), Vec::new());

@@ -16,6 +16,7 @@ use storage::InmemLock;
 
 use crate::{
     Fault, HealthState, Leader, Lock,
+    active::gate::Invalidation,
     cluster::known_nodes::{self, KnownNode},
     storage_calls::op,
     tests::{
@@ -319,7 +320,23 @@ async fn an_unconfirmed_write_is_not_left_to_the_next_active_node() {
 async fn a_standby_whose_storage_hangs_reports_no_active_node() {
     let Cluster { second, .. } = &Cluster::start(false).await;
     second.storage.block_at("core/leader");
-    let leader = tokio::time::timeout(Duration::from_secs(8), second.node.leader()).await;
+    let leader = tokio::time::timeout(Duration::from_secs(20), second.node.leader()).await;
     let Leader::Other { api_addr, .. } = leader.unwrap().unwrap() else { panic!() };
     assert_eq!(api_addr, "");
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_node_that_cannot_reload_its_state_steps_down() {
+    let Cluster { first, second, .. } = &Cluster::start(false).await;
+    first.storage.set_full(true);
+    first.active().gate.invalidate(Invalidation::Outdated);
+
+    testkit::poll::until("the node steps down", async || {
+        first.node.record_heartbeat(second.node.as_ha_node(false));
+        first.node.health_state() == HealthState::Standby
+    })
+    .await;
+    first.storage.set_full(false);
+    until_active(second).await;
 }

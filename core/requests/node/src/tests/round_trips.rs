@@ -17,10 +17,11 @@ use parking_lot::Mutex;
 use plugin_api::{Capabilities, Check, Entry, Op, Page, Result, Storage, Version, Write};
 use seal::Protection;
 use serde_json::json;
-use storage::Inmem;
+use storage::{Cache, CacheOptions, Inmem};
 
 use crate::{
     Node,
+    active::gate::Invalidation,
     background::leases::find_leases,
     tests::server::{Server, TestRequest},
 };
@@ -112,6 +113,23 @@ async fn add_logins(server: &Server) {
 fn take_timers(server: &Server) -> usize {
     let later = Timestamp::now() + Duration::from_secs(7200);
     server.namespace().access.leases.due(later, usize::MAX).len()
+}
+
+#[tokio::test]
+async fn an_activation_reads_ahead() {
+    let _serial = SERIAL.lock().await;
+    let storage = Arc::new(DistantStorage::default());
+    let cache = Arc::new(Cache::new(storage.clone(), &CacheOptions::default()));
+    let mut components = Server::components(cache.clone(), Protection::shamir());
+    components.cache = Some(cache);
+    let server = Server::initialize(Arc::default(), Node::start(components).await.unwrap()).await;
+    server.stop_workers();
+
+    storage.watch("");
+    server.active().gate.invalidate(Invalidation::Outdated);
+    server.node.valid_state().await.unwrap();
+    let trips = storage.trips.load(SeqCst);
+    assert!(trips <= 16, "{trips} round trips; add the new keys to lifecycle/read_ahead.rs");
 }
 
 #[tokio::test]

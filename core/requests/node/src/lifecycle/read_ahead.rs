@@ -1,0 +1,63 @@
+//! Reads concurrently what each activation needs, because its parts load one after the other.
+
+use futures_util::{StreamExt, TryStreamExt, future::join, stream};
+use plugin_api::Storage;
+use storage::Cache;
+
+use crate::storage_calls::op;
+
+/// Number of concurrent reads. Each may need its own connection to the storage backend.
+const READS_MAX: usize = 8;
+
+/// Keys and folders in the order of their use. A missing name only costs a round trip. Only the
+/// holder of the claim may write to them, which rules out the claim itself.
+const NAMES: &[&str] = &[
+    "core/keyring",
+    "core/replication/dr/role",
+    "core/replication/performance/role",
+    "core/history",
+    "core/log/history",
+    "core/cluster/local/info",
+    "core/version-history-2",
+    "core/version-history",
+    "core/audit-declared",
+    "core/audited-headers",
+    "sys/quotas/rate-limit/",
+    "sys/quotas/lease-count/",
+    "sys/quotas/config",
+    "sys/quotas/generation",
+    "sys/token/batch-keys",
+    "sys/token/former-keys",
+    "sys/policy/default",
+    "sys/policy/response-wrapping",
+    "sys/token/salt",
+    "sys/revoke/",
+    "sys/token/imported",
+    "core/wrapping/jwtkey",
+    "core/mount-generation",
+    "core/mounts/",
+    "core/auth/",
+    "core/hold",
+    "core/replication/local/filtered/",
+    "core/replication/performance/departures/",
+    "core/replication/local/dr/handover",
+    "core/cluster/local/secret",
+];
+
+/// Runs `load`, and meanwhile fills the cache for it. The caller has just replaced the claim.
+pub(super) async fn during<T>(cache: Option<&Cache>, load: impl Future<Output = T>) -> T {
+    let Some(cache) = cache else { return load.await };
+    let _pins = cache.pin(NAMES);
+
+    let reads: Vec<_> = NAMES.iter().map(|name| read(cache, name)).collect();
+    let reads = stream::iter(reads).buffer_unordered(READS_MAX).try_collect::<()>();
+    // `load` repeats a read that has failed, and reports the error.
+    join(load, reads).await.0
+}
+
+async fn read(cache: &Cache, name: &str) -> plugin_api::Result<()> {
+    match name.ends_with('/') {
+        true => cache.list(op(), name, "", 0).await.map(drop),
+        false => cache.get(op(), name).await.map(drop),
+    }
+}
