@@ -18,8 +18,14 @@
 //!
 //! `STRONGROOM_MODEL=large` explores larger bounds, which takes minutes and several GiB of memory.
 //!
-//! `rollback.rs` adds a storage that returns to an earlier state.
+//! A node of release 0.3.0 stops at its deadline, and never changes its time to live. Each node of
+//! the model may behave like that, so the model covers mixed clusters.
+//!
+//! `rollback.rs` adds a storage that returns to an earlier state. `promises.rs` shows that the lease
+//! of a Raft leader is a lock as this model assumes it.
 
+#[cfg(test)]
+mod promises;
 #[cfg(test)]
 mod rollback;
 #[cfg(test)]

@@ -6,7 +6,8 @@ use crate::world::{Bounds, Mistake, Model, Search};
 const GRANT: u8 = 2;
 
 fn bounds() -> Bounds {
-    let small = Bounds { time: 4, acquisitions: 2, claims: 2, writes: 2, reads: 1, renewals: 1 };
+    let small =
+        Bounds { time: 4, acquisitions: 2, claims: 2, writes: 2, reads: 1, renewals: 1, growth: 0 };
     match std::env::var_os("STRONGROOM_MODEL") {
         None => small,
         Some(size) if size == "large" => {
@@ -114,4 +115,23 @@ fn a_request_ends_with_its_activation() {
 #[test]
 fn without_granted_time_each_answer_needs_a_check_of_the_claim() {
     assert_counterexample(0, Mistake::AnswerWithoutCheck);
+}
+
+#[test]
+fn a_confirmation_begins_after_the_read() {
+    assert_counterexample(GRANT, Mistake::ConfirmedBeforeRead);
+}
+
+#[test]
+fn the_time_to_live_may_change_under_two_rules() {
+    let bounds =
+        Bounds { acquisitions: 1, claims: 1, writes: 1, renewals: 3, growth: 2, ..bounds() };
+    let search = |mistake| Model { grant: 1, bounds, mistake }.search().counterexample;
+
+    if let Some(history) = search(None) {
+        panic!("the rules do not suffice: {history}");
+    }
+    for mistake in [Mistake::LateRenewalIgnored, Mistake::RenewalShortens] {
+        println!("{mistake:?}: {}", search(Some(mistake)).expect("the mistake has no effect"));
+    }
 }

@@ -28,6 +28,8 @@ pub(crate) struct Bounds {
     pub(crate) writes: u8,
     pub(crate) reads: u8,
     pub(crate) renewals: u8,
+    /// Time by which a renewal may ask for more than [`Model::grant`].
+    pub(crate) growth: u8,
 }
 
 /// A deliberate violation of one rule of the HA protocol in the model. Each variant names the wrong
@@ -70,6 +72,12 @@ pub(crate) enum Mistake {
     /// Deliberate bug: a node answers a read from memory without checking its stored fencing token or
     /// the deadline of its HA lock.
     AnswerWithoutCheck,
+    /// After its deadline, a node relies on a confirmation that began before the request.
+    ConfirmedBeforeRead,
+    /// A node relies on a long renewal, although a short one is still under way.
+    LateRenewalIgnored,
+    /// A node asks for a time to live that ends before its deadline.
+    RenewalShortens,
 }
 
 /// Complete state of the HA model at one moment.
@@ -125,6 +133,10 @@ struct Node {
     /// Number of the commit whose answer the model node waits for.
     commit: Option<u8>,
     read: Option<Read>,
+    /// Whether the node has given up waiting for a renewal with the shortest time to live.
+    has_unsettled_renewal: bool,
+    /// Whether the node keeps a confirmation. Only [`Mistake::ConfirmedBeforeRead`] does so.
+    is_confirmed: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
@@ -178,6 +190,10 @@ enum Message {
         claim: Id,
         number: u8,
         based_on: u8,
+    },
+    /// A renewal for [`Model::grant`] whose answer the node never gets.
+    Renewal {
+        owner: Id,
     },
     Release {
         owner: Id,

@@ -10,6 +10,8 @@ pub(super) enum Step {
     Tick { now: u8 },
     AcquireLock { node: Name, until: u8 },
     RenewLock { node: Name, until: u8 },
+    SendRenewal { owner: Id },
+    RenewalTakesEffect { owner: Id, until: u8 },
     ReadClaim { node: Name, found: Option<Id>, deadline: u8 },
     SendClaim { expected: Option<Id>, new: Id },
     ClaimTakesEffect { new: Id },
@@ -24,6 +26,7 @@ pub(super) enum Step {
     ReleaseTakesEffect { owner: Id },
     // Steps that only a mistake makes possible.
     LoseLock,
+    ConfirmEarly { node: Name },
     AcquireLockAgain { node: Name, until: u8 },
     ReleaseWhileActive { node: Name },
     ReloadUnderOldClaim { node: Name, value: u8 },
@@ -70,6 +73,11 @@ impl fmt::Display for Step {
                 write!(f, "{node} acquires the lock until {until}; the answer is under way")
             }
             Self::RenewLock { node, until } => write!(f, "{node} renews the lock until {until}"),
+            Self::SendRenewal { owner } => write!(f, "A short renewal of {owner} times out"),
+            Self::RenewalTakesEffect { owner, until } => {
+                write!(f, "The late renewal of {owner} lets the lock expire at {until}")
+            }
+            Self::ConfirmEarly { node } => write!(f, "{node} confirms that it is still active"),
             Self::ReadClaim { node, found, deadline } => {
                 let found = shown(found);
                 write!(

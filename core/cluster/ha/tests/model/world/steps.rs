@@ -82,10 +82,10 @@ impl Steps<'_> {
     }
 
     /// Adds the model step in which a node sends its claim (fencing token) to the store, after
-    /// checking the HA lock's deadline.
+    /// checking the HA lock's deadline. After the deadline, a renewal shows that it is the owner.
     fn claim(&mut self, name: Name, found: Option<Id>) {
         let is_in_time = self.is_before_deadline(name) || self.model.grant == 0;
-        if is_in_time || self.has(Mistake::ClaimAfterDeadline) {
+        if is_in_time || self.is_owner(name) || self.has(Mistake::ClaimAfterDeadline) {
             self.send_claim(name, found);
         }
     }
@@ -132,14 +132,30 @@ impl Steps<'_> {
 
     fn renew_lock(&mut self, name: Name) {
         let node = self.world.node(name);
-        let until = self.world.now + self.model.grant;
         let knows = !matches!(node.phase, Phase::Standby | Phase::Acquired);
         let is_left = self.world.used.renewals < self.model.bounds.renewals;
-        if knows && is_left && until > node.deadline && self.is_owner(name) {
+        if !knows || !is_left || !self.is_owner(name) {
+            return;
+        }
+
+        let shortest = self.world.now + self.model.grant;
+        let is_limited = node.has_unsettled_renewal && !self.has(Mistake::LateRenewalIgnored);
+        for until in shortest.max(node.deadline + 1)..=shortest + self.model.bounds.growth {
             self.add(Step::RenewLock { node: name, until }, |world| {
                 world.used.renewals += 1;
                 world.lock.as_mut().unwrap().until = until;
-                world.node_mut(name).deadline = until;
+                world.node_mut(name).deadline = if is_limited { shortest } else { until };
+            });
+        }
+
+        // With a constant time to live, a late renewal can only prolong the lock.
+        let may_ask = shortest >= node.deadline || self.has(Mistake::RenewalShortens);
+        if self.model.bounds.growth > 0 && may_ask {
+            let owner = self.owner(name, node.acquisitions);
+            self.add(Step::SendRenewal { owner }, |world| {
+                world.used.renewals += 1;
+                world.node_mut(name).has_unsettled_renewal = true;
+                world.send(Message::Renewal { owner });
             });
         }
     }
@@ -186,6 +202,11 @@ impl Steps<'_> {
         match self.model.mistake {
             Some(Mistake::ActivationKept) => self.acquire_lock_again(name),
             Some(Mistake::ReleaseWhileActive) => self.release_while_active(name),
+            Some(Mistake::ConfirmedBeforeRead) if self.can_confirm(name) => {
+                self.add(Step::ConfirmEarly { node: name }, |world| {
+                    world.node_mut(name).is_confirmed = true;
+                });
+            }
             Some(Mistake::CacheShared) => self.begin_cache_fill(name),
             _ => {}
         }
@@ -230,10 +251,9 @@ impl Steps<'_> {
     /// Adds the model step that answers a read, if no other node can have served a newer value
     /// before the request began.
     fn answer_read(&mut self, name: Name, read: Read) {
-        let is_current = match self.model.grant {
-            0 => self.world.claim == Some(self.claim_of(name)),
-            _ => self.is_before_deadline(name),
-        };
+        let is_current = self.is_before_deadline(name)
+            || self.can_confirm(name)
+            || self.world.node(name).is_confirmed;
         if is_current || self.has(Mistake::AnswerWithoutCheck) {
             self.add(Step::AnswerRead { node: name, value: read.value }, |world| {
                 world.node_mut(name).read = None;
@@ -299,6 +319,12 @@ impl Steps<'_> {
             Message::Commit { claim, number, based_on }
             | Message::CheckedCommit { claim, number, based_on } => {
                 self.commit(message, claim, number, based_on);
+            }
+            Message::Renewal { owner } => {
+                let until = self.world.now + self.model.grant;
+                self.take(message, Step::RenewalTakesEffect { owner, until }, |world| {
+                    world.lock = Some(Lock { owner, until });
+                });
             }
             Message::Release { owner } => {
                 // Only with shared owner IDs, a release can find another acquisition.
@@ -366,7 +392,7 @@ impl Steps<'_> {
             Message::Commit { claim, .. } => {
                 world.claim == Some(claim) || self.has(Mistake::ClaimUnchecked)
             }
-            Message::Release { owner } => {
+            Message::Renewal { owner } | Message::Release { owner } => {
                 let is_held = world.lock.is_some_and(|lock| lock.owner == owner);
                 is_held || self.has(Mistake::SharedOwnerId)
             }
@@ -395,6 +421,12 @@ impl Steps<'_> {
     fn is_owner(&self, name: Name) -> bool {
         let owner = self.owner(name, self.world.node(name).acquisitions);
         self.world.lock.is_some_and(|lock| lock.owner == owner)
+    }
+
+    /// Reports whether a read of the claim or a renewal would confirm a node's requests now.
+    fn can_confirm(&self, name: Name) -> bool {
+        let is_renewable = self.model.grant > 0 && self.is_owner(name);
+        is_renewable || self.world.claim == Some(self.claim_of(name))
     }
 
     fn is_before_deadline(&self, name: Name) -> bool {
