@@ -1,10 +1,13 @@
-//! Growing pauses between the attempts at work that has failed.
+//! Growing pauses between the attempts at work that has failed, and timeouts that adapt.
 
 use std::time::Duration;
 
 use backon::{BackoffBuilder, ExponentialBuilder};
 
+mod adaptive;
 pub mod throttling;
+
+pub use crate::adaptive::AdaptiveTimeout;
 
 /// Number of doublings after which any pause has reached its maximum.
 const DOUBLINGS_MAX: u32 = 96;

@@ -4,12 +4,15 @@
 //! something else and belong to the crate `access`.
 
 use std::{
+    future::poll_fn,
+    pin::pin,
     sync::atomic::{AtomicU64, Ordering::SeqCst},
+    task::Poll,
     time::Duration,
 };
 
 use rustix::time::{ClockId, clock_gettime};
-use tokio::{sync::Notify, time::timeout};
+use tokio::sync::Notify;
 
 /// A clock that also counts the time for which the machine is suspended, because the HA lock
 /// expires during that time, too.
@@ -31,8 +34,21 @@ pub struct LeaderLease {
     /// End of the leader lease in nanoseconds on [`CLOCK`], or one of `ENDED`, `NOT_GUARANTEED` and
     /// `UNLIMITED`.
     deadline: AtomicU64,
-    /// Wakes the tasks that wait for the end of the leader lease.
+    /// Start of the latest call that has granted the HA lock, in nanoseconds on [`CLOCK`].
+    granted_at: AtomicU64,
+    reads: Reads,
+    /// Wakes the tasks that wait for a renewal or for the end.
+    change: Notify,
+    /// Wakes the many tasks that wait only for the end.
     end: Notify,
+}
+
+/// What a node that is no longer active reads from the storage.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Reads {
+    Linearizable,
+    /// The node reads its own copy, which may still have its claim after another node has taken over.
+    FromOwnCopy,
 }
 
 /// State of the leader lease, which decides whether the node may answer requests from memory.
@@ -44,8 +60,18 @@ pub enum LeaderLeaseState {
     /// The HA lock does not guarantee that no other node is active. The node may answer only if its
     /// claim (fencing token) is still stored.
     NotGuaranteed,
-    /// The node must not answer requests from memory, because another node may be active.
+    /// The deadline has passed, but a renewal may still succeed. Each answer needs a
+    /// [confirmation](LeaderLease::confirm), and changes to other systems pause.
+    Lapsed,
+    /// The node has given up the HA lock, and must not answer requests from memory. This is final.
     Ended,
+}
+
+impl LeaderLeaseState {
+    /// Reports whether the node may make changes that its claim does not protect.
+    pub const fn allows_changes(self) -> bool {
+        matches!(self, Self::Valid | Self::NotGuaranteed)
+    }
 }
 
 /// The time at which a call of the HA lock began.
@@ -77,34 +103,99 @@ impl CallStart {
 }
 
 impl LeaderLease {
-    pub(crate) fn new(start: CallStart, granted: Duration) -> Self {
-        Self { deadline: AtomicU64::new(start.deadline(granted)), end: Notify::new() }
+    pub(crate) fn new(reads: Reads) -> Self {
+        Self {
+            deadline: AtomicU64::new(NOT_GUARANTEED),
+            granted_at: AtomicU64::new(0),
+            reads,
+            change: Notify::new(),
+            end: Notify::new(),
+        }
     }
 
-    /// Moves the leader lease's deadline after the HA lock was renewed. Has no effect after
-    /// [`end`](Self::end).
+    /// Moves the leader lease's deadline after the HA lock was granted. Has no effect after
+    /// [`end`](Self::end), or if a later call has overtaken this one.
     pub(crate) fn extend(&self, start: CallStart, granted: Duration) {
+        if self.granted_at.fetch_max(start.0, SeqCst) > start.0 {
+            return;
+        }
+
         let next = start.deadline(granted);
         let _ = self.deadline.fetch_update(SeqCst, SeqCst, |now| (now != ENDED).then_some(next));
+        self.change.notify_waiters();
     }
 
     /// Ends the leader lease. From now on the node answers nothing from memory.
     pub fn end(&self) {
         self.deadline.store(ENDED, SeqCst);
+        self.change.notify_waiters();
         self.end.notify_waiters();
     }
 
-    /// Waits until the leader lease has ended, by [`end`](Self::end) or because its deadline has
-    /// passed.
+    /// Waits until the leader lease has [ended](Self::end).
     pub async fn ended(&self) {
+        // Created before the deadline is read, so that no call of `end` is missed.
+        let end = self.end.notified();
+        if self.deadline.load(SeqCst) != ENDED {
+            end.await;
+        }
+    }
+
+    /// Reports whether no other node has become active before this call. `has_claim` must begin its
+    /// read of the stored claim only when it is polled.
+    pub async fn confirm<E>(
+        &self,
+        has_claim: impl Future<Output = Result<bool, E>>,
+    ) -> Result<bool, E> {
+        if self.state() == LeaderLeaseState::NotGuaranteed {
+            return has_claim.await;
+        }
+
+        tokio::select! {
+            biased;
+            is_owner = self.is_still_owner() => Ok(is_owner),
+            Ok(has_claim) = has_claim, if self.reads == Reads::Linearizable => Ok(has_claim),
+        }
+    }
+
+    /// Reports whether no other node has acquired the HA lock before this call, as far as the lock
+    /// guarantees that. After a lapse, this waits for a renewal.
+    pub async fn is_still_owner(&self) -> bool {
+        let asked_at = now();
+        self.wait_until(|state| state.allows_changes() || self.granted_at.load(SeqCst) > asked_at)
+            .await
+    }
+
+    /// Runs work that the claim does not protect, such as a change to another system. The work pauses
+    /// while the leader lease has lapsed. Returns `None` if the lease ends first.
+    pub async fn guard<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let mut work = pin!(work);
+        while self.wait_until(LeaderLeaseState::allows_changes).await {
+            // A process that was stopped must check its lease before it continues the work.
+            let until_lapse = poll_fn(|context| match self.state().allows_changes() {
+                true => work.as_mut().poll(context).map(Some),
+                false => Poll::Ready(None),
+            });
+            let done = tokio::select! {
+                done = until_lapse => done,
+                () = self.ended() => None,
+            };
+            if done.is_some() {
+                return done;
+            }
+        }
+        None
+    }
+
+    /// Waits for a condition that a renewal fulfills. Returns `false` if the lease ends first.
+    async fn wait_until(&self, condition: impl Fn(LeaderLeaseState) -> bool) -> bool {
         loop {
-            // Created before the deadline is read, so that no call of `end` is missed.
-            let end = self.end.notified();
-            match self.remaining() {
-                Some(left) if left.is_zero() => return,
-                // The lock may be renewed in the meantime.
-                Some(left) => drop(timeout(left, end).await),
-                None => end.await,
+            // Created before the state is read, so that no change is missed.
+            let change = self.change.notified();
+            match self.state() {
+                LeaderLeaseState::Ended => return false,
+                state if condition(state) => return true,
+                _ => change.await,
             }
         }
     }
@@ -117,7 +208,7 @@ impl LeaderLease {
             NOT_GUARANTEED => LeaderLeaseState::NotGuaranteed,
             UNLIMITED => LeaderLeaseState::Valid,
             deadline if now() < deadline => LeaderLeaseState::Valid,
-            _ => LeaderLeaseState::Ended,
+            _ => LeaderLeaseState::Lapsed,
         }
     }
 

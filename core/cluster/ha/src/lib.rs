@@ -2,7 +2,8 @@
 //!
 //! Only the node that holds the HA lock tries to become active. [`Lock`] acquires this lock through
 //! its provider, and [`HeldLock`] renews it. The [`LeaderLease`] is the time for which the lock
-//! excludes all other nodes: only during this time, the active node may answer from memory.
+//! excludes all other nodes: during this time, the active node may answer from memory and change
+//! other systems. If the lease lapses, each answer needs a confirmation, and those changes pause.
 //!
 //! The lock does not protect the data. Each commit also checks the claim of its activation in the
 //! storage (`barrier::Claim`), so a node that is no longer active cannot write.
@@ -11,6 +12,7 @@
 
 mod leader_lease;
 mod lock;
+mod renewal;
 
 pub use crate::{
     leader_lease::{LeaderLease, LeaderLeaseState},

@@ -1,4 +1,4 @@
-//! Acquires, renews and releases the HA lock through its provider.
+//! Acquires and releases the HA lock through its provider.
 
 use std::{
     sync::{
@@ -8,39 +8,43 @@ use std::{
     time::Duration,
 };
 
+use backoff::AdaptiveTimeout;
 use parking_lot::Mutex;
 use plugin_api::{Error, HaLock, Op, Result, async_trait};
-use tokio::{task::coop::unconstrained, time::sleep};
+use tokio::time::sleep;
 
-use crate::leader_lease::{CallStart, LeaderLease};
+use crate::{
+    leader_lease::{CallStart, LeaderLease, Reads},
+    renewal::Renewals,
+};
 
 /// Storage key of the HA lock.
-const KEY: &str = "core/lock";
+pub(crate) const KEY: &str = "core/lock";
 /// Pause between two calls of `acquire`, for a provider that does not wait until the lock is free.
 const POLL: Duration = Duration::from_millis(200);
-/// Timeout for releasing the HA lock, and for its first renewal.
-const CALL_TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout for releasing the HA lock, and the shortest one for renewing it.
+pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time to live that the lock of a clustered storage is asked for. Its leader's lease limits it.
 const CLUSTERED_TTL: Duration = Duration::from_hours(365 * 24);
-/// Remaining time above which a leader lease is long. Only a node without competitors gets one.
-const LONG_LEASE: Duration = Duration::from_hours(1);
-/// Interval of the renewals of a long lease. The provider shortens it before a competitor appears.
-const LONG_LEASE_RENEWAL: Duration = Duration::from_millis(200);
+/// Limit up to which the time to live grows if the lock service is slow.
+pub(crate) const TTL_MAX: Duration = Duration::from_secs(30);
 
 /// The HA lock. The node that holds it tries to become active.
 #[derive(Clone)]
 pub struct Lock {
-    provider: Arc<dyn HaLock>,
-    ttl: Duration,
+    pub(crate) provider: Arc<dyn HaLock>,
+    pub(crate) ttl: Arc<Mutex<AdaptiveTimeout>>,
+    reads: Reads,
     /// Owner IDs of this node that may still hold the HA lock, because it is not released yet.
     unreleased: Arc<Mutex<Vec<String>>>,
 }
 
 /// An HA lock that this node holds. Each acquisition has a new random owner ID.
 pub struct HeldLock {
-    lock: Lock,
-    owner: String,
-    lease: Arc<LeaderLease>,
+    pub(crate) lock: Lock,
+    pub(crate) owner: String,
+    pub(crate) lease: Arc<LeaderLease>,
+    pub(crate) renewals: Mutex<Renewals>,
     is_released: AtomicBool,
 }
 
@@ -59,15 +63,16 @@ struct AlwaysFree;
 
 impl Lock {
     /// Creates the HA lock from a provider's implementation. If a node stops without releasing the
-    /// lock, the others wait for up to `ttl`.
+    /// lock, the others wait for up to `ttl`, or longer while the lock service is slow.
     pub fn new(provider: Arc<dyn HaLock>, ttl: Duration) -> Self {
-        Self { provider, ttl, unreleased: Arc::default() }
+        let ttl = Arc::new(Mutex::new(AdaptiveTimeout::new(ttl, TTL_MAX)));
+        Self { provider, ttl, reads: Reads::Linearizable, unreleased: Arc::default() }
     }
 
     /// Creates the HA lock of a clustered storage, which decides itself for how long it grants the
     /// lock. The only voter of a cluster never loses it, however long the process stands still.
     pub fn clustered(provider: Arc<dyn HaLock>) -> Self {
-        Self::new(provider, CLUSTERED_TTL)
+        Self { reads: Reads::FromOwnCopy, ..Self::new(provider, CLUSTERED_TTL) }
     }
 
     /// Returns a lock for a server that shares its storage with no other server.
@@ -75,23 +80,33 @@ impl Lock {
         Self::new(Arc::new(AlwaysFree), Duration::MAX)
     }
 
+    /// Returns the time to live that suits the present speed of the lock service.
+    pub(crate) fn ttl(&self) -> Duration {
+        self.ttl.lock().get()
+    }
+
     /// Waits up to `wait` for the HA lock. Returns `None` if another node still holds it.
     pub async fn acquire(&self, wait: Duration) -> Result<Option<HeldLock>> {
         // After an outage, etcd counts the TTL of all locks from its restart. Without this call,
         // the node would wait until its own previous lock expires.
         self.release_previous().await?;
+
+        let ttl = self.ttl();
         // If this call fails or is cancelled, the service may still have granted the lock. Dropping
         // this value then releases it.
         let mut held = HeldLock {
             lock: self.clone(),
             owner: crypto::random::uuid(),
-            lease: Arc::new(LeaderLease::new(CallStart::now(), Duration::ZERO)),
+            lease: Arc::new(LeaderLease::new(self.reads)),
+            renewals: Mutex::new(Renewals::new(CallStart::now(), ttl, Duration::ZERO)),
             is_released: AtomicBool::new(false),
         };
         let op = Op::within(wait);
         let (called, granted) = loop {
             let called = CallStart::now();
-            let granted = self.provider.acquire(op, KEY, &held.owner, self.ttl).await?;
+            let answer = self.provider.acquire(op, KEY, &held.owner, ttl).await;
+            // The lock may have expired during a slow call.
+            let granted = answer.inspect_err(|_| self.ttl.lock().require(called.elapsed()))?;
             if let Some(granted) = granted {
                 break (called, granted);
             }
@@ -102,18 +117,21 @@ impl Lock {
             // A provider that cannot wait returns at once.
             sleep(POLL).await;
         };
-        held.lease = Arc::new(LeaderLease::new(called, granted));
+        held.lease.extend(called, granted);
+        held.renewals = Mutex::new(Renewals::new(called, ttl, granted));
+
         // The granted time counts from the start of the call, which may have waited for a long
         // time.
-        let lock_time = if granted.is_zero() { self.ttl } else { granted };
-        if called.elapsed() > lock_time / 10 {
-            match held.renew((self.ttl / 3).min(CALL_TIMEOUT)).await {
-                Ok(()) => {}
-                Err(LockLoss::Taken) => return Ok(None),
-                Err(LockLoss::Expired(error)) => return Err(error),
-            }
+        let lock_time = if granted.is_zero() { ttl } else { granted };
+        if called.elapsed() <= lock_time / 10 {
+            return Ok(Some(held));
         }
-        Ok(Some(held))
+        let renewed = held.renew().await;
+        match renewed {
+            Ok(()) => Ok(Some(held)),
+            Err(LockLoss::Taken) => Ok(None),
+            Err(LockLoss::Expired(error)) => Err(error),
+        }
     }
 
     /// Releases this node's earlier HA locks that are still unreleased, for example because the
@@ -142,83 +160,6 @@ impl HeldLock {
     /// Returns the leader lease, during which this node may answer from memory.
     pub fn lease(&self) -> &Arc<LeaderLease> {
         &self.lease
-    }
-
-    /// Renews the HA lock until it is lost, and returns the reason for the loss.
-    pub async fn renew_until_lost(&self) -> LockLoss {
-        // Other work in the same task may use up tokio's budget at each poll. No timer would fire.
-        unconstrained(self.renew_repeatedly()).await
-    }
-
-    async fn renew_repeatedly(&self) -> LockLoss {
-        if self.lease.is_unlimited() {
-            return std::future::pending().await;
-        }
-        let mut interval = self.renewal_interval();
-        let mut last_error = None;
-        loop {
-            sleep(if last_error.is_none() { interval } else { interval / 5 }).await;
-            let left = self.lease.remaining().unwrap_or(interval);
-            if left.is_zero() {
-                let late = || {
-                    Error::new(
-                        plugin_api::ErrorKind::Timeout,
-                        "the HA lock expired before its next renewal",
-                    )
-                };
-                return LockLoss::Expired(last_error.unwrap_or_else(late));
-            }
-            match self.renew(left.min(interval)).await {
-                Ok(()) => {
-                    interval = self.renewal_interval();
-                    last_error = None;
-                }
-                Err(LockLoss::Expired(error)) => {
-                    if last_error.is_none() {
-                        tracing::warn!(%error, "cannot renew the HA lock; retrying until it expires");
-                    }
-                    last_error = Some(error);
-                }
-                Err(taken) => return taken,
-            }
-        }
-    }
-
-    /// Runs `work` to its end and renews the lock meanwhile, because the work may take longer than
-    /// the granted time. If the lock is lost, the work continues. Its commits then fail if another
-    /// node has become active.
-    pub async fn renew_during<T>(&self, work: impl Future<Output = T>) -> T {
-        let renewal = async {
-            self.renew_until_lost().await;
-            std::future::pending().await
-        };
-        tokio::select! {
-            biased;
-            done = work => done,
-            never = renewal => never,
-        }
-    }
-
-    /// Returns the time until the next renewal: a third of what is left of the lease. A lock may
-    /// grant much less time than its TTL.
-    fn renewal_interval(&self) -> Duration {
-        match self.lease.remaining().unwrap_or(self.lock.ttl) {
-            left if left > LONG_LEASE => LONG_LEASE_RENEWAL,
-            left => left / 3,
-        }
-    }
-
-    async fn renew(&self, timeout: Duration) -> std::result::Result<(), LockLoss> {
-        let Lock { provider, ttl, .. } = &self.lock;
-        let start = CallStart::now();
-        match provider.renew(Op::within(timeout), KEY, &self.owner, *ttl).await {
-            Ok(Some(granted)) => {
-                self.lease.extend(start, granted);
-                Ok(())
-            }
-            Ok(None) => Err(LockLoss::Taken),
-            Err(error) => Err(LockLoss::Expired(error)),
-        }
     }
 
     /// Ends the leader lease, then releases the lock, so that another node can take over at once.

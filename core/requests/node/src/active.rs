@@ -234,16 +234,26 @@ impl Active {
         self.gate.check_reads()?;
         let is_active = match (self.leader_lease.state(), &self.claim) {
             (LeaderLeaseState::Valid, _) => true,
-            (LeaderLeaseState::NotGuaranteed, Some(claim)) => {
-                Box::pin(self.barrier.has_claim(claim)).await.map_err(translate)?
+            (_, Some(claim)) => {
+                let confirmed = self.leader_lease.confirm(self.barrier.has_claim(claim));
+                Box::pin(confirmed).await.map_err(translate)?
             }
-            (LeaderLeaseState::NotGuaranteed, None) | (LeaderLeaseState::Ended, _) => false,
+            (_, None) => false,
         };
         if is_active { result } else { Err(no_longer_active()) }
     }
 
-    /// Waits until this node stops being active, or must reload its state. After that, background
-    /// work must not change any external system, because the next activation takes over.
+    /// Runs work that may change other systems. It pauses while the leader lease has lapsed, and is
+    /// cancelled when the activation ends, because the next activation takes over.
+    pub(crate) async fn while_leading<T>(&self, work: impl Future<Output = T>) -> Result<T> {
+        tokio::select! {
+            biased;
+            _ = self.gate.invalidated() => Err(no_longer_active()),
+            done = self.leader_lease.guard(Box::pin(work)) => done.ok_or_else(no_longer_active),
+        }
+    }
+
+    /// Waits until this node stops being active, or must reload its state.
     pub(crate) async fn ended(&self) {
         tokio::select! {
             () = self.leader_lease.ended() => {}
@@ -307,9 +317,9 @@ pub(crate) async fn claim(
     let claimed = match previous {
         Some(previous) => barrier.replace_claim(previous).await,
         None => match barrier.find_claim(ACTIVATION).await {
-            // If the lease has ended, the claim that was found may belong to a newer active node,
-            // and must not be replaced.
-            Ok(_) if lease.state() == LeaderLeaseState::Ended => return Err(no_longer_active()),
+            // If the lock is lost, the claim that was found may belong to a newer active node, and
+            // must not be replaced.
+            Ok(_) if !lease.is_still_owner().await => return Err(no_longer_active()),
             Ok(found) => barrier.claim(found).await,
             Err(error) => Err(error),
         },

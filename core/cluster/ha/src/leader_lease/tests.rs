@@ -1,33 +1,77 @@
-//! Tests that a task can wait for the end of the lease.
+//! Tests of what a node may do after its leader lease has lapsed.
 
-use tokio::{join, time::sleep};
+use std::future::{pending, ready};
+
+use futures_util::FutureExt;
+use tokio::sync::oneshot;
 
 use super::*;
 
-const SHORT: Duration = Duration::from_millis(50);
-const LONG: Duration = Duration::from_secs(30);
+/// A grant that has lapsed when its answer arrives.
+const TOO_SHORT: Duration = Duration::from_nanos(1);
+const LONG: Duration = Duration::from_secs(600);
 
-#[tokio::test]
-async fn a_lease_ends_at_its_deadline() {
-    let lease = LeaderLease::new(CallStart::now(), SHORT);
-    lease.extend(CallStart::now(), 3 * SHORT);
-    let start = CallStart::now();
-    timeout(LONG, lease.ended()).await.unwrap();
-    assert!(start.elapsed() > 2 * SHORT, "{:?}", start.elapsed());
-    assert_eq!(lease.state(), LeaderLeaseState::Ended);
+fn lease(reads: Reads, granted: Duration) -> LeaderLease {
+    let lease = LeaderLease::new(reads);
+    lease.extend(CallStart::now(), granted);
+    lease
 }
 
 #[tokio::test]
-async fn any_lease_can_be_ended() {
-    for granted in [LONG, Duration::ZERO, Duration::MAX] {
-        let lease = LeaderLease::new(CallStart::now(), granted);
-        assert!(timeout(SHORT, lease.ended()).await.is_err(), "{granted:?}");
-        let end = async {
-            sleep(SHORT).await;
-            lease.end();
-        };
-        let (ended, ()) = join!(timeout(LONG / 2, lease.ended()), end);
-        ended.unwrap();
-        timeout(SHORT, lease.ended()).await.unwrap();
+async fn only_an_explicit_end_is_final() {
+    for granted in [TOO_SHORT, LONG, Duration::ZERO, Duration::MAX] {
+        let lease = lease(Reads::Linearizable, granted);
+        let mut ended = pin!(lease.ended());
+        assert_eq!(ended.as_mut().now_or_never(), None, "{granted:?}");
+
+        lease.end();
+        assert_eq!(ended.now_or_never(), Some(()));
+        lease.extend(CallStart::now(), LONG);
+        assert_eq!(lease.confirm::<()>(ready(Ok(true))).await, Ok(false));
     }
+}
+
+#[tokio::test]
+async fn only_a_linearizable_read_of_the_claim_confirms_a_request() {
+    for has_claim in [true, false] {
+        let shared = lease(Reads::Linearizable, TOO_SHORT);
+        assert_eq!(shared.confirm::<()>(ready(Ok(has_claim))).await, Ok(has_claim));
+    }
+
+    let clustered = lease(Reads::FromOwnCopy, TOO_SHORT);
+    assert_eq!(clustered.confirm::<()>(ready(Ok(true))).now_or_never(), None);
+}
+
+#[tokio::test]
+async fn only_a_renewal_that_begins_after_a_request_confirms_it() {
+    let lease = lease(Reads::FromOwnCopy, TOO_SHORT);
+    let before = CallStart::now();
+    let mut confirmed = pin!(lease.confirm::<()>(pending()));
+    assert_eq!(confirmed.as_mut().now_or_never(), None);
+
+    lease.extend(before, TOO_SHORT);
+    assert_eq!(confirmed.as_mut().now_or_never(), None);
+
+    lease.extend(CallStart::now(), TOO_SHORT);
+    assert_eq!(confirmed.now_or_never(), Some(Ok(true)));
+}
+
+#[tokio::test]
+async fn guarded_work_pauses_during_a_lapse() {
+    let lease = lease(Reads::Linearizable, LONG);
+    let (sender, receiver) = oneshot::channel();
+    let mut work = pin!(lease.guard(receiver));
+    let mut endless = pin!(lease.guard(pending::<()>()));
+    assert_eq!(work.as_mut().now_or_never(), None);
+
+    lease.extend(CallStart::now(), TOO_SHORT);
+    sender.send(1).unwrap();
+    assert_eq!(work.as_mut().now_or_never(), None);
+
+    lease.extend(CallStart::now(), LONG);
+    assert_eq!(work.await, Some(Ok(1)));
+
+    assert_eq!(endless.as_mut().now_or_never(), None);
+    lease.end();
+    assert_eq!(endless.await, None);
 }

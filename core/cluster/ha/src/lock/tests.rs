@@ -23,6 +23,8 @@ struct Service {
     /// The next call of `acquire` takes effect, but its answer is lost.
     loses_answer: AtomicBool,
     renewals: AtomicUsize,
+    /// Time that each renewal takes.
+    delay: Mutex<Duration>,
 }
 
 impl Service {
@@ -40,7 +42,13 @@ impl Service {
 
 #[async_trait]
 impl HaLock for Service {
-    async fn acquire(&self, _: Op, _: &str, owner: &str, _: Duration) -> Result<Option<Duration>> {
+    async fn acquire(
+        &self,
+        _: Op,
+        _: &str,
+        owner: &str,
+        ttl: Duration,
+    ) -> Result<Option<Duration>> {
         self.check()?;
         let mut held_by = self.owner.lock();
         if held_by.as_ref().is_some_and(|other| other != owner) {
@@ -51,12 +59,15 @@ impl HaLock for Service {
             self.is_down.store(true, SeqCst);
         }
         self.check()?;
-        Ok(Some(self.granted))
+        Ok(Some(self.granted.min(ttl)))
     }
 
-    async fn renew(&self, _: Op, _: &str, _: &str, _: Duration) -> Result<Option<Duration>> {
+    async fn renew(&self, _: Op, _: &str, _: &str, ttl: Duration) -> Result<Option<Duration>> {
+        let delay = *self.delay.lock();
         self.renewals.fetch_add(1, SeqCst);
-        Ok(Some(self.granted))
+        sleep(delay).await;
+        self.check()?;
+        Ok(Some(self.granted.min(ttl)))
     }
 
     async fn release(&self, _: Op, _: &str, owner: &str) -> Result<()> {
@@ -93,9 +104,8 @@ async fn the_interval_of_renewals_follows_the_granted_time() {
         // Without a guaranteed time, only the TTL is known.
         (Duration::ZERO, TTL / 3),
     ] {
-        let found = acquire(&Service::granting(granted)).await.renewal_interval();
-        let least = interval.saturating_sub(Duration::from_millis(100));
-        assert!(least <= found && found <= interval, "{granted:?}: {found:?}");
+        let held = acquire(&Service::granting(granted)).await;
+        assert_eq!(held.renewals.lock().interval(), interval, "{granted:?}");
     }
 }
 
@@ -115,4 +125,76 @@ async fn a_node_does_not_wait_for_its_own_lock_after_an_outage() {
     assert!(lock.acquire(TEST_TIMEOUT).await.is_err());
     service.is_down.store(false, SeqCst);
     assert!(lock.acquire(Duration::ZERO).await.unwrap().is_some());
+}
+
+async fn acquire_for(service: &Arc<Service>, ttl: Duration) -> HeldLock {
+    Lock::new(service.clone(), ttl).acquire(TEST_TIMEOUT).await.unwrap().unwrap()
+}
+
+/// Renews a lock until the condition holds, and fails if the lock is lost before.
+async fn renew_until(held: &HeldLock, condition: impl Fn() -> bool) {
+    let fulfilled = async {
+        while !condition() {
+            sleep(Duration::from_millis(5)).await;
+        }
+    };
+    tokio::select! {
+        loss = held.renew_until_lost() => panic!("{loss:?}"),
+        in_time = timeout(TEST_TIMEOUT, fulfilled) => in_time.unwrap(),
+    }
+}
+
+#[tokio::test]
+async fn the_ttl_grows_if_renewals_take_longer_than_the_lock_lasts() {
+    let ttl = Duration::from_millis(100);
+    let service = Service::granting(TTL);
+    let held = acquire_for(&service, ttl).await;
+
+    *service.delay.lock() = 3 * ttl;
+    renew_until(&held, || held.lease().remaining() > Some(3 * ttl)).await;
+}
+
+#[tokio::test]
+async fn a_hanging_renewal_does_not_delay_the_next() {
+    let service = Service::granting(TTL);
+    let held = acquire_for(&service, Duration::from_secs(4)).await;
+    let before = service.renewals.load(SeqCst);
+
+    *service.delay.lock() = TTL;
+    renew_until(&held, || service.renewals.load(SeqCst) > before + 1).await;
+}
+
+#[tokio::test]
+async fn a_lapsed_lease_ends_when_the_renewals_have_failed() {
+    let service = Service::granting(TTL);
+    let held = acquire_for(&service, Duration::from_millis(100)).await;
+
+    service.is_down.store(true, SeqCst);
+    let loss = timeout(TEST_TIMEOUT, held.renew_until_lost()).await.unwrap();
+    assert!(matches!(loss, LockLoss::Expired(_)), "{loss:?}");
+    assert_eq!(held.lease().state(), LeaderLeaseState::Ended);
+}
+
+#[tokio::test]
+async fn a_failed_renewal_limits_the_lease_because_it_may_still_arrive() {
+    let ttl = Duration::from_secs(10);
+    let service = Service::granting(TTL);
+    let held = acquire_for(&service, ttl).await;
+    service.is_down.store(true, SeqCst);
+    held.renew().await.unwrap_err();
+
+    service.is_down.store(false, SeqCst);
+    held.lock.ttl.lock().back_off();
+    held.renew().await.unwrap();
+    assert!(held.lease().remaining() < Some(ttl));
+}
+
+#[tokio::test]
+async fn a_renewal_never_shortens_the_lock() {
+    let service = Service::granting(TTL);
+    let held = acquire(&service).await;
+
+    *held.lock.ttl.lock() = AdaptiveTimeout::new(Duration::from_secs(1), TTL_MAX);
+    held.renew().await.unwrap();
+    assert!(held.lease().remaining() > Some(TTL / 2));
 }

@@ -114,8 +114,9 @@ impl ProcessHost for Place {
                 format!("no external plugin runs, because {}", reasons.sentences().join("; "));
             return Err(Error::new(Code::Unavailable, text));
         }
-        match active.leader_lease.remaining() {
-            Some(Duration::ZERO) => Err(no_longer_active()),
+        // While the lease has only lapsed, the supervisor freezes the plugin.
+        match active.leader_lease.state() {
+            ha::LeaderLeaseState::Ended => Err(no_longer_active()),
             _ => Ok(()),
         }
     }

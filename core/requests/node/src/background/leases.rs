@@ -154,12 +154,8 @@ async fn expire(active: Arc<Active>, namespace: Arc<NamespaceState>, id: LeaseId
             sleep(backoff.next_pause()).await;
         }
     };
-    tokio::select! {
-        // A process that was stopped must check its leader lease before it continues the work.
-        biased;
-        () = active.ended() => {}
-        () = attempts => {}
-    }
+    // The next activation revokes the lease if this one ends.
+    active.while_leading(attempts).await.ok();
 }
 
 /// Revokes a lease. If the backend fails, this schedules another attempt and returns `Ok`. Only

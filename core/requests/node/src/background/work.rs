@@ -17,7 +17,6 @@ use crate::{
         namespaces::NamespaceState,
     },
     background::{awaited::Awaited, deletion, dr_wait, last_rollback, workers::catch_panic},
-    errors::no_longer_active,
 };
 
 /// Number of failures after which the background work of a removed mount is dropped. Nobody can
@@ -139,13 +138,9 @@ pub(crate) async fn run_in_time(
     active: &Active,
     work: impl Future<Output = Result<()>>,
 ) -> Result<()> {
-    tokio::select! {
-        // A process that was stopped must check its lease before it continues the work.
-        biased;
-        () = active.ended() => Err(no_longer_active()),
-        done = timeout(ATTEMPT_TIME, work) => done.unwrap_or_else(|late| {
-            Err(Error::unavailable("the background work of the mount timed out", late))
-        }),
+    match timeout(ATTEMPT_TIME, active.while_leading(work)).await {
+        Ok(done) => done?,
+        Err(late) => Err(Error::unavailable("the background work of the mount timed out", late)),
     }
 }
 

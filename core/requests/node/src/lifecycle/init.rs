@@ -260,11 +260,8 @@ impl Node {
     /// Runs a cleanup as long as this node holds the HA lock. Afterwards, the cleanup could delete
     /// the entries of the next holder.
     async fn clean_up(&self, cleanup: &Cleanup, lease: &LeaderLease) -> Result<()> {
-        tokio::select! {
-            biased;
-            () = lease.ended() => Err(lost_lock()),
-            cleared = cleanup.run(self.facts.storage.as_ref()) => cleared.map_err(storage_error),
-        }
+        let cleared = lease.guard(cleanup.run(self.facts.storage.as_ref())).await;
+        cleared.ok_or_else(lost_lock)?.map_err(storage_error)
     }
 
     /// Writes the seal records, the barrier and the initial server state with the root token. The

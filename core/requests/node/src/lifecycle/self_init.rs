@@ -16,7 +16,7 @@ use std::{
 
 use async_trait::async_trait;
 use futures_util::future::BoxFuture;
-use ha::{HeldLock, LeaderLease, LeaderLeaseState};
+use ha::{HeldLock, LeaderLease};
 use logical::{Code, Data, Error, Flag, Namespace, Operation, Peer, Request, Response, Result};
 use plugin_api::Secret;
 use tokio::time::sleep;
@@ -244,7 +244,7 @@ impl Node {
         let finished = match configured {
             Ok(()) => self.finish(&state.active, cleanup).await.map(|()| None),
             // The script is not at fault if another node has taken over.
-            Err(_) if lease.state() == LeaderLeaseState::Ended => Err(lost_lock()),
+            Err(_) if !lease.is_still_owner().await => Err(lost_lock()),
             Err(message) => Ok(Some(message)),
         };
         if matches!(finished, Ok(None)) {

@@ -52,11 +52,8 @@ pub(super) fn revoke_later(active: &Active, request: &Authorized<'_>, secret: La
     };
     let running = active.detached.begin(&origin.mount.record.uuid);
     tokio::spawn(async move {
-        let result = tokio::select! {
-            result = origin.revoke_with_retries(&active, &namespace, secret) => result,
-            () = active.ended() => Err(no_longer_active()),
-        };
-        if let Err(error) = result {
+        let revocation = origin.revoke_with_retries(&active, &namespace, secret);
+        if let Err(error) = active.while_leading(revocation).await.flatten() {
             origin.report_loss(&error);
         }
         drop(running);

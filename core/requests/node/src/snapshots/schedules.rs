@@ -147,6 +147,8 @@ impl Tasks {
             let state = load(active, &name, &schedule).await?;
             active.schedules.states.lock().insert(name.clone(), state.clone());
             let task = follow(Arc::clone(active), archives.clone(), name, state);
+            let active = Arc::clone(active);
+            let task = async move { drop(active.while_leading(task).await) };
             entry.insert((schedule, self.all.spawn(task)));
         }
         Ok(())
