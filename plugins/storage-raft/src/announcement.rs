@@ -8,14 +8,11 @@ use openraft::{ChangeMembers, async_runtime::WatchReceiver as _};
 use plugin_api::{Op, Result};
 
 use crate::{
-    link::Link,
     message::{AddressChange, ReplyBody, RequestBody},
     node::Node,
     types::{NodeId, NodeInfo},
 };
 
-/// Time for which a node waits for the reply to its announcement.
-const REPLY_MAX: Duration = Duration::from_secs(1);
 /// Timeout of the change of a member.
 const CHANGE_MAX: Duration = Duration::from_secs(60);
 
@@ -44,9 +41,8 @@ impl Node {
         let leader = self.metrics.borrow_watched().current_leader.clone();
         let mut others: Vec<_> = members.nodes().filter(|(id, _)| **id != self.id).collect();
         others.sort_by_key(|(id, _)| Some(*id) != leader.as_ref());
-        for (id, member) in others {
-            let mut link = Link::new(self.transport.clone(), id.clone(), member.address.clone());
-            let answer = link.call(RequestBody::Moved(change.clone()), REPLY_MAX).await;
+        for (id, _) in others {
+            let answer = self.peers.call(id, RequestBody::Moved(change.clone())).await;
             if matches!(answer, Ok(ReplyBody::Done(_))) {
                 return;
             }

@@ -306,10 +306,13 @@ impl Node {
 
         let change = match role {
             Role::Voter => {
-                self.limit_lease(op, &id).await?;
+                self.limit_lease(op).await?;
                 ChangeMembers::AddVoterIds(ids)
             }
-            _ if members.voter_ids().any(|voter| voter == id) => ChangeMembers::RemoveVoters(ids),
+            _ if members.voter_ids().any(|voter| voter == id) => {
+                self.limit_lease(op).await?;
+                ChangeMembers::RemoveVoters(ids)
+            }
             Role::NonVoter => return Ok(()),
             Role::Removed => ChangeMembers::RemoveNodes(ids),
         };

@@ -1,82 +1,103 @@
-//! When a node votes and when it stands for election, beyond the rules of openraft.
+//! When a node votes, when it stands for election, and when a leader resigns.
 //!
-//! openraft waits only one election timeout for a vote, and a voter must sync its vote first. On a
-//! slow disk, no election would ever succeed. So a candidate asks for the votes already while it
-//! syncs its own, and waits for the answers. When openraft then asks, the votes are on disk.
+//! The timeouts of openraft are fixed, so they are all long and its election timer is off. This
+//! module decides instead, with the [promise](crate::promise) and the timeout of
+//! [`Peers`](crate::peers::Peers). openraft still compares the terms and the logs.
 
 use std::{
-    collections::BTreeSet,
     hash::{BuildHasher as _, RandomState},
     io,
     sync::{
         Weak,
-        atomic::{AtomicBool, AtomicU64, Ordering::SeqCst},
+        atomic::{AtomicBool, Ordering::SeqCst},
     },
     time::{Duration, Instant},
 };
 
 use async_trait::async_trait;
-use futures_util::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
-use openraft::async_runtime::WatchReceiver as _;
+use futures_util::future::BoxFuture;
+use openraft::{async_runtime::WatchReceiver as _, raft::TransferLeaderRequest};
 use parking_lot::Mutex;
 use plugin_api::Result;
-use tokio::time::{sleep, sleep_until};
+use tokio::time::sleep;
 
 use crate::{
     log::VoteObserver,
-    message::{Candidacy, Empty, ReplyBody, RequestBody, VoteReply},
+    message::{Candidacy, ReplyBody, VoteReply},
     node::Node,
-    settings::HEARTBEAT,
+    settings::{HEARTBEAT, TIMEOUT_MAX},
     types::{NodeId, Vote},
 };
 
-/// Time for which a candidate waits for the disk of a voter.
-const VOTE_WAIT_MAX: Duration = Duration::from_secs(10);
+/// Time for which a leader waits for a majority, in addition to its timeout.
+const MAJORITY_WAIT: Duration = Duration::from_secs(3);
 
 /// The state of a node's elections that openraft does not have.
 pub(crate) struct Elections {
-    /// Time until which this node does not vote, because it may have confirmed a leader's lease
-    /// before it was restarted.
-    votes_from: Instant,
-    /// Time until which this node does not stand for election.
-    stands_from: Mutex<Instant>,
-    /// The vote that this node is syncing. openraft does nothing else in the meantime.
-    saving: Mutex<Option<Vote>>,
-    /// Whether this node is preparing an election because the leader has disconnected.
-    pub(crate) is_seeking: AtomicBool,
-    /// The term for which the leader has asked this node to stand, or 0.
-    transfer_term: AtomicU64,
+    /// Time at which this node stands for election, unless it hears from a leader before.
+    stands_at: Mutex<Instant>,
+    /// Time at which this node last asked for pre-votes.
+    stood_at: Mutex<Option<Instant>>,
+    /// Whether this node has let another candidate go first since it last stood or had a leader.
+    has_deferred: AtomicBool,
+    /// Whether this node is syncing a vote. openraft does nothing else in the meantime.
+    is_saving_vote: AtomicBool,
+    /// Whether this node has voted, and knows no winner yet.
+    is_undecided: AtomicBool,
 }
 
 impl Elections {
-    /// Creates the state of a node that takes part in elections after `pause`.
-    pub(crate) fn new(pause: Duration) -> Self {
-        let from = Instant::now() + pause;
+    pub(crate) fn new() -> Self {
         Self {
-            votes_from: from,
-            stands_from: Mutex::new(from),
-            saving: Mutex::default(),
-            is_seeking: AtomicBool::new(false),
-            transfer_term: AtomicU64::new(0),
+            stands_at: Mutex::new(Instant::now()),
+            stood_at: Mutex::default(),
+            has_deferred: AtomicBool::new(false),
+            is_saving_vote: AtomicBool::new(false),
+            is_undecided: AtomicBool::new(false),
         }
     }
 
     pub(crate) fn is_saving_vote(&self) -> bool {
-        self.saving.lock().is_some()
+        self.is_saving_vote.load(SeqCst)
     }
 
-    /// Records that the leader of this term has given up its lease in favour of this node.
-    pub(crate) fn record_transfer(&self, term: u64) {
-        self.transfer_term.store(term.saturating_add(1), SeqCst);
+    fn time_left(&self) -> Duration {
+        self.stands_at.lock().saturating_duration_since(Instant::now())
     }
+}
 
-    /// Ends the pause after a slow vote, because the election has a winner.
-    pub(crate) fn record_leader(&self) {
-        *self.stands_from.lock() = self.votes_from;
-    }
+/// Runs the election timer until the node is dropped. A leader that no majority answers resigns.
+/// Otherwise the followers that still hear it would never vote for another node.
+pub(crate) async fn run(node: Weak<Node>) {
+    let mut pause = Duration::ZERO;
+    let mut confirmed_at = None;
+    let mut unconfirmed = Duration::ZERO;
+    loop {
+        let due = Instant::now() + pause;
+        sleep(pause).await;
+        let Some(node) = node.upgrade() else { return };
 
-    fn may_stand(&self) -> bool {
-        !self.is_saving_vote() && Instant::now() >= *self.stands_from.lock()
+        // A node that has had no processor cannot tell whether the others were silent meanwhile.
+        let stall = due.elapsed();
+        if stall > HEARTBEAT {
+            node.peers.record_delay(stall);
+            *node.elections.stands_at.lock() += stall.min(node.peers.timeout());
+        }
+
+        let term = node.metrics.borrow_watched().current_term;
+        let confirmed_before = std::mem::replace(&mut confirmed_at, node.confirmed_at(term));
+        let is_unanswered = node.is_leader() && confirmed_at == confirmed_before;
+        unconfirmed = if is_unanswered { unconfirmed + pause } else { Duration::ZERO };
+
+        // These calls fail only if openraft has stopped. `Storage::health` reports that.
+        if unconfirmed > MAJORITY_WAIT + node.peers.timeout() {
+            node.resign(term).await.ok();
+        } else if node.is_leader() {
+            node.record_leader();
+        } else if node.elections.time_left().is_zero() {
+            node.stand().await.ok();
+        }
+        pause = node.elections.time_left().clamp(HEARTBEAT / 10, HEARTBEAT);
     }
 }
 
@@ -84,159 +105,161 @@ impl Elections {
 impl VoteObserver for Weak<Node> {
     async fn saving(&self, vote: &Vote, saved: BoxFuture<'_, io::Result<()>>) -> io::Result<()> {
         let Some(node) = self.upgrade() else { return saved.await };
-        let start = Instant::now();
-        *node.elections.saving.lock() = Some(vote.clone());
-        node.allow_elections();
-        let (saved, ()) = tokio::join!(saved, node.request_votes(vote));
-        // openraft counts its timeouts from before the sync, and the candidate may be as slow.
-        if start.elapsed() > HEARTBEAT {
-            // Without a random part, two candidates would split the votes again.
-            let timing = node.settings.timing;
-            let percent = u32::try_from(RandomState::new().hash_one(()) % 100).unwrap_or_default();
-            let random = timing.election_min * percent / 100;
-            let pause = start.elapsed().min(VOTE_WAIT_MAX) + timing.election_max + random;
-            let mut from = node.elections.stands_from.lock();
-            *from = (*from).max(Instant::now() + pause);
+        let is_repeated = !vote.committed && node.elections.is_undecided.swap(true, SeqCst);
+        if is_repeated {
+            node.peers.back_off();
         }
-        *node.elections.saving.lock() = None;
-        node.allow_elections();
+
+        let start = Instant::now();
+        node.elections.is_saving_vote.store(true, SeqCst);
+        let saved = saved.await;
+
+        // The other nodes sync their votes too, and their disks may be as slow.
+        node.postpone_election((2 * start.elapsed()).min(TIMEOUT_MAX) + node.peers.timeout() / 2);
+        node.elections.is_saving_vote.store(false, SeqCst);
         saved
     }
 }
 
 impl Node {
-    /// Tells openraft whether it may start an election when its timeout has passed.
-    pub(crate) fn allow_elections(&self) {
-        self.raft.runtime_config().elect(self.may_stand());
+    /// Restarts the election timer. It runs for the rest of the promise, for `extra`, and for a
+    /// random time, without which two candidates could split the votes again and again.
+    pub(crate) fn postpone_election(&self, extra: Duration) {
+        let percent = u32::try_from(RandomState::new().hash_one(()) % 50).unwrap_or_default();
+        let random = self.peers.timeout() * (50 + percent) / 100;
+        let stands_at = Instant::now() + self.promise.remaining() + extra + random;
+        *self.elections.stands_at.lock() = stands_at;
     }
 
-    fn may_stand(&self) -> bool {
-        // Followers end their promise if their own leader stands again, but it may still be active.
-        self.elections.may_stand() && !self.lost_entries.is_open() && !self.lock.is_held()
+    /// Records that the cluster has a leader.
+    pub(crate) fn record_leader(&self) {
+        self.elections.is_undecided.store(false, SeqCst);
+        self.elections.has_deferred.store(false, SeqCst);
+        self.postpone_election(Duration::ZERO);
     }
 
-    /// Answers a candidate. A pre-vote only tells whether this node would vote.
-    pub(crate) async fn answer_candidate(
-        &self,
-        candidacy: Candidacy,
-        is_pre_vote: bool,
-    ) -> Result<ReplyBody> {
-        if Instant::now() < self.elections.votes_from
-            && !bug_enabled!(self.settings, VoteAfterRestart)
-        {
-            return Ok(ReplyBody::refused("this node was restarted and does not vote yet"));
+    /// Lets this node stand as soon as its promise ends, because the leader has closed a connection.
+    /// A leader that only reconnects restarts the timer with its next request.
+    pub(crate) fn leader_disconnected(&self, peer: &NodeId) {
+        if self.metrics.borrow_watched().current_leader.as_ref() != Some(peer) {
+            return;
         }
+
+        let candidates = self.candidates();
+        let others = candidates.iter().filter(|id| *id != peer);
+        let rank = others.take_while(|id| **id != self.id).count();
+        let lag = self.promise.duration() / 8 * u32::try_from(rank).unwrap_or_default();
+        *self.elections.stands_at.lock() = Instant::now() + self.promise.remaining() + lag;
+    }
+
+    /// Returns the voters in the order in which they should stand. Witnesses come last, because they
+    /// must transfer the leadership again.
+    fn candidates(&self) -> Vec<NodeId> {
+        let members = self.members();
+        let mut voters: Vec<_> = members.voter_ids().collect();
+        voters.sort_by_key(|id| members.get_node(id).is_some_and(|info| info.is_witness));
+        voters
+    }
+
+    /// Asks the voters for their pre-votes. With a majority, openraft begins the election, unless a
+    /// leader's request has arrived meanwhile.
+    async fn stand(&self) -> Result<()> {
+        if self.elections.is_saving_vote() || self.lost_entries.is_open() {
+            return Ok(());
+        }
+        let _voting = self.promise.begin_vote().await;
+        let own = self.own_vote().await?;
+        if !self.is_free(&own) || !self.elections.time_left().is_zero() {
+            return Ok(());
+        }
+
+        self.postpone_election(Duration::ZERO);
+        *self.elections.stood_at.lock() = Some(Instant::now());
+        self.elections.has_deferred.store(false, SeqCst);
+
+        // A transfer to nobody ends the long lease that openraft keeps for the last leader.
+        let to_nobody = TransferLeaderRequest::new(own, NodeId::default(), None);
+        self.raft.handle_transfer_leader(to_nobody).await.map_err(|it| self.failure(&it))?.ok();
+        self.raft.trigger().elect(true).await.map_err(|error| self.failure(&error))
+    }
+
+    /// Ends the leadership of this node, unless its server still relies on the lease.
+    async fn resign(&self, term: u64) -> Result<()> {
+        if self.lock.begin_transfer(term) {
+            self.vote_for_imaginary_leader().await?;
+        }
+        Ok(())
+    }
+
+    /// Reports whether no leader relies on this node, whose vote is `own`.
+    fn is_free(&self, own: &Vote) -> bool {
+        self.promise.remaining().is_zero() && !self.leads(own)
+    }
+
+    fn leads(&self, own: &Vote) -> bool {
+        let is_leader = own.committed && own.leader_id.voted_for == self.id;
+        // openraft stops leading when it sees a later term, but the server may still answer.
+        self.lock.is_held() || (is_leader && !self.lock.is_transferred(own.leader_id.term))
+    }
+
+    pub(crate) async fn own_vote(&self) -> Result<Vote> {
+        let vote = self.raft.with_raft_state(|state| state.vote_ref().clone()).await;
+        vote.map_err(|error| self.failure(&error))
+    }
+
+    /// Tells a candidate whether this node would vote for it.
+    pub(crate) async fn answer_pre_vote(&self, candidacy: Candidacy) -> Result<ReplyBody> {
+        // The promises of the followers end at slightly different times.
+        let remaining = self.promise.remaining();
+        if remaining < self.promise.duration() / 2 {
+            sleep(remaining).await;
+        }
+
+        let own = self.own_vote().await?;
+        let own_last = self.last_entry();
+        let vote = Vote::from(candidacy.vote);
+        let last = candidacy.last.map(Into::into);
+        let is_better =
+            last > own_last || (last == own_last && !self.goes_before(&vote.leader_id.voted_for));
+        let is_granted =
+            is_better && vote >= own && self.is_free(&own) && !self.loss_forbids_vote(last);
+
+        // A candidate that never wins must not keep this node from standing.
+        if is_granted && !self.elections.has_deferred.swap(true, SeqCst) {
+            self.postpone_election(self.log.sync_time().min(TIMEOUT_MAX));
+        }
+        Ok(ReplyBody::Voted(VoteReply {
+            vote: own.into(),
+            last: own_last.map(Into::into),
+            is_granted,
+        }))
+    }
+
+    /// Reports whether this node stands at the same time as `other`, and comes first.
+    fn goes_before(&self, other: &NodeId) -> bool {
+        let stood_at = *self.elections.stood_at.lock();
+        let is_standing = stood_at.is_some_and(|at| at.elapsed() < self.peers.timeout() / 4);
+        is_standing
+            && self.candidates().iter().take_while(|id| *id != other).any(|id| *id == self.id)
+    }
+
+    /// Votes for a candidate, if the rules allow it.
+    pub(crate) async fn answer_vote(&self, candidacy: Candidacy) -> Result<ReplyBody> {
         if self.loss_forbids_vote(candidacy.last.map(Into::into)) {
             return Ok(ReplyBody::refused("this node has lost entries and does not vote yet"));
         }
-        // openraft forgets its lease when it sees a later term, but the server may still answer.
-        if self.lock.is_held() {
-            return Ok(ReplyBody::refused("this node is still active"));
+
+        let _voting = self.promise.begin_vote().await;
+        let own = self.own_vote().await?;
+        // Only the leader of the term before the candidate's term can have asked for a transfer.
+        if candidacy.is_transfer && candidacy.vote.term.checked_sub(1) == Some(own.leader_id.term) {
+            self.promise.release(own.leader_id.term);
         }
-        // Two candidates must not wait for each other.
-        let own = self.elections.saving.lock().clone().filter(|vote| self.is_candidacy(vote));
-        if let Some(own) = own {
-            let last = self.log.last_log_id().map(Into::into);
-            return Ok(ReplyBody::Voted(VoteReply { vote: own.into(), last, is_granted: false }));
+        if !self.is_free(&own) {
+            return Ok(ReplyBody::refused("a leader still relies on this node"));
         }
-        let own = self.raft.with_raft_state(|state| state.vote_ref().clone()).await;
-        let request = candidacy.into_request(own.map_err(|error| self.failure(&error))?);
-        let response = match is_pre_vote {
-            true => self.raft.pre_vote(request).await,
-            false => self.raft.vote(request).await,
-        };
+
+        let response = self.raft.vote(candidacy.into_request(own)).await;
         Ok(ReplyBody::Voted(response.map_err(|error| self.failure(&error))?.into()))
-    }
-
-    fn is_candidacy(&self, vote: &Vote) -> bool {
-        !vote.committed && vote.leader_id.voted_for == self.id
-    }
-
-    /// Asks the voters to sync their votes, if `vote` is a candidacy of this node. Returns when a
-    /// majority has done so, or one has refused. Only the answers to openraft's own requests count.
-    async fn request_votes(&self, vote: &Vote) {
-        if !self.is_candidacy(vote) {
-            return;
-        }
-        let candidacy = &Candidacy {
-            vote: vote.clone().into(),
-            last: self.log.last_log_id().map(Into::into),
-            is_transfer: self.elections.transfer_term.load(SeqCst) == vote.leader_id.term,
-        };
-        let members = self.members();
-        let others = members.voter_ids().filter(|id| *id != self.id);
-        let mut answers: FuturesUnordered<_> = others
-            .map(|id| async move { (self.request_vote(&id, candidacy.clone()).await, id) })
-            .collect();
-        let mut granted = BTreeSet::from([self.id.clone()]);
-        let has_majority = |granted: &BTreeSet<NodeId>| {
-            let mut groups = members.get_joint_config().iter();
-            groups.all(|voters| voters.intersection(granted).count() > voters.len() / 2)
-        };
-        while !has_majority(&granted) {
-            match answers.next().await {
-                Some((Some(true), id)) => drop(granted.insert(id)),
-                Some((None, _)) => {}
-                Some((Some(false), _)) | None => return,
-            }
-        }
-    }
-
-    /// Returns whether a voter grants its vote, or `None` if it does not say.
-    async fn request_vote(&self, voter: &NodeId, candidacy: Candidacy) -> Option<bool> {
-        // This request needs no disk. So the long wait is only for a node that is running.
-        let ping = RequestBody::ListMembers(Empty {});
-        self.peers.call(voter, ping, self.settings.timing.election_max).await.ok()?;
-        match self.peers.call(voter, RequestBody::Vote(candidacy), VOTE_WAIT_MAX).await {
-            Ok(ReplyBody::Voted(reply)) => Some(reply.is_granted),
-            _ => None,
-        }
-    }
-
-    /// Prepares an election if the leader has closed its connection, for example because its
-    /// process has ended. So the cluster need not wait until the election timeout.
-    pub(crate) async fn leader_disconnected(&self, peer: &NodeId) {
-        let Some(rank) = self.election_rank(peer) else { return };
-        if !self.follows(peer) || self.elections.is_seeking.swap(true, SeqCst) {
-            return;
-        }
-        let mut role = self.raft.server_metrics();
-        tokio::select! {
-            () = self.seek_election(rank, peer) => {}
-            // This task must end with openraft, because it keeps the files of the node locked.
-            () = async { while role.changed().await.is_ok() {} } => {}
-        }
-        self.elections.is_seeking.store(false, SeqCst);
-    }
-
-    /// Returns this node's position among the voters without the leader. Witnesses come last,
-    /// because they must transfer the leadership again.
-    fn election_rank(&self, leader: &NodeId) -> Option<usize> {
-        let members = self.members();
-        let mut voters: Vec<_> = members.voter_ids().filter(|id| id != leader).collect();
-        voters.sort_by_key(|id| members.get_node(id).is_some_and(|info| info.is_witness));
-        voters.iter().position(|id| *id == self.id)
-    }
-
-    fn follows(&self, leader: &NodeId) -> bool {
-        self.metrics.borrow_watched().current_leader.as_ref() == Some(leader)
-    }
-
-    /// Repeatedly asks the other Raft members whether they would vote for this node. They refuse
-    /// while the leader's lease lasts, so a leader that has only reconnected is not disturbed.
-    /// `rank` is this node's position among the other voters. It keeps them from asking at the same
-    /// time, which would split the votes.
-    async fn seek_election(&self, rank: usize, leader: &NodeId) {
-        let timing = self.settings.timing;
-        let lag = timing.election_max / 8 * u32::try_from(rank).unwrap_or_default();
-        let start = *self.leader_contact.lock() + timing.election_max + lag;
-        let deadline = start + timing.election_min;
-        sleep_until(start.into()).await;
-        while Instant::now() < deadline && self.follows(leader) {
-            if self.may_stand() {
-                self.raft.trigger().elect(true).await.ok();
-            }
-            sleep(timing.election_max / 24).await;
-        }
     }
 }

@@ -11,12 +11,15 @@ use atomic_file::Draft;
 use plugin_api::{Error, ErrorKind, Result, Secret};
 use rustix::fs::{FlockOperation, flock};
 
-use crate::{disk::Folder, settings::Timing};
+use crate::{
+    disk::Folder,
+    settings::{TIMEOUT_MAX, TIMEOUT_MIN},
+};
 
 const KEY_FILE: &str = "node.key";
 const ID_FILE: &str = "node-id";
 /// File with the longest time, in milliseconds, for which this node may have promised a leader not
-/// to vote. It exists only if the node has ever had a `performance_multiplier` above 1.
+/// to vote. It exists only if the node has ever promised more than [`TIMEOUT_MIN`].
 const PROMISE_FILE: &str = "promise";
 /// Files by which the Raft storage and the file storage of Vault and OpenBao are recognized.
 const FOREIGN_FILES: [&str; 3] = ["vault.db", "raft/raft.db", "core/_keyring"];
@@ -110,25 +113,20 @@ impl NodeFolder {
     pub(crate) fn raise_promise(&self, promise: Duration) -> Result<Duration> {
         let stored = self.promise()?;
         if promise > stored {
-            self.write(PROMISE_FILE, promise.as_millis().to_string().as_bytes())?;
+            self.store_promise(promise)?;
         }
         Ok(stored.max(promise))
     }
 
-    /// Stores the promise of this node after a longer one has ended.
-    pub(crate) fn lower_promise(&self, promise: Duration) -> Result<()> {
-        if promise < self.promise()? {
-            self.write(PROMISE_FILE, promise.as_millis().to_string().as_bytes())?;
-        }
-        Ok(())
+    pub(crate) fn store_promise(&self, promise: Duration) -> Result<()> {
+        self.write(PROMISE_FILE, promise.as_millis().to_string().as_bytes())
     }
 
     /// Returns the stored promise. A damaged file counts as the longest possible promise.
     fn promise(&self) -> Result<Duration> {
-        let [shortest, longest] = [1, 10].map(|it| Timing::with_multiplier(it).election_max);
-        let Some(stored) = self.read(PROMISE_FILE)? else { return Ok(shortest) };
+        let Some(stored) = self.read(PROMISE_FILE)? else { return Ok(TIMEOUT_MIN) };
         let millis = String::from_utf8_lossy(&stored).trim().parse();
-        Ok(millis.map_or(longest, Duration::from_millis).clamp(shortest, longest))
+        Ok(millis.map_or(TIMEOUT_MAX, Duration::from_millis).clamp(TIMEOUT_MIN, TIMEOUT_MAX))
     }
 
     pub(crate) fn path(&self) -> &Path {

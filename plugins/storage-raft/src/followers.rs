@@ -2,54 +2,76 @@
 //! disks, and the end of their logs.
 
 use std::{
-    collections::BTreeMap,
-    sync::atomic::{AtomicU64, Ordering::SeqCst},
+    collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
 
 use parking_lot::Mutex;
 
 use crate::{
-    message::{FollowerReport, millis},
-    settings::Timing,
+    message::FollowerReport,
+    settings::{TIMEOUT_MAX, TIMEOUT_MIN},
     space::Space,
-    types::{LogId, NodeId},
+    types::{LogId, Membership, NodeId},
 };
 
 /// Age after which a report says nothing about the follower's disk.
 const REPORT_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// The last report of each member that has answered this node as its leader.
+#[derive(Default)]
 pub(crate) struct Followers {
     reports: Mutex<BTreeMap<NodeId, Report>>,
-    /// Shortest promise in `reports`, in milliseconds. Each read of the storage needs it.
-    shortest_promise: AtomicU64,
+    confirmations: Mutex<BTreeMap<NodeId, Confirmation>>,
     /// The last entry that each member has acknowledged, after the term of this node at that time.
     acknowledged: Mutex<BTreeMap<NodeId, (u64, LogId)>>,
 }
 
+/// What the replies of a follower prove to the leader of one term.
+#[derive(Clone, Copy)]
+pub(crate) struct Confirmation {
+    term: u64,
+    /// Time at which the latest answered request was sent. Until then, the follower had voted for no
+    /// later leader.
+    pub(crate) sent_at: Instant,
+    /// Start and end of the promise that ends last.
+    pub(crate) promised_at: Instant,
+    pub(crate) promised_until: Instant,
+}
+
+impl Confirmation {
+    fn merge(&mut self, other: Self) {
+        let (_, sent_at) = (self.term, self.sent_at).max((other.term, other.sent_at));
+        if (other.term, other.promised_until) > (self.term, self.promised_until) {
+            *self = other;
+        }
+        self.sent_at = sent_at;
+    }
+}
+
 struct Report {
-    promise: Duration,
     sync_time: Option<Duration>,
     space: Space,
     received_at: Instant,
 }
 
 impl Followers {
-    pub(crate) fn new() -> Self {
-        Self {
-            reports: Mutex::default(),
-            shortest_promise: AtomicU64::new(u64::MAX),
-            acknowledged: Mutex::default(),
-        }
-    }
+    /// Records the reply to a request that this node has sent as the leader of `term`. A node of an
+    /// older release reports nothing, but keeps the shortest possible promise.
+    pub(crate) fn record(
+        &self,
+        id: &NodeId,
+        term: u64,
+        sent_at: Instant,
+        report: Option<FollowerReport>,
+    ) {
+        let millis = report.map(|it| it.promise_millis.max(it.longer_promise_millis));
+        let promise = millis.map_or(TIMEOUT_MIN, Duration::from_millis).min(TIMEOUT_MAX);
+        let new =
+            Confirmation { term, sent_at, promised_at: sent_at, promised_until: sent_at + promise };
+        self.confirmations.lock().entry(id.clone()).or_insert(new).merge(new);
 
-    /// Records the report of a reply. This must happen before openraft counts the reply for the
-    /// lease. A node of an older release reports nothing, but keeps the shortest possible promise.
-    pub(crate) fn record(&self, id: &NodeId, report: Option<FollowerReport>) {
-        let shortest = Timing::with_multiplier(1).election_max;
         let report = Report {
-            promise: report.map_or(shortest, |it| Duration::from_millis(it.promise_millis)),
             sync_time: report
                 .filter(|it| !it.is_full)
                 .map(|it| Duration::from_millis(it.sync_millis)),
@@ -60,7 +82,7 @@ impl Followers {
             },
             received_at: Instant::now(),
         };
-        self.change(|reports| reports.extend([(id.clone(), report)]));
+        self.reports.lock().insert(id.clone(), report);
     }
 
     /// Records that a member has stored the log that this node has as the leader of `term`, up to
@@ -77,29 +99,32 @@ impl Followers {
         self.acknowledged.lock().get(id).filter(|known| known.0 == term).map(|known| known.1)
     }
 
-    /// Assumes the shortest possible promise for a member that has not answered yet.
-    pub(crate) fn expect(&self, id: &NodeId) {
-        if !self.reports.lock().contains_key(id) {
-            self.record(id, None);
-        }
-    }
-
     /// Forgets the reports of nodes that have left the cluster.
     pub(crate) fn retain(&self, is_member: impl Fn(&NodeId) -> bool) {
-        self.change(|reports| reports.retain(|id, _| is_member(id)));
+        self.reports.lock().retain(|id, _| is_member(id));
+        self.confirmations.lock().retain(|id, _| is_member(id));
         self.acknowledged.lock().retain(|id, _| is_member(id));
     }
 
-    fn change(&self, change: impl FnOnce(&mut BTreeMap<NodeId, Report>)) {
-        let mut reports = self.reports.lock();
-        change(&mut reports);
-        let shortest = reports.values().map(|report| millis(report.promise)).min();
-        self.shortest_promise.store(shortest.unwrap_or(u64::MAX), SeqCst);
-    }
+    /// Returns the latest time that a majority of each group of voters has reached. `time_of` takes
+    /// the time from a confirmation of `term`, and `leader` has reached any time.
+    pub(crate) fn of_majority(
+        &self,
+        members: &Membership,
+        leader: &NodeId,
+        term: u64,
+        time_of: impl Fn(Confirmation) -> Option<Instant>,
+    ) -> Option<Instant> {
+        let confirmations = self.confirmations.lock();
+        let reached = |id: &NodeId| time_of(*confirmations.get(id).filter(|it| it.term == term)?);
+        let has_majority = |voters: &BTreeSet<NodeId>, time| {
+            let agreeing = voters.iter().filter(|id| *id == leader || reached(id) >= Some(time));
+            agreeing.count() > voters.len() / 2
+        };
 
-    /// Returns the time for which no follower votes after it has confirmed the leader.
-    pub(crate) fn shortest_promise(&self) -> Duration {
-        Duration::from_millis(self.shortest_promise.load(SeqCst))
+        let groups = members.get_joint_config();
+        let times = groups.iter().flatten().filter_map(reached);
+        times.filter(|time| groups.iter().all(|voters| has_majority(voters, *time))).max()
     }
 
     /// Returns the followers that have last reported less disk space than `needed`.

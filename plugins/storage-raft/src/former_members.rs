@@ -253,7 +253,7 @@ impl Node {
         for (id, _) in uninformed {
             calls.push(async move {
                 if let Ok(ReplyBody::Done(_)) =
-                    self.peers.call(id, request.clone(), ANSWER_MAX).await
+                    self.peers.call_within(id, request.clone(), ANSWER_MAX).await
                 {
                     informed.lock().insert(id.clone());
                 }

@@ -2,12 +2,12 @@
 //!
 //! openraft answers a heartbeat only when the leader's vote is on disk. The lease needs less:
 //! the follower's promise not to vote for a while. A node keeps this promise after a crash too,
-//! because it pauses before its first vote. So a follower answers as soon as openraft has renewed
-//! the promise in memory.
+//! because it pauses before its first vote. So a follower answers as soon as openraft has accepted
+//! the leader in memory.
 
 use std::{sync::Weak, time::Instant};
 
-use openraft::{Instant as _, TokioInstant};
+use openraft::{Instant as _, TokioInstant, async_runtime::WatchReceiver as _};
 use plugin_api::{MessageReceiver, MessageSender, Result};
 use tokio::{
     sync::oneshot,
@@ -23,17 +23,19 @@ use crate::{
 };
 
 /// Does the frequent work of a node until the node is dropped: sends the leader's heartbeats,
-/// allows elections, and watches the disk.
+/// and watches the disk.
 pub(crate) async fn run(node: Weak<Node>) {
     let mut ticks = interval(HEARTBEAT);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
         let Some(node) = node.upgrade() else { return };
-        node.allow_elections();
         node.watch_disk();
+        // After a transfer, heartbeats would renew the promises that the election must wait for.
+        let term = node.metrics.borrow_watched().current_term;
+        let leads = node.is_leader() && !node.lock.is_transferred(term);
         // The queue of openraft must not fill up while openraft waits for the disk.
-        if node.is_leader() && !node.elections.is_saving_vote() {
+        if leads && !node.elections.is_saving_vote() {
             // A trigger fails only if openraft has stopped. `Storage::health` reports that.
             node.raft.trigger().heartbeat().await.ok();
         }
@@ -49,20 +51,33 @@ impl Node {
         mut receiver: Box<dyn MessageReceiver>,
     ) -> Result<()> {
         loop {
+            let received_at = Instant::now();
+            let promised = self.promise.renew(heartbeat.vote.term).await;
             let reply = self.answer_heartbeat(heartbeat).await?;
             let is_accepted = matches!(reply, ReplyBody::Matches(_));
-            sender.send(Reply::encode_with(reply, self.report())).await?;
+            let report =
+                FollowerReport { longer_promise_millis: millis(promised), ..self.report() };
+            sender.send(Reply::encode_with(reply, report)).await?;
             if !is_accepted {
                 return Ok(());
             }
-            *self.leader_contact.lock() = Instant::now();
-            self.elections.record_leader();
+            self.record_contact();
+
             let Some(message) = receiver.receive().await? else { return Ok(()) };
             match Request::parse(message)? {
                 RequestBody::Append(next) if next.is_heartbeat => heartbeat = next,
                 _ => return Ok(()),
             }
+
+            self.promise.record_gap(received_at.elapsed());
+            self.peers.record_delay(received_at.elapsed());
         }
+    }
+
+    /// Records that this node has accepted a request of its leader.
+    pub(crate) fn record_contact(&self) {
+        *self.leader_contact.lock() = Instant::now();
+        self.record_leader();
     }
 
     async fn answer_heartbeat(&self, heartbeat: Append) -> Result<ReplyBody> {
@@ -90,7 +105,8 @@ impl Node {
     /// Returns what this node tells the leader with each reply.
     pub(crate) fn report(&self) -> FollowerReport {
         FollowerReport {
-            promise_millis: millis(self.settings.timing.election_max),
+            promise_millis: millis(self.settings.timing.timeout),
+            longer_promise_millis: 0,
             sync_millis: millis(self.log.sync_time()),
             is_full: self.is_full(),
             has_reserve: self.space() == Space::Reserve,

@@ -1,9 +1,16 @@
 //! The lease of the leader: the time for which no other node can become the leader.
+//!
+//! Without a lease, the leader still serves a call once a majority has answered a request that was
+//! sent after the call began. This is the ReadIndex method of Raft.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use openraft::{Instant as _, TokioInstant};
+use openraft::{ServerState, async_runtime::WatchReceiver as _};
 use parking_lot::Mutex;
+use plugin_api::{Error, ErrorKind, Op, Result};
+use tokio::time::timeout;
+
+use crate::{followers::Confirmation, node::Node, settings::TIMEOUT_MIN};
 
 /// Difference between the boot clock and the monotonic clock above which the machine must have been
 /// suspended.
@@ -17,9 +24,84 @@ pub(crate) struct Leadership {
     pub(crate) remaining: Duration,
 }
 
+impl Node {
+    /// Returns the leadership of this node, if its lease is valid and it has applied all entries
+    /// that were committed before. The node then has the latest state of the cluster.
+    pub(crate) fn leadership(&self) -> Option<Leadership> {
+        self.last_leadership().filter(|it| !it.remaining.is_zero())
+    }
+
+    /// Returns the leadership of this node, even if its lease has lapsed.
+    fn last_leadership(&self) -> Option<Leadership> {
+        let resumed_at = self.lock.suspensions.last_end();
+        let metrics = self.metrics.borrow_watched();
+        let term = metrics.current_term;
+        let has_applied = metrics.last_applied.is_some_and(|applied| *applied.leader_id == term);
+        if metrics.state != ServerState::Leader || !has_applied || self.lock.is_transferred(term) {
+            return None;
+        }
+
+        let members = metrics.membership_config.membership();
+        let is_alone = members.voter_ids().eq([self.id.clone()]);
+        // No other node can vote.
+        if is_alone || bug_enabled!(self.settings, LeaseWithoutMajority) {
+            let is_unlimited = is_alone && !self.lock.expects_voter();
+            let remaining = if is_unlimited { Duration::MAX } else { TIMEOUT_MIN };
+            return Some(Leadership { term, remaining });
+        }
+
+        let end_of_promise = |confirmation: Confirmation| {
+            let end = match bug_enabled!(self.settings, LeaseOfOwnSettings) {
+                true => confirmation.sent_at + self.settings.timing.timeout,
+                false => confirmation.promised_until,
+            };
+            (Some(confirmation.promised_at) > resumed_at).then_some(end)
+        };
+        let end = self.followers.of_majority(members, &self.id, term, end_of_promise)?;
+        Some(Leadership { term, remaining: end.saturating_duration_since(Instant::now()) })
+    }
+
+    /// Returns when this node has sent the latest request of `term` that a majority has answered.
+    pub(crate) fn confirmed_at(&self, term: u64) -> Option<Instant> {
+        let metrics = self.metrics.borrow_watched();
+        let members = metrics.membership_config.membership();
+        if members.voter_ids().eq([self.id.clone()]) {
+            return Some(Instant::now());
+        }
+        self.followers.of_majority(members, &self.id, term, |it| Some(it.sent_at))
+    }
+
+    /// Waits until this node can answer reads. Returns its leadership, if it is the leader.
+    ///
+    /// The leader needs its lease or a new confirmation. All other nodes answer from their own copy,
+    /// which may be outdated. This is harmless: only the leader can be the active node, and a standby
+    /// validates its reads with the active node.
+    pub(crate) async fn confirm_state(&self, op: Op) -> Result<Option<Leadership>> {
+        let called = Instant::now();
+        let mut metrics = self.metrics.clone();
+        loop {
+            let is_leader = self.is_leader();
+            let leadership = self
+                .last_leadership()
+                .filter(|it| !it.remaining.is_zero() || self.confirmed_at(it.term) > Some(called));
+            if leadership.is_some() || !is_leader {
+                return Ok(leadership);
+            }
+
+            let changed = timeout(op.remaining(), metrics.changed()).await.map_err(|_| {
+                Error::new(
+                    ErrorKind::Timeout,
+                    "the leader does not reach a majority of the members",
+                )
+            })?;
+            changed.map_err(|_| Error::new(ErrorKind::Unavailable, "the storage is closed"))?;
+        }
+    }
+}
+
 /// Detector for suspensions of the machine.
 ///
-/// openraft measures the leader lease with a clock that stops during a suspension. After a
+/// The leader measures its lease with a clock that stops during a suspension. After a
 /// suspension, an earlier confirmation of the lease is no longer valid.
 #[derive(Default)]
 pub(crate) struct SuspensionWatch(Mutex<Suspension>);
@@ -28,18 +110,18 @@ pub(crate) struct SuspensionWatch(Mutex<Suspension>);
 struct Suspension {
     /// Total time for which the machine was suspended.
     total: Option<Duration>,
-    ended_at: Option<TokioInstant>,
+    ended_at: Option<Instant>,
 }
 
 impl SuspensionWatch {
     /// Returns when the machine last resumed from a suspension.
-    pub(crate) fn last_end(&self) -> Option<TokioInstant> {
+    pub(crate) fn last_end(&self) -> Option<Instant> {
         let total = crate::system::time_suspended();
         let mut suspension = self.0.lock();
         let before = *suspension.total.get_or_insert(total);
         if total.saturating_sub(before) > SUSPENSION_MIN {
             suspension.total = Some(total);
-            suspension.ended_at = Some(TokioInstant::now());
+            suspension.ended_at = Some(Instant::now());
         }
         suspension.ended_at
     }

@@ -4,7 +4,8 @@
 //! ```text
 //! storage, lock, cluster      the interfaces that the server uses
 //! start, maintenance          the start of a node and its regular work
-//! heartbeat, election         the lease and the choice of a leader, also on slow disks
+//! heartbeat, promise, lease   the time for which the leader may answer alone
+//! election, peers             the choice of a leader, with timeouts that follow the delays
 //! recovery, take_over         continue without a majority; former_members notices a split brain
 //! lost_entries, repair        return to the cluster with an older disk or a damaged log
 //! announcement, probe         the address and role of a member, and tests of its connections
@@ -46,6 +47,7 @@ mod network;
 mod node;
 mod peers;
 mod probe;
+mod promise;
 mod provider;
 mod recovery;
 mod repair;

@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// Timeout for opening a connection to another Raft member.
-const CONNECT_MAX: Duration = Duration::from_secs(5);
+const CONNECT_MAX: Duration = Duration::from_secs(10);
 
 /// A connection to one Raft member.
 pub(crate) struct Link {
@@ -46,6 +46,19 @@ impl Link {
 
     pub(crate) fn is_closed(&self) -> bool {
         matches!(self.state, LinkState::Closed)
+    }
+
+    /// Reports whether a request need not wait for the connection.
+    pub(crate) fn is_ready(&self) -> bool {
+        match &self.state {
+            LinkState::Closed => false,
+            LinkState::Opening(opening) => opening.is_finished(),
+            LinkState::Open(_) => true,
+        }
+    }
+
+    pub(crate) fn address(&self) -> &str {
+        &self.address
     }
 
     /// Sets the address for the next peer connection.

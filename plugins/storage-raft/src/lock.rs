@@ -18,7 +18,7 @@ use tokio::time::{sleep, timeout};
 use crate::{
     message::{Empty, RequestBody},
     node::Node,
-    settings::HEARTBEAT,
+    settings::{HEARTBEAT, TIMEOUT_MAX},
     types::NodeId,
 };
 
@@ -26,8 +26,6 @@ use crate::{
 const READY_PERIOD: Duration = Duration::from_secs(1);
 /// Time without a message after which a node that waits for the HA lock counts as unavailable.
 const READY_MAX: Duration = Duration::from_secs(3);
-/// Timeout for transferring the Raft leadership to another node.
-const TRANSFER_MAX: Duration = Duration::from_secs(1);
 /// Time for which a leader waits until a ready node has all entries. The node then reports again.
 const CATCH_UP_MAX: Duration = Duration::from_millis(900);
 /// Time after the deadline of a promotion in which the new voter may still appear.
@@ -67,9 +65,8 @@ impl HaLock for RaftLock {
         let mut role = node.raft.server_metrics();
         let mut announced: Option<(Option<NodeId>, Instant)> = None;
         loop {
-            if let Some(granted) =
-                node.leadership().and_then(|it| node.lock.take(key, owner, ttl, it))
-            {
+            let leadership = node.confirm_state(op).await.ok().flatten();
+            if let Some(granted) = leadership.and_then(|it| node.lock.take(key, owner, ttl, it)) {
                 return Ok(Some(granted));
             }
             let leader = metrics.borrow_watched().current_leader.clone();
@@ -98,7 +95,7 @@ impl HaLock for RaftLock {
 
     async fn renew(
         &self,
-        _: Op,
+        op: Op,
         key: &str,
         owner: &str,
         ttl: Duration,
@@ -108,16 +105,11 @@ impl HaLock for RaftLock {
         if node.successor().is_some() {
             return Err(Error::new(ErrorKind::Unavailable, node.disk_fault()));
         }
-        match node.leadership() {
-            Some(leadership) if leadership.term == term => {
-                Ok(node.lock.take(key, owner, ttl, leadership))
-            }
-            None if node.is_leader() => {
-                let problem = "the leader does not reach a majority of the members";
-                Err(Error::new(ErrorKind::Unavailable, problem))
-            }
-            _ => Ok(None),
-        }
+
+        let leadership = node.confirm_state(op).await?.filter(|it| it.term == term);
+        // The lock may have got another owner during the wait.
+        let leadership = leadership.filter(|_| node.lock.term_of(key, owner).is_some());
+        Ok(leadership.and_then(|it| node.lock.take(key, owner, ttl, it)))
     }
 
     async fn release(&self, _: Op, key: &str, owner: &str) -> Result<()> {
@@ -152,7 +144,8 @@ impl Node {
     }
 
     fn wants_lock(&self) -> bool {
-        self.lock.is_held() || self.lock.waiting.load(Ordering::SeqCst) > 0
+        let term = self.metrics.borrow_watched().current_term;
+        self.lock.has_owner(term) || self.lock.waiting.load(Ordering::SeqCst) > 0
     }
 
     /// Reports whether a member has stored the whole log of this leader.
@@ -171,7 +164,7 @@ impl Node {
         let peers = self.peers.clone();
         // If this request fails, `acquire` sends another one after a second.
         let request = RequestBody::Ready(Empty {});
-        tokio::spawn(async move { peers.call(&leader, request, READY_PERIOD).await });
+        tokio::spawn(async move { peers.call(&leader, request).await });
     }
 
     /// Returns the suitable voter that has most recently reported that it can be active.
@@ -183,12 +176,17 @@ impl Node {
         known.max_by_key(|(_, since)| **since).map(|(id, _)| id.clone())
     }
 
-    /// Prepares the promotion of a member: waits until the holder of the lock has a lease that this
-    /// member promises, too. Its timeouts may be shorter, and a single voter's lease is unlimited.
-    pub(crate) async fn limit_lease(&self, op: Op, member: &NodeId) -> Result<()> {
-        self.followers.expect(member);
-        self.lock.expect_voter(op.remaining() + PROMOTION_DELAY_MAX);
-        while self.lock.is_granted_beyond(self.promise()) {
+    /// Prepares a change of the voters: waits until the promises of the present voters cover all that
+    /// the holder of the lock relies on. After one change, each majority still includes such a voter,
+    /// but not after two. A single voter's lease becomes limited, because the second can take over.
+    pub(crate) async fn limit_lease(&self, op: Op) -> Result<()> {
+        if self.is_only_voter() {
+            self.lock.expect_voter(op.remaining() + PROMOTION_DELAY_MAX);
+        }
+
+        let covered =
+            || self.leadership().map_or(Duration::ZERO, |it| it.remaining.min(TIMEOUT_MAX));
+        while self.lock.is_granted_beyond(covered()) {
             if op.remaining().is_zero() {
                 let problem = "the active node has not renewed its HA lock in time; try again";
                 return Err(Error::new(ErrorKind::Timeout, problem));
@@ -199,16 +197,14 @@ impl Node {
     }
 
     /// Transfers the leadership to a voter that can be active, preferably `to`. Returns when
-    /// another node is the leader, or after a second. Does nothing while somebody holds the lock.
+    /// another node is the leader, or after a timeout. Does nothing while somebody holds the lock.
     ///
-    /// If the other node fails, openraft still ends the leadership of this one: it sends no
-    /// heartbeats, so the others elect a new leader.
+    /// If the other node fails, the leadership of this one still ends: it sends no heartbeats, so the
+    /// others elect a new leader.
     pub(crate) async fn hand_over(&self, to: Option<NodeId>) {
         let to = to.filter(|to| *to != self.id && self.members().voter_ids().any(|id| id == *to));
         let next = to.or_else(|| self.ready_voter(|_| true));
         let Some(next) = next else { return };
-        // On a slow link, openraft does not wait long enough for a new connection.
-        self.peers.call(&next, RequestBody::ListMembers(Empty {}), TRANSFER_MAX / 2).await.ok();
         let term = self.metrics.borrow_watched().current_term;
         let term = if bug_enabled!(self.settings, LockDuringTransfer) { 0 } else { term };
         if !self.lock.begin_transfer(term) {
@@ -220,6 +216,6 @@ impl Node {
         }
         let mut metrics = self.metrics.clone();
         let transferred = async { while self.is_leader() && metrics.changed().await.is_ok() {} };
-        timeout(TRANSFER_MAX, transferred).await.ok();
+        timeout(2 * self.peers.timeout(), transferred).await.ok();
     }
 }

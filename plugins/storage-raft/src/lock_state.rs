@@ -41,8 +41,8 @@ struct Holders {
     expects_voter_until: Option<Instant>,
 }
 
-/// The owner of an HA lock. It loses the lock when another term begins, or when it does not renew
-/// the lock in time.
+/// The owner of an HA lock. It loses the lock when another term begins, or when another owner
+/// takes the expired lock.
 struct Holder {
     owner: String,
     term: u64,
@@ -59,7 +59,12 @@ impl Holder {
 
 impl Holders {
     fn is_held(&self) -> bool {
-        self.by_key.values().any(|holder| holder.is_valid(holder.term))
+        self.is_granted_beyond(Duration::ZERO)
+    }
+
+    fn is_granted_beyond(&self, time: Duration) -> bool {
+        let limit = Instant::now() + time;
+        self.by_key.values().any(|holder| holder.until.max(holder.previous_until) > limit)
     }
 }
 
@@ -69,11 +74,16 @@ impl LockState {
         self.holders.lock().is_held()
     }
 
+    /// Reports whether a lock of this term has an owner, even if its grant has lapsed.
+    pub(crate) fn has_owner(&self, term: u64) -> bool {
+        self.holders.lock().by_key.values().any(|holder| holder.term == term)
+    }
+
     /// Returns the term in which an owner got a lock, or `None` if the owner does not hold it.
     pub(crate) fn term_of(&self, key: &str, owner: &str) -> Option<u64> {
         let holders = self.holders.lock();
         let holder = holders.by_key.get(key)?;
-        (holder.owner == owner && holder.is_valid(holder.term)).then_some(holder.term)
+        (holder.owner == owner).then_some(holder.term)
     }
 
     /// Releases an HA lock. Returns `false` if the lock does not belong to this owner.
@@ -95,8 +105,7 @@ impl LockState {
 
     /// Reports whether an owner may still rely on its lock after this time.
     pub(crate) fn is_granted_beyond(&self, time: Duration) -> bool {
-        let (holders, limit) = (self.holders.lock(), Instant::now() + time);
-        holders.by_key.values().any(|holder| holder.until.max(holder.previous_until) > limit)
+        self.holders.lock().is_granted_beyond(time)
     }
 
     /// Reports whether this node has transferred its leadership of this term.
@@ -134,7 +143,8 @@ impl LockState {
         {
             return None;
         }
-        let granted = leadership.remaining.min(ttl).min(GRANT_MAX);
+        // A grant of zero would mean that this lock guarantees nothing.
+        let granted = leadership.remaining.min(ttl).clamp(Duration::from_nanos(1), GRANT_MAX);
         let until = Instant::now() + granted;
         let previous_until = current.map_or(until, |holder| holder.until);
         let holder = Holder { owner: owner.to_owned(), term, until, previous_until };

@@ -148,12 +148,11 @@ impl Node {
         if self.last_entry() < Some(acknowledged) && self.log.vote_term() <= append.vote.term {
             let committed = append.committed.map_or(acknowledged, LogId::from);
             self.lost_entries.extend(acknowledged.max(committed));
-            self.allow_elections();
         }
     }
 
     /// Returns the last entry of this node. Directly after a snapshot, the log does not show it.
-    fn last_entry(&self) -> Option<LogId> {
+    pub(crate) fn last_entry(&self) -> Option<LogId> {
         self.log.last_log_id().max(self.state.position().applied.map(LogId::from))
     }
 

@@ -1,12 +1,7 @@
 //! Periodic maintenance of a Raft node: checkpoints, free space, contact with the cluster, and
 //! incomplete changes of the members.
 
-use std::{
-    collections::BTreeSet,
-    fs,
-    sync::Weak,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeSet, fs, sync::Weak, time::Duration};
 
 use futures_util::future::join_all;
 use openraft::{ChangeMembers, Instant as _, async_runtime::WatchReceiver as _};
@@ -14,9 +9,9 @@ use plugin_api::Op;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use crate::{
-    link::Link,
-    message::{Empty, ReplyBody, RequestBody},
+    message::ReplyBody,
     node::Node,
+    probe::PING,
     types::{LogId, NodeId, NodeInfo},
 };
 
@@ -33,7 +28,6 @@ pub(crate) async fn run(node: Weak<Node>, pause: Duration) {
     let mut ticks = interval(PERIOD);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut silent = BTreeSet::new();
-    let mut led_at = Instant::now();
     loop {
         ticks.tick().await;
         let Some(node) = node.upgrade() else { return };
@@ -42,9 +36,8 @@ pub(crate) async fn run(node: Weak<Node>, pause: Duration) {
         node.request_members().await;
         node.complete_repair().await;
         node.announce_changes().await;
-        node.complete_member_change(Op::within(PERIOD)).await;
+        node.complete_member_change(Op::within(2 * node.peers.timeout())).await;
         node.complete_recovery().await;
-        node.resign_without_majority(&mut led_at).await;
         node.log_silent_members(&mut silent);
         node.forget_former_members();
     }
@@ -122,7 +115,7 @@ impl Node {
         let Some(heartbeats) = &metrics.heartbeat else { return silent.clear() };
         for (id, info) in metrics.membership_config.nodes().filter(|(id, _)| **id != self.id) {
             let last = heartbeats.get(id).and_then(|time| time.as_ref()).map(|time| time.elapsed());
-            let responds = last.is_some_and(|time| time < SILENCE_MAX);
+            let responds = last.is_some_and(|time| time < SILENCE_MAX.max(self.peers.timeout()));
             if responds && silent.remove(id) {
                 tracing::info!(
                     node = info.name,
@@ -159,12 +152,8 @@ impl Node {
     /// Asks each other member for its list of members, and records the replies.
     pub(crate) async fn ask_members(&self) {
         let members = self.known_members.newest();
-        let mut replies = Vec::new();
-        for (id, member) in members.nodes().filter(|(id, _)| **id != self.id) {
-            let mut link = Link::new(self.transport.clone(), id.clone(), member.address.clone());
-            let request = RequestBody::ListMembers(Empty {});
-            replies.push(async move { link.call(request, PERIOD).await });
-        }
+        let others = members.nodes().filter(|(id, _)| **id != self.id);
+        let replies: Vec<_> = others.map(|(id, _)| self.peers.call(id, PING)).collect();
         for reply in join_all(replies).await {
             match reply {
                 Ok(ReplyBody::Members(list)) => {

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use crate::{
     folder::NodeFolder,
     message::{MemberList, Refusal},
-    settings::Timing,
+    settings::TIMEOUT_MAX,
     types::{LogId, Metrics, NodeId, StoredMembership},
 };
 
@@ -100,10 +100,11 @@ impl Members {
 
     fn is_confirmed_leader(&self) -> bool {
         let Some(metrics) = self.metrics.get() else { return false };
-        let (metrics, promise) =
-            (metrics.borrow_watched(), Timing::with_multiplier(1).election_max);
+        let metrics = metrics.borrow_watched();
         metrics.state == ServerState::Leader
-            && metrics.last_quorum_acked.is_some_and(|time| time.into_inner().elapsed() < promise)
+            && metrics
+                .last_quorum_acked
+                .is_some_and(|time| time.into_inner().elapsed() < TIMEOUT_MAX)
     }
 
     /// Marks this node as removed from the cluster, if another member's refusal proves the removal.

@@ -128,7 +128,7 @@ pub(crate) struct Reply {
 /// What a follower tells the leader about itself.
 #[derive(Clone, Copy, PartialEq, Message)]
 pub(crate) struct FollowerReport {
-    /// Time after the request for which the follower votes for no other node.
+    /// Time after any request for which the follower votes for no other node.
     #[prost(uint64, tag = "1")]
     pub(crate) promise_millis: u64,
     /// Time that the follower's disk takes for a sync.
@@ -140,6 +140,10 @@ pub(crate) struct FollowerReport {
     /// Whether the follower accepts entries although `is_full` is set. Older releases do not.
     #[prost(bool, tag = "4")]
     pub(crate) has_reserve: bool,
+    /// The promise for this request alone, or 0. Older releases apply `promise_millis` to other
+    /// requests too, so that field must not change.
+    #[prost(uint64, tag = "5")]
+    pub(crate) longer_promise_millis: u64,
 }
 
 #[derive(Clone, PartialEq, Oneof)]
@@ -279,12 +283,11 @@ impl From<VoteRequest<TypeConfig>> for Candidacy {
 impl Candidacy {
     /// Returns the request for a voter whose own vote is `own`.
     ///
-    /// A transfer ends only the lease of the leader that has asked for it. The message does not name
-    /// this leader, but it is the only leader of the term before the candidate's term.
+    /// The caller must have checked its promise. The request looks like a transfer, so that openraft
+    /// ignores its own, longer lease.
     pub(crate) fn into_request(self, own: crate::types::Vote) -> VoteRequest<TypeConfig> {
-        let is_successor = self.vote.term.checked_sub(1) == Some(own.leader_id.term);
         let mut request = VoteRequest::new(self.vote.into(), self.last.map(Into::into));
-        request.leadership_transfer_from = (self.is_transfer && is_successor).then_some(own);
+        request.leadership_transfer_from = Some(own);
         request
     }
 }

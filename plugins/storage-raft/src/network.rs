@@ -1,6 +1,10 @@
 //! Sends the requests of openraft to the other members.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    collections::VecDeque,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use futures_util::{Stream, StreamExt, stream};
 use openraft::{
@@ -25,6 +29,7 @@ use crate::{
     members::Members,
     message::{Append, ReplyBody, Request, RequestBody},
     peers::Peers,
+    settings::Timing,
     snapshot::{Snapshot, SnapshotData},
     types::{NodeId, NodeInfo, TypeConfig, Vote},
 };
@@ -33,6 +38,8 @@ use crate::{
 const IN_FLIGHT_MAX: usize = 64;
 /// Time to open a connection for a snapshot, and to install the snapshot at the other end.
 const SNAPSHOT_WAIT: Duration = Duration::from_secs(60);
+/// Time for which a node waits for a vote or a transfer. Both need the disk of the other node.
+const VOTE_WAIT: Duration = Duration::from_secs(10);
 
 type RpcError = RPCError<TypeConfig>;
 type AppendResult = Result<openraft::raft::AppendResult<TypeConfig>, RpcError>;
@@ -48,10 +55,10 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    pub(crate) fn new(transport: Arc<dyn Transport>) -> Self {
+    pub(crate) fn new(transport: Arc<dyn Transport>, timing: Timing) -> Self {
         let members = Arc::new(Members::default());
-        let peers = Arc::new(Peers::new(transport.clone(), members.clone()));
-        Self { transport, members, followers: Arc::new(Followers::new()), peers }
+        let peers = Arc::new(Peers::new(transport.clone(), members.clone(), timing));
+        Self { transport, members, followers: Arc::default(), peers }
     }
 }
 
@@ -98,7 +105,8 @@ impl NetStreamAppend<TypeConfig> for PeerClient {
             let open =
                 self.link().take(option.soft_ttl()).await.map_err(|error| rpc_error(&error))?;
             let input = (!is_empty).then(|| stream::iter(first).chain(input));
-            let pipeline = Pipeline { client: self, open: Some(open), input, sent: 0, term: None };
+            let sent = VecDeque::new();
+            let pipeline = Pipeline { client: self, open: Some(open), input, sent, term: None };
             let answers = stream::unfold(Some(pipeline), |pipeline| async move {
                 let mut pipeline = pipeline?;
                 let result = pipeline.next().await?;
@@ -117,8 +125,8 @@ struct Pipeline<'s, S> {
     open: Option<OpenLink>,
     /// Raft append requests that are still to be sent. `None` when all are sent.
     input: Option<S>,
-    /// Number of append requests that the Raft member has not answered yet.
-    sent: usize,
+    /// Times at which the requests were sent that the Raft member has not answered yet.
+    sent: VecDeque<Instant>,
     /// Term of the leader. `None` before the first request.
     term: Option<u64>,
 }
@@ -130,13 +138,13 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
         loop {
             let open = self.open.as_mut()?;
             let request = match &mut self.input {
-                Some(input) if self.sent == 0 => input.next().await,
-                Some(input) if self.sent < IN_FLIGHT_MAX => tokio::select! {
+                Some(input) if self.sent.is_empty() => input.next().await,
+                Some(input) if self.sent.len() < IN_FLIGHT_MAX => tokio::select! {
                     biased;
                     answer = open.receive() => return Some(self.finish(answer)),
                     request = input.next() => request,
                 },
-                _ if self.sent == 0 => return None,
+                _ if self.sent.is_empty() => return None,
                 _ => {
                     let answer = open.receive().await;
                     return Some(self.finish(answer));
@@ -146,7 +154,7 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
                 self.input = None;
                 continue;
             };
-            self.sent += 1;
+            self.sent.push_back(Instant::now());
             let mut append =
                 Append { is_heartbeat: self.client.sends_heartbeats, ..request.into() };
             if self.term.replace(append.vote.term).is_none() {
@@ -162,14 +170,17 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
     }
 
     fn finish(&mut self, answer: plugin_api::Result<ReplyBody>) -> AppendResult {
-        // openraft counts both replies for the lease.
-        if let Ok(ReplyBody::Matches(_) | ReplyBody::Conflict(_)) = answer {
+        let sent_at = self.sent.pop_front();
+        // With both replies, the member has accepted this node as its leader.
+        if let Ok(ReplyBody::Matches(_) | ReplyBody::Conflict(_)) = answer
+            && let Some((term, sent_at)) = self.term.zip(sent_at)
+        {
             let report = self.open.as_ref().and_then(|open| open.report);
-            self.client.network.followers.record(&self.client.target, report);
+            self.client.network.followers.record(&self.client.target, term, sent_at, report);
         }
+
         let result = match answer {
             Ok(ReplyBody::Matches(matches)) => {
-                self.sent -= 1;
                 let PeerClient { network, target, sends_heartbeats, .. } = &*self.client;
                 if let (Some(term), Some(last), false) = (self.term, matches.last, sends_heartbeats)
                 {
@@ -194,7 +205,7 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
 impl<S> Drop for Pipeline<'_, S> {
     fn drop(&mut self) {
         if let Some(mut open) = self.open.take() {
-            open.abandon(self.sent);
+            open.abandon(self.sent.len());
             self.client.link.restore(open);
         }
     }
@@ -204,17 +215,19 @@ impl NetVote<TypeConfig> for PeerClient {
     async fn vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.request_vote(RequestBody::Vote(request.into()), option).await
+        let call = RequestBody::Vote(request.into());
+        self.vote_in(self.network.peers.call_within(&self.target, call, VOTE_WAIT).await)
     }
 
     async fn pre_vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.request_vote(RequestBody::PreVote(request.into()), option).await
+        let call = RequestBody::PreVote(request.into());
+        self.vote_in(self.network.peers.call(&self.target, call).await)
     }
 }
 
@@ -222,10 +235,11 @@ impl NetTransferLeader<TypeConfig> for PeerClient {
     async fn transfer_leader(
         &mut self,
         request: TransferLeaderRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
         let call = RequestBody::Transfer(request.into());
-        match self.call(call, option).await? {
+        let reply = self.network.peers.call_within(&self.target, call, VOTE_WAIT).await;
+        match reply.map_err(|error| rpc_error(&error))? {
             ReplyBody::Done(_) => Ok(Ok(())),
             other => Err(self.unexpected(other)),
         }
@@ -250,28 +264,24 @@ impl NetSnapshot<TypeConfig> for PeerClient {
 }
 
 impl PeerClient {
-    /// Returns the peer connection. If it must be opened, it goes to the present address of the
-    /// member.
+    /// Returns the peer connection. If it is closed, an idle one replaces it, or it goes to the present
+    /// address of the member.
     fn link(&mut self) -> &mut Link {
-        if self.link.is_closed()
-            && let Some(address) = self.network.members.address(&self.target)
-        {
-            self.link.set_address(address);
+        if self.link.is_closed() {
+            if let Some(idle) = self.network.peers.take(&self.target) {
+                self.link = idle;
+            } else if let Some(address) = self.network.members.address(&self.target) {
+                self.link.set_address(address);
+            }
         }
         &mut self.link
     }
 
-    async fn call(&mut self, call: RequestBody, option: RPCOption) -> Result<ReplyBody, RpcError> {
-        let reply = self.network.peers.call(&self.target, call, option.soft_ttl()).await;
-        reply.map_err(|error| rpc_error(&error))
-    }
-
-    async fn request_vote(
-        &mut self,
-        call: RequestBody,
-        option: RPCOption,
+    fn vote_in(
+        &self,
+        reply: plugin_api::Result<ReplyBody>,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        match self.call(call, option).await? {
+        match reply.map_err(|error| rpc_error(&error))? {
             ReplyBody::Voted(voted) => Ok(voted.into()),
             other => Err(self.unexpected(other)),
         }

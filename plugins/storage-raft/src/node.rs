@@ -2,11 +2,11 @@
 
 use std::{
     sync::{Arc, OnceLock},
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 use openraft::{
-    Instant as _, ServerState, TokioInstant,
+    ServerState,
     async_runtime::WatchReceiver as _,
     errors::{ClientWriteError, RaftError},
 };
@@ -21,13 +21,13 @@ use crate::{
     folder::NodeFolder,
     followers::Followers,
     former_members::FormerMembers,
-    lease::Leadership,
     lock_state::LockState,
     log::LogStore,
     lost_entries::LostEntries,
     machine::Raft,
     members::Members,
     peers::Peers,
+    promise::Promise,
     recovery::Recovery,
     settings::{COMMAND_BYTES_MAX, RaftSettings},
     space::Space,
@@ -57,6 +57,7 @@ pub(crate) struct Node {
     /// Nodes of the cluster that this node joins. It accepts their connections although it does not
     /// know the members yet.
     pub(crate) join_peers: Mutex<Vec<NodeIdentity>>,
+    pub(crate) promise: Arc<Promise>,
     pub(crate) elections: Elections,
     pub(crate) bad_disk: BadDisk,
     pub(crate) lost_entries: LostEntries,
@@ -75,63 +76,6 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    /// Returns the leadership of this node, if its lease is valid and it has applied all entries
-    /// that were committed before. The node then has the latest state of the cluster.
-    pub(crate) fn leadership(&self) -> Option<Leadership> {
-        let now = TokioInstant::now();
-        let resumed_at = self.lock.suspensions.last_end();
-        let metrics = self.metrics.borrow_watched();
-        let term = metrics.current_term;
-        let has_applied = metrics.last_applied.is_some_and(|applied| *applied.leader_id == term);
-        if metrics.state != ServerState::Leader || !has_applied || self.lock.is_transferred(term) {
-            return None;
-        }
-        let is_alone = metrics.membership_config.voter_ids().eq([self.id.clone()]);
-        // No other node can vote.
-        if is_alone || bug_enabled!(self.settings, LeaseWithoutMajority) {
-            let is_unlimited = is_alone && !self.lock.expects_voter();
-            let remaining = if is_unlimited { Duration::MAX } else { self.promise() };
-            return Some(Leadership { term, remaining });
-        }
-        let confirmed = metrics.last_quorum_acked?.into_inner();
-        if resumed_at.is_some_and(|resumed| confirmed <= resumed) {
-            return None;
-        }
-        let end = confirmed + self.promise();
-        (now < end).then(|| Leadership { term, remaining: end - now })
-    }
-
-    /// Returns the duration of this leader's lease: the shortest promise of all members.
-    pub(crate) fn promise(&self) -> Duration {
-        let own = self.settings.timing.election_max;
-        match bug_enabled!(self.settings, LeaseOfOwnSettings) {
-            true => own,
-            false => own.min(self.followers.shortest_promise()),
-        }
-    }
-
-    /// Waits until this node can answer reads.
-    ///
-    /// The leader must have a valid lease. All other nodes answer from their own copy, which may be
-    /// outdated. This is harmless: only the leader can be the active node, and a standby validates
-    /// its reads with the active node.
-    pub(crate) async fn confirm_state(&self, op: Op) -> Result<()> {
-        let mut metrics = self.metrics.clone();
-        while self.leadership().is_none() && self.is_leader() {
-            match timeout(op.remaining(), metrics.changed()).await {
-                Ok(Ok(())) => {}
-                Ok(Err(_)) => {
-                    return Err(Error::new(ErrorKind::Unavailable, "the storage is closed"));
-                }
-                Err(_) => {
-                    let problem = "the leader does not reach a majority of the members";
-                    return Err(Error::new(ErrorKind::Timeout, problem));
-                }
-            }
-        }
-        Ok(())
-    }
-
     /// Writes a change to the Raft log, and waits until it is applied. Returns its index and its
     /// result.
     pub(crate) async fn write(&self, op: Op, change: Change) -> Result<(u64, Outcome)> {

@@ -1,25 +1,43 @@
-//! Single requests to other members, on connections that stay open between the requests.
+//! Single requests to other members, and the timeout that suits their measured delays.
 //!
-//! Opening a connection takes several round trips. On a slow link, that is longer than openraft
-//! waits for a vote.
+//! Opening a connection takes a name lookup and several round trips. So each voter keeps idle
+//! connections to the others, which an election and the new leader then use.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
+    time::{Duration, Instant},
+};
 
+use backoff::AdaptiveTimeout;
+use futures_util::future::{join_all, try_join};
 use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Result, Transport};
+use tokio::time::sleep;
 
 use crate::{
     link::Link,
     members::Members,
     message::{ReplyBody, RequestBody},
+    node::Node,
+    probe::PING,
+    settings::{TIMEOUT_MAX, Timing},
     types::NodeId,
 };
 
-/// The idle connections of this node, at most one to each member.
+/// Maximum number of idle connections to one member.
+const IDLE_MAX: usize = 4;
+/// Ratio of the timeout to the longest recent delay.
+const TIMEOUT_PER_DELAY: u32 = 4;
+/// Pause between two tests of the idle connections.
+const PING_PERIOD: Duration = Duration::from_secs(2);
+
+/// The idle connections of this node.
 pub(crate) struct Peers {
     transport: Arc<dyn Transport>,
     members: Arc<Members>,
-    idle: Mutex<BTreeMap<NodeId, Link>>,
+    idle: Mutex<BTreeMap<NodeId, Vec<Link>>>,
+    timeout: Mutex<AdaptiveTimeout>,
 }
 
 /// A connection in use. It becomes idle when it is dropped, even if it is still being opened.
@@ -29,31 +47,93 @@ struct Borrowed<'a> {
     link: Option<Link>,
 }
 
+/// Keeps connections to the other voters open, and measures their delay, until the node is dropped.
+pub(crate) async fn run(node: Weak<Node>) {
+    while let Some(node) = node.upgrade() {
+        let mut others: Vec<_> = node.members().voter_ids().collect();
+        let may_stand = others.contains(&node.id) && !node.known_members.is_removed();
+        others.retain(|id| may_stand && *id != node.id);
+        let peers = node.peers.clone();
+        drop(node);
+
+        join_all(others.iter().map(|id| peers.measure(id))).await;
+        sleep(PING_PERIOD).await;
+    }
+}
+
 impl Peers {
-    pub(crate) fn new(transport: Arc<dyn Transport>, members: Arc<Members>) -> Self {
-        Self { transport, members, idle: Mutex::default() }
+    pub(crate) fn new(
+        transport: Arc<dyn Transport>,
+        members: Arc<Members>,
+        timing: Timing,
+    ) -> Self {
+        Self { transport, members, idle: Mutex::default(), timeout: Mutex::new(timing.adaptive()) }
+    }
+
+    /// Returns the time in which a working member is expected to answer.
+    pub(crate) fn timeout(&self) -> Duration {
+        self.timeout.lock().get()
+    }
+
+    /// Records a delay by the network, by another member or by this node's own machine.
+    pub(crate) fn record_delay(&self, delay: Duration) {
+        self.timeout.lock().require(delay * TIMEOUT_PER_DELAY);
+    }
+
+    /// Raises the timeout after an election without a winner.
+    pub(crate) fn back_off(&self) {
+        self.timeout.lock().back_off();
+    }
+
+    /// Tests two connections to a member, because a leader needs one for heartbeats and one for entries.
+    async fn measure(&self, target: &NodeId) {
+        let start = Instant::now();
+        let ping = || self.call_within(target, PING, TIMEOUT_MAX);
+        if try_join(ping(), ping()).await.is_ok() {
+            self.record_delay(start.elapsed());
+        }
+    }
+
+    /// Sends a request that the caller repeats if it fails, and returns the reply.
+    pub(crate) async fn call(&self, target: &NodeId, request: RequestBody) -> Result<ReplyBody> {
+        self.call_within(target, request, 2 * self.timeout()).await
     }
 
     /// Sends a request to a member and returns the reply. The member may get the request twice.
-    pub(crate) async fn call(
+    pub(crate) async fn call_within(
         &self,
         target: &NodeId,
         request: RequestBody,
         wait: Duration,
     ) -> Result<ReplyBody> {
-        let idle = self.idle.lock().remove(target);
-        let mut borrowed = Borrowed { peers: self, target, link: idle };
+        let mut borrowed = Borrowed { peers: self, target, link: self.take(target) };
         if let Some(link) = &mut borrowed.link {
             match link.call(request.clone(), wait).await {
                 // The member may have been restarted since the last request.
-                Err(error) if error.kind != ErrorKind::Timeout => {}
+                Err(error) if error.kind != ErrorKind::Timeout => self.close(target),
                 reply => return reply,
             }
         }
+
         let unknown = || Error::new(ErrorKind::Unavailable, "the other node is not a member");
         let address = self.members.address(target).ok_or_else(unknown)?;
         let link = Link::new(self.transport.clone(), target.clone(), address);
         borrowed.link.insert(link).call(request, wait).await
+    }
+
+    /// Takes an idle connection to the present address of a member, preferably an open one.
+    pub(crate) fn take(&self, target: &NodeId) -> Option<Link> {
+        let address = self.members.address(target)?;
+        let mut idle = self.idle.lock();
+        let links = idle.get_mut(target)?;
+
+        links.retain(|link| link.address() == address);
+        links.sort_by_key(Link::is_ready);
+        links.pop()
+    }
+
+    fn close(&self, target: &NodeId) {
+        self.idle.lock().remove(target);
     }
 
     /// Closes the connections to nodes that have left the cluster.
@@ -64,8 +144,11 @@ impl Peers {
 
 impl Drop for Borrowed<'_> {
     fn drop(&mut self) {
-        if let Some(link) = self.link.take().filter(|link| !link.is_closed()) {
-            self.peers.idle.lock().insert(self.target.clone(), link);
+        let Some(link) = self.link.take().filter(|link| !link.is_closed()) else { return };
+        let mut idle = self.peers.idle.lock();
+        let links = idle.entry(self.target.clone()).or_default();
+        if links.len() < IDLE_MAX {
+            links.push(link);
         }
     }
 }

@@ -22,7 +22,7 @@ use crate::{
 /// several round trips of 2 s.
 const WAIT_MAX: Duration = Duration::from_secs(15);
 /// A request that all releases answer from memory.
-const PING: RequestBody = RequestBody::ListMembers(Empty {});
+pub(crate) const PING: RequestBody = RequestBody::ListMembers(Empty {});
 
 /// What a node reports about itself and its connections.
 #[derive(Clone, PartialEq, Message)]

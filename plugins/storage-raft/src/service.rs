@@ -1,6 +1,6 @@
 //! Serves the requests of the other Raft members.
 
-use std::time::Instant;
+use std::time::Duration;
 
 use futures_util::{StreamExt, future::ready, stream};
 use openraft::async_runtime::WatchReceiver as _;
@@ -80,7 +80,7 @@ impl Node {
                     // A joining node may have learned only from these entries that the peer is a
                     // member.
                     if self.is_member(peer) {
-                        self.leader_disconnected(peer).await;
+                        self.leader_disconnected(peer);
                     }
                     return served;
                 }
@@ -119,7 +119,16 @@ impl Node {
             };
             Some((append, (None, receiver)))
         });
-        let results = self.raft.stream_append(requests.take_while(accepts).map(Into::into));
+        let promise = self.promise.clone();
+        let requests = requests.take_while(accepts).then(move |append| {
+            let promise = promise.clone();
+            async move {
+                promise.renew(append.vote.term).await;
+                append.into()
+            }
+        });
+
+        let results = self.raft.stream_append(requests);
         let mut results = std::pin::pin!(results);
         while let Some(result) = results.next().await {
             let result = result.map_err(|error| self.failure(&error))?;
@@ -128,7 +137,7 @@ impl Node {
             if ends {
                 break;
             }
-            *self.leader_contact.lock() = Instant::now();
+            self.record_contact();
         }
         Ok(())
     }
@@ -145,6 +154,7 @@ impl Node {
         }
         let received = self.state.receive(messages).await?;
         let snapshot = SnapshotData::Received(received).into_snapshot();
+        self.promise.renew(vote.term).await;
         let installed = self.raft.install_full_snapshot(vote.into(), snapshot).await;
         let response = installed.map_err(|error| self.failure(&error))?;
         Ok(ReplyBody::Installed(response.vote.into()))
@@ -155,12 +165,11 @@ impl Node {
             return Ok(ReplyBody::Refused(self.refusal(peer)));
         }
         Ok(match call {
-            RequestBody::Vote(candidacy) => self.answer_candidate(candidacy, false).await?,
-            RequestBody::PreVote(candidacy) => self.answer_candidate(candidacy, true).await?,
+            RequestBody::Vote(candidacy) => self.answer_vote(candidacy).await?,
+            RequestBody::PreVote(candidacy) => self.answer_pre_vote(candidacy).await?,
             RequestBody::Transfer(transfer) => {
-                if transfer.to == self.id.fingerprint() {
-                    self.elections.record_transfer(transfer.from.term);
-                }
+                self.promise.release(transfer.from.term);
+                self.postpone_election(Duration::ZERO);
                 let handled = self.raft.handle_transfer_leader(transfer.into()).await;
                 match handled.map_err(|error| self.failure(&error))? {
                     Ok(()) => ReplyBody::Done(Empty {}),

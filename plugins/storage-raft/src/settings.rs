@@ -2,6 +2,7 @@
 
 use std::{fmt::Display, path::PathBuf, time::Duration};
 
+use backoff::AdaptiveTimeout;
 use plugin_api::{Result, Settings, transport::MESSAGE_BYTES_MAX};
 
 /// Settings of Vault and OpenBao that this provider accepts, although it does not need them.
@@ -25,6 +26,10 @@ pub(crate) const COMMAND_BYTES_MAX: usize = MESSAGE_BYTES_MAX - (64 << 10);
 /// the member with the shortest timeouts.
 pub(crate) const HEARTBEAT: Duration = Duration::from_millis(100);
 
+/// The shortest and the longest timeout and promise of any node, whatever its release and settings.
+pub(crate) const TIMEOUT_MIN: Duration = Duration::from_millis(600);
+pub(crate) const TIMEOUT_MAX: Duration = Duration::from_secs(6);
+
 /// The settings of a Raft node.
 #[derive(Clone, Debug)]
 pub(crate) struct RaftSettings {
@@ -45,17 +50,19 @@ pub(crate) struct RaftSettings {
 /// Timeouts of Raft elections. The nodes of a cluster may have different values.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Timing {
-    pub(crate) election_min: Duration,
-    /// Maximum election timeout. It is also this node's promise: the time for which it does not
-    /// vote after it has confirmed a leader.
-    pub(crate) election_max: Duration,
+    /// The election timeout and the promise of this node while nothing is slow.
+    pub(crate) timeout: Duration,
 }
 
 impl Timing {
-    /// Returns the default timeouts multiplied by `factor`, for slow networks.
+    /// Returns the default timeout multiplied by `factor`.
     pub(crate) fn with_multiplier(factor: u32) -> Self {
-        let millis = |millis| Duration::from_millis(millis) * factor;
-        Self { election_min: millis(300), election_max: millis(600) }
+        Self { timeout: TIMEOUT_MIN * factor }
+    }
+
+    /// Returns a timeout that grows from the configured one to [`TIMEOUT_MAX`].
+    pub(crate) fn adaptive(self) -> AdaptiveTimeout {
+        AdaptiveTimeout::new(self.timeout, TIMEOUT_MAX)
     }
 }
 

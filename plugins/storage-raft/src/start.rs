@@ -12,7 +12,7 @@ use plugin_api::{Error, ErrorKind, Op, Result, Secret, Transport, async_trait};
 
 use crate::{
     bad_disk::BadDisk,
-    election::Elections,
+    election::{self, Elections},
     folder::NodeFolder,
     former_members::{self, FormerMembers},
     heartbeat,
@@ -24,9 +24,11 @@ use crate::{
     message::millis,
     network::Network,
     node::{Node, corrupt},
+    peers,
+    promise::Promise,
     recovery::Recovery,
     repair,
-    settings::RaftSettings,
+    settings::{RaftSettings, TIMEOUT_MAX},
     state::{self, State, with_full_path},
     types::{Metrics, NodeId},
 };
@@ -62,17 +64,16 @@ impl Node {
         let name = folder.node_id(settings.node_id.as_deref(), default)?;
         let id = NodeId::new(fingerprint);
 
-        let network = Network::new(transport.clone());
+        let network = Network::new(transport.clone(), settings.timing);
         network.members.load_removal(folder.clone())?;
         let former = FormerMembers::load(folder.clone())?;
-        let config = Arc::new(config(&settings)?);
         let mut machine = StateMachine::new(state.clone());
         let lost = LostEntries::load(folder.clone())?;
         let recovery =
             Recovery::begin(&folder, &id, &mut log, &mut machine, &former, &lost).await?;
-        let (raft, metrics) = start_raft(&id, config, &network, &log, machine).await?;
+        let (raft, metrics) = start_raft(&id, &settings, &network, &log, machine).await?;
 
-        let pause = election_pause(&folder, &settings, &metrics)?;
+        let promise = Arc::new(first_promise(&folder, &settings, &metrics)?);
         let node = Arc::new(Self {
             id,
             name,
@@ -89,7 +90,8 @@ impl Node {
             peers: network.peers,
             lock: LockState::default(),
             join_peers: Mutex::default(),
-            elections: Elections::new(pause),
+            promise,
+            elections: Elections::new(),
             bad_disk: BadDisk::default(),
             lost_entries: lost,
             member_change: tokio::sync::Mutex::default(),
@@ -102,12 +104,12 @@ impl Node {
             tasks: Mutex::default(),
         });
         acceptor.0.get_or_init(|| Arc::downgrade(&node));
-        node.start_tasks(folder, pause).await?;
+        node.start_tasks(folder).await?;
         Ok(node)
     }
 
-    /// Starts the Raft node's periodic work. The node takes part in elections after `pause`.
-    async fn start_tasks(self: &Arc<Self>, folder: NodeFolder, pause: Duration) -> Result<()> {
+    /// Starts the Raft node's periodic work.
+    async fn start_tasks(self: &Arc<Self>, folder: NodeFolder) -> Result<()> {
         self.log.observe_votes(Arc::downgrade(self));
         self.update_free_space();
         let is_alone = self.members().voter_ids().eq([self.id.clone()]);
@@ -119,32 +121,31 @@ impl Node {
             // No other node can be the leader, so there is nothing to wait for.
             self.become_leader(Op::within(ELECTION_MAX)).await?;
         }
-        let promise = self.settings.timing.election_max;
-        let lower_promise = async move {
-            tokio::time::sleep(pause).await;
-            // After an error, the next start only pauses longer than necessary.
-            tokio::task::spawn_blocking(move || folder.lower_promise(promise)).await.ok();
-        };
+
+        self.postpone_election(Duration::ZERO);
         *self.tasks.lock() = vec![
             tokio::spawn(heartbeat::run(Arc::downgrade(self))),
-            tokio::spawn(maintenance::run(Arc::downgrade(self), pause)),
+            tokio::spawn(maintenance::run(Arc::downgrade(self), self.promise.remaining())),
             tokio::spawn(former_members::run(Arc::downgrade(self))),
-            tokio::spawn(lower_promise),
+            tokio::spawn(election::run(Arc::downgrade(self))),
+            tokio::spawn(peers::run(Arc::downgrade(self))),
+            tokio::spawn(self.promise.clone().keep_stored(folder)),
         ];
         Ok(())
     }
 }
 
-/// Returns the time after the start in which a node does not vote, because it may have promised this.
-fn election_pause(
+/// Returns the promise with which a node starts. It covers those from before the start.
+fn first_promise(
     folder: &NodeFolder,
     settings: &RaftSettings,
     metrics: &Metrics,
-) -> Result<Duration> {
-    let promise = folder.raise_promise(settings.timing.election_max)?;
+) -> Result<Promise> {
+    let stored = folder.raise_promise(settings.timing.timeout)?;
     let metrics = metrics.borrow_watched();
     let has_other_voters = metrics.membership_config.voter_ids().any(|voter| voter != metrics.id);
-    Ok(if has_other_voters { promise } else { Duration::ZERO })
+    let must_pause = has_other_voters && !bug_enabled!(settings, VoteAfterRestart);
+    Ok(Promise::new(settings.timing, stored, if must_pause { stored } else { Duration::ZERO }))
 }
 
 /// Opens the Raft log and the state machine below the configured path, or creates them for a new
@@ -208,11 +209,12 @@ async fn loaded_metrics(raft: &Raft) -> Result<Metrics> {
 
 async fn start_raft(
     id: &NodeId,
-    config: Arc<Config>,
+    settings: &RaftSettings,
     network: &Network,
     log: &LogStore,
     machine: StateMachine,
 ) -> Result<(Raft, Metrics)> {
+    let config = Arc::new(config(settings)?);
     let raft = Raft::new(id.clone(), config, network.clone(), log.clone(), machine).await;
     let raft = raft.map_err(corrupt)?;
     let metrics = loaded_metrics(&raft).await?;
@@ -221,15 +223,15 @@ async fn start_raft(
 }
 
 fn config(settings: &RaftSettings) -> Result<Config> {
-    let timing = settings.timing;
     let config = Config {
         cluster_name: "strongroom".to_owned(),
-        // `heartbeat::run` sends the heartbeats. This interval is only the time for which openraft
-        // waits for a reply, and must be below the election timeout.
+        // `heartbeat::run` sends the heartbeats, and `election::run` begins the elections.
         enable_heartbeat: false,
-        heartbeat_interval: millis(timing.election_min) - 1,
-        election_timeout_min: millis(timing.election_min),
-        election_timeout_max: millis(timing.election_max),
+        enable_elect: false,
+        heartbeat_interval: millis(TIMEOUT_MAX / 2),
+        election_timeout_min: millis(TIMEOUT_MAX),
+        // openraft rejects writes if no majority has answered for this time. A leader resigns before.
+        election_timeout_max: millis(5 * TIMEOUT_MAX),
         install_snapshot_timeout: millis(Duration::from_secs(600)),
         // The node triggers checkpoints by the size of its log.
         snapshot_policy: SnapshotPolicy::Never,
@@ -238,11 +240,8 @@ fn config(settings: &RaftSettings) -> Result<Config> {
         // `LostEntries` keeps such a follower out of elections.
         allow_log_reversion: Some(true),
         enable_pre_vote: Some(true),
-        // `Node::allow_elections` allows elections as soon as this node may vote.
-        enable_elect: false,
         enable_leader_restore: Some(false),
         removed_leader_step_down: StepDownPolicy::Never,
-        quorum_loss_probe_interval: Some(millis(timing.election_max) * 2),
         ..Config::default()
     };
     let invalid = |error: openraft::ConfigError| Error::new(ErrorKind::Internal, error.to_string());

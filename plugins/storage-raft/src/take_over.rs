@@ -25,15 +25,13 @@ use tokio::time::sleep;
 use crate::{
     message::{Candidacy, ReplyBody},
     node::Node,
-    settings::HEARTBEAT,
+    settings::{HEARTBEAT, TIMEOUT_MAX},
     state::Preview,
     types::{Entry, LogId, Membership, NodeId, NodeInfo, Payload, Vote},
 };
 
 /// ID of the imaginary leader. No key has this fingerprint.
 const IMAGINARY_LEADER: &str = "take-over";
-/// Time without a majority after which the leader of two voters resigns.
-const LEADER_WITHOUT_MAJORITY_MAX: Duration = Duration::from_secs(5);
 
 const USE_PEERS_JSON: &str = "if they are lost for good, recover the cluster with peers.json";
 
@@ -80,27 +78,16 @@ impl Node {
         Ok(Some(NodeIdentity { id: name, address, fingerprint: id.to_string() }))
     }
 
-    /// Ends the leadership of one of two voters that has had no majority for a while. A leader reads
-    /// nothing without a majority, so it could not be unsealed for a take-over. `led_at` is the
-    /// last time at which this function found no such leader.
-    pub(crate) async fn resign_without_majority(&self, led_at: &mut Instant) {
-        let is_stuck = self.is_leader() && self.leadership().is_none();
-        if !is_stuck || self.other_voter(&self.members()).is_err() {
-            *led_at = Instant::now();
-        } else if led_at.elapsed() > LEADER_WITHOUT_MAJORITY_MAX {
-            // The next call tries again.
-            self.vote_for_imaginary_leader().await.ok();
-        }
-    }
-
-    fn is_only_voter(&self) -> bool {
+    pub(crate) fn is_only_voter(&self) -> bool {
         self.members().voter_ids().eq([self.id.clone()])
     }
 
     /// Reports whether this node stays in contact with a majority. A contact that has just ended
     /// looks valid for up to one promise, so this waits for longer.
     async fn keeps_majority(&self) -> bool {
-        let (start, promise) = (Instant::now(), self.settings.timing.election_max);
+        let start = Instant::now();
+        let lease = self.leadership().map_or(Duration::ZERO, |it| it.remaining.min(TIMEOUT_MAX));
+        let promise = self.promise.duration().max(lease);
         while self.leadership().is_some() || self.leader_contact.lock().elapsed() < promise {
             if start.elapsed() > 2 * promise {
                 return true;
@@ -177,15 +164,14 @@ impl Node {
 
     /// Asks this node for its vote in the next term. Returns the vote of the elected imaginary
     /// leader, or `None` if this node refuses, for example because a lease has not ended.
-    async fn vote_for_imaginary_leader(&self) -> Result<Option<Vote>> {
-        let term = self.raft.with_raft_state(|state| state.vote_ref().leader_id.term).await;
-        let term = term.map_err(|error| self.failure(&error))?.saturating_add(1);
+    pub(crate) async fn vote_for_imaginary_leader(&self) -> Result<Option<Vote>> {
+        let term = self.own_vote().await?.leader_id.term.saturating_add(1);
         let candidacy = Candidacy {
             vote: Vote::new(term, NodeId::new(IMAGINARY_LEADER)).into(),
-            last: self.log.last_log_id().map(Into::into),
+            last: self.last_entry().map(Into::into),
             is_transfer: false,
         };
-        let reply = self.answer_candidate(candidacy, false).await?;
+        let reply = self.answer_vote(candidacy).await?;
         let is_granted = matches!(reply, ReplyBody::Voted(reply) if reply.is_granted);
         Ok(is_granted.then(|| Vote::new_committed(term, NodeId::new(IMAGINARY_LEADER))))
     }

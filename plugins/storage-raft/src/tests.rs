@@ -15,6 +15,7 @@ mod nodes;
 mod promise;
 mod recovery;
 mod replication;
+mod slow;
 
 /// Returns the seed of a test, and prints it, so that a failed test can be repeated.
 pub(crate) fn seed() -> u64 {

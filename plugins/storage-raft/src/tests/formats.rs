@@ -89,7 +89,7 @@ async fn only_a_node_with_data_starts_beside_a_file_of_vault() {
 fn a_performance_multiplier_of_0_means_the_default() {
     let values = [("path", "."), ("performance_multiplier", "0")];
     let settings = Settings::new(values.map(|(key, value)| (key.into(), value.into())).into());
-    assert_eq!(RaftSettings::read(settings).unwrap().timing.election_max.as_millis(), 600);
+    assert_eq!(RaftSettings::read(settings).unwrap().timing.timeout.as_millis(), 600);
 }
 
 #[test]
@@ -97,6 +97,6 @@ fn settings_above_their_maximum_are_lowered() {
     let values = [("path", "."), ("performance_multiplier", "20"), ("max_entry_size", "1GiB")];
     let settings = Settings::new(values.map(|(key, value)| (key.into(), value.into())).into());
     let read = RaftSettings::read(settings).unwrap();
-    assert_eq!(read.timing.election_max.as_secs(), 6);
+    assert_eq!(read.timing.timeout.as_secs(), 6);
     assert_eq!(read.max_entry_bytes, crate::settings::COMMAND_BYTES_MAX);
 }

@@ -82,6 +82,7 @@ async fn isolate_nodes(faults: usize, configure: Configure) -> Result<usize, Str
     for fault in 1..=faults {
         let leader = nodes.leader().await;
         let isolated = if random.below(4) == 0 { (leader + 1) % 3 } else { leader };
+        nodes.network.set_round_trip(Duration::from_millis(if fault % 4 == 0 { 400 } else { 0 }));
         nodes.network.isolate(nodes.address(isolated));
         sleep(Duration::from_millis(300 + random.below(1200) as u64)).await;
         nodes.network.heal(nodes.address(isolated));
@@ -118,8 +119,7 @@ fn count_takeovers(mut periods: Vec<Period>) -> Result<usize, String> {
 /// leader's lease and is restarted. Then another node, which has not heard from the leader for a
 /// long time, asks for its vote.
 ///
-/// The node restarts with the settings `configure`, whose timeouts are shorter. With the same
-/// timeouts, openraft would keep the promise itself.
+/// The node restarts with the settings `configure`, whose timeouts are shorter.
 async fn elect_second_leader(attempts: usize, configure: Configure) -> Result<(), String> {
     let mut made = 0;
     for round in 0..TRIES_MAX {
@@ -133,7 +133,7 @@ async fn elect_second_leader(attempts: usize, configure: Configure) -> Result<()
         nodes.stop(restarted).await;
         nodes.configure(restarted, configure);
         nodes.restart(restarted).await;
-        let is_in_time = Instant::now() + Timing::with_multiplier(1).election_max < until;
+        let is_in_time = Instant::now() + Timing::with_multiplier(1).timeout < until;
         while Instant::now() < until {
             nodes.node(candidate).raft.trigger().elect(false).await.unwrap();
             sleep(Duration::from_millis(50)).await;

@@ -109,15 +109,13 @@ async fn a_node_that_knows_its_loss_elects_nobody() {
     nodes.restart(1).await;
     nodes.restart(2).await;
     assert!(nodes.cluster(1).problem().unwrap().contains("has lost writes"));
-    until("the pause after the restart has ended", async || {
-        let vote = Vote::new(99, nodes.node(2).id.clone()).into();
-        let last = nodes.node(2).log.last_log_id().map(Into::into);
-        let candidacy = Candidacy { vote, last, is_transfer: false };
-        let reply = nodes.node(1).answer_candidate(candidacy, true).await;
-        let Ok(ReplyBody::Refused(refusal)) = reply else { panic!("the node has voted") };
-        refusal.reason.contains("has lost entries")
-    })
-    .await;
+    let is_free = async || nodes.node(1).promise.remaining().is_zero();
+    until("the pause after the restart has ended", is_free).await;
+    let vote = Vote::new(99, nodes.node(2).id.clone()).into();
+    let last = nodes.node(2).log.last_log_id().map(Into::into);
+    let reply = nodes.node(1).answer_vote(Candidacy { vote, last, is_transfer: false }).await;
+    let Ok(ReplyBody::Refused(refusal)) = reply else { panic!("the node has voted") };
+    assert!(refusal.reason.contains("has lost entries"));
     assert!(!nodes.node(1).is_leader() && !nodes.node(2).is_leader());
 
     nodes.restart(0).await;

@@ -1,6 +1,6 @@
 //! Tests of adding, moving and removing Raft members.
 
-use std::{sync::atomic::Ordering, time::Duration};
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use openraft::{
@@ -280,8 +280,6 @@ async fn a_stopped_node_does_not_wait_for_an_election() {
     let follower = nodes.node(1);
     until("both nodes vote", async || follower.members().voter_ids().count() == 2).await;
     nodes.stop(0).await;
-    let is_seeking = async || nodes.node(1).elections.is_seeking.load(Ordering::SeqCst);
-    until("the follower seeks an election", is_seeking).await;
     nodes.stop(1).await;
     let restart = tokio::time::timeout(Duration::from_secs(15), nodes.restart(1));
     restart.await.expect("the files are still locked");

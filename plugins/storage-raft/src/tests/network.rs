@@ -1,4 +1,4 @@
-//! A network between the nodes of one process, whose connections can be cut.
+//! A network between the nodes of one process, whose connections can be cut or delayed.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -6,6 +6,7 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
+    time::Duration,
 };
 
 use async_trait::async_trait;
@@ -17,7 +18,7 @@ use plugin_api::{
 };
 use tokio::{
     sync::{mpsc, watch},
-    time::sleep,
+    time::{Instant, sleep, sleep_until},
 };
 
 /// Number of messages that a simulated connection buffers.
@@ -34,6 +35,7 @@ struct State {
     /// Addresses of the isolated nodes in the simulated network.
     isolated: BTreeSet<String>,
     wires: Vec<Wire>,
+    round_trip: Duration,
 }
 
 /// A simulated connection between two nodes.
@@ -58,14 +60,25 @@ pub(crate) struct NodeTransport {
     own: Mutex<Option<Fingerprint>>,
 }
 
-struct Sender(mpsc::Sender<Bytes>, watch::Receiver<Condition>);
+/// A message with the time at which it arrives.
+type Delayed = (Instant, Bytes);
 
-struct Receiver(mpsc::Receiver<Bytes>, watch::Receiver<Condition>);
+struct Sender(mpsc::Sender<Delayed>, watch::Receiver<Condition>, Network);
+
+struct Receiver {
+    messages: mpsc::Receiver<Delayed>,
+    next: Option<Delayed>,
+    condition: watch::Receiver<Condition>,
+}
 
 impl Network {
     pub(crate) fn transport(&self, address: &str) -> Arc<NodeTransport> {
         let (network, address) = (self.clone(), address.to_owned());
         Arc::new(NodeTransport { network, address, own: Mutex::default() })
+    }
+
+    pub(crate) fn set_round_trip(&self, time: Duration) {
+        self.0.lock().round_trip = time;
     }
 
     /// Loses all messages from and to a node.
@@ -120,14 +133,20 @@ impl Transport for NodeTransport {
     }
 
     async fn connect(&self, op: Op, address: &str, peer: &Fingerprint) -> Result<Connection> {
-        let is_cut = {
+        let is_cut = || {
             let state = self.network.0.lock();
             [&self.address, address].iter().any(|end| state.isolated.contains(*end))
         };
-        if is_cut {
-            sleep(op.remaining()).await;
-            return Err(Error::new(ErrorKind::Timeout, "the node does not respond"));
+        // TCP and TLS need three round trips, and TCP repeats a packet that is lost.
+        let handshake = 3 * self.network.0.lock().round_trip;
+        sleep(handshake).await;
+        while is_cut() {
+            if op.remaining().is_zero() {
+                return Err(Error::new(ErrorKind::Timeout, "the node does not respond"));
+            }
+            sleep(Duration::from_millis(200)).await;
         }
+
         let unavailable = |problem| Error::new(ErrorKind::Unavailable, problem);
         let mut state = self.network.0.lock();
         let found = state.nodes.get(address).cloned();
@@ -141,8 +160,12 @@ impl Transport for NodeTransport {
         let (to_us, from_peer) = mpsc::channel(BUFFER);
         let connection = |peer: &str, sender, receiver| Connection {
             peer: peer.to_owned(),
-            sender: Box::new(Sender(sender, watched.clone())),
-            receiver: Box::new(Receiver(receiver, watched.clone())),
+            sender: Box::new(Sender(sender, watched.clone(), self.network.clone())),
+            receiver: Box::new(Receiver {
+                messages: receiver,
+                next: None,
+                condition: watched.clone(),
+            }),
         };
         let own = self.own.lock().clone().unwrap();
         let theirs = connection(&own, to_us, from_us);
@@ -159,8 +182,9 @@ fn broken() -> Error {
 impl MessageSender for Sender {
     async fn send(&mut self, message: Bytes) -> Result<()> {
         let condition = *self.1.borrow();
+        let arrival = Instant::now() + self.2.0.lock().round_trip / 2;
         match condition {
-            Condition::Works => self.0.send(message).await.map_err(|_| broken()),
+            Condition::Works => self.0.send((arrival, message)).await.map_err(|_| broken()),
             Condition::Silent => Ok(()),
             Condition::Broken => Err(broken()),
         }
@@ -171,11 +195,21 @@ impl MessageSender for Sender {
 impl MessageReceiver for Receiver {
     async fn receive(&mut self) -> Result<Option<Bytes>> {
         loop {
-            let condition = *self.1.borrow_and_update();
+            let condition = *self.condition.borrow_and_update();
+            let arrived = async {
+                if self.next.is_none() {
+                    self.next = self.messages.recv().await;
+                }
+                let arrival = self.next.as_ref()?.0;
+                if arrival > Instant::now() {
+                    sleep_until(arrival).await;
+                }
+                self.next.take().map(|(_, message)| message)
+            };
             tokio::select! {
                 biased;
-                _ = self.1.changed(), if condition != Condition::Broken => {}
-                message = self.0.recv(), if condition == Condition::Works => return Ok(message),
+                _ = self.condition.changed(), if condition != Condition::Broken => {}
+                message = arrived, if condition == Condition::Works => return Ok(message),
                 else => return Err(broken()),
             }
         }

@@ -6,7 +6,10 @@ use plugin_api::Op;
 use tokio::time::sleep;
 
 use super::nodes::{Configure, Nodes, op, until};
-use crate::{bugs::Bug, settings::Timing};
+use crate::{
+    bugs::Bug,
+    settings::{TIMEOUT_MAX, Timing},
+};
 
 const TTL: Duration = Duration::from_hours(1);
 const QUICK: Configure = |_| ();
@@ -57,7 +60,8 @@ async fn a_node_keeps_its_promise_after_a_restart_with_shorter_timeouts() {
     assert!(Instant::now() > granted_until);
 
     let file = nodes.folder(1).join("raft/promise");
-    let is_lowered = async || std::fs::read_to_string(&file).unwrap() == "600";
+    let is_lowered =
+        async || std::fs::read_to_string(&file).unwrap().parse::<u32>().unwrap() < 4800;
     until("the next restart pauses only briefly", is_lowered).await;
 }
 
@@ -79,7 +83,7 @@ async fn a_second_voter_waits_until_the_unlimited_lease_has_become_short() {
     let renew = async {
         loop {
             let granted = nodes.lock(0).renew(op(), "lock", "owner", TTL).await.ok().flatten();
-            assert!(granted <= Some(Timing::with_multiplier(1).election_max), "{granted:?}");
+            assert!(granted <= Some(TIMEOUT_MAX), "{granted:?}");
             sleep(Duration::from_millis(50)).await;
         }
     };

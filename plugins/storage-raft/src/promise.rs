@@ -1,0 +1,114 @@
+//! A follower's promise to its leader: for some time, it neither votes nor stands for election.
+//!
+//! The leader's lease rests on these promises. The leader sends a heartbeat only when the one before
+//! is answered, so the gap between two heartbeats tells the follower how long a promise must be.
+//!
+//! A promise also holds across a restart. The node never promises more than the time that it has
+//! stored, and begins each start with a promise of that time.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use backoff::AdaptiveTimeout;
+use parking_lot::Mutex;
+use tokio::{sync::MutexGuard, task::spawn_blocking, time::sleep};
+
+use crate::{
+    folder::NodeFolder,
+    settings::{HEARTBEAT, TIMEOUT_MAX, Timing},
+};
+
+/// The promise of this node.
+pub(crate) struct Promise {
+    state: Mutex<State>,
+    /// Held from the decision to vote until openraft has the vote, so that no promise comes between.
+    voting: tokio::sync::Mutex<()>,
+}
+
+struct State {
+    until: Instant,
+    /// The latest term whose leader has a promise.
+    term: u64,
+    /// The time that the leader needs for a lease without gaps.
+    wanted: AdaptiveTimeout,
+    /// At most the time in the node's folder, and at least the configured timeout.
+    stored: Duration,
+}
+
+impl Promise {
+    /// Creates the promise of a node that has just started, and does not vote during `pause`.
+    pub(crate) fn new(timing: Timing, stored: Duration, pause: Duration) -> Self {
+        let state =
+            State { until: Instant::now() + pause, term: 0, wanted: timing.adaptive(), stored };
+        Self { state: Mutex::new(state), voting: tokio::sync::Mutex::default() }
+    }
+
+    /// Renews the promise and returns its duration, which is at least the configured timeout. Call
+    /// this before openraft gets a request of the leader of `term`.
+    pub(crate) async fn renew(&self, term: u64) -> Duration {
+        let _no_vote = self.voting.lock().await;
+        let mut state = self.state.lock();
+        let duration = state.wanted.get().min(state.stored);
+
+        state.until = state.until.max(Instant::now() + duration);
+        state.term = state.term.max(term);
+        duration
+    }
+
+    /// Ends the promise, because the leader of `term` has given up its lease.
+    pub(crate) fn release(&self, term: u64) {
+        let mut state = self.state.lock();
+        if state.term <= term {
+            state.until = Instant::now();
+        }
+    }
+
+    /// Delays all renewals until the guard is dropped.
+    pub(crate) async fn begin_vote(&self) -> MutexGuard<'_, ()> {
+        self.voting.lock().await
+    }
+
+    pub(crate) fn remaining(&self) -> Duration {
+        self.state.lock().until.saturating_duration_since(Instant::now())
+    }
+
+    /// Returns the duration of a promise that suits the heartbeats.
+    pub(crate) fn duration(&self) -> Duration {
+        self.state.lock().wanted.get()
+    }
+
+    /// Records the time between two heartbeats. A lease counts from the sending of a heartbeat, and
+    /// must outlast the reply to the next one.
+    pub(crate) fn record_gap(&self, gap: Duration) {
+        self.state.lock().wanted.require(gap * 5 / 2);
+    }
+
+    /// Keeps the stored time equal to the wanted one. Never returns.
+    pub(crate) async fn keep_stored(self: Arc<Self>, folder: NodeFolder) {
+        loop {
+            sleep(HEARTBEAT).await;
+            let Some(time) = self.begin_store() else { continue };
+
+            let folder = folder.clone();
+            match spawn_blocking(move || folder.store_promise(time)).await {
+                Ok(Ok(())) => self.state.lock().stored = time,
+                // The promises stay short. The node reports a full or failed disk elsewhere.
+                _ => sleep(TIMEOUT_MAX).await,
+            }
+        }
+    }
+
+    /// Returns the time to store, if it has changed. A longer promise must end first.
+    fn begin_store(&self) -> Option<Duration> {
+        let mut state = self.state.lock();
+        let wanted = state.wanted.get();
+        if wanted == state.stored || state.until > Instant::now() + wanted {
+            return None;
+        }
+
+        state.stored = state.stored.min(wanted);
+        Some(wanted)
+    }
+}

@@ -1,0 +1,84 @@
+//! Tests that the timeouts follow the round trip, and that a longer lease is still exclusive.
+
+use std::time::{Duration, Instant};
+
+use plugin_api::Op;
+
+use super::{
+    nodes::{Nodes, op, until},
+    replication::put,
+};
+use crate::settings::TIMEOUT_MIN;
+
+const TTL: Duration = Duration::from_hours(1);
+const ROUND_TRIP: Duration = Duration::from_secs(1);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_lease_grows_with_the_round_trip_and_outlasts_restarts_of_the_followers() {
+    let mut nodes = Nodes::start(3).await;
+    let leader = nodes.leader().await;
+    nodes.network.set_round_trip(ROUND_TRIP);
+    put(&nodes, leader, "a", "1").await;
+
+    let mut lease_end = Instant::now();
+    until("the lease is longer than the configured promise", async || {
+        let called = Instant::now();
+        let remaining = nodes.node(leader).leadership().map_or(Duration::ZERO, |it| it.remaining);
+        lease_end = called + remaining;
+        remaining > 3 * TIMEOUT_MIN
+    })
+    .await;
+
+    nodes.network.isolate(nodes.address(leader));
+    nodes.network.set_round_trip(Duration::ZERO);
+    for follower in [(leader + 1) % 3, (leader + 2) % 3] {
+        nodes.stop(follower).await;
+        nodes.restart(follower).await;
+        let promised = nodes.node(follower).promise.remaining();
+        assert!(Instant::now() + promised >= lease_end);
+    }
+    nodes.leader_except(leader).await;
+    assert!(Instant::now() > lease_end);
+}
+
+/// Followers that cannot store a longer promise behave like those of release 0.3.0.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_without_a_lease_serves_only_what_a_majority_confirms() {
+    let nodes = Nodes::start(3).await;
+    let leader = nodes.leader().await;
+    let lock = nodes.lock(leader);
+    lock.acquire(op(), "lock", "owner", TTL).await.unwrap().unwrap();
+    for number in 0..3 {
+        let blocker = nodes.folder(number).join("raft/promise.new");
+        until("the file is blocked", async || std::fs::create_dir(&blocker).is_ok()).await;
+    }
+
+    nodes.network.set_round_trip(ROUND_TRIP);
+    put(&nodes, leader, "a", "1").await;
+    assert!(nodes.storage(leader).get(op(), "a").await.unwrap().is_some());
+    assert!(lock.renew(op(), "lock", "owner", TTL).await.unwrap() > Some(Duration::ZERO));
+
+    nodes.network.isolate(nodes.address(leader));
+    until("the lease has lapsed", async || nodes.node(leader).leadership().is_none()).await;
+    let renewed = lock.renew(Op::within(ROUND_TRIP), "lock", "owner", TTL).await;
+    assert_eq!(renewed.ok().flatten(), None);
+    until("the leader resigns", async || !nodes.node(leader).is_leader()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_of_three_nodes_start_on_a_slow_network() {
+    let mut nodes = Nodes::start(3).await;
+    for number in 0..3 {
+        let node = nodes.node(number);
+        let knows_all = async || node.members().get_joint_config().iter().all(|it| it.len() == 3);
+        until("the node knows all voters", knows_all).await;
+    }
+    for number in 0..3 {
+        nodes.stop(number).await;
+    }
+
+    nodes.network.set_round_trip(ROUND_TRIP);
+    nodes.restart(1).await;
+    nodes.restart(2).await;
+    put(&nodes, nodes.leader().await, "a", "1").await;
+}
