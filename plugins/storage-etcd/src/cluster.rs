@@ -1,21 +1,24 @@
 //! Connections to the members of an etcd cluster.
 //!
-//! All requests go to one member, until it fails. Then another member is used. A write is sent
-//! again only if etcd certainly did not carry it out. During an election all members refuse
-//! requests, so a request waits for the new leader.
+//! A request goes to the member that answered last. If that member fails or is slower than usual,
+//! the next one is asked too, and the first answer counts. A write is sent again only if etcd
+//! certainly did not carry it out. During an election all members refuse requests, so a request
+//! waits for the new leader.
 
 use std::{
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
 
-use etcd_client::{Channel, Client, ConnectOptions, Error as ClientError, KvClient};
-use parking_lot::{Mutex, RwLock};
+use etcd_client::{
+    Channel, Client, ConnectOptions, Error as ClientError, KvClient, MemberListResponse,
+};
+use parking_lot::Mutex;
 use plugin_api::{ErrorKind, Op, Result};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::{
     channel,
@@ -32,14 +35,28 @@ const RESPONSE_BYTES_MAX: usize = 64 << 20;
 const ELECTION_PAUSE: Duration = Duration::from_millis(100);
 /// Minimum time until the deadline for asking the members again. With less time, a write would
 /// probably time out with an unknown outcome.
-const ROUND_TIME_MIN: Duration = Duration::from_millis(500);
+const RETRY_TIME_MIN: Duration = Duration::from_millis(500);
+/// Limits of the time after which the next member is asked too.
+const HEAD_START_MIN: Duration = Duration::from_millis(250);
+const HEAD_START_MAX: Duration = Duration::from_secs(3);
+/// Maximum number of members that one request waits for. A cluster of five can lose two.
+const PARALLEL_MAX: usize = 3;
+/// Time limit for a new connection, as a multiple of `request_timeout`. The handshakes, the login
+/// and the check of the member follow each other.
+const CONNECT_FACTOR: u32 = 3;
 
-/// Connections to the members of an etcd cluster.
+/// Connections to the members of an etcd cluster. Clones share them.
+#[derive(Clone)]
 pub(crate) struct Cluster {
     shared: Arc<Shared>,
-    members: RwLock<Arc<[Arc<Member>]>>,
-    /// Index of the etcd member that receives requests first.
-    preferred: AtomicUsize,
+    members: Arc<Mutex<Members>>,
+}
+
+struct Members {
+    /// The members in the order in which they are asked.
+    ordered: Vec<Arc<Member>>,
+    /// Duration of the last successful request.
+    response_time: Duration,
 }
 
 /// State that all etcd connections of a provider share.
@@ -59,16 +76,25 @@ struct Member {
     /// Client that has connected to the etcd member.
     client: Mutex<Option<Arc<Client>>>,
     /// Lock that lets only one task at a time connect to the etcd member.
-    connecting: tokio::sync::Mutex<()>,
+    connecting: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// Whether an etcd request may be sent again after an unknown outcome.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Repeat {
-    /// The etcd request only reads, or has the same effect if it is repeated.
+    /// The etcd request only reads, or may take effect several times, also concurrently or late.
     Allowed,
     /// The etcd request writes, so it is not repeated if it may have taken effect.
     Forbidden,
+}
+
+/// A request and the state that its attempts on all members share.
+struct Exchange<R> {
+    op: Op,
+    repeat: Repeat,
+    request: R,
+    /// Whether a write may have taken effect. An attempt holds this lock while it sends a write.
+    maybe_applied: tokio::sync::Mutex<bool>,
 }
 
 // === impl Cluster ===
@@ -93,43 +119,40 @@ impl Cluster {
 
     fn with_shared(shared: Arc<Shared>) -> Self {
         let members = shared.config.endpoints.iter().map(|url| Arc::new(Member::new(url)));
-        Self { members: RwLock::new(members.collect()), preferred: AtomicUsize::new(0), shared }
+        let members = Members { ordered: members.collect(), response_time: Duration::ZERO };
+        Self { members: Arc::new(Mutex::new(members)), shared }
     }
 
     /// Connects to the first etcd member that responds. Fails only if the settings are wrong,
     /// because etcd may start later than the server.
     pub(crate) async fn open(&self) -> Result<()> {
-        let members = self.members.read().clone();
-        for (index, member) in members.iter().enumerate() {
-            match timeout(self.shared.config.request_timeout, self.client(member)).await {
-                Ok(Ok(_client)) => {
-                    self.preferred.store(index, Ordering::Relaxed);
-                    return Ok(());
-                }
-                Ok(Err(Failure { error, retry: Retry::Never })) => return Err(error),
-                Ok(Err(Failure { error, .. })) => {
+        let connect = |member: Arc<Member>| async move {
+            match self.client(&member).await {
+                Ok(_client) => Ok(Ok(member)),
+                Err(Failure { error, retry: Retry::Never }) => Ok(Err(error)),
+                Err(Failure { error, .. }) => {
                     tracing::warn!(
                         "storage \"etcd\": cannot use a member at startup, so the server tries \
                          another member or retries later: {error}"
-                    )
-                }
-                Err(_elapsed) => {
-                    tracing::warn!(
-                        "storage \"etcd\": {} does not respond; check that this member runs",
-                        member.url
                     );
+                    Err(())
                 }
             }
+        };
+
+        if let Ok(connected) = self.first_success(connect).await {
+            self.members.lock().ask_first(&connected?);
         }
         Ok(())
     }
 
     /// Closes all etcd connections after their last request.
     pub(crate) fn close(&self) {
-        self.members.read().iter().for_each(|member| *member.client.lock() = None);
+        self.members.lock().ordered.iter().for_each(|member| *member.client.lock() = None);
     }
 
-    /// Sends a request to etcd. Waits up to `request_timeout` for the end of an election.
+    /// Sends a request to etcd. `request` should take one round trip, because each attempt ends
+    /// after `request_timeout`.
     pub(crate) async fn call<T, F>(
         &self,
         op: Op,
@@ -139,102 +162,115 @@ impl Cluster {
     where
         F: Future<Output = Result<T, ClientError>> + Send,
     {
+        let exchange = Exchange { op, repeat, request, maybe_applied: Default::default() };
+        let failures = match self.first_success(|member| self.ask(member, &exchange)).await {
+            Ok(result) => return result,
+            Err(failures) => failures,
+        };
+
+        // A dead member must not hide a rejected login, or that the others elect a leader.
+        let importance =
+            |it: &Failure| (it.retry == Retry::Never, it.retry == Retry::AfterElection);
+        Err(failures.into_iter().max_by_key(importance).unwrap_or_else(Failure::unsent).error)
+    }
+
+    /// Starts an attempt for one member after the other, until one of the attempts succeeds.
+    fn first_success<T, E, F: Future<Output = Result<T, E>>>(
+        &self,
+        attempt: impl Fn(Arc<Member>) -> F,
+    ) -> impl Future<Output = Result<T, Vec<E>>> {
+        let members = self.members.lock();
+        let attempts: Vec<F> = members.ordered.iter().cloned().map(attempt).collect();
+        let head_start = (members.response_time * 2).clamp(HEAD_START_MIN, HEAD_START_MAX);
+        dial::first_success(attempts, head_start, PARALLEL_MAX)
+    }
+
+    /// Returns the final result of a request, or fails if another member may serve it. Waits up to
+    /// `request_timeout` for the end of an election.
+    async fn ask<T, F>(
+        &self,
+        member: Arc<Member>,
+        exchange: &Exchange<impl Fn(Arc<Client>) -> F + Sync>,
+    ) -> Result<Result<T>, Failure>
+    where
+        F: Future<Output = Result<T, ClientError>> + Send,
+    {
         let mut election_start = None;
+        let mut has_reconnected = false;
         loop {
-            let Failure { error, retry } = match self.round(op, repeat, &request).await {
-                Ok(response) => return Ok(response),
+            let client = timeout_at(exchange.op.deadline.into(), self.client(&member)).await;
+            let client = client.map_err(|_elapsed| Failure::connect_timeout(&member.url))?;
+            let client = client.map_err(Failure::after_opening)?;
+
+            let failure = match self.send_if_safe(&member, client, exchange).await {
+                Ok(response) => return Ok(Ok(response)),
                 Err(failure) => failure,
             };
-            if retry != Retry::AfterElection || error.maybe_applied {
-                return Err(error);
+            if failure.retry == Retry::Never || failure.error.maybe_applied {
+                return Ok(Err(failure.error));
             }
-            let waited = election_start.get_or_insert_with(Instant::now).elapsed();
-            if waited >= self.shared.config.request_timeout || op.remaining() < ROUND_TIME_MIN {
-                return Err(error);
-            }
-            sleep(ELECTION_PAUSE).await;
-        }
-    }
 
-    /// Sends a request to the preferred etcd member, and to each other member if that fails.
-    async fn round<T, F>(
-        &self,
-        op: Op,
-        repeat: Repeat,
-        request: &(impl Fn(Arc<Client>) -> F + Sync),
-    ) -> Result<T, Failure>
-    where
-        F: Future<Output = Result<T, ClientError>> + Send,
-    {
-        let members = self.members.read().clone();
-        let first = self.preferred.load(Ordering::Relaxed);
-        let message = "no etcd member is usable";
-        let mut reported = Failure::not_applied(ErrorKind::Unavailable, message, Retry::Never);
-        // A single member gets two attempts, because it may have closed an idle connection.
-        for attempt in 0..members.len().max(2) {
-            let index = (first + attempt) % members.len().max(1);
-            let Some(member) = members.get(index) else { break };
-            let others = members.len().saturating_sub(attempt + 1);
-            let Failure { mut error, retry } =
-                match self.attempt(op, repeat, member, others, request).await {
-                    Ok(response) => {
-                        self.preferred.store(index, Ordering::Relaxed);
-                        return Ok(response);
+            match failure.retry {
+                // The member may have closed an idle connection.
+                Retry::NewConnection if !has_reconnected => has_reconnected = true,
+                Retry::AfterElection if exchange.op.remaining() >= RETRY_TIME_MIN => {
+                    let waited = election_start.get_or_insert_with(Instant::now).elapsed();
+                    if waited >= self.shared.config.request_timeout {
+                        return Err(failure);
                     }
-                    Err(failure) => failure,
-                };
-            if repeat == Repeat::Allowed {
-                error.maybe_applied = false;
-            }
-            if retry != Retry::Never && error.maybe_applied {
-                // The next request must not wait for this member, too.
-                self.preferred.store(index + 1, Ordering::Relaxed);
-            }
-            if retry == Retry::Never || error.maybe_applied || op.remaining().is_zero() {
-                return Err(Failure { error, retry });
-            }
-            // The error of a dead member must not hide that the others elect a leader.
-            if reported.retry != Retry::AfterElection {
-                reported = Failure { error, retry };
+                    sleep(ELECTION_PAUSE).await;
+                }
+                _ => return Err(failure),
             }
         }
-        Err(reported)
     }
 
-    /// Sends a request to one etcd member. Leaves time to try `others` further members.
-    async fn attempt<T, F>(
+    /// Sends a request. A write first waits until all earlier attempts have certainly failed.
+    async fn send_if_safe<T, F>(
         &self,
-        op: Op,
-        repeat: Repeat,
-        member: &Member,
-        others: usize,
-        request: &(impl Fn(Arc<Client>) -> F + Sync),
+        member: &Arc<Member>,
+        client: Arc<Client>,
+        exchange: &Exchange<impl Fn(Arc<Client>) -> F + Sync>,
     ) -> Result<T, Failure>
     where
         F: Future<Output = Result<T, ClientError>> + Send,
     {
-        let request_timeout = self.shared.config.request_timeout;
-        let share = op.remaining() / u32::try_from(others + 1).unwrap_or(u32::MAX);
-        let client = match timeout(share.min(request_timeout), self.client(member)).await {
-            Ok(client) => client.map_err(Failure::after_opening)?,
-            Err(_elapsed) => {
-                let message = format!("cannot connect to etcd at {} in time", member.url);
-                return Err(Failure::not_applied(ErrorKind::Timeout, message, Retry::OtherMember));
+        let sending = self.send(exchange.op, member, &client, (exchange.request)(client.clone()));
+        if exchange.repeat == Repeat::Allowed {
+            return sending.await.map_err(Failure::without_effect);
+        }
+
+        let mut maybe_applied = exchange.maybe_applied.lock().await;
+        if *maybe_applied || exchange.op.remaining().is_zero() {
+            return Err(Failure::unsent());
+        }
+        *maybe_applied = true;
+        sending.await.inspect_err(|failure| *maybe_applied = failure.error.maybe_applied)
+    }
+
+    /// Sends a request once, and records how the member has responded.
+    async fn send<T>(
+        &self,
+        op: Op,
+        member: &Arc<Member>,
+        client: &Arc<Client>,
+        request: impl Future<Output = Result<T, ClientError>>,
+    ) -> Result<T, Failure> {
+        let start = Instant::now();
+        let request = dial::timeout(self.shared.config.request_timeout, request);
+        let mut failure = match timeout_at(op.deadline.into(), request).await {
+            Ok(Ok(Ok(response))) => {
+                let mut members = self.members.lock();
+                members.ask_first(member);
+                members.response_time = start.elapsed();
+                return Ok(response);
             }
-        };
-        // A write that was sent is not sent to another member, so it can use all the remaining
-        // time.
-        let time =
-            if repeat == Repeat::Allowed { share } else { op.remaining() }.min(request_timeout);
-        let mut failure = match timeout(time, request(client.clone())).await {
-            Ok(Ok(response)) => return Ok(response),
-            Ok(Err(error)) => Failure::from(error),
+            Ok(Ok(Err(error))) => Failure::from(error),
             // A connection that has not responded for so long may be dead.
-            Err(_elapsed) if time == request_timeout => {
-                Failure::timeout(&member.url, Retry::NewConnection)
-            }
-            Err(_elapsed) => Failure::timeout(&member.url, Retry::OtherMember),
+            Ok(Err(_elapsed)) => Failure::timeout(&member.url, Retry::NewConnection),
+            Err(_deadline) => Failure::timeout(&member.url, Retry::OtherMember),
         };
+
         // etcd may have enabled its authentication since this client has connected.
         if failure.error.kind == ErrorKind::Unauthenticated
             && self.shared.config.credentials.is_some()
@@ -242,29 +278,46 @@ impl Cluster {
             failure.retry = Retry::NewConnection;
         }
         if failure.retry == Retry::NewConnection {
-            member.disconnect(&client);
+            member.disconnect(client);
+        }
+        if failure.retry != Retry::Never {
+            self.members.lock().ask_last(member);
         }
         Err(failure)
     }
 
     /// Returns the client of an etcd member. Connects it if necessary.
-    async fn client(&self, member: &Member) -> Result<Arc<Client>, Failure> {
+    async fn client(&self, member: &Arc<Member>) -> Result<Arc<Client>, Failure> {
         if let Some(client) = member.connected() {
             return Ok(client);
         }
-        let _connecting = member.connecting.lock().await;
+        let connecting = member.connecting.clone().lock_owned().await;
         if let Some(client) = member.connected() {
             return Ok(client);
         }
-        let url = &member.url;
-        let connected = self.connect(url).await.map_err(|mut failure| {
-            failure.error.message = format!("{url}: {}", failure.error.message);
-            failure.error.maybe_applied = false;
-            failure
+
+        // In a task, a connection that is too slow for this request still serves the next one.
+        let cluster = self.clone();
+        let member = member.clone();
+        let task = tokio::spawn(async move {
+            let client = Arc::new(cluster.connect_in_time(&member.url).await?);
+            *member.client.lock() = Some(client.clone());
+            drop(connecting);
+            Ok(client)
         });
-        let client = Arc::new(connected?);
-        *member.client.lock() = Some(client.clone());
-        Ok(client)
+        task.await.unwrap_or_else(|error| {
+            let message = format!("cannot connect to etcd: {error}");
+            Err(Failure::not_applied(ErrorKind::Panicked, message, Retry::Never))
+        })
+    }
+
+    async fn connect_in_time(&self, url: &str) -> Result<Client, Failure> {
+        let limit = self.shared.config.request_timeout.saturating_mul(CONNECT_FACTOR);
+        let connected = dial::timeout(limit, self.connect(url)).await;
+        connected.map_err(|_elapsed| Failure::connect_timeout(url))?.map_err(|mut failure| {
+            failure.error.message = format!("{url}: {}", failure.error.message);
+            failure.without_effect()
+        })
     }
 
     async fn connect(&self, url: &str) -> Result<Client, Failure> {
@@ -273,10 +326,15 @@ impl Cluster {
             .await
             .map_err(|error| Failure { error, retry: Retry::Never })?;
         let client = self.log_in(Channel::Tonic(channel)).await?;
-        let (id, version) = identify(&client, Keys::new(&config.path).root()).await?;
+
+        let keys = Keys::new(&config.path);
+        let (identity, reported) =
+            tokio::join!(identify(&client, keys.root()), self.list_members(url, &client));
+        let (id, version) = identity?;
         self.check(url, id, version.as_deref())?;
-        if config.sync {
-            self.add_members(url, &client).await;
+
+        if let Some(reported) = reported {
+            self.members.lock().add(url, &reported);
         }
         Ok(client)
     }
@@ -325,26 +383,38 @@ impl Cluster {
         Ok(())
     }
 
-    /// Adds the members that the etcd cluster reports to the known members, for failover.
-    async fn add_members(&self, url: &str, client: &Client) {
-        let reported = match client.cluster_client().member_list().await {
-            Ok(reported) => reported,
-            Err(error) => {
-                tracing::debug!("{url} does not report the members of its cluster: {error}");
-                return;
-            }
-        };
+    /// Returns the members that the etcd cluster reports, if the setting `sync` allows their use.
+    async fn list_members(&self, url: &str, client: &Client) -> Option<MemberListResponse> {
+        if !self.shared.config.sync {
+            return None;
+        }
+        let reported = client.cluster_client().member_list().await;
+        if let Err(error) = &reported {
+            tracing::debug!("{url} does not report the members of its cluster: {error}");
+        }
+        reported.ok()
+    }
+}
+
+impl Members {
+    fn ask_first(&mut self, member: &Arc<Member>) {
+        self.ordered.sort_by_key(|it| !Arc::ptr_eq(it, member));
+    }
+
+    fn ask_last(&mut self, member: &Arc<Member>) {
+        self.ordered.sort_by_key(|it| Arc::ptr_eq(it, member));
+    }
+
+    /// Adds the members that the member at `url` has reported, for failover.
+    fn add(&mut self, url: &str, reported: &MemberListResponse) {
         let scheme = url.split_inclusive("://").next().unwrap_or_default();
-        let mut members = self.members.write();
-        let mut all = members.to_vec();
         let voters = reported.members().iter().filter(|member| !member.is_learner());
         for url in voters.flat_map(|member| member.client_urls()) {
             // A URL with another scheme would turn off TLS.
-            if url.starts_with(scheme) && all.iter().all(|member| member.url != *url) {
-                all.push(Arc::new(Member::new(url)));
+            if url.starts_with(scheme) && self.ordered.iter().all(|member| member.url != *url) {
+                self.ordered.push(Arc::new(Member::new(url)));
             }
         }
-        *members = all.into();
     }
 }
 

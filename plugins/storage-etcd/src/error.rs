@@ -48,6 +48,23 @@ impl Failure {
         self
     }
 
+    /// Marks the failure of a request whose outcome does not matter, such as a read.
+    pub(crate) fn without_effect(mut self) -> Self {
+        self.error.maybe_applied = false;
+        self
+    }
+
+    pub(crate) fn unsent() -> Self {
+        let message = "no etcd member accepted the request in time";
+        Self::not_applied(ErrorKind::Timeout, message, Retry::OtherMember)
+    }
+
+    pub(crate) fn connect_timeout(url: &str) -> Self {
+        let message =
+            format!("cannot connect to etcd at {url} in time; check that this member runs");
+        Self::not_applied(ErrorKind::Timeout, message, Retry::OtherMember)
+    }
+
     /// Creates the error for a request that etcd did not answer in time.
     pub(crate) fn timeout(url: &str, retry: Retry) -> Self {
         let message = format!("etcd at {url} did not respond in time");
@@ -106,6 +123,10 @@ pub(crate) fn is_response_too_large(error: &ClientError) -> bool {
 }
 
 fn from_status(status: &Status) -> Failure {
+    if status.code() == Code::NotFound {
+        let message = "a lease of etcd expired before the HA lock could use it; check the network";
+        return Failure::not_applied(ErrorKind::Timeout, message, Retry::Never);
+    }
     if let Some(message) = status.message().strip_prefix("etcdserver: ") {
         return from_etcd(message);
     }

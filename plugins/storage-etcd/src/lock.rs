@@ -3,16 +3,26 @@
 //! The lease expires if the owner does not renew it, and etcd then deletes the key. A new leader of
 //! etcd extends all leases, and never shortens one. So an owner has the lock for the whole time to
 //! live after each renewal, even if it loses its connection.
+//!
+//! A renewal sends a keep-alive and a read together. The keep-alive bypasses etcd's Raft log, so it
+//! counts only with a [`Baseline`]. Without one, and for another time to live, the renewal moves the
+//! key to a new lease. That takes a second round trip, and goes through the log.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use etcd_client::{
-    Client, Compare, CompareOp, Error as ClientError, PutOptions, Txn, TxnOp, WatchFilterType,
-    WatchOptions, WatchStream,
+    Client, Compare, CompareOp, Error as ClientError, GetResponse, PutOptions, Txn, TxnOp,
+    TxnOpResponse, WatchFilterType, WatchOptions, WatchStream,
 };
-use plugin_api::{HaLock, Op, Result, key};
-use tokio::time::{sleep, timeout};
+use plugin_api::{Error, ErrorKind, HaLock, Op, Result, key};
+use tokio::{
+    sync::{Mutex, MutexGuard},
+    time::{Instant, sleep, timeout, timeout_at},
+};
 
 use crate::{
     cluster::{Cluster, Repeat, kv},
@@ -22,8 +32,8 @@ use crate::{
 
 /// Time before the deadline at which `acquire` stops waiting for the HA lock, to return in time.
 const DEADLINE_MARGIN: Duration = Duration::from_millis(100);
-/// Interval at which `acquire` reads the lock while it waits, in case its watch has failed.
-const POLL_INTERVAL: Duration = Duration::from_secs(3);
+/// Minimum interval at which `acquire` reads the lock while it waits, in case its watch has failed.
+const POLL_INTERVAL_MIN: Duration = Duration::from_secs(3);
 /// Pause before the next attempt to acquire the HA lock if the etcd watch fails.
 const WATCH_RETRY_PAUSE: Duration = Duration::from_millis(200);
 
@@ -31,20 +41,65 @@ const WATCH_RETRY_PAUSE: Duration = Duration::from_millis(200);
 pub(crate) struct EtcdLock {
     cluster: Cluster,
     keys: Keys,
+    /// The last grant of this instance. Renewals take turns, because a move to a new lease would
+    /// undo a concurrent keep-alive of the old one.
+    last: Mutex<Option<Grant>>,
+}
+
+/// The arguments of a call that acquires or renews an HA lock.
+#[derive(Clone, Copy)]
+struct LockRequest<'a> {
+    op: Op,
+    name: &'a str,
+    owner: &'a str,
+    ttl: Duration,
 }
 
 /// An HA lock that an owner holds, as read from etcd.
 struct HeldLock {
     owner: Vec<u8>,
     lease: i64,
+    /// Revision of the key's last change.
+    modified: i64,
     /// Revision and Raft term of etcd when the lock was read.
     revision: i64,
     term: u64,
+    /// The connection on which the lock was read.
+    client: Weak<Client>,
+}
+
+/// A lease of etcd, which lasts at least for `ttl` after each renewal.
+#[derive(Clone, Copy)]
+struct Lease {
+    id: i64,
+    ttl: Duration,
+    /// End of the time that calls have granted to the owner.
+    needed_until: Instant,
+}
+
+/// An HA lock that this instance has granted.
+struct Grant {
+    name: String,
+    owner: String,
+    lease: Lease,
+    /// Missing after a failed renewal, whose requests may still arrive. The next move voids them.
+    baseline: Option<Baseline>,
+}
+
+/// The state of an HA lock after a successful call, against which the next keep-alive is checked.
+///
+/// A deposed leader of etcd still renews leases for a moment, and its successor does not know. But
+/// if the same member reports the same term again, no successor existed when the renewal began.
+struct Baseline {
+    held: HeldLock,
+    /// Earliest time for the next keep-alive. etcd's gRPC proxy repeats a slow keep-alive, and can
+    /// return a late response to a later request.
+    usable_from: Instant,
 }
 
 impl EtcdLock {
     pub(crate) fn new(cluster: Cluster, keys: Keys) -> Self {
-        Self { cluster, keys }
+        Self { cluster, keys, last: Mutex::default() }
     }
 
     async fn read(&self, op: Op, name: &str) -> Result<Option<HeldLock>> {
@@ -52,50 +107,155 @@ impl EtcdLock {
         self.cluster.call(op, Repeat::Allowed, request).await
     }
 
+    async fn take_turn(&self, op: Op) -> Result<MutexGuard<'_, Option<Grant>>> {
+        timeout_at(op.deadline.into(), self.last.lock()).await.map_err(|_elapsed| {
+            Error::new(
+                ErrorKind::Timeout,
+                "etcd has not answered an earlier renewal of the HA lock",
+            )
+        })
+    }
+
     /// Acquires the HA lock if it is free.
-    async fn try_acquire(
-        &self,
-        op: Op,
-        name: &str,
-        owner: &str,
-        ttl: Duration,
-    ) -> Result<Option<Duration>> {
-        let request = |client: Arc<Client>| async move {
-            let mut leases = client.lease_client();
-            let lease = leases.grant(seconds(ttl), None).await?;
-            let is_free = Compare::create_revision(name, CompareOp::Equal, 0);
-            let put = TxnOp::put(name, owner, Some(PutOptions::new().with_lease(lease.id())));
-            let taken = kv(&client).txn(Txn::new().when([is_free]).and_then([put])).await;
-            if taken.as_ref().is_ok_and(|response| response.succeeded()) {
-                return Ok(Some(granted(ttl, lease.ttl())));
+    async fn try_acquire(&self, request: LockRequest<'_>) -> Result<Option<Duration>> {
+        let mut last = self.take_turn(request.op).await?;
+        let lease = self.new_lease(request.op, request.ttl).await?;
+        match self.attach(request, lease, 0).await {
+            Ok(Some(held)) => {
+                *last = Some(Grant::new(request, lease, held));
+                Ok(Some(request.ttl.min(lease.ttl)))
             }
-            // This also deletes the key if the response of the transaction was lost.
-            leases.revoke(lease.id()).await.ok();
-            taken.map(|_| None)
-        };
-        self.cluster.call(op, Repeat::Allowed, request).await
+            failed => {
+                // This also deletes the key if the response of the transaction was lost.
+                self.revoke(request.op, lease.id).await.ok();
+                failed.map(|_| None)
+            }
+        }
     }
 
     /// Renews the HA lock if the owner has it.
-    async fn try_renew(
-        &self,
-        op: Op,
-        name: &str,
-        owner: &str,
-        ttl: Duration,
-    ) -> Result<Option<Duration>> {
-        let request = |client: Arc<Client>| async move {
-            loop {
-                let Some(before) = read_own(&client, name, owner).await? else { return Ok(None) };
-                let Some(lease_ttl) = keep_alive(&client, before.lease).await? else {
+    async fn try_renew(&self, request: LockRequest<'_>) -> Result<Option<Duration>> {
+        let mut last = self.take_turn(request.op).await?;
+        let mut can_move = true;
+        loop {
+            let mut grant = last.as_mut().filter(|grant| grant.is_for(request));
+            let old = grant.as_ref().map(|grant| grant.lease);
+            let baseline = grant.as_mut().and_then(|grant| grant.baseline.take());
+
+            // A shorter time to live must not cut the time that an earlier call has granted.
+            let ttl = old.map(Lease::time_left).unwrap_or_default().max(request.ttl);
+            let start = Instant::now();
+            let is_reusable = old.is_some_and(|old| old.ttl == whole_seconds(ttl))
+                && baseline.as_ref().is_some_and(|baseline| baseline.usable_from <= start);
+            let new_lease = async {
+                if is_reusable || !can_move {
                     return Ok(None);
-                };
-                let Some(after) = read_own(&client, name, owner).await? else { return Ok(None) };
-                // A deposed leader of etcd still renews leases for a moment, and its successor does
-                // not know. No leader was deposed between two reads in the same term.
-                if before.term == after.term {
-                    return Ok(Some(granted(ttl, lease_ttl)));
                 }
+                self.new_lease(request.op, ttl).await.map(Some)
+            };
+
+            // The keep-alive also lets the old lease outlast a move.
+            let (held, new_lease) = tokio::join!(self.keep_alive(request, old), new_lease);
+            let Some((held, is_alive)) = held? else { return Ok(None) };
+
+            match (new_lease, grant) {
+                (Ok(Some(lease)), _) => {
+                    if let Some(held) = self.attach(request, lease, held.modified).await? {
+                        *last = Some(Grant::new(request, lease, held));
+                        return Ok(Some(request.ttl.min(lease.ttl)));
+                    }
+                }
+                (Ok(None), Some(grant))
+                    if is_alive && baseline.is_some_and(|it| it.matches(&held)) =>
+                {
+                    grant.lease.needed_until = start + ttl.min(grant.lease.ttl);
+                    grant.baseline = Some(Baseline::after(start, held));
+                    return Ok(Some(request.ttl.min(grant.lease.ttl)));
+                }
+                (Ok(None), _) => can_move = true,
+                // A full etcd grants no leases and moves no keys, but accepts keep-alives.
+                (Err(error), Some(grant)) if error.kind == ErrorKind::Full && is_alive => {
+                    sleep(start.elapsed().min(request.op.remaining())).await;
+                    grant.baseline = Some(Baseline { held, usable_from: Instant::now() });
+                    can_move = false;
+                }
+                (Err(error), _) => return Err(error),
+            }
+        }
+    }
+
+    /// Renews a lease and reads the HA lock, on the same member. Returns the lock and whether its
+    /// lease was renewed, or `None` if the owner does not hold it.
+    async fn keep_alive(
+        &self,
+        LockRequest { op, name, owner, .. }: LockRequest<'_>,
+        lease: Option<Lease>,
+    ) -> Result<Option<(HeldLock, bool)>> {
+        let request = |client: Arc<Client>| async move {
+            let renewal = async {
+                let Some(lease) = lease else { return Ok(None) };
+                // Opening the stream sends one keep-alive, and waits for its response.
+                match client.lease_client().keep_alive(lease.id).await {
+                    Err(error) if is_lease_missing(&error) => Ok(None),
+                    opened => opened.map(|_stream| Some(lease.id)),
+                }
+            };
+            tokio::try_join!(renewal, read(&client, name))
+        };
+
+        let (renewed, held) = self.cluster.call(op, Repeat::Allowed, request).await?;
+        Ok(held.filter(|held| held.owner == owner.as_bytes()).map(|held| {
+            let is_alive = renewed == Some(held.lease);
+            (held, is_alive)
+        }))
+    }
+
+    /// Creates a lease. Leases that no key uses simply expire.
+    async fn new_lease(&self, op: Op, ttl: Duration) -> Result<Lease> {
+        let seconds = i64::try_from(whole_seconds(ttl).as_secs()).unwrap_or(i64::MAX);
+        let request =
+            |client: Arc<Client>| async move { client.lease_client().grant(seconds, None).await };
+
+        let start = Instant::now();
+        let granted = self.cluster.call(op, Repeat::Allowed, request).await?;
+        let lasts = Duration::from_secs(granted.ttl().clamp(0, seconds).cast_unsigned());
+        Ok(Lease { id: granted.id(), ttl: lasts, needed_until: start + ttl.min(lasts) })
+    }
+
+    /// Writes the key with a lease, unless it has changed since the revision `modified`, which is 0
+    /// for a missing key. Returns the HA lock if it now has this lease.
+    async fn attach(
+        &self,
+        LockRequest { op, name, owner, .. }: LockRequest<'_>,
+        lease: Lease,
+        modified: i64,
+    ) -> Result<Option<HeldLock>> {
+        let request = |client: Arc<Client>| async move {
+            let put = TxnOp::put(name, owner, Some(PutOptions::new().with_lease(lease.id)));
+            let transaction = Txn::new()
+                .when([Compare::mod_revision(name, CompareOp::Equal, modified)])
+                .and_then([put, TxnOp::get(name, None)])
+                // The same request may have succeeded through another member.
+                .or_else([TxnOp::get(name, None)]);
+
+            let response = kv(&client).txn(transaction).await?;
+            let Some(TxnOpResponse::Get(found)) = response.op_responses().pop() else {
+                return Ok(None);
+            };
+            let term = response.header().map_or(0, |header| header.raft_term());
+            Ok(HeldLock::new(&client, &found).map(|held| HeldLock { term, ..held }))
+        };
+
+        let held = self.cluster.call(op, Repeat::Allowed, request).await?;
+        Ok(held.filter(|held| held.lease == lease.id))
+    }
+
+    /// Deletes a lease and its key. Unlike a transaction, this also works if etcd is full.
+    async fn revoke(&self, op: Op, lease: i64) -> Result<()> {
+        let request = |client: Arc<Client>| async move {
+            match client.lease_client().revoke(lease).await {
+                Err(error) if !is_lease_missing(&error) => Err(error),
+                _ => Ok(()),
             }
         };
         self.cluster.call(op, Repeat::Allowed, request).await
@@ -134,16 +294,25 @@ impl HaLock for EtcdLock {
         ttl: Duration,
     ) -> Result<Option<Duration>> {
         key::check_key(key)?;
-        let name = self.keys.lock(key);
+        let name = &self.keys.lock(key);
+        let request = LockRequest { op, name, owner, ttl };
+        // If the watched member and the owner fail together, the lock lasts at least this long.
+        let poll_interval = (ttl / 3 * 2).max(POLL_INTERVAL_MIN);
+
+        let mut is_waiting = false;
         loop {
-            let granted = match self.read(op, &name).await? {
-                None => self.try_acquire(op, &name, owner, ttl).await?,
-                Some(held) if held.owner == owner.as_bytes() => {
-                    self.try_renew(op, &name, owner, ttl).await?
-                }
+            let held = match self.read(op, name).await {
+                // The last read of a wait may begin shortly before the deadline.
+                Err(_) if is_waiting && op.remaining().is_zero() => return Ok(None),
+                read => read?,
+            };
+            let granted = match held {
+                None => self.try_acquire(request).await?,
+                Some(held) if held.owner == owner.as_bytes() => self.try_renew(request).await?,
                 Some(held) => {
-                    let time = op.remaining().saturating_sub(DEADLINE_MARGIN).min(POLL_INTERVAL);
-                    self.wait_for_release(op, &name, &held, time).await;
+                    let time = op.remaining().saturating_sub(DEADLINE_MARGIN).min(poll_interval);
+                    self.wait_for_release(op, name, &held, time).await;
+                    is_waiting = true;
                     None
                 }
             };
@@ -161,58 +330,66 @@ impl HaLock for EtcdLock {
         ttl: Duration,
     ) -> Result<Option<Duration>> {
         key::check_key(key)?;
-        self.try_renew(op, &self.keys.lock(key), owner, ttl).await
+        self.try_renew(LockRequest { op, name: &self.keys.lock(key), owner, ttl }).await
     }
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
         key::check_key(key)?;
         let name = &self.keys.lock(key);
-        let request = |client: Arc<Client>| async move {
-            let Some(held) = read_own(&client, name, owner).await? else { return Ok(()) };
-            // etcd deletes the key together with its lease. Unlike a transaction, this also works
-            // if etcd is full.
-            match client.lease_client().revoke(held.lease).await {
-                Err(error) if !is_lease_missing(&error) => Err(error),
-                _ => Ok(()),
-            }
-        };
-        self.cluster.call(op, Repeat::Allowed, request).await
+        // A late renewal may move the key to another lease meanwhile.
+        while let Some(held) = self.read(op, name).await?
+            && held.owner == owner.as_bytes()
+        {
+            self.revoke(op, held.lease).await?;
+        }
+        Ok(())
+    }
+}
+
+impl HeldLock {
+    fn new(client: &Arc<Client>, response: &GetResponse) -> Option<Self> {
+        response.kvs().first().map(|found| Self {
+            owner: found.value().to_vec(),
+            lease: found.lease(),
+            modified: found.mod_revision(),
+            revision: response.header().map_or(0, |header| header.revision()),
+            term: response.header().map_or(0, |header| header.raft_term()),
+            client: Arc::downgrade(client),
+        })
+    }
+}
+
+impl Lease {
+    fn time_left(self) -> Duration {
+        self.needed_until.saturating_duration_since(Instant::now())
+    }
+}
+
+impl Grant {
+    fn new(request: LockRequest<'_>, lease: Lease, held: HeldLock) -> Self {
+        let baseline = Some(Baseline { held, usable_from: Instant::now() });
+        Self { name: request.name.to_owned(), owner: request.owner.to_owned(), lease, baseline }
+    }
+
+    fn is_for(&self, request: LockRequest<'_>) -> bool {
+        self.name == request.name && self.owner == request.owner
+    }
+}
+
+impl Baseline {
+    /// Returns the baseline after a keep-alive that began at `start` and has just ended.
+    fn after(start: Instant, held: HeldLock) -> Self {
+        Self { held, usable_from: Instant::now() + start.elapsed() }
+    }
+
+    fn matches(&self, held: &HeldLock) -> bool {
+        self.held.term == held.term && self.held.client.ptr_eq(&held.client)
     }
 }
 
 /// Reads an HA lock. Returns `None` if it is free.
-async fn read(client: &Client, name: &str) -> Result<Option<HeldLock>, ClientError> {
-    let mut response = kv(client).get(name, None).await?;
-    let header = response.take_header();
-    let (revision, term) = header.map_or((0, 0), |header| (header.revision(), header.raft_term()));
-    Ok(response.take_kvs().pop().map(|found| HeldLock {
-        lease: found.lease(),
-        owner: found.into_key_value().1,
-        revision,
-        term,
-    }))
-}
-
-/// Reads an HA lock. Returns `None` if this owner does not hold it.
-async fn read_own(
-    client: &Client,
-    name: &str,
-    owner: &str,
-) -> Result<Option<HeldLock>, ClientError> {
-    Ok(read(client, name).await?.filter(|held| held.owner == owner.as_bytes()))
-}
-
-/// Renews an etcd lease. Returns its time to live in seconds, or `None` if the lease does not
-/// exist.
-async fn keep_alive(client: &Client, lease: i64) -> Result<Option<i64>, ClientError> {
-    let (mut keeper, mut responses) = match client.lease_client().keep_alive(lease).await {
-        Err(error) if is_lease_missing(&error) => return Ok(None),
-        opened => opened?,
-    };
-    // The library hides the first response, which has the time to live.
-    keeper.keep_alive().await?;
-    let response = responses.message().await?;
-    Ok(response.map(|response| response.ttl()).filter(|ttl| *ttl > 0))
+async fn read(client: &Arc<Client>, name: &str) -> Result<Option<HeldLock>, ClientError> {
+    Ok(HeldLock::new(client, &kv(client).get(name, None).await?))
 }
 
 /// Reads an etcd watch until it reports a deletion. Returns `false` if the watch ends before.
@@ -226,13 +403,6 @@ async fn wait_for_deletion(mut stream: WatchStream) -> bool {
 }
 
 /// Rounds the time to live of an etcd lease up to whole seconds. etcd has no shorter unit.
-fn seconds(ttl: Duration) -> i64 {
-    let seconds = ttl.as_secs() + u64::from(ttl.subsec_nanos() > 0);
-    i64::try_from(seconds).unwrap_or(i64::MAX).max(1)
-}
-
-/// Returns for how long an HA lock is granted: the whole time to live, unless its etcd lease is
-/// shorter.
-fn granted(ttl: Duration, lease_seconds: i64) -> Duration {
-    ttl.min(Duration::from_secs(lease_seconds.max(0).cast_unsigned()))
+fn whole_seconds(ttl: Duration) -> Duration {
+    Duration::from_secs(ttl.as_secs().saturating_add(u64::from(ttl.subsec_nanos() > 0)).max(1))
 }

@@ -129,7 +129,9 @@ async fn the_storage_conforms() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_lock_conforms() {
-    let report = ha_lock::all(&EtcdFactory(Cluster::start(1, &[]).await)).await;
+    let factory = EtcdFactory(Cluster::start(1, &[]).await);
+    testkit::ha_lock::assert_ttl_adapts(&factory).await;
+    let report = ha_lock::all(&factory).await;
     println!("{report}");
     report.assert_ok();
     testkit::manual::assert_row("etcd", &report);

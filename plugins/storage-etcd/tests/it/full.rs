@@ -52,6 +52,7 @@ async fn a_full_store_is_reported_and_still_read() {
     assert_eq!(storage.get(op(), "k").await.unwrap().unwrap().value, "v");
     // The active node keeps its lock, and it can make space.
     assert_eq!(lock.renew(op(), "core/lock", "one", ttl).await.unwrap(), Some(ttl));
+    assert_eq!(lock.renew(op(), "core/lock", "one", ttl * 2).await.unwrap(), Some(ttl));
     storage.delete(op(), "k").await.unwrap();
     lock.release(op(), "core/lock", "one").await.unwrap();
 

@@ -16,3 +16,5 @@ mod members;
 mod roles;
 #[cfg(test)]
 mod security;
+#[cfg(test)]
+mod slow;
