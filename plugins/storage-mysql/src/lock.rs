@@ -1,13 +1,15 @@
 //! Implements the HA lock: a row with its owner and the time at which it expires.
 //!
 //! Only the clock of the database counts, and each owner sets its own expiry. A lost connection
-//! does not free the lock, and a node that was stopped does not keep it.
+//! does not free the lock, and a node that was stopped does not keep it. An owner can renew an
+//! expired lock until another owner takes it.
 
 use std::{sync::Arc, time::Duration};
 
+use ::sql::lock::{CONNECTIONS_MAX, POLL_INTERVAL, wait_for_next_attempt};
 use async_trait::async_trait;
-use plugin_api::{HaLock, Op, Result};
-use tokio::time::sleep;
+use plugin_api::{ErrorKind, HaLock, Op, Result};
+use tokio::time::{Instant, sleep};
 
 use crate::{
     config::Limits,
@@ -17,10 +19,6 @@ use crate::{
     sql::{USUAL_IDLE_TIME, guard, literal},
 };
 
-/// Time between two attempts to acquire the HA lock.
-const ATTEMPT_INTERVAL: Duration = Duration::from_millis(100);
-/// Number of connections of the HA lock: one for acquiring or renewing, and one for releasing.
-const CONNECTIONS_MAX: u32 = 2;
 /// SQL expression for the start of the statement, which is after the start of the call. UTC has no
 /// daylight saving time.
 const NOW: &str = "UTC_TIMESTAMP(6)";
@@ -40,6 +38,16 @@ impl MysqlLock {
         let idle = CONNECTIONS_MAX as usize;
         let limits = Limits { connections: CONNECTIONS_MAX, idle, ..limits };
         Self { pool: Pool::new(connector, limits), table }
+    }
+
+    /// Runs a statement, and reports whether it has changed a row.
+    async fn change(&self, op: Op, sql: &str) -> Result<bool> {
+        let run = || self.pool.run(op, Change(sql.to_owned()));
+        match run().await {
+            // The database may have closed the idle connection.
+            Err(error) if error.kind == ErrorKind::Unavailable => run().await.or(Err(error)),
+            result => result,
+        }
     }
 }
 
@@ -64,12 +72,13 @@ impl HaLock for MysqlLock {
             extended(ttl),
         );
         loop {
-            let is_granted = self.pool.run(op, Change(sql.clone())).await?;
-            // The next attempt needs some time before the deadline, too.
-            if is_granted || op.remaining() <= 2 * ATTEMPT_INTERVAL {
-                return Ok(is_granted.then_some(ttl));
+            let start = Instant::now();
+            if self.change(op, &sql).await? {
+                return Ok(Some(ttl));
             }
-            sleep(ATTEMPT_INTERVAL).await;
+            if !wait_for_next_attempt(op.deadline, start.elapsed(), sleep(POLL_INTERVAL)).await {
+                return Ok(None);
+            }
         }
     }
 
@@ -81,19 +90,20 @@ impl HaLock for MysqlLock {
         ttl: Duration,
     ) -> Result<Option<Duration>> {
         let (table, until, row) = (&self.table, extended(ttl), owned_row(key, owner));
-        let sql =
-            format!("UPDATE {table} SET valid_until = {until} WHERE {row} AND valid_until > {NOW}");
-        Ok(self.pool.run(op, Change(sql)).await?.then_some(ttl))
+        let sql = format!("UPDATE {table} SET valid_until = {until} WHERE {row}");
+        Ok(self.change(op, &sql).await?.then_some(ttl))
     }
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
         let sql = format!("DELETE FROM {} WHERE {}", self.table, owned_row(key, owner));
-        self.pool.run(op, Change(sql)).await.map(drop)
+        self.change(op, &sql).await.map(drop)
     }
 }
 
 impl Job for Change {
     type Output = bool;
+
+    const IS_REPEATED: bool = true;
 
     async fn run(self, session: &mut Session) -> Result<bool> {
         let sql = format!("{}; {}", guard(USUAL_IDLE_TIME), self.0);

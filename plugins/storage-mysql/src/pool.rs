@@ -24,7 +24,7 @@ use crate::{
 /// that the server has closed would have an unknown outcome.
 const TRUSTED_TIME: Duration = Duration::from_secs(1);
 /// Maximum time for checking or closing an unused connection.
-const PING_TIME: Duration = Duration::from_secs(1);
+const PING_TIME: Duration = Duration::from_secs(3);
 
 /// A pool of connections to one database server.
 pub(crate) struct Pool {
@@ -76,7 +76,7 @@ impl Pool {
         deadline: Instant,
         job: J,
     ) -> Result<J::Output> {
-        let connection = timeout_at(deadline, self.connection()).await;
+        let connection = timeout_at(deadline, self.connection::<J>()).await;
         let connection = connection.map_err(|_elapsed| Failure::Unsent)??;
         let mut session = Session { connection, deadline };
         let result = job.run(&mut session).await;
@@ -90,10 +90,11 @@ impl Pool {
     }
 
     /// Takes an unused connection or opens a new one.
-    async fn connection(&self) -> Result<Connection> {
+    async fn connection<J: Job>(&self) -> Result<Connection> {
         let unused = self.idle.pop(|it| it.opened.elapsed() < self.limits.lifetime);
         if let Some(mut connection) = unused {
-            if connection.used.elapsed() < TRUSTED_TIME
+            if J::IS_REPEATED
+                || connection.used.elapsed() < TRUSTED_TIME
                 || matches!(timeout(PING_TIME, connection.client.ping()).await, Ok(Ok(())))
             {
                 return Ok(connection);
@@ -120,6 +121,9 @@ impl Pool {
 /// The requests of one call.
 pub(crate) trait Job: Send + 'static {
     type Output: Send;
+
+    /// Whether the caller repeats the job after a lost connection, which saves checking it first.
+    const IS_REPEATED: bool = false;
 
     /// Sends the requests. A job that succeeds leaves no transaction open.
     fn run(self, session: &mut Session) -> impl Future<Output = Result<Self::Output>> + Send;

@@ -36,7 +36,7 @@ const VALUE_BYTES_MAX: usize = 1 << 20;
 /// Maximum number of names in a page of a listing.
 const PAGE_MAX: usize = 10_000;
 /// Maximum time for the first connection, and for checking and creating the tables.
-const OPEN_TIME: Duration = Duration::from_secs(20);
+const OPEN_TIME: Duration = Duration::from_secs(45);
 
 /// The features and limits of this storage.
 pub const CAPABILITIES: Capabilities = Capabilities::basic()

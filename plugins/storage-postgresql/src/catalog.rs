@@ -110,5 +110,10 @@ pub(crate) async fn login(connection: &Connection) -> Result<Login> {
             random_id: row.try_get(3)?,
         })
     };
-    connection.client().query_one(LOGIN, &[]).await.and_then(read).map_err(|error| convert(&error))
+    connection
+        .client()
+        .query_typed_one(LOGIN, &[])
+        .await
+        .and_then(read)
+        .map_err(|error| convert(&error))
 }

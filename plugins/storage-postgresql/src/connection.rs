@@ -1,11 +1,15 @@
 //! A connection to the database, with its prepared statements.
 
-use std::{collections::HashMap, time::Duration};
+use std::{collections::HashMap, future::poll_fn, time::Duration};
 
 use parking_lot::Mutex;
 use plugin_api::Result;
-use tokio::{task::AbortHandle, time::timeout};
-use tokio_postgres::{Client, Statement};
+use tokio::{
+    sync::watch,
+    task::AbortHandle,
+    time::{Instant, timeout},
+};
+use tokio_postgres::{AsyncMessage, Client, Statement};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::{
@@ -27,6 +31,9 @@ pub(crate) struct Connection {
     /// Task that owns the socket to PostgreSQL. It ends when `client` is dropped and no response is
     /// outstanding.
     task: AbortHandle,
+    notifications: watch::Receiver<()>,
+    /// Duration of the login, which takes several round trips. It extends the time limits above.
+    login_time: Duration,
 }
 
 impl Connection {
@@ -35,14 +42,37 @@ impl Connection {
         config: &tokio_postgres::Config,
         tls: &MakeRustlsConnect,
     ) -> Result<Self> {
+        let start = Instant::now();
         let connected = sql::postgresql::connect(config, tls).await;
-        let (client, socket) = connected.map_err(|error| convert(&error))?;
+        let (client, mut socket) = connected.map_err(|error| convert(&error))?;
+
+        let (notify, notifications) = watch::channel(());
         let task = tokio::spawn(async move {
-            if let Err(error) = socket.await {
-                tracing::debug!(%error, "lost a connection to PostgreSQL");
+            while let Some(message) = poll_fn(|task| socket.poll_message(task)).await {
+                match message {
+                    Ok(AsyncMessage::Notification(_)) => notify.send_replace(()),
+                    Ok(_notice) => (),
+                    Err(error) => {
+                        tracing::debug!(%error, "lost a connection to PostgreSQL");
+                        return;
+                    }
+                }
             }
         });
-        Ok(Self { client, tls: tls.clone(), prepared: Mutex::default(), task: task.abort_handle() })
+
+        Ok(Self {
+            client,
+            tls: tls.clone(),
+            prepared: Mutex::default(),
+            task: task.abort_handle(),
+            notifications,
+            login_time: start.elapsed(),
+        })
+    }
+
+    /// Returns a channel that changes with each `NOTIFY`, and closes with the connection.
+    pub(crate) fn notifications(&self) -> watch::Receiver<()> {
+        self.notifications.clone()
     }
 
     /// Returns the PostgreSQL client. It runs each statement as a transaction of its own.
@@ -79,13 +109,14 @@ impl Connection {
     /// Reports whether the connection can be used again.
     pub(crate) async fn finish(&self) -> bool {
         // The server answers in order, so this answer comes after that of the statement.
-        match timeout(FINISH_TIME, self.client.check_connection()).await {
+        match timeout(FINISH_TIME + self.login_time, self.client.check_connection()).await {
             Ok(answer) => answer.is_ok(),
             Err(_elapsed) => {
                 self.abort();
                 let cancel = self.client.cancel_token();
                 // If the server cannot be reached, it notices the closed connection later.
-                let _ = timeout(CANCEL_TIME, cancel.cancel_query(self.tls.clone())).await;
+                let time = CANCEL_TIME + self.login_time;
+                let _ = timeout(time, cancel.cancel_query(self.tls.clone())).await;
                 false
             }
         }

@@ -2,48 +2,80 @@
 //!
 //! Only the clock of the database counts. A lost connection does not free the lock, and a node that
 //! was stopped does not keep it.
+//!
+//! A waiting node sleeps until the lock expires, or until `NOTIFY` announces its release. It polls
+//! if the owner or the connection does not support that.
 
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use plugin_api::{HaLock, Op, Result};
-use tokio::time::sleep;
+use sql::lock::{CONNECTIONS_MAX, POLL_INTERVAL, wait_for_next_attempt};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep, timeout},
+};
+use tokio_postgres::Row;
 
 use crate::{
     hosts::Hosts,
     pool::Pool,
-    query::{Query, Tables},
+    query::{Query, RELEASES, Tables},
 };
-
-/// Time between two attempts to acquire the HA lock.
-const ATTEMPT_INTERVAL: Duration = Duration::from_millis(100);
-/// Number of database connections of the HA lock: one for acquiring or renewing, and one for
-/// releasing.
-const CONNECTIONS_MAX: u32 = 2;
 
 /// An HA lock that is stored in a PostgreSQL table.
 pub(crate) struct PostgresqlLock {
     /// Database connections that only the HA lock uses, so that a busy storage does not delay a
     /// renewal.
     pool: Arc<Pool>,
+    /// Notifications of the connection that listens for releases.
+    releases: Mutex<Option<watch::Receiver<()>>>,
 }
 
 impl PostgresqlLock {
     pub(crate) fn new(hosts: Arc<Hosts>, tables: Tables) -> Self {
-        Self { pool: Pool::new(hosts, tables, CONNECTIONS_MAX, CONNECTIONS_MAX as usize) }
+        let pool = Pool::new(hosts, tables, CONNECTIONS_MAX, CONNECTIONS_MAX as usize);
+        Self { pool, releases: Mutex::default() }
     }
 
-    /// Runs a statement that extends the HA lock. Returns `ttl` if it did.
+    /// Runs a statement that extends the HA lock, and returns its row. The database adds `ttl` to a
+    /// time after the start of the call.
     async fn extend(
         &self,
         op: Op,
         query: Query,
         (key, owner, ttl): (&str, &str, Duration),
-    ) -> Result<Option<Duration>> {
+    ) -> Result<Option<Row>> {
         let milliseconds = ttl.as_secs_f64() * 1_000.0;
-        let rows = self.pool.query(op, query, &[&key, &owner, &milliseconds]).await?;
-        // The database adds `ttl` to a time after the start of the call.
-        Ok((!rows.is_empty()).then_some(ttl))
+        Ok(self.pool.query(op, query, &[&key, &owner, &milliseconds]).await?.pop())
+    }
+
+    /// Returns a receiver of all releases from now on, if a connection listens for them.
+    fn subscribe(&self) -> Option<watch::Receiver<()>> {
+        let mut releases = self.releases.lock().clone()?;
+        releases.mark_unchanged();
+        releases.has_changed().is_ok().then_some(releases)
+    }
+
+    /// Waits until the lock of another owner may be free. `other` is the row of [`Query::Acquire`],
+    /// and `releases` must be older than that statement.
+    async fn pause(&self, other: Row, releases: Option<watch::Receiver<()>>) {
+        let Ok(Some(seconds)) = other.try_get(0) else { return sleep(POLL_INTERVAL).await };
+
+        if let Some(mut releases) = releases {
+            let time_left = Duration::try_from_secs_f64(seconds).unwrap_or_default();
+            timeout(time_left, releases.changed()).await.ok();
+            return;
+        }
+
+        match self.pool.listen(RELEASES).await {
+            Ok(releases) => *self.releases.lock() = Some(releases),
+            Err(error) => {
+                tracing::debug!(%error, "cannot listen for the release of the HA lock; polling");
+                sleep(POLL_INTERVAL).await;
+            }
+        }
     }
 }
 
@@ -57,12 +89,16 @@ impl HaLock for PostgresqlLock {
         ttl: Duration,
     ) -> Result<Option<Duration>> {
         loop {
-            let granted = self.extend(op, Query::Acquire, (key, owner, ttl)).await?;
-            // The next attempt needs some time before the deadline, too.
-            if granted.is_some() || op.remaining() <= 2 * ATTEMPT_INTERVAL {
-                return Ok(granted);
+            let releases = self.subscribe();
+            let start = Instant::now();
+            let Some(other) = self.extend(op, Query::Acquire, (key, owner, ttl)).await? else {
+                return Ok(Some(ttl));
+            };
+
+            let pause = self.pause(other, releases);
+            if !wait_for_next_attempt(op.deadline, start.elapsed(), pause).await {
+                return Ok(None);
             }
-            sleep(ATTEMPT_INTERVAL).await;
         }
     }
 
@@ -73,7 +109,7 @@ impl HaLock for PostgresqlLock {
         owner: &str,
         ttl: Duration,
     ) -> Result<Option<Duration>> {
-        self.extend(op, Query::Renew, (key, owner, ttl)).await
+        Ok(self.extend(op, Query::Renew, (key, owner, ttl)).await?.map(|_row| ttl))
     }
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {

@@ -7,7 +7,7 @@ use plugin_api::{Error, ErrorKind, Op, Result};
 use sql::IdleConnections;
 use tokio::{
     runtime::Handle,
-    sync::{Semaphore, oneshot},
+    sync::{Semaphore, oneshot, watch},
     time::{Instant, sleep, timeout_at},
 };
 use tokio_postgres::{Row, types::ToSql};
@@ -108,6 +108,17 @@ impl Pool {
         } else {
             error
         })
+    }
+
+    /// Subscribes one connection to a channel of `NOTIFY`. The connection stays in the pool.
+    pub(crate) async fn listen(self: &Arc<Self>, channel: &str) -> Result<watch::Receiver<()>> {
+        let mut pooled = self.connection().await?;
+        pooled.state = State::Running;
+        let result = pooled.connection.client().batch_execute(&format!("LISTEN {channel}")).await;
+        pooled.state = State::Usable;
+
+        result.map_err(|error| convert(&error))?;
+        Ok(pooled.connection.notifications())
     }
 
     /// Runs a statement, and repeats it whenever concurrent ones have made it fail.

@@ -4,6 +4,11 @@
 /// pooler could run the statement in a session that lacks the settings of `session.rs`.
 const SERIALIZABLE: &str =
     "1 / (current_setting('transaction_isolation') = 'serializable')::int = 1";
+/// Channel on which an owner announces that it has released an HA lock. The column `ha_value` has
+/// this name, or is empty if the owner runs a version that announces nothing.
+pub(crate) const RELEASES: &str = "strongroom_lock_released";
+/// SQL expression for the time at which an HA lock expires.
+const EXPIRY: &str = "clock_timestamp() + $3 * interval '1 millisecond'";
 
 /// The names of the PostgreSQL tables, quoted for SQL.
 #[derive(Clone)]
@@ -36,7 +41,7 @@ pub(crate) enum Query {
     Apply,
     /// Acquires the lock `$1` for the owner `$2` and `$3` milliseconds, if it is free.
     Acquire,
-    /// Extends the HA lock, if the owner holds it.
+    /// Extends the HA lock, unless another owner has taken it. A late statement cannot shorten it.
     Renew,
     /// Deletes the HA lock, if the owner holds it.
     Release,
@@ -64,13 +69,14 @@ impl Query {
             Self::Apply => apply(entries, &delete(entries)),
             Self::Acquire => acquire(locks),
             Self::Renew => format!(
-                "UPDATE {locks} SET valid_until = clock_timestamp() + $3 * interval '1 millisecond'
-                WHERE ha_key = $1 AND ha_identity = $2 AND valid_until > clock_timestamp()
+                "UPDATE {locks} SET valid_until = greatest(valid_until, {EXPIRY})
+                WHERE ha_key = $1 AND ha_identity = $2
                 RETURNING 1"
             ),
-            Self::Release => {
-                format!("DELETE FROM {locks} WHERE ha_key = $1 AND ha_identity = $2")
-            }
+            Self::Release => format!(
+                "DELETE FROM {locks} WHERE ha_key = $1 AND ha_identity = $2
+                RETURNING pg_notify('{RELEASES}', '')"
+            ),
         }
     }
 }
@@ -157,17 +163,23 @@ fn delete(entries: &str) -> String {
 }
 
 /// Returns the statement that acquires the HA lock. It writes nothing while another owner holds the
-/// lock, so that waiting nodes cause no load.
+/// lock. Only then it returns a row: the seconds until the lock expires, or null if its release
+/// will not be announced.
 fn acquire(locks: &str) -> String {
     format!(
-        "INSERT INTO {locks} (ha_key, ha_identity, ha_value, valid_until)
-        SELECT $1, $2, '', clock_timestamp() + $3 * interval '1 millisecond'
-        WHERE {SERIALIZABLE} AND NOT EXISTS (
-            SELECT FROM {locks}
+        "WITH other AS MATERIALIZED (
+            SELECT ha_value, valid_until FROM {locks}
             WHERE ha_key = $1 AND ha_identity <> $2 AND valid_until > clock_timestamp()
+        ), acquired AS (
+            INSERT INTO {locks} AS present (ha_key, ha_identity, ha_value, valid_until)
+            SELECT $1, $2, '{RELEASES}', {EXPIRY}
+            WHERE {SERIALIZABLE} AND NOT EXISTS (SELECT FROM other)
+            ON CONFLICT (ha_key) DO UPDATE
+            SET ha_identity = excluded.ha_identity, ha_value = excluded.ha_value,
+                valid_until = greatest(present.valid_until, excluded.valid_until)
         )
-        ON CONFLICT (ha_key) DO UPDATE
-        SET ha_identity = excluded.ha_identity, ha_value = '', valid_until = excluded.valid_until
-        RETURNING 1"
+        SELECT CASE WHEN ha_value = '{RELEASES}'
+            THEN date_part('epoch', valid_until - clock_timestamp())
+        END FROM other"
     )
 }

@@ -18,7 +18,7 @@ use crate::{
 pub(crate) const NO_TABLES: &str = "tables are missing";
 
 /// Maximum time for looking at the PostgreSQL tables.
-const INSPECT_TIME: Duration = Duration::from_secs(10);
+const INSPECT_TIME: Duration = Duration::from_secs(30);
 /// Default name of the table of entries in Vault, quoted for SQL.
 const VAULT_TABLE: &str = "\"vault_kv_store\"";
 

@@ -55,13 +55,20 @@ const STANDBY: &str = "the database server is a standby; connect to the primary 
 
 /// Checks that a PostgreSQL server can be used, and applies the settings of the session.
 pub(crate) async fn prepare(connection: &Connection, address: &Address) -> Result<()> {
-    match value(connection, CHECK).await?.as_deref() {
+    // The statements are sent in this order, and share one round trip.
+    let (checked, set, prepared) = tokio::join!(
+        biased;
+        value(connection, CHECK),
+        set_parameters(connection, address),
+        value(connection, PREPARE),
+    );
+
+    match checked?.as_deref() {
         None => (),
         Some("standby") => return Err(Error::new(ErrorKind::Unavailable, STANDBY)),
         Some(reason) => return Err(invalid(format!("the database cannot be used: {reason}"))),
     }
-    set_parameters(connection, address).await?;
-    value(connection, PREPARE).await.map(drop)
+    set.and(prepared).map(drop)
 }
 
 /// Applies the settings of the session that `connection_url` has, such as `search_path`.

@@ -5,6 +5,7 @@
 
 mod addresses;
 mod idle;
+pub mod lock;
 #[cfg(feature = "mysql")]
 pub mod mysql;
 pub mod notation;

@@ -149,7 +149,9 @@ async fn storage_conforms(flavor: Flavor) {
 
 async fn lock_conforms(flavor: Flavor) {
     let database = Database::start(flavor, &["--default-time-zone=+09:00"]);
-    let report = conformance::ha_lock::all(&Factory(database)).await;
+    let factory = Factory(database);
+    testkit::ha_lock::assert_ttl_adapts(&factory).await;
+    let report = conformance::ha_lock::all(&factory).await;
     println!("{report}");
     report.assert_ok();
     if flavor == Flavor::Mariadb {

@@ -157,6 +157,7 @@ async fn storage_conforms() {
 #[tokio::test(flavor = "multi_thread")]
 async fn lock_conforms() {
     let factory = PostgresFactory { server: Postgres::start() };
+    testkit::ha_lock::assert_ttl_adapts(&factory).await;
     let report = conformance::ha_lock::all(&factory).await;
     println!("{report}");
     report.assert_ok();

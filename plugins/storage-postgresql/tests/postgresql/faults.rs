@@ -197,3 +197,20 @@ async fn reads_wait_while_a_long_transaction_keeps_the_lock_memory_full() {
     server.sql("ROLLBACK PREPARED 'long'");
     assert_eq!(read.await.unwrap().unwrap().unwrap().value, "1");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_cold_start_works_with_round_trips_of_two_seconds() {
+    let server = Postgres::start();
+    server.storage().await;
+    let address = testkit::delay::start(server.address(), Duration::from_secs(1)).await;
+    let settings = Postgres::settings_at(&address, "sslmode=require");
+    let opened = Postgres::open_in(settings, &[]).await.unwrap();
+    opened.storage.unwrap().put(op(), "k", Bytes::from("v")).await.unwrap();
+
+    let lock = opened.ha_lock.unwrap();
+    let ttl = Duration::from_secs(3);
+    let wait = Op::within(Duration::from_secs(30));
+    assert_eq!(lock.acquire(wait, "core/lock", "one", ttl).await.unwrap(), Some(ttl));
+    assert_eq!(lock.renew(op(), "core/lock", "one", ttl * 4).await.unwrap(), Some(ttl * 4));
+}

@@ -107,3 +107,26 @@ async fn pooled_transactions_are_refused() {
     assert!(!error.maybe_applied && error.message.contains("pool_mode = session"), "{error:?}");
     assert_eq!(server.sql("SELECT count(*) FROM openbao_kv_store"), "0");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_waiting_node_polls_only_if_the_release_is_not_announced() {
+    let server = Postgres::start();
+    let pooler = PgBouncer::start(&server);
+    let holder = server.open(&[]).await.unwrap().ha_lock.unwrap();
+    let proxy = conformance::Proxy::start(&pooler.address).await.unwrap();
+    let settings = Postgres::settings_at(&proxy.address(), "dbname=session");
+    let waiter = Postgres::open_in(settings, &[]).await.unwrap().ha_lock.unwrap();
+    testkit::ha_lock::assert_waits_quietly(&*holder, &*waiter, &proxy).await;
+
+    // Version 0.3.0 leaves `ha_value` empty, and only deletes its row.
+    let ttl = Duration::from_secs(600);
+    holder.acquire(op(), "core/lock", "old", ttl).await.unwrap().unwrap();
+    server.sql("UPDATE openbao_ha_locks SET ha_value = ''");
+    let waiting = tokio::spawn(async move { waiter.acquire(op(), "core/lock", "new", ttl).await });
+    server.sql("SELECT pg_sleep(0.3); DELETE FROM openbao_ha_locks");
+    assert_eq!(waiting.await.unwrap().unwrap(), Some(ttl));
+
+    // A renewal that arrives after the expiry succeeds if no other node has taken the lock.
+    server.sql("UPDATE openbao_ha_locks SET valid_until = now()");
+    assert_eq!(holder.renew(op(), "core/lock", "new", ttl).await.unwrap(), Some(ttl));
+}
