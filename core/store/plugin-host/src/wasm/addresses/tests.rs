@@ -35,3 +35,12 @@ fn addresses() {
     check("2001:db8::1", false);
     check("fd00:42::43", false);
 }
+
+#[tokio::test]
+async fn a_lookup_returns_only_allowed_addresses() {
+    let error = super::resolve("0.0.0.0".to_owned()).await.unwrap_err();
+    assert_eq!(error.kind(), std::io::ErrorKind::PermissionDenied);
+
+    let found = super::resolve("::ffff:127.0.0.1".to_owned()).await.unwrap();
+    assert_eq!(found, ["127.0.0.1:0".parse().unwrap()]);
+}
