@@ -4,12 +4,14 @@
 mod audit;
 mod conditions;
 mod connectivity;
+mod idle;
 mod inspection;
 mod key_holders;
 mod log_file;
 mod members;
 mod signals;
 mod stalled;
+mod succession;
 mod witness;
 
 use std::{fs, path::Path, process::Command};

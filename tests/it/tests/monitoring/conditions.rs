@@ -15,7 +15,8 @@ use crate::{
     support::{RAFT, TestServer, cluster_listener},
 };
 
-const STANZA: &str = r#"audit "file" "main" { options { file_path = "{folder}/logs/audit.log" } }"#;
+pub(super) const STANZA: &str =
+    r#"audit "file" "main" { options { file_path = "{folder}/logs/audit.log" } }"#;
 
 /// Waits until a load balancer gets this status and these problems from a node.
 async fn reports(server: &TestServer, status: u16, problems: &[&str]) {
@@ -28,7 +29,7 @@ async fn reports(server: &TestServer, status: u16, problems: &[&str]) {
 }
 
 /// Makes the audit file of a server impossible to create, or possible again.
-fn set_audit_broken(server: &TestServer, is_broken: bool) {
+pub(super) fn set_audit_broken(server: &TestServer, is_broken: bool) {
     let folder = server.folder().join("logs");
     if is_broken {
         // A probe may create the folder again between these two calls.
@@ -48,7 +49,7 @@ async fn count(client: &Client, code: &str) -> f64 {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_without_its_audit_log_reports_this_and_makes_way() {
-    let settings = RaftSettings { stanzas: STANZA, ..RaftSettings::steady(2) };
+    let settings = RaftSettings { stanzas: STANZA, ..RaftSettings::new(2) };
     let cluster = Cluster::start_raft_with(&settings).await;
     let number = cluster.active().await;
     let (first, second) = (&cluster[number], &cluster[1 - number]);
@@ -72,7 +73,7 @@ async fn a_node_without_its_audit_log_reports_this_and_makes_way() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow: tests/run full runs it"]
 async fn an_audit_log_that_fails_everywhere_causes_no_failover() {
-    let settings = RaftSettings { stanzas: STANZA, ..RaftSettings::steady(2) };
+    let settings = RaftSettings { stanzas: STANZA, ..RaftSettings::new(2) };
     let cluster = Cluster::start_raft_with(&settings).await;
     let number = cluster.active().await;
     let (first, second) = (&cluster[number], &cluster[1 - number]);
