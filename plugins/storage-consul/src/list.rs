@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use plugin_api::{Error, ErrorKind, Op, Page, Result};
-use reqwest::Method;
+use reqwest::{Method, Url};
 use serde::Deserialize;
 use tokio::task::spawn_blocking;
 
@@ -69,8 +69,13 @@ fn no_list() -> Error {
     Error::new(ErrorKind::Corrupt, "Consul's response is no list of keys; check the address")
 }
 
+/// Returns the URL of a key or prefix in Consul.
+pub(crate) fn key_url(agent: &Agent, key: &str) -> Url {
+    agent.url(&format!("kv/{}", utf8_percent_encode(key, ENCODED)))
+}
+
 async fn keys(agent: &Agent, op: Op, prefix: &str, separator: &str) -> Result<Response> {
-    let mut url = agent.url(&format!("kv/{}", utf8_percent_encode(prefix, ENCODED)));
+    let mut url = key_url(agent, prefix);
     url.query_pairs_mut().append_key_only("keys").append_pair("separator", separator);
     agent.send(op, Method::GET, url, Vec::new()).await
 }

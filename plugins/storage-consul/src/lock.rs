@@ -12,11 +12,13 @@ use std::time::Duration;
 
 use plugin_api::{Error, ErrorKind, Op, Result, async_trait};
 use record_lock::{Record, Records};
+use reqwest::Method;
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::{
     agent::Agent,
+    list::key_url,
     transaction::{self, Operation},
 };
 
@@ -53,8 +55,14 @@ impl LockRecords {
         [format!("{path}{SWITCH}"), format!("{path}{LOCKS}{key}"), format!("{path}/{key}")]
     }
 
-    /// Sets or deletes a lock if it still has this version, and reports whether it had.
-    async fn change(&self, op: Op, key: &str, version: &str, value: Option<&str>) -> Result<bool> {
+    /// Sets or deletes a lock if it still has this version, and returns the new version.
+    async fn change(
+        &self,
+        op: Op,
+        key: &str,
+        version: &str,
+        value: Option<&str>,
+    ) -> Result<Option<String>> {
         let mut parts = version.split(',');
         let keys = self.keys(key).map(|key| (key, parts.next().and_then(|it| it.parse().ok())));
         let mut operations: Vec<_> =
@@ -66,10 +74,15 @@ impl LockRecords {
             Some(value) => Operation::set(used, value.as_bytes()),
             None => Operation::delete(used),
         });
-        match transaction::commit(&self.agent, op, &operations).await {
-            Err(error) if error.failed_check.is_some() => Ok(false),
-            result => result.map(|_| true),
-        }
+
+        let index = match transaction::commit(&self.agent, op, &operations).await {
+            Err(error) if error.failed_check.is_some() => return Ok(None),
+            result => result?.first().map(u64::to_string).unwrap_or_default(),
+        };
+        Ok(Some(match switch {
+            Some(switch) => format!("{switch},{index},"),
+            None => format!(",,{index}"),
+        }))
     }
 }
 
@@ -105,7 +118,7 @@ impl Records for LockRecords {
         previous: Option<&str>,
         owner: &str,
         ttl: Duration,
-    ) -> Result<bool> {
+    ) -> Result<Option<String>> {
         let ttl_ms = u64::try_from(ttl.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);
         // Consul keeps the index of an unchanged value, so each value names the one it replaces.
         let value = json!({"owner": owner, "ttl_ms": ttl_ms, "replaces": previous}).to_string();
@@ -113,7 +126,19 @@ impl Records for LockRecords {
     }
 
     async fn delete(&self, op: Op, key: &str, version: &str) -> Result<bool> {
-        self.change(op, key, version, None).await
+        Ok(self.change(op, key, version, None).await?.is_some())
+    }
+
+    /// Sends a blocking query. The key without the switch is polled, because a URL cannot name it.
+    async fn wait_for_change(&self, op: Op, key: &str, version: &str) {
+        let [_, index, ""] = version.split(',').collect::<Vec<_>>()[..] else { return };
+        let [_, new, _] = self.keys(key);
+
+        let mut url = key_url(&self.agent, &new);
+        let wait = format!("{}ms", op.remaining().as_millis().max(1));
+        url.query_pairs_mut().append_pair("index", index).append_pair("wait", &wait);
+        // The caller reads the record in any case.
+        self.agent.send(op, Method::GET, url, Vec::new()).await.ok();
     }
 }
 

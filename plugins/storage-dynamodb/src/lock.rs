@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use plugin_api::{Op, Result, async_trait};
 use record_lock::{Record, Records};
 use serde_json::{Value, json};
@@ -56,18 +57,24 @@ impl Records for LockRecords {
         previous: Option<&str>,
         owner: &str,
         ttl: Duration,
-    ) -> Result<bool> {
+    ) -> Result<Option<String>> {
         let milliseconds = u64::try_from(ttl.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);
+        // Each attempt has its own version, and only the last attempt can report success.
+        let last_version = Mutex::new(String::new());
         let members = || {
+            let version = random_id();
+            *last_version.lock() = hex::encode(version);
             let attributes = json!({
-                "Version": binary(&random_id()),
+                "Version": binary(&version),
                 "Layout": number(LAYOUT),
                 "Owner": {"S": owner},
                 "Milliseconds": number(milliseconds),
             });
             json!({"Item": merged(primary_key(LOCKS, key), attributes)})
         };
-        self.change(op, "PutItem", &members, previous).await
+
+        let is_written = self.change(op, "PutItem", &members, previous).await?;
+        Ok(is_written.then(|| last_version.into_inner()))
     }
 
     async fn delete(&self, op: Op, key: &str, version: &str) -> Result<bool> {

@@ -55,7 +55,7 @@ impl Records for Leases {
         previous: Option<&str>,
         owner: &str,
         ttl: Duration,
-    ) -> Result<bool> {
+    ) -> Result<Option<String>> {
         let seconds = ttl.as_nanos().div_ceil(1_000_000_000).max(1);
         let lease = Lease {
             version: previous.map(str::to_owned),

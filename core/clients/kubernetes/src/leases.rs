@@ -35,9 +35,7 @@ impl Client {
     pub async fn lease(&self, op: Op, namespace: &str, name: &str) -> Result<Option<Lease>> {
         let call = request(Method::GET, "get", namespace, suffix(name)?, &Value::Null);
         let Some(body) = self.send_unless(op, &call, &[404]).await? else { return Ok(None) };
-        let Object { metadata, spec } = serde_json::from_slice(&body).map_err(|_| {
-            invalid("the response is no Lease; check the address of the API server")
-        })?;
+        let Object { metadata, spec } = parse(&body)?;
         Ok(Some(Lease {
             version: Some(metadata.resource_version),
             annotations: metadata.annotations,
@@ -47,15 +45,15 @@ impl Client {
         }))
     }
 
-    /// Creates or changes a Lease. Returns `false` if it does not have `lease.version`. Needs the
-    /// RBAC verbs `create` and `patch`.
+    /// Creates or changes a Lease. Returns its new version, or `None` if it does not have
+    /// `lease.version`. Needs the RBAC verbs `create` and `patch`.
     pub async fn set_lease(
         &self,
         op: Op,
         namespace: &str,
         name: &str,
         lease: &Lease,
-    ) -> Result<bool> {
+    ) -> Result<Option<String>> {
         let Lease { version, annotations, holder, seconds, renewed } = lease;
         let suffix = suffix(name)?;
         let body = json!({
@@ -67,7 +65,8 @@ impl Client {
             None => (request(Method::POST, "create", namespace, String::new(), &body), &[409]),
             Some(_) => (request(Method::PATCH, "patch", namespace, suffix, &body), &[404, 409]),
         };
-        Ok(self.send_unless(op, &call, conflicts).await?.is_some())
+        let Some(body) = self.send_unless(op, &call, conflicts).await? else { return Ok(None) };
+        Ok(Some(parse(&body)?.metadata.resource_version))
     }
 
     /// Deletes a Lease. Returns `false` if it does not have this version. Needs the RBAC verb
@@ -99,6 +98,11 @@ impl Client {
             _ => Err(self.refusal(call, &response)),
         }
     }
+}
+
+fn parse(body: &[u8]) -> Result<Object> {
+    serde_json::from_slice(body)
+        .map_err(|_| invalid("the response is no Lease; check the address of the API server"))
 }
 
 fn suffix(name: &str) -> Result<String> {

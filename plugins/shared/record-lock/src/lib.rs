@@ -5,7 +5,8 @@
 //! measures this with its own monotonic clock, and compares no dates.
 //!
 //! The owner counts its time from before the write, and a waiting node counts from after a read of
-//! that write. So the owner's time always ends first.
+//! that write. So the owner's time always ends first. The owner remembers its last write, so a
+//! renewal is one request.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -16,11 +17,11 @@ use tokio::time::{Instant, sleep, timeout_at};
 #[cfg(test)]
 mod tests;
 
-/// Interval at which a waiting node reads the record.
+/// Minimum interval at which a waiting node reads the record.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Time before the deadline at which `acquire` stops waiting, to return in time.
 const DEADLINE_MARGIN: Duration = Duration::from_millis(100);
-/// Maximum duration of one attempt, so that a dead connection does not delay a failover for long.
+/// Maximum duration of one request, so that a dead connection does not delay a failover for long.
 const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// The stored state of a lock.
@@ -41,7 +42,7 @@ pub trait Records: Send + Sync {
     async fn read(&self, op: Op, key: &str) -> Result<Option<Record>>;
 
     /// Replaces the record that has the version `previous`, or creates it if `previous` is `None`.
-    /// Returns `false` if the record has changed meanwhile.
+    /// Returns the new version, or `None` if the record has changed meanwhile.
     ///
     /// The record must get a new version even if the owner and the time to live stay the same. The
     /// service may round `ttl` up, but not down.
@@ -52,16 +53,20 @@ pub trait Records: Send + Sync {
         previous: Option<&str>,
         owner: &str,
         ttl: Duration,
-    ) -> Result<bool>;
+    ) -> Result<Option<String>>;
 
     /// Deletes the record that has this version. Returns `false` if it has changed meanwhile.
     async fn delete(&self, op: Op, key: &str, version: &str) -> Result<bool>;
+
+    /// Waits until the record may have another version, at most until the deadline. Returns at once
+    /// if the service cannot report changes.
+    async fn wait_for_change(&self, _op: Op, _key: &str, _version: &str) {}
 }
 
 /// An HA lock on [`Records`].
 pub struct RecordLock<R> {
     records: R,
-    /// For each lock of another owner, the last record and the time since which it is known.
+    /// For each lock, the last record and the time from which its time to live counts.
     seen: Mutex<HashMap<String, (Record, Instant)>>,
 }
 
@@ -71,21 +76,44 @@ impl<R: Records> RecordLock<R> {
         Self { records, seen: Mutex::default() }
     }
 
-    /// Returns the time until the record of another owner expires. Call this after the read.
+    /// Returns the time until a record expires. Call this after the read.
     fn time_left(&self, key: &str, record: &Record) -> Duration {
         let mut seen = self.seen.lock();
         let since = match seen.get(key) {
-            Some((known, since)) if known == record => *since,
+            Some((known, since)) if known.version == record.version => *since,
             _ => Instant::now(),
         };
         seen.insert(key.to_owned(), (record.clone(), since));
         record.ttl.saturating_sub(since.elapsed())
     }
 
-    /// Returns the version of a lock if `owner` holds it.
-    async fn own_version(&self, op: Op, key: &str, owner: &str) -> Result<Option<String>> {
-        let record = self.records.read(op, key).await?;
-        Ok(record.filter(|record| record.owner == owner).map(|record| record.version))
+    /// Returns the record of a lock if `owner` holds it.
+    async fn read_own(&self, op: Op, key: &str, owner: &str) -> Result<Option<Record>> {
+        Ok(self.records.read(op, key).await?.filter(|record| record.owner == owner))
+    }
+
+    /// Replaces the record `previous`. Returns `false` if it has changed meanwhile.
+    async fn replace(
+        &self,
+        op: Op,
+        key: &str,
+        previous: Option<&Record>,
+        owner: &str,
+        ttl: Duration,
+    ) -> Result<bool> {
+        // A late renewal with a shorter time to live must not cut the time of another renewal.
+        let own = previous.filter(|record| record.owner == owner);
+        let ttl = own.map(|own| self.time_left(key, own)).unwrap_or_default().max(ttl);
+
+        let start = Instant::now();
+        let previous = previous.map(|record| record.version.as_str());
+        let Some(version) = self.records.write(op, key, previous, owner, ttl).await? else {
+            return Ok(false);
+        };
+
+        let record = Record { owner: owner.to_owned(), ttl, version };
+        self.seen.lock().insert(key.to_owned(), (record, start));
+        Ok(true)
     }
 }
 
@@ -110,15 +138,18 @@ impl<R: Records> HaLock for RecordLock<R> {
             let other = record.as_ref().filter(|it| !it.owner.is_empty() && it.owner != owner);
             let left = other.map(|other| self.time_left(key, other)).unwrap_or_default();
             if left.is_zero() {
-                let previous = record.as_ref().map(|record| record.version.as_str());
-                if in_time(attempt, self.records.write(attempt, key, previous, owner, ttl)).await? {
-                    self.seen.lock().remove(key);
+                let attempt = Op::within(op.remaining().min(ATTEMPT_TIME_MAX));
+                if in_time(attempt, self.replace(attempt, key, record.as_ref(), owner, ttl)).await?
+                {
                     return Ok(Some(ttl));
                 }
+            } else if let Some(other) = other {
+                let time = left.min(op.remaining().saturating_sub(DEADLINE_MARGIN));
+                let change = self.records.wait_for_change(Op::within(time), key, &other.version);
+                tokio::join!(change, sleep(time.min(POLL_INTERVAL)));
             }
+
             is_waiting = true;
-            sleep(left.min(POLL_INTERVAL).min(op.remaining().saturating_sub(DEADLINE_MARGIN)))
-                .await;
             if op.remaining() <= DEADLINE_MARGIN {
                 return Ok(None);
             }
@@ -133,10 +164,17 @@ impl<R: Records> HaLock for RecordLock<R> {
         ttl: Duration,
     ) -> Result<Option<Duration>> {
         key::check_key(key)?;
-        // An earlier renewal that has timed out may still arrive and change the version.
+        let known = self.seen.lock().get(key).map(|(record, _)| record.clone());
         let renewal = async {
-            while let Some(version) = self.own_version(op, key, owner).await? {
-                if self.records.write(op, key, Some(&version), owner, ttl).await? {
+            if let Some(known) = known.filter(|known| known.owner == owner)
+                && self.replace(op, key, Some(&known), owner, ttl).await?
+            {
+                return Ok(Some(ttl));
+            }
+
+            // Another renewal of the same owner may have changed the version.
+            while let Some(own) = self.read_own(op, key, owner).await? {
+                if self.replace(op, key, Some(&own), owner, ttl).await? {
                     return Ok(Some(ttl));
                 }
             }
@@ -148,8 +186,9 @@ impl<R: Records> HaLock for RecordLock<R> {
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
         key::check_key(key)?;
         let release = async {
-            while let Some(version) = self.own_version(op, key, owner).await? {
-                if self.records.delete(op, key, &version).await? {
+            while let Some(own) = self.read_own(op, key, owner).await? {
+                if self.records.delete(op, key, &own.version).await? {
+                    self.seen.lock().remove(key);
                     break;
                 }
             }

@@ -7,14 +7,16 @@ use super::*;
 const SHORT: Duration = Duration::from_millis(50);
 const LONG: Duration = Duration::from_millis(600);
 
-/// One record, and the number of writes so far.
+/// One record, with the numbers of writes and of reads so far.
 #[derive(Clone, Default)]
-struct Memory(Arc<Mutex<(Option<Record>, u64)>>);
+struct Memory(Arc<Mutex<(Option<Record>, u64, u64)>>);
 
 #[async_trait]
 impl Records for Memory {
     async fn read(&self, _: Op, _: &str) -> Result<Option<Record>> {
-        Ok(self.0.lock().0.clone())
+        let (record, _, reads) = &mut *self.0.lock();
+        *reads += 1;
+        Ok(record.clone())
     }
 
     async fn write(
@@ -24,14 +26,14 @@ impl Records for Memory {
         previous: Option<&str>,
         owner: &str,
         ttl: Duration,
-    ) -> Result<bool> {
-        let (record, writes) = &mut *self.0.lock();
+    ) -> Result<Option<String>> {
+        let (record, writes, _) = &mut *self.0.lock();
         let is_unchanged = record.as_ref().map(|it| it.version.as_str()) == previous;
         if is_unchanged {
             *writes += 1;
             *record = Some(Record { owner: owner.to_owned(), ttl, version: writes.to_string() });
         }
-        Ok(is_unchanged)
+        Ok(is_unchanged.then(|| writes.to_string()))
     }
 
     async fn delete(&self, _: Op, _: &str, version: &str) -> Result<bool> {
@@ -76,4 +78,15 @@ async fn the_wait_continues_across_calls_and_restarts_after_a_renewal() {
     assert!(!acquires_at_once(&two).await);
     sleep(LONG).await;
     assert!(acquires_at_once(&two).await);
+}
+
+#[tokio::test]
+async fn a_renewal_only_writes_and_shortens_the_record_after_the_granted_time() {
+    let (one, _) = two_nodes();
+    one.acquire(op(), "k", "one", LONG).await.unwrap().unwrap();
+    sleep(LONG).await;
+    assert_eq!(one.renew(op(), "k", "one", SHORT).await.unwrap(), Some(SHORT));
+
+    let (record, writes, reads) = one.records.0.lock().clone();
+    assert_eq!((record.unwrap().ttl, writes, reads), (SHORT, 2, 1));
 }

@@ -131,7 +131,9 @@ async fn the_storage_conforms() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_lock_conforms() {
-    let report = ha_lock::all(&ConsulFactory::start()).await;
+    let factory = ConsulFactory::start();
+    testkit::ha_lock::assert_ttl_adapts(&factory).await;
+    let report = ha_lock::all(&factory).await;
     println!("{report}");
     testkit::manual::assert_row("consul", &report);
 }

@@ -69,6 +69,11 @@ async fn the_key_of_the_lock_follows_the_switch() {
     assert_eq!(lock.renew(op(), LOCK, "one", TTL).await.unwrap(), Some(TTL));
     assert_eq!(keys(&consul), with_switch);
 
+    // With the switch, a waiting node uses blocking queries.
+    let proxy = conformance::Proxy::start(&consul.address()).await.unwrap();
+    let waiter = open_with(&[("address", &proxy.address())], &[]).await.unwrap().ha_lock.unwrap();
+    testkit::ha_lock::assert_waits_quietly(&*lock, &*waiter, &proxy).await;
+
     // The switch makes no folder appear, and hides no record that a migration has copied.
     storage.delete(op(), "core/a").await.unwrap();
     assert_eq!(tree().await, ["", "", ""]);
