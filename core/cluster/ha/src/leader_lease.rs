@@ -75,7 +75,7 @@ impl LeaderLeaseState {
 }
 
 /// The time at which a call of the HA lock began.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) struct CallStart(u64);
 
 impl CallStart {
@@ -168,6 +168,8 @@ impl LeaderLease {
 
     /// Runs work that the claim does not protect, such as a change to another system. The work pauses
     /// while the leader lease has lapsed. Returns `None` if the lease ends first.
+    ///
+    /// Paused work keeps its locks and connections, so a renewal must need none of them.
     pub async fn guard<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         let mut work = pin!(work);
         while self.wait_until(LeaderLeaseState::allows_changes).await {
@@ -201,7 +203,7 @@ impl LeaderLease {
     }
 
     /// Returns whether the node may answer a request from memory. Call this after the last read
-    /// from memory: a check before the read is not enough, because the lease may end in between.
+    /// from memory: a check before the read is not enough, because the lease may lapse in between.
     pub fn state(&self) -> LeaderLeaseState {
         match self.deadline.load(SeqCst) {
             ENDED => LeaderLeaseState::Ended,

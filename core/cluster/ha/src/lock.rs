@@ -11,19 +11,20 @@ use std::{
 use backoff::AdaptiveTimeout;
 use parking_lot::Mutex;
 use plugin_api::{Error, HaLock, Op, Result, async_trait};
-use tokio::time::sleep;
+use tokio::{sync::SetOnce, time::sleep};
 
 use crate::{
     leader_lease::{CallStart, LeaderLease, Reads},
-    renewal::Renewals,
+    renewal::Renewer,
 };
 
 /// Storage key of the HA lock.
 pub(crate) const KEY: &str = "core/lock";
 /// Pause between two calls of `acquire`, for a provider that does not wait until the lock is free.
 const POLL: Duration = Duration::from_millis(200);
-/// Timeout for releasing the HA lock, and the shortest one for renewing it.
-pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
+/// Limits of the timeout for renewing or releasing the HA lock.
+const CALL_TIMEOUT_MIN: Duration = Duration::from_secs(5);
+const CALL_TIMEOUT_MAX: Duration = Duration::from_secs(20);
 /// Time to live that the lock of a clustered storage is asked for. Its leader's lease limits it.
 const CLUSTERED_TTL: Duration = Duration::from_hours(365 * 24);
 /// Limit up to which the time to live grows if the lock service is slow.
@@ -34,17 +35,19 @@ pub(crate) const TTL_MAX: Duration = Duration::from_secs(30);
 pub struct Lock {
     pub(crate) provider: Arc<dyn HaLock>,
     pub(crate) ttl: Arc<Mutex<AdaptiveTimeout>>,
+    pub(crate) call_timeout: Arc<Mutex<AdaptiveTimeout>>,
     reads: Reads,
     /// Owner IDs of this node that may still hold the HA lock, because it is not released yet.
     unreleased: Arc<Mutex<Vec<String>>>,
 }
 
-/// An HA lock that this node holds. Each acquisition has a new random owner ID.
+/// An HA lock that this node holds. A task renews it until it is released, dropped or lost. Each
+/// acquisition has a new random owner ID.
 pub struct HeldLock {
-    pub(crate) lock: Lock,
-    pub(crate) owner: String,
-    pub(crate) lease: Arc<LeaderLease>,
-    pub(crate) renewals: Mutex<Renewals>,
+    lock: Lock,
+    owner: String,
+    lease: Arc<LeaderLease>,
+    loss: Arc<SetOnce<LockLoss>>,
     is_released: AtomicBool,
 }
 
@@ -65,8 +68,14 @@ impl Lock {
     /// Creates the HA lock from a provider's implementation. If a node stops without releasing the
     /// lock, the others wait for up to `ttl`, or longer while the lock service is slow.
     pub fn new(provider: Arc<dyn HaLock>, ttl: Duration) -> Self {
-        let ttl = Arc::new(Mutex::new(AdaptiveTimeout::new(ttl, TTL_MAX)));
-        Self { provider, ttl, reads: Reads::Linearizable, unreleased: Arc::default() }
+        let adaptive = |min, max| Arc::new(Mutex::new(AdaptiveTimeout::new(min, max)));
+        Self {
+            provider,
+            ttl: adaptive(ttl, TTL_MAX),
+            call_timeout: adaptive(CALL_TIMEOUT_MIN, CALL_TIMEOUT_MAX),
+            reads: Reads::Linearizable,
+            unreleased: Arc::default(),
+        }
     }
 
     /// Creates the HA lock of a clustered storage, which decides itself for how long it grants the
@@ -89,16 +98,17 @@ impl Lock {
     pub async fn acquire(&self, wait: Duration) -> Result<Option<HeldLock>> {
         // After an outage, etcd counts the TTL of all locks from its restart. Without this call,
         // the node would wait until its own previous lock expires.
-        self.release_previous().await?;
+        let limit = self.call_timeout.lock().get();
+        self.release_previous(limit).await?;
 
         let ttl = self.ttl();
         // If this call fails or is cancelled, the service may still have granted the lock. Dropping
         // this value then releases it.
-        let mut held = HeldLock {
+        let held = HeldLock {
             lock: self.clone(),
             owner: crypto::random::uuid(),
             lease: Arc::new(LeaderLease::new(self.reads)),
-            renewals: Mutex::new(Renewals::new(CallStart::now(), ttl, Duration::ZERO)),
+            loss: Arc::default(),
             is_released: AtomicBool::new(false),
         };
         let op = Op::within(wait);
@@ -117,30 +127,35 @@ impl Lock {
             // A provider that cannot wait returns at once.
             sleep(POLL).await;
         };
-        held.lease.extend(called, granted);
-        held.renewals = Mutex::new(Renewals::new(called, ttl, granted));
 
-        // The granted time counts from the start of the call, which may have waited for a long
-        // time.
-        let lock_time = if granted.is_zero() { ttl } else { granted };
-        if called.elapsed() <= lock_time / 10 {
+        held.lease.extend(called, granted);
+        if !held.lease.is_unlimited() {
+            let renewer = Renewer::new(self, &held.owner, &held.lease, called, ttl, granted);
+            let loss = Arc::clone(&held.loss);
+            tokio::spawn(async move { loss.set(renewer.run().await) });
+        }
+
+        // The granted time counts from the start of the call, so it may have passed during the wait.
+        if held.lease.is_still_owner().await {
             return Ok(Some(held));
         }
-        let renewed = held.renew().await;
-        match renewed {
-            Ok(()) => Ok(Some(held)),
-            Err(LockLoss::Taken) => Ok(None),
-            Err(LockLoss::Expired(error)) => Err(error),
+        match held.lost().await {
+            LockLoss::Taken => Ok(None),
+            LockLoss::Expired(error) => Err(error),
         }
     }
 
     /// Releases this node's earlier HA locks that are still unreleased, for example because the
     /// lock service could not be reached.
-    async fn release_previous(&self) -> Result<()> {
+    async fn release_previous(&self, limit: Duration) -> Result<()> {
         loop {
             let owner = self.unreleased.lock().first().cloned();
             let Some(owner) = owner else { return Ok(()) };
-            match self.provider.release(Op::within(CALL_TIMEOUT), KEY, &owner).await {
+
+            let start = CallStart::now();
+            let released = self.provider.release(Op::within(limit), KEY, &owner).await;
+            self.call_timeout.lock().require(2 * start.elapsed());
+            match released {
                 Err(error) if error.retryable => return Err(error),
                 Err(error) => {
                     tracing::warn!(
@@ -162,6 +177,11 @@ impl HeldLock {
         &self.lease
     }
 
+    /// Waits until the lock is lost, and returns the reason. The leader lease has then ended.
+    pub async fn lost(&self) -> LockLoss {
+        self.loss.wait().await.clone()
+    }
+
     /// Ends the leader lease, then releases the lock, so that another node can take over at once.
     pub async fn release(&self) {
         self.lease.end();
@@ -169,7 +189,7 @@ impl HeldLock {
             return;
         }
         self.lock.unreleased.lock().push(self.owner.clone());
-        if let Err(error) = self.lock.release_previous().await {
+        if let Err(error) = self.lock.release_previous(CALL_TIMEOUT_MIN).await {
             tracing::warn!(
                 %error,
                 "cannot release the HA lock, which can delay the failover; retrying before this \
@@ -189,7 +209,7 @@ impl Drop for HeldLock {
         let lock = self.lock.clone();
         lock.unreleased.lock().push(std::mem::take(&mut self.owner));
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
-            runtime.spawn(async move { lock.release_previous().await });
+            runtime.spawn(async move { lock.release_previous(CALL_TIMEOUT_MIN).await });
         }
     }
 }

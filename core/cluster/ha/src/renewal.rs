@@ -1,27 +1,27 @@
 //! Renews the HA lock, for a time that follows the speed of the lock service.
 //!
 //! A slow renewal is not cancelled: the next one starts beside it. The node gives up the lock only
-//! when its leader lease has lapsed and all renewals have failed.
+//! when its leader lease has lapsed and the renewals since the last success have failed.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use futures_util::{StreamExt, stream::FuturesUnordered};
+use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
+use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Op};
-use tokio::{
-    task::coop::unconstrained,
-    time::{sleep, timeout},
-};
+use tokio::time::{sleep, timeout};
 
 use crate::{
-    LeaderLeaseState,
+    LeaderLease, LeaderLeaseState,
     leader_lease::CallStart,
-    lock::{CALL_TIMEOUT, HeldLock, KEY, LockLoss, TTL_MAX},
+    lock::{KEY, Lock, LockLoss, TTL_MAX},
 };
 
 /// Maximum number of renewals that run at the same time.
 const PARALLEL_MAX: usize = 3;
 /// Ratio of the time to live to the duration of a renewal.
 const TTL_PER_RENEWAL: u32 = 4;
+/// Ratio of the timeout of a call to the duration of a renewal. A call may have to connect first.
+const TIMEOUT_PER_RENEWAL: u32 = 8;
 /// Shortest interval of renewals. Raft grants ever less time while no majority answers.
 const INTERVAL_MIN: Duration = Duration::from_millis(20);
 /// Time after its deadline in which a provider can still report its own, more exact error.
@@ -31,8 +31,16 @@ const LONG_LEASE: Duration = Duration::from_hours(1);
 /// Interval of the renewals of a long lease. The provider shortens it before a competitor appears.
 const LONG_LEASE_RENEWAL: Duration = Duration::from_millis(200);
 
-/// The renewals of one acquisition of the HA lock.
-pub(crate) struct Renewals {
+/// Renews one acquisition of the HA lock.
+pub(crate) struct Renewer {
+    lock: Lock,
+    owner: String,
+    lease: Arc<LeaderLease>,
+    renewals: Mutex<Renewals>,
+}
+
+/// What earlier calls have asked for and got.
+struct Renewals {
     /// The time to live with which the lock was acquired.
     first_ttl: Duration,
     /// Start of the last call, and the time to live that it has asked for.
@@ -46,13 +54,8 @@ pub(crate) struct Renewals {
 }
 
 impl Renewals {
-    pub(crate) const fn new(acquired: CallStart, ttl: Duration, granted: Duration) -> Self {
-        let unsettled = BTreeMap::new();
-        Self { first_ttl: ttl, last_start: acquired, last_ttl: ttl, granted, unsettled }
-    }
-
     /// Returns the time between the starts of two renewals: a third of the leader lease.
-    pub(crate) fn interval(&self) -> Duration {
+    fn interval(&self) -> Duration {
         match self.granted {
             Duration::ZERO => self.first_ttl / 3,
             granted if granted > LONG_LEASE => LONG_LEASE_RENEWAL,
@@ -83,89 +86,109 @@ impl Renewals {
     }
 }
 
-impl HeldLock {
-    /// Renews the HA lock until it is lost. Then ends the leader lease, and returns the reason.
-    pub async fn renew_until_lost(&self) -> LockLoss {
-        if self.lease.is_unlimited() {
-            return std::future::pending().await;
+impl Renewer {
+    /// Creates the renewer of a lock. The call at `acquired` has asked for `ttl`, and got `granted`.
+    pub(crate) fn new(
+        lock: &Lock,
+        owner: &str,
+        lease: &Arc<LeaderLease>,
+        acquired: CallStart,
+        ttl: Duration,
+        granted: Duration,
+    ) -> Self {
+        let unsettled = BTreeMap::new();
+        let renewals =
+            Renewals { first_ttl: ttl, last_start: acquired, last_ttl: ttl, granted, unsettled };
+        Self {
+            lock: lock.clone(),
+            owner: owner.to_owned(),
+            lease: Arc::clone(lease),
+            renewals: Mutex::new(renewals),
         }
-
-        // Other work in the same task may use up tokio's budget at each poll. No timer would fire.
-        let loss = unconstrained(self.renew_repeatedly()).await;
-        self.lease.end();
-        self.lock.ttl.lock().back_off();
-        loss
     }
 
-    /// Runs `work` to its end and renews the lock meanwhile, because the work may take longer than
-    /// the granted time. If the lock is lost, the work continues. Its commits then fail if another
-    /// node has become active.
-    pub async fn renew_during<T>(&self, work: impl Future<Output = T>) -> T {
-        let renewal = async {
-            self.renew_until_lost().await;
-            std::future::pending().await
-        };
-        tokio::select! {
-            biased;
-            done = work => done,
-            never = renewal => never,
+    /// Renews the HA lock until it is lost. Then ends the leader lease, and returns the reason.
+    pub(crate) async fn run(self) -> LockLoss {
+        let loss = self.renew_repeatedly().await;
+        if self.lease.state() != LeaderLeaseState::Ended {
+            self.lock.ttl.lock().back_off();
+            self.lock.call_timeout.lock().back_off();
         }
+
+        self.lease.end();
+        loss
     }
 
     async fn renew_repeatedly(&self) -> LockLoss {
         let mut running = FuturesUnordered::new();
+        // Starts of the running renewals that no success has overtaken. The others no longer matter.
+        let mut awaited = Vec::new();
         let mut failure = None;
         let mut held_at = CallStart::now();
-        loop {
+        while self.lease.state() != LeaderLeaseState::Ended {
             let holds = self.lease.state().allows_changes();
             if holds {
                 held_at = CallStart::now();
-            } else if running.is_empty()
-                && let Some(error) = failure.take().or_else(|| self.reason_to_give_up(held_at))
+            } else if awaited.is_empty()
+                && let Some(error) = failure.take().or_else(|| self.judge_lapse(&mut held_at))
             {
                 return LockLoss::Expired(error);
             }
 
             // After a lapse, further renewals would put off the decision without end.
-            let may_start = running.len() < if holds { PARALLEL_MAX } else { 1 };
+            let may_start = running.len() < PARALLEL_MAX && (holds || awaited.is_empty());
             let pause = self.time_until_renewal(failure.as_ref());
             if may_start && pause.is_zero() {
-                running.push(self.renew());
+                let start = CallStart::now();
+                awaited.push(start);
+                running.push(self.renew().map(move |renewed| (start, renewed)));
                 continue;
             }
 
-            tokio::select! {
-                () = sleep(pause), if may_start => {}
-                Some(renewed) = running.next() => match renewed {
-                    Ok(()) => failure = None,
-                    Err(LockLoss::Expired(error)) => {
-                        if failure.is_none() {
-                            tracing::warn!(%error, "cannot renew the HA lock; retrying until it expires");
-                        }
-                        failure = Some(error);
+            let (start, renewed) = tokio::select! {
+                () = sleep(pause), if may_start => continue,
+                Some(ended) = running.next() => ended,
+            };
+            match renewed {
+                Ok(()) => {
+                    awaited.retain(|other| *other > start);
+                    failure = None;
+                }
+                Err(LockLoss::Taken) => return LockLoss::Taken,
+                Err(LockLoss::Expired(_)) if !awaited.contains(&start) => {}
+                Err(LockLoss::Expired(error)) => {
+                    if failure.is_none() {
+                        tracing::warn!(%error, "cannot renew the HA lock; retrying until it expires");
                     }
-                    Err(taken) => return taken,
-                },
+                    awaited.retain(|other| *other != start);
+                    failure = Some(error);
+                }
             }
         }
+        LockLoss::Expired(Error::new(ErrorKind::Cancelled, "the leader lease has ended"))
     }
 
-    fn time_until_renewal(&self, failure: Option<&Error>) -> Duration {
+    pub(crate) fn time_until_renewal(&self, failure: Option<&Error>) -> Duration {
         let renewals = self.renewals.lock();
         let interval = renewals.interval() / if failure.is_some() { 5 } else { 1 };
         interval.saturating_sub(renewals.last_start.elapsed())
     }
 
-    /// Returns why no renewal can bring back a leader lease that has last held at `held_at`.
-    fn reason_to_give_up(&self, held_at: CallStart) -> Option<Error> {
+    /// Returns a reason to give up the lock although its renewals succeed. A lapse that has lasted
+    /// long `since` its start, or since the last report, is logged.
+    fn judge_lapse(&self, since: &mut CallStart) -> Option<Error> {
+        if since.elapsed() < TTL_MAX {
+            return None;
+        }
+
+        *since = CallStart::now();
+        tracing::warn!(
+            "the HA lock is not renewed in time, so revocations, rotations and external plugins \
+             pause; check the latency of the storage, and upgrade older nodes"
+        );
         // Some providers grant a longer time only with a new acquisition.
         let has_grown = self.lock.ttl() > self.renewals.lock().first_ttl;
-        let problem = match self.lease.state() {
-            LeaderLeaseState::Ended => "the leader lease has ended",
-            _ if has_grown && held_at.elapsed() > TTL_MAX => "its renewals take too long",
-            _ => return None,
-        };
-        Some(Error::new(ErrorKind::Timeout, problem))
+        has_grown.then(|| Error::new(ErrorKind::Timeout, "its renewals take too long"))
     }
 
     /// Begins a renewal. Its time counts from this call, not from the first poll.
@@ -180,6 +203,7 @@ impl HeldLock {
             self.lock.ttl.lock().require(start.elapsed() * TTL_PER_RENEWAL);
 
             let granted = answer.map_err(LockLoss::Expired)?.ok_or(LockLoss::Taken)?.min(reliable);
+            self.lock.call_timeout.lock().require(start.elapsed() * TIMEOUT_PER_RENEWAL);
             self.renewals.lock().succeed(ttl, granted);
             self.lease.extend(start, granted);
             Ok(())
@@ -187,7 +211,7 @@ impl HeldLock {
     }
 
     async fn ask_provider(&self, ttl: Duration) -> plugin_api::Result<Option<Duration>> {
-        let limit = self.renewals.lock().interval().max(CALL_TIMEOUT);
+        let limit = self.lock.call_timeout.lock().get().max(self.renewals.lock().interval());
         let call = self.lock.provider.renew(Op::within(limit), KEY, &self.owner, ttl);
         timeout(limit + REPORT_TIME, call).await.unwrap_or_else(|_elapsed| {
             Err(Error::new(ErrorKind::Timeout, "the provider of the HA lock does not answer"))

@@ -120,7 +120,7 @@ impl Node {
             transaction.commit().await.map_err(translate)?;
             Ok(response)
         };
-        let result = lock.renew_during(write).await;
+        let result = write.await;
         lock.release().await;
         result
     }

@@ -81,18 +81,19 @@ async fn acquire(service: &Arc<Service>) -> HeldLock {
     Lock::new(service.clone(), TTL).acquire(TEST_TIMEOUT).await.unwrap().unwrap()
 }
 
+/// Returns a renewer that only the test drives, and its lease.
+fn renewer(lock: &Lock, granted: Duration) -> (Renewer, Arc<LeaderLease>) {
+    let lease = Arc::new(LeaderLease::new(Reads::Linearizable));
+    (Renewer::new(lock, "owner", &lease, CallStart::now(), lock.ttl(), granted), lease)
+}
+
 /// Checks that the HA lock is renewed within the granted time. With an interval based on the TTL,
 /// the first renewal would come 20 minutes too late.
 #[tokio::test]
 async fn a_lock_is_renewed_before_the_granted_time_ends() {
     let service = Service::granting(Duration::from_millis(1500));
     let held = acquire(&service).await;
-    let renewed = async {
-        while service.renewals.load(SeqCst) < 3 {
-            sleep(Duration::from_millis(20)).await;
-        }
-    };
-    timeout(TEST_TIMEOUT, held.renew_during(renewed)).await.unwrap();
+    renew_until(&held, || service.renewals.load(SeqCst) >= 3).await;
     assert_eq!(held.lease().state(), LeaderLeaseState::Valid);
 }
 
@@ -104,8 +105,10 @@ async fn the_interval_of_renewals_follows_the_granted_time() {
         // Without a guaranteed time, only the TTL is known.
         (Duration::ZERO, TTL / 3),
     ] {
-        let held = acquire(&Service::granting(granted)).await;
-        assert_eq!(held.renewals.lock().interval(), interval, "{granted:?}");
+        let (renewer, _) = renewer(&Lock::new(Service::granting(granted), TTL), granted);
+        let found = renewer.time_until_renewal(None);
+        let least = interval.saturating_sub(Duration::from_millis(500));
+        assert!(least <= found && found <= interval, "{granted:?}: {found:?}");
     }
 }
 
@@ -131,7 +134,7 @@ async fn acquire_for(service: &Arc<Service>, ttl: Duration) -> HeldLock {
     Lock::new(service.clone(), ttl).acquire(TEST_TIMEOUT).await.unwrap().unwrap()
 }
 
-/// Renews a lock until the condition holds, and fails if the lock is lost before.
+/// Waits until the condition holds, and fails if the lock is lost before.
 async fn renew_until(held: &HeldLock, condition: impl Fn() -> bool) {
     let fulfilled = async {
         while !condition() {
@@ -139,7 +142,7 @@ async fn renew_until(held: &HeldLock, condition: impl Fn() -> bool) {
         }
     };
     tokio::select! {
-        loss = held.renew_until_lost() => panic!("{loss:?}"),
+        loss = held.lost() => panic!("{loss:?}"),
         in_time = timeout(TEST_TIMEOUT, fulfilled) => in_time.unwrap(),
     }
 }
@@ -170,7 +173,7 @@ async fn a_lapsed_lease_ends_when_the_renewals_have_failed() {
     let held = acquire_for(&service, Duration::from_millis(100)).await;
 
     service.is_down.store(true, SeqCst);
-    let loss = timeout(TEST_TIMEOUT, held.renew_until_lost()).await.unwrap();
+    let loss = timeout(TEST_TIMEOUT, held.lost()).await.unwrap();
     assert!(matches!(loss, LockLoss::Expired(_)), "{loss:?}");
     assert_eq!(held.lease().state(), LeaderLeaseState::Ended);
 }
@@ -179,22 +182,23 @@ async fn a_lapsed_lease_ends_when_the_renewals_have_failed() {
 async fn a_failed_renewal_limits_the_lease_because_it_may_still_arrive() {
     let ttl = Duration::from_secs(10);
     let service = Service::granting(TTL);
-    let held = acquire_for(&service, ttl).await;
+    let lock = Lock::new(service.clone(), ttl);
+    let (renewer, lease) = renewer(&lock, ttl);
     service.is_down.store(true, SeqCst);
-    held.renew().await.unwrap_err();
+    renewer.renew().await.unwrap_err();
 
     service.is_down.store(false, SeqCst);
-    held.lock.ttl.lock().back_off();
-    held.renew().await.unwrap();
-    assert!(held.lease().remaining() < Some(ttl));
+    lock.ttl.lock().back_off();
+    renewer.renew().await.unwrap();
+    assert!(lease.remaining().unwrap() < ttl);
 }
 
 #[tokio::test]
 async fn a_renewal_never_shortens_the_lock() {
-    let service = Service::granting(TTL);
-    let held = acquire(&service).await;
+    let lock = Lock::new(Service::granting(TTL), TTL);
+    let (renewer, lease) = renewer(&lock, TTL);
 
-    *held.lock.ttl.lock() = AdaptiveTimeout::new(Duration::from_secs(1), TTL_MAX);
-    held.renew().await.unwrap();
-    assert!(held.lease().remaining() > Some(TTL / 2));
+    *lock.ttl.lock() = AdaptiveTimeout::new(Duration::from_secs(1), TTL_MAX);
+    renewer.renew().await.unwrap();
+    assert!(lease.remaining() > Some(TTL / 2));
 }

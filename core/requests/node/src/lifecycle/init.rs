@@ -61,8 +61,7 @@ impl Node {
             let lock = self.acquire_free_lock().await?;
             let write =
                 self.write_under_lock(&transition, &mut prepared, token_key.as_ref(), lock.lease());
-            let InitialState { unsealed, active, root_token } = match lock.renew_during(write).await
-            {
+            let InitialState { unsealed, active, root_token } = match write.await {
                 Ok(written) => written,
                 Err(error) => {
                     lock.release().await;

@@ -78,14 +78,13 @@ impl Node {
             let transition = self.transition.lock().await;
             self.lead(&transition, unsealed, &held_lock).await
         };
-        // The activation may take longer than the time for which the lock was granted.
         tokio::select! {
             biased;
             done = lead => {
                 self.facts.checks.lock().note_activation(done.is_err());
                 done
             }
-            loss = held_lock.renew_until_lost() => {
+            loss = held_lock.lost() => {
                 let why = "this node has lost the HA lock while it was becoming active";
                 Err(Error::unavailable(why, describe(&loss)))
             }
@@ -124,7 +123,7 @@ impl Node {
     }
 }
 
-/// Renews the HA lock while the node is active, and otherwise waits for the lock. Ends when the
+/// Holds the HA lock while the node is active, and otherwise waits for the lock. Ends when the
 /// node is sealed.
 async fn run(node: Weak<Node>, unsealed: Arc<Unsealed>) {
     let mut pause = Duration::ZERO;
@@ -135,7 +134,7 @@ async fn run(node: Weak<Node>, unsealed: Arc<Unsealed>) {
                 // A node that must step down pauses even if its lock has just expired.
                 biased;
                 command = unsealed.wait_for_end() => command,
-                loss = held_lock.renew_until_lost() => {
+                loss = held_lock.lost() => {
                     log_loss(&node, &loss);
                     LeadershipCommand::Lead
                 }

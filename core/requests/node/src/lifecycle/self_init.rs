@@ -156,13 +156,8 @@ impl Node {
                 return Ok(SelfInitOutcome::NotNeeded);
             };
             self.set_self_init_status("self-initialization is running".to_owned());
-            let work = async {
-                let transition = self.transition.lock().await;
-                let written = self.write_configured(&transition, keys, script, lock.lease()).await;
-                (transition, written)
-            };
-            let (transition, written) = lock.renew_during(work).await;
-            match written {
+            let transition = self.transition.lock().await;
+            match self.write_configured(&transition, keys, script, lock.lease()).await {
                 Ok(Ok(InitialState { unsealed, active, .. })) => {
                     self.enter_first_state(&transition, &unsealed, active, lock).await;
                     Ok(SelfInitOutcome::Done)
