@@ -46,7 +46,7 @@ impl Node {
             true => Duration::MAX,
             false => (self.log.sync_time() / SPEEDUP_MIN).min(SLOW_SYNC),
         };
-        self.followers.sync_time(voter).is_some_and(|time| time < limit)
+        self.followers.sync_time(voter, 2 * self.peers.timeout()).is_some_and(|time| time < limit)
     }
 
     /// Returns the voter that is to replace this leader because of its disk, if there is one.

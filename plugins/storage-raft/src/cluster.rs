@@ -309,10 +309,7 @@ impl Node {
                 self.limit_lease(op).await?;
                 ChangeMembers::AddVoterIds(ids)
             }
-            _ if members.voter_ids().any(|voter| voter == id) => {
-                self.limit_lease(op).await?;
-                ChangeMembers::RemoveVoters(ids)
-            }
+            _ if members.voter_ids().any(|voter| voter == id) => ChangeMembers::RemoveVoters(ids),
             Role::NonVoter => return Ok(()),
             Role::Removed => ChangeMembers::RemoveNodes(ids),
         };

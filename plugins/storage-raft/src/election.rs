@@ -165,6 +165,7 @@ impl Node {
     /// leader's request has arrived meanwhile.
     async fn stand(&self) -> Result<()> {
         if self.elections.is_saving_vote() || self.lost_entries.is_open() {
+            self.postpone_election(Duration::ZERO);
             return Ok(());
         }
         let _voting = self.promise.begin_vote().await;
@@ -185,7 +186,7 @@ impl Node {
 
     /// Ends the leadership of this node, unless its server still relies on the lease.
     async fn resign(&self, term: u64) -> Result<()> {
-        if self.lock.begin_transfer(term) {
+        if self.lock.give_up_term(term) {
             self.vote_for_imaginary_leader().await?;
         }
         Ok(())
@@ -193,13 +194,15 @@ impl Node {
 
     /// Reports whether no leader relies on this node, whose vote is `own`.
     fn is_free(&self, own: &Vote) -> bool {
-        self.promise.remaining().is_zero() && !self.leads(own)
-    }
-
-    fn leads(&self, own: &Vote) -> bool {
+        let term = own.leader_id.term;
         let is_leader = own.committed && own.leader_id.voted_for == self.id;
-        // openraft stops leading when it sees a later term, but the server may still answer.
-        self.lock.is_held() || (is_leader && !self.lock.is_transferred(own.leader_id.term))
+        if !self.promise.remaining().is_zero() || (is_leader && !self.lock.has_given_up(term)) {
+            return false;
+        }
+
+        // openraft stops leading when it sees a later term. The server may still hold the lock of an
+        // earlier one, or be about to renew it.
+        self.lock.give_up_term(term.saturating_sub(1))
     }
 
     pub(crate) async fn own_vote(&self) -> Result<Vote> {

@@ -15,9 +15,6 @@ use crate::{
     types::{LogId, Membership, NodeId},
 };
 
-/// Age after which a report says nothing about the follower's disk.
-const REPORT_AGE_MAX: Duration = Duration::from_secs(1);
-
 /// The last report of each member that has answered this node as its leader.
 #[derive(Default)]
 pub(crate) struct Followers {
@@ -133,10 +130,10 @@ impl Followers {
         reports.iter().filter(|(_, it)| it.space < needed).map(|(id, _)| id.clone()).collect()
     }
 
-    /// Returns how long a follower's disk takes for a sync, if the follower has just reported it.
-    /// Returns `None` for a full disk.
-    pub(crate) fn sync_time(&self, id: &NodeId) -> Option<Duration> {
+    /// Returns how long a follower's disk takes for a sync, if the follower has reported it within
+    /// `age_max`. Returns `None` for a full disk.
+    pub(crate) fn sync_time(&self, id: &NodeId, age_max: Duration) -> Option<Duration> {
         let reports = self.reports.lock();
-        reports.get(id).filter(|report| report.received_at.elapsed() < REPORT_AGE_MAX)?.sync_time
+        reports.get(id).filter(|report| report.received_at.elapsed() < age_max)?.sync_time
     }
 }

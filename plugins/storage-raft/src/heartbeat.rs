@@ -33,7 +33,7 @@ pub(crate) async fn run(node: Weak<Node>) {
         node.watch_disk();
         // After a transfer, heartbeats would renew the promises that the election must wait for.
         let term = node.metrics.borrow_watched().current_term;
-        let leads = node.is_leader() && !node.lock.is_transferred(term);
+        let leads = node.is_leader() && !node.lock.has_given_up(term);
         // The queue of openraft must not fill up while openraft waits for the disk.
         if leads && !node.elections.is_saving_vote() {
             // A trigger fails only if openraft has stopped. `Storage::health` reports that.
@@ -69,8 +69,10 @@ impl Node {
                 _ => return Ok(()),
             }
 
-            self.promise.record_gap(received_at.elapsed());
-            self.peers.record_delay(received_at.elapsed());
+            if heartbeat.wants_longer_promise {
+                self.promise.record_gap(received_at.elapsed());
+                self.peers.record_delay(received_at.elapsed());
+            }
         }
     }
 

@@ -37,7 +37,7 @@ impl Node {
         let metrics = self.metrics.borrow_watched();
         let term = metrics.current_term;
         let has_applied = metrics.last_applied.is_some_and(|applied| *applied.leader_id == term);
-        if metrics.state != ServerState::Leader || !has_applied || self.lock.is_transferred(term) {
+        if metrics.state != ServerState::Leader || !has_applied || self.lock.has_given_up(term) {
             return None;
         }
 

@@ -18,7 +18,7 @@ use tokio::time::{sleep, timeout};
 use crate::{
     message::{Empty, RequestBody},
     node::Node,
-    settings::{HEARTBEAT, TIMEOUT_MAX},
+    settings::{HEARTBEAT, TIMEOUT_MIN},
     types::NodeId,
 };
 
@@ -176,17 +176,11 @@ impl Node {
         known.max_by_key(|(_, since)| **since).map(|(id, _)| id.clone())
     }
 
-    /// Prepares a change of the voters: waits until the promises of the present voters cover all that
-    /// the holder of the lock relies on. After one change, each majority still includes such a voter,
-    /// but not after two. A single voter's lease becomes limited, because the second can take over.
+    /// Prepares the promotion of a member: waits until the holder of the lock no longer relies on the
+    /// unlimited lease of a single voter.
     pub(crate) async fn limit_lease(&self, op: Op) -> Result<()> {
-        if self.is_only_voter() {
-            self.lock.expect_voter(op.remaining() + PROMOTION_DELAY_MAX);
-        }
-
-        let covered =
-            || self.leadership().map_or(Duration::ZERO, |it| it.remaining.min(TIMEOUT_MAX));
-        while self.lock.is_granted_beyond(covered()) {
+        self.lock.expect_voter(op.remaining() + PROMOTION_DELAY_MAX);
+        while self.lock.is_granted_beyond(TIMEOUT_MIN) {
             if op.remaining().is_zero() {
                 let problem = "the active node has not renewed its HA lock in time; try again";
                 return Err(Error::new(ErrorKind::Timeout, problem));
@@ -207,7 +201,7 @@ impl Node {
         let Some(next) = next else { return };
         let term = self.metrics.borrow_watched().current_term;
         let term = if bug_enabled!(self.settings, LockDuringTransfer) { 0 } else { term };
-        if !self.lock.begin_transfer(term) {
+        if !self.lock.give_up_term(term) {
             return;
         }
         tracing::info!(to = self.name_of(&next), "transferring the leadership of the storage");

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 
 use crate::{
     lease::{Leadership, SuspensionWatch},
+    settings::TIMEOUT_MIN,
     types::NodeId,
 };
 
@@ -34,9 +35,9 @@ pub(crate) struct LockState {
 #[derive(Default)]
 struct Holders {
     by_key: BTreeMap<String, Holder>,
-    /// The last Raft term in which this node has transferred its leadership. From then on, another
+    /// The last Raft term in which this node has given up its leadership. From then on, another
     /// node can become the leader at any time, so this one gives no lock to anybody in this term.
-    transferred: u64,
+    given_up: u64,
     /// Time until which a single voter grants only short leases, because a second one is coming.
     expects_voter_until: Option<Instant>,
 }
@@ -108,18 +109,18 @@ impl LockState {
         self.holders.lock().is_granted_beyond(time)
     }
 
-    /// Reports whether this node has transferred its leadership of this term.
-    pub(crate) fn is_transferred(&self, term: u64) -> bool {
-        self.holders.lock().transferred >= term
+    /// Reports whether this node has given up its leadership of this term.
+    pub(crate) fn has_given_up(&self, term: u64) -> bool {
+        self.holders.lock().given_up >= term
     }
 
-    /// Stops this node from granting HA locks in this Raft term, before a leadership transfer.
+    /// Stops this node from granting HA locks up to this Raft term, before a transfer or a vote.
     /// Returns `false` if somebody holds a lock.
-    pub(crate) fn begin_transfer(&self, term: u64) -> bool {
+    pub(crate) fn give_up_term(&self, term: u64) -> bool {
         let mut holders = self.holders.lock();
         let is_free = !holders.is_held();
         if is_free {
-            holders.transferred = term;
+            holders.given_up = holders.given_up.max(term);
             #[cfg(test)]
             self.transfer_began.notify_waiters();
         }
@@ -138,13 +139,16 @@ impl LockState {
         let mut holders = self.holders.lock();
         let term = leadership.term;
         let current = holders.by_key.get(key);
-        if holders.transferred >= term
+        if holders.given_up >= term
             || current.is_some_and(|holder| holder.owner != owner && holder.is_valid(term))
         {
             return None;
         }
+
+        // Each voter promises at least `TIMEOUT_MIN`, so a grant stays safe if the voters change.
+        let limit = if leadership.remaining == Duration::MAX { GRANT_MAX } else { TIMEOUT_MIN };
         // A grant of zero would mean that this lock guarantees nothing.
-        let granted = leadership.remaining.min(ttl).clamp(Duration::from_nanos(1), GRANT_MAX);
+        let granted = leadership.remaining.min(ttl).clamp(Duration::from_nanos(1), limit);
         let until = Instant::now() + granted;
         let previous_until = current.map_or(until, |holder| holder.until);
         let holder = Holder { owner: owner.to_owned(), term, until, previous_until };

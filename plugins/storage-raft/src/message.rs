@@ -80,6 +80,10 @@ pub(crate) struct Append {
     /// a stream has it.
     #[prost(message, optional, tag = "6")]
     pub(crate) acknowledged: Option<LogId>,
+    /// Whether the leader resigns without a majority. Older releases only pause their heartbeats,
+    /// and a longer promise to them would prevent every election.
+    #[prost(bool, tag = "7")]
+    pub(crate) wants_longer_promise: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -255,6 +259,7 @@ impl From<AppendEntriesRequest<TypeConfig>> for Append {
             committed: request.leader_commit.map(LogId::from),
             is_heartbeat: false,
             acknowledged: None,
+            wants_longer_promise: false,
         }
     }
 }

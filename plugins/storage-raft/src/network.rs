@@ -155,8 +155,9 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
                 continue;
             };
             self.sent.push_back(Instant::now());
+            let is_heartbeat = self.client.sends_heartbeats;
             let mut append =
-                Append { is_heartbeat: self.client.sends_heartbeats, ..request.into() };
+                Append { is_heartbeat, wants_longer_promise: is_heartbeat, ..request.into() };
             if self.term.replace(append.vote.term).is_none() {
                 let PeerClient { network, target, .. } = &*self.client;
                 let acknowledged = network.followers.acknowledged(target, append.vote.term);

@@ -10,7 +10,7 @@ use std::{
 };
 
 use backoff::AdaptiveTimeout;
-use futures_util::future::{join_all, try_join};
+use futures_util::{StreamExt as _, future::try_join, stream::FuturesUnordered};
 use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Result, Transport};
 use tokio::time::sleep;
@@ -56,7 +56,7 @@ pub(crate) async fn run(node: Weak<Node>) {
         let peers = node.peers.clone();
         drop(node);
 
-        join_all(others.iter().map(|id| peers.measure(id))).await;
+        peers.measure(&others).await;
         sleep(PING_PERIOD).await;
     }
 }
@@ -85,12 +85,22 @@ impl Peers {
         self.timeout.lock().back_off();
     }
 
-    /// Tests two connections to a member, because a leader needs one for heartbeats and one for entries.
-    async fn measure(&self, target: &NodeId) {
+    /// Measures the time until a majority answers. This tests two connections to each of the other
+    /// voters, because a leader needs one for heartbeats and one for entries.
+    async fn measure(&self, others: &[NodeId]) {
         let start = Instant::now();
-        let ping = || self.call_within(target, PING, TIMEOUT_MAX);
-        if try_join(ping(), ping()).await.is_ok() {
-            self.record_delay(start.elapsed());
+        let mut replies = FuturesUnordered::new();
+        for id in others {
+            let ping = || self.call_within(id, PING, TIMEOUT_MAX);
+            replies.push(try_join(ping(), ping()));
+        }
+
+        let mut answered = 0;
+        while let Some(reply) = replies.next().await {
+            answered += usize::from(reply.is_ok());
+            if reply.is_ok() && answered == others.len().div_ceil(2) {
+                self.record_delay(start.elapsed());
+            }
         }
     }
 

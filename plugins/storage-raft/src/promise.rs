@@ -17,8 +17,11 @@ use tokio::{sync::MutexGuard, task::spawn_blocking, time::sleep};
 
 use crate::{
     folder::NodeFolder,
-    settings::{HEARTBEAT, TIMEOUT_MAX, Timing},
+    settings::{HEARTBEAT, Timing},
 };
+
+/// Pause after a failure to store the promise.
+const STORE_RETRY: Duration = Duration::from_secs(30);
 
 /// The promise of this node.
 pub(crate) struct Promise {
@@ -29,6 +32,8 @@ pub(crate) struct Promise {
 
 struct State {
     until: Instant,
+    /// End of the promises from before the start. Their terms are unknown, so nothing releases them.
+    inherited_until: Instant,
     /// The latest term whose leader has a promise.
     term: u64,
     /// The time that the leader needs for a lease without gaps.
@@ -40,8 +45,9 @@ struct State {
 impl Promise {
     /// Creates the promise of a node that has just started, and does not vote during `pause`.
     pub(crate) fn new(timing: Timing, stored: Duration, pause: Duration) -> Self {
+        let until = Instant::now() + pause;
         let state =
-            State { until: Instant::now() + pause, term: 0, wanted: timing.adaptive(), stored };
+            State { until, inherited_until: until, term: 0, wanted: timing.adaptive(), stored };
         Self { state: Mutex::new(state), voting: tokio::sync::Mutex::default() }
     }
 
@@ -61,7 +67,7 @@ impl Promise {
     pub(crate) fn release(&self, term: u64) {
         let mut state = self.state.lock();
         if state.term <= term {
-            state.until = Instant::now();
+            state.until = state.inherited_until;
         }
     }
 
@@ -85,7 +91,7 @@ impl Promise {
         self.state.lock().wanted.require(gap * 5 / 2);
     }
 
-    /// Keeps the stored time equal to the wanted one. Never returns.
+    /// Keeps the stored time equal to the wanted one.
     pub(crate) async fn keep_stored(self: Arc<Self>, folder: NodeFolder) {
         loop {
             sleep(HEARTBEAT).await;
@@ -94,10 +100,18 @@ impl Promise {
             let folder = folder.clone();
             match spawn_blocking(move || folder.store_promise(time)).await {
                 Ok(Ok(())) => self.state.lock().stored = time,
-                // The promises stay short. The node reports a full or failed disk elsewhere.
-                _ => sleep(TIMEOUT_MAX).await,
+                Ok(Err(error)) => {
+                    tracing::warn!(%error, "cannot adapt the leader's lease to the network; check the disk");
+                    sleep(STORE_RETRY).await;
+                }
+                Err(_shutdown) => return,
             }
         }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn forget_stored(&self) {
+        self.state.lock().stored = crate::settings::TIMEOUT_MIN;
     }
 
     /// Returns the time to store, if it has changed. A longer promise must end first.

@@ -78,7 +78,7 @@ impl Node {
         Ok(Some(NodeIdentity { id: name, address, fingerprint: id.to_string() }))
     }
 
-    pub(crate) fn is_only_voter(&self) -> bool {
+    fn is_only_voter(&self) -> bool {
         self.members().voter_ids().eq([self.id.clone()])
     }
 

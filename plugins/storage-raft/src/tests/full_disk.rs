@@ -74,7 +74,7 @@ async fn a_leader_hands_over_only_to_a_voter_with_all_entries() {
     let (leader, ready) = (nodes.node(0), &nodes.node(1).id);
     let term = nodes.cluster(0).progress().term;
     leader.record_readiness(ready.clone()).await;
-    assert!(!leader.lock.is_transferred(term));
+    assert!(!leader.lock.has_given_up(term));
 
     set_full(&nodes, 1, false);
     until("the ready voter leads", async || {

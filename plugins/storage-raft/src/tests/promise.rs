@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use super::nodes::{Configure, Nodes, op, until};
 use crate::{
     bugs::Bug,
-    settings::{TIMEOUT_MAX, Timing},
+    settings::{TIMEOUT_MIN, Timing},
 };
 
 const TTL: Duration = Duration::from_hours(1);
@@ -21,11 +21,17 @@ async fn take_lock(nodes: &Nodes) -> Instant {
     called + nodes.lock(0).acquire(op(), "lock", "owner", TTL).await.unwrap().unwrap()
 }
 
-/// Isolates a leader whose followers have shorter timeouts. Reports whether its lock outlasts the
+/// Returns the end of the first node's lease, as soon as it has one.
+async fn lease_end(nodes: &Nodes) -> Instant {
+    let called = Instant::now();
+    called + nodes.node(0).confirm_state(op()).await.unwrap().unwrap().remaining
+}
+
+/// Isolates a leader whose followers have shorter timeouts. Reports whether its lease outlasts the
 /// election of another leader.
 async fn outlasts_election(leader: Configure) -> bool {
     let nodes = Nodes::start_each(&[leader, QUICK, QUICK]).await;
-    let granted_until = take_lock(&nodes).await;
+    let granted_until = lease_end(&nodes).await;
     nodes.network.isolate(nodes.address(0));
     nodes.leader_except(0).await;
     Instant::now() < granted_until
@@ -48,13 +54,15 @@ async fn the_deliberate_bug_in_the_lease_is_found() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_keeps_its_promise_after_a_restart_with_shorter_timeouts() {
     let mut nodes = Nodes::start_with(3, PATIENT).await;
-    let granted_until = take_lock(&nodes).await;
+    let granted_until = lease_end(&nodes).await;
     assert!(granted_until > Instant::now() + Duration::from_secs(2), "the promises do not count");
     nodes.network.isolate(nodes.address(0));
     for number in [1, 2] {
         nodes.stop(number).await;
         nodes.configure(number, QUICK);
         nodes.restart(number).await;
+        // The late transfer of an earlier leader changes nothing.
+        nodes.node(number).promise.release(0);
     }
     nodes.leader_except(0).await;
     assert!(Instant::now() > granted_until);
@@ -83,7 +91,7 @@ async fn a_second_voter_waits_until_the_unlimited_lease_has_become_short() {
     let renew = async {
         loop {
             let granted = nodes.lock(0).renew(op(), "lock", "owner", TTL).await.ok().flatten();
-            assert!(granted <= Some(TIMEOUT_MAX), "{granted:?}");
+            assert!(granted <= Some(TIMEOUT_MIN), "{granted:?}");
             sleep(Duration::from_millis(50)).await;
         }
     };
