@@ -25,9 +25,7 @@ async function activeOf(page, nodes) {
 
 test("three nodes: a step-down, a failover, and a node that does not answer", async ({ page, servers }) => {
   const nodes = await servers.cluster(3);
-  // A loaded machine can cause an election at any time, so the test never assumes which node is active.
-  const statuses = await Promise.all(nodes.map((node) => node.health()));
-  const own = nodes[statuses.indexOf(200)] ?? nodes[0];
+  const own = nodes[0];
   await open(page, own, "cluster");
   await expect(verdict(page)).toHaveText("Healthy");
   await expect(page.getByText("The cluster survives the failure of any one node.")).toBeVisible();
@@ -37,15 +35,12 @@ test("three nodes: a step-down, a failover, and a node that does not answer", as
   await expect(page.getByRole("row", { name: /raft HA lock/ })).toBeVisible();
   await inspect(page, "cluster-page");
 
-  const before = await activeOf(page, nodes);
   await button(page, "Step down").click();
   await button(page.getByRole("dialog"), "Step down").click();
   const changes = page.getByRole("list", { name: "Changes" });
-  await expect(changes).toContainText(`${before.name} is a standby`);
+  await expect(changes).toContainText(`${own.name} is a standby`);
 
-  const others = nodes.filter((node) => node !== own);
-  const active = await activeOf(page, nodes);
-  const lost = active === own ? others[0] : active;
+  const lost = await activeOf(page, nodes.slice(1));
   await lost.kill();
   await expect(box(page, lost)).toContainText("Unreachable");
   const survivors = nodes.filter((node) => node !== lost);

@@ -92,7 +92,7 @@ async fn a_lockout_counts_concurrent_logins_and_survives_a_restart() {
 
 #[tokio::test]
 async fn logins_work_through_a_standby() {
-    let cluster = Cluster::start_steady_raft(2).await;
+    let cluster = Cluster::start_raft(2).await;
     cluster.wait_until_serving().await;
     let standby = &cluster[1 - cluster.active().await];
     enable(&standby.root, json!({"password": "right", "token_strictly_bind_ip": true})).await;

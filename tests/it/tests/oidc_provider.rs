@@ -228,7 +228,7 @@ async fn a_namespace_accepts_neither_the_users_nor_the_codes_of_another() {
 
 #[tokio::test]
 async fn a_login_goes_on_through_standbys_and_after_a_failover() {
-    let mut cluster = Cluster::start_steady_raft(3).await;
+    let mut cluster = Cluster::start_raft(3).await;
     let active = cluster.active().await;
     let nodes = Vec::from_iter(cluster.nodes().iter().map(|it| Api::of(it.root.clone())));
     let (root, standby) = (&nodes[active], &nodes[(active + 1) % 3]);

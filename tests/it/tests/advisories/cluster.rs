@@ -22,8 +22,7 @@ const SECRET: &str = "text-that-must-stay-secret";
 #[tokio::test]
 async fn a_request_to_a_standby_leaves_no_header_in_a_log() {
     let stanzas = r#"audit "file" "main" { options { file_path = "{folder}/audit.log" } }"#;
-    let cluster =
-        Cluster::start_raft_with(&RaftSettings { stanzas, ..RaftSettings::steady(2) }).await;
+    let cluster = Cluster::start_raft_with(&RaftSettings { stanzas, ..RaftSettings::new(2) }).await;
     let standby = &cluster[1 - cluster.active().await];
     let token = standby.create_token(json!({})).await;
     let head = format!("GET /v1/kv/data/probe HTTP/1.1\r\nX-Vault-Token: {token}\r\nX-A: {SECRET}");
@@ -66,7 +65,7 @@ async fn a_joining_node_sends_no_credential_of_its_environment() {
 /// so clients without a token could use up its memory.
 #[tokio::test]
 async fn all_joining_nodes_share_one_challenge() {
-    let cluster = Cluster::start_steady_raft(1).await;
+    let cluster = Cluster::start_raft(1).await;
     let stranger = cluster[0].server.client(None);
     let mut challenges = BTreeSet::new();
     for number in 0..50 {

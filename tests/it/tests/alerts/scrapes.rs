@@ -99,7 +99,7 @@ fn launch(kms: &Kms) -> Vec<TestServer> {
         let cluster_address = free_address();
         let text = format!(
             "cluster_addr = \"https://{cluster_address}\"\n{seal}\
-             storage \"raft\" {{\n path = \"{{folder}}/data\"\n performance_multiplier = 5\n \
+             storage \"raft\" {{\n path = \"{{folder}}/data\"\n \
              retry_join {{ leader_api_addr = \"http://{first}\" }}\n}}\n\
              audit \"file\" \"main\" {{ options {{ file_path = \"{{folder}}/audit.log\" }} }}\n",
             first = addresses[0],

@@ -11,9 +11,8 @@ use super::{
     raft::RaftSettings,
 };
 
-/// Storage settings with which the nodes keep only a few Raft log entries after a checkpoint. The
-/// nodes share one disk, and a slow checkpoint must not cause an election.
-const STORAGE: &str = " trailing_logs = 10\n performance_multiplier = 5\n";
+/// Storage settings with which the nodes keep only a few Raft log entries after a checkpoint.
+const STORAGE: &str = " trailing_logs = 10\n";
 /// Number of clients, each of which writes a secret of its own.
 const CLIENTS: usize = 16;
 /// Number of writes of each client. A node makes a checkpoint after 64 MiB of log entries, and then

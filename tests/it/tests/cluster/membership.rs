@@ -56,8 +56,6 @@ async fn make_standby(cluster: &Cluster, number: usize) {
 /// Removes a running node from the cluster. Checks that the node notices this and answers no more
 /// requests.
 async fn remove(cluster: &Cluster, number: usize) {
-    // On a busy machine, the node may have won an election since its promotion.
-    make_standby(cluster, number).await;
     cluster.change_member("remove-peer", number).await;
     let node = &cluster[number];
     node.server.logged("this node was removed from the cluster").await;

@@ -52,11 +52,6 @@ impl RaftSettings<'_> {
         }
     }
 
-    /// Returns the settings of up to three nodes that keep their leader on a busy machine.
-    pub(crate) fn steady(nodes: usize) -> Self {
-        Self { multipliers: &[4; 3], ..Self::new(nodes) }
-    }
-
     /// Launches a node with an empty folder. Also returns the proxy of its cluster port.
     async fn launch(&self, number: usize) -> (TestServer, Proxy) {
         let join = self
@@ -87,11 +82,6 @@ impl Cluster {
     /// Starts a cluster whose nodes store the data themselves. Returns when all of them vote.
     pub(crate) async fn start_raft(nodes: usize) -> Self {
         Self::start_raft_with(&RaftSettings::new(nodes)).await
-    }
-
-    /// Starts a Raft cluster for a test that needs the leader to stay. Its failovers take longer.
-    pub(crate) async fn start_steady_raft(nodes: usize) -> Self {
-        Self::start_raft_with(&RaftSettings::steady(nodes)).await
     }
 
     /// Starts three Raft nodes of this program, on a network whose delay the test can change.

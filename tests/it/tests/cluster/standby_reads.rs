@@ -49,7 +49,7 @@ async fn a_standby_answers_and_audits_reads_unless_it_is_configured_not_to() {
     let folder = tempfile::tempdir().unwrap();
     let log = folder.path().join("audit.log");
     let stanzas = &format!("audit \"file\" \"all\" {{ options {{ file_path = {log:?} }} }}\n");
-    let settings = RaftSettings { stanzas, ..RaftSettings::steady(NODES) };
+    let settings = RaftSettings { stanzas, ..RaftSettings::new(NODES) };
     let mut cluster = Cluster::start_raft_with(&settings).await;
     cluster[0].root.write("kv/data/a", &json!({"data": {"k": "v"}})).await.unwrap();
     let read = async |node: &Node| {

@@ -22,7 +22,7 @@ pub(super) const WEST: usize = 0;
 /// Index of the site with one node, on the storage `file` or `postgresql`.
 pub(super) const EAST: usize = 1;
 pub(super) const SCHEDULE: &str = "sys/storage/raft/snapshot-auto/config/often";
-/// Keeps the leader on a busy machine.
+/// Lets an older release keep its leader on a busy machine.
 const STEADY: &str = "-storage-setting=performance_multiplier=3";
 
 pub(super) struct Site {
@@ -127,7 +127,8 @@ impl Site {
 
     /// Sets up three Raft nodes. The first one gets further flags.
     pub(super) fn found_raft(&mut self, flags: &[&str]) {
-        self.found(&[&[STEADY], flags].concat());
+        let timing = self.needs_upgrade().then_some(STEADY);
+        self.found(&[timing.as_slice(), flags].concat());
         let times = ["-server-stabilization-time=1s", "-last-contact-threshold=3s"];
         self.insist(&[&["operator", "raft", "autopilot", "set-config"], &times[..]].concat());
         self.add_node();

@@ -17,8 +17,7 @@ use crate::{
 async fn the_plugin_of_a_paused_node_stops_and_the_next_one_serves_its_leases() {
     let stanzas = probes("");
     let cluster =
-        Cluster::start_raft_with(&RaftSettings { stanzas: &stanzas, ..RaftSettings::steady(3) })
-            .await;
+        Cluster::start_raft_with(&RaftSettings { stanzas: &stanzas, ..RaftSettings::new(3) }).await;
     let first = cluster.active().await;
     let standby = &cluster[(first + 1) % 3].root;
     mount(standby, "probe").await;

@@ -120,7 +120,7 @@ async fn a_standby_and_a_namespace_carry_the_same_fields_as_vault() {
     vault.stop().await;
 
     let stanzas = probes("");
-    let settings = RaftSettings { stanzas: &stanzas, ..RaftSettings::steady(2) };
+    let settings = RaftSettings { stanzas: &stanzas, ..RaftSettings::new(2) };
     let cluster = Cluster::start_raft_with(&settings).await;
     let standby = &cluster[1 - cluster.active().await].root;
     standby.write("sys/namespaces/team", &json!({})).await.unwrap();

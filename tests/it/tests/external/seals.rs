@@ -201,7 +201,7 @@ async fn a_plugin_restarts_when_its_granted_file_appears() {
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_join_and_restore_a_snapshot_with_a_plugin() {
     let stanzas = local_plugin("envelope") + &local_seal("A");
-    let settings = RaftSettings { stanzas: &stanzas, ..RaftSettings::steady(2) };
+    let settings = RaftSettings { stanzas: &stanzas, ..RaftSettings::new(2) };
     let cluster = Cluster::start_raft_with(&settings).await;
     let (node, folder) = (&cluster[cluster.active().await], TempDir::new().unwrap());
     for verb in ["save", "restore"] {

@@ -37,7 +37,7 @@ async fn a_standby_starts_the_plugins_of_all_namespaces_and_tries_its_audit_devi
         path("all/log")
     );
     let stanzas = stanza("secret", "probe", PROBE, "args = []") + &audit;
-    let settings = RaftSettings { stanzas: &stanzas, ..RaftSettings::steady(2) };
+    let settings = RaftSettings { stanzas: &stanzas, ..RaftSettings::new(2) };
     let cluster = Cluster::start_raft_with(&settings).await;
     let active = cluster.active().await;
     let (root, standby) = (&cluster[active].root, &cluster[1 - active].server);
@@ -86,7 +86,7 @@ async fn a_running_plugin_whose_file_all_nodes_have_lost_is_a_problem_of_voters(
     fs::copy(&original, &copy).unwrap();
     let stanzas = stanza("secret", "probe", PROBE, "");
     let stanzas = stanzas.replace(original.to_str().unwrap(), copy.to_str().unwrap());
-    let settings = RaftSettings { stanzas: &stanzas, ..RaftSettings::steady(2) };
+    let settings = RaftSettings { stanzas: &stanzas, ..RaftSettings::new(2) };
     let mut cluster = Cluster::start_raft_with(&settings).await;
     let active = cluster.active().await;
     let root = &cluster[active].root;
@@ -134,7 +134,7 @@ async fn a_switch_is_rejected_while_a_plugin_hangs_on_the_successor() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_outage_that_a_standby_notices_first_is_no_difference() {
-    let mut cluster = Cluster::start_raft_with(&RaftSettings::steady(2)).await;
+    let mut cluster = Cluster::start_raft(2).await;
     let active = cluster.active().await;
     let standby = 1 - active;
     cluster.change_member("demote", standby).await;

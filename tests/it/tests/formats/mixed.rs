@@ -214,8 +214,7 @@ async fn a_rollback_works_until_a_newer_feature_is_used() {
 #[ignore = "slow: tests/run full runs it"]
 async fn a_cluster_with_mfa_and_a_plugin_is_upgraded() {
     let (settings, program) = (SiteSettings::new("west", Storage::Raft), release(FORMAT_2));
-    let settings =
-        SiteSettings { nodes: 3, program, stanzas: probes(""), is_steady: true, ..settings };
+    let settings = SiteSettings { nodes: 3, program, stanzas: probes(""), ..settings };
     let mut site = settings.start().await;
     site.write(ENFORCEMENT, enforcement(&site, "").await).await;
     api(&site).await.mount("probe", "probe").await;

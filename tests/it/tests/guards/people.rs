@@ -127,7 +127,7 @@ async fn an_enforcement_counts_the_users_that_it_locks_out() {
 
 #[tokio::test]
 async fn an_issuer_that_a_failover_would_change_causes_a_warning() {
-    let ((_server, single), cluster) = tokio::join!(dev(), Cluster::start_steady_raft(3));
+    let ((_server, single), cluster) = tokio::join!(dev(), Cluster::start_raft(3));
     let root = Api::of(cluster.nodes()[cluster.active().await].root.clone());
     let has_standby = async || !root.read("sys/ha-status").await["nodes"][1].is_null();
     testkit::poll::until("a standby is listed", has_standby).await;

@@ -34,7 +34,7 @@ async fn the_programs_read_a_secret_through_a_load_balancer_with_tls() {
     build(&block(&page, "Go client (Vault SDK)", "go"), &program);
     fs::write(&bundle, ca.read("server.pem") + &ca.read("server.key")).unwrap();
 
-    let cluster = Cluster::start_steady_raft(NODES).await;
+    let cluster = Cluster::start_raft(NODES).await;
     cluster.wait_until_serving().await;
     let nodes = cluster.nodes().iter().map(|node| node.server.address());
     let balancer = LoadBalancer::start_with(nodes, &format!("ssl crt {}", bundle.display()));

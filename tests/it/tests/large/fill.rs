@@ -83,16 +83,7 @@ impl Store {
         }
         let file = writer.end().unwrap().finish(b"").unwrap();
         let request = ApiRequest::post("sys/storage/raft/snapshot-force", Value::Null);
-        // The client repeats no upload, and the leader may change while the test prepares its data.
-        testkit::poll::retry_async(async || {
-            let reply = root.transfer(&request, Transfer::Upload(&file)).await.unwrap();
-            if reply.status == 503 {
-                return Err("no node is active".to_owned());
-            }
-            reply.check().unwrap();
-            Ok(())
-        })
-        .await;
+        root.transfer(&request, Transfer::Upload(&file)).await.unwrap().check().unwrap();
     }
 }
 

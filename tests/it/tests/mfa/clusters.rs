@@ -13,7 +13,7 @@ use crate::{
 
 #[tokio::test]
 async fn a_code_works_once_on_all_nodes_and_after_a_failover() {
-    let mut cluster = Cluster::start_steady_raft(3).await;
+    let mut cluster = Cluster::start_raft(3).await;
     let active = cluster.active().await;
     let nodes = Vec::from_iter(cluster.nodes().iter().map(|it| Api::of(it.root.clone())));
     let user = User::create(&nodes[active]).await;

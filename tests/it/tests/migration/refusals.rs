@@ -163,18 +163,11 @@ async fn a_raft_node_is_a_source_only_as_the_last_voter() {
     let is_active = async |it: &TestServer| {
         it.client(None).health().await.is_ok_and(|reply| reply.status.as_u16() == 200)
     };
-    let names = std::cell::Cell::new(("a", "b"));
-    let remove = async |_: &_| {
-        match (is_active(&first).await, is_active(&second).await) {
-            (true, false) => names.set(("a", "b")),
-            (false, true) => names.set(("b", "a")),
-            _ => return false,
-        }
-        let member = json!({ "server_id": names.get().1 });
-        root.write("sys/storage/raft/remove-peer", &member).await.is_ok()
-    };
-    first.until("remove a node", remove).await;
-    let (kept, removed) = names.get();
+    let has_active = async |_: &_| is_active(&first).await || is_active(&second).await;
+    first.until("find an active node", has_active).await;
+    let (kept, removed) = if is_active(&first).await { ("a", "b") } else { ("b", "a") };
+    let member = json!({ "server_id": removed });
+    root.write("sys/storage/raft/remove-peer", &member).await.unwrap();
     assert!(first.stop().success() && second.stop().success());
     Migration::new(&node(removed, ""), &destination).is_refused("has other voters");
     Migration::new(&node(kept, &join), &destination).succeeds();

@@ -78,7 +78,7 @@ async fn a_refused_device_names_the_setting() {
 #[tokio::test]
 async fn a_node_without_the_stanza_is_reported_before_and_after_a_failover() {
     const DIFFERENCE: &str = "audit \"main\" is missing on the standby";
-    let settings = RaftSettings { stanzas: STANZA, ..RaftSettings::steady(2) };
+    let settings = RaftSettings { stanzas: STANZA, ..RaftSettings::new(2) };
     let cluster = Cluster::start_raft_with(&settings).await;
     let number = cluster.active().await;
     let (first, second) = (&cluster[number], &cluster[1 - number]);

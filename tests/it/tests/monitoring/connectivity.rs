@@ -90,7 +90,7 @@ async fn a_new_pair_is_connected_as_soon_as_both_nodes_vote() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_blocked_link_between_standbys_and_a_wrong_clock_are_found() {
-    let mut cluster = Cluster::start_steady_raft(NODES).await;
+    let mut cluster = Cluster::start_raft(NODES).await;
     let active = cluster.active().await;
     let [one, other] = [1, 2].map(|distance| (active + distance) % NODES);
     assert_connected(&cluster, one, "", "survives the failure of any one node").await;
@@ -105,7 +105,7 @@ async fn a_blocked_link_between_standbys_and_a_wrong_clock_are_found() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn configured_nodes_that_never_joined_are_listed() {
     let empty = TestServer::with_listener(RAFT, &cluster_listener()).await;
-    let mut settings = RaftSettings::steady(1);
+    let mut settings = RaftSettings::new(1);
     let (absent, late) = (free_address(), free_address());
     let alias = settings.addresses[0].replace("127.0.0.1", "localhost");
     settings.join.extend([absent.clone(), late.clone(), alias.clone(), empty.address().to_owned()]);
@@ -130,7 +130,7 @@ async fn configured_nodes_that_never_joined_are_listed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_reports_without_an_active_node_and_names_no_address() {
-    let mut cluster = Cluster::start_steady_raft(2).await;
+    let mut cluster = Cluster::start_raft(2).await;
     let lost = cluster.active().await;
     let left = 1 - lost;
     cluster.kill(lost);

@@ -227,7 +227,7 @@ async fn debug_writes_the_files_of_vault() {
 
 #[tokio::test]
 async fn a_standby_redirects_questions_about_one_node() {
-    let cluster = Cluster::start_steady_raft(NODES).await;
+    let cluster = Cluster::start_raft(NODES).await;
     let standby = &cluster[(cluster.active().await + 1) % NODES];
     let settings = ClientSettings { disable_redirects: true, ..standby.root.settings().clone() };
     let client = Client::from_settings(settings).unwrap();

@@ -70,7 +70,7 @@ async fn the_command_line_of_vault_creates_a_root_token_and_new_keys() {
 
 #[tokio::test]
 async fn the_token_is_checked_on_the_active_node_and_through_a_standby() {
-    let cluster = Cluster::start_steady_raft(2).await;
+    let cluster = Cluster::start_raft(2).await;
     let root = &cluster[0].root;
     let allow = r#"path "sys/*" { capabilities = ["read", "update", "delete"] }"#;
     let deny = r#"path "sys/rotate/*" { capabilities = ["deny"] }

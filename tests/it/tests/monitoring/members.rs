@@ -26,7 +26,7 @@ async fn metrics_are(cluster: &Cluster, wanted: &[(&str, Option<f64>)]) {
 
 #[tokio::test]
 async fn a_dead_voter_is_reported_by_a_node_that_never_had_its_heartbeat() {
-    let mut cluster = Cluster::start_steady_raft(NODES).await;
+    let mut cluster = Cluster::start_raft(NODES).await;
     let token = create_token(&cluster[0].root, json!({})).await;
     let healthy = [
         ("vault_autopilot_healthy ", Some(1.0)),
@@ -77,7 +77,7 @@ async fn a_dead_voter_is_reported_by_a_node_that_never_had_its_heartbeat() {
 
 #[tokio::test]
 async fn a_removed_node_says_so_and_cannot_join() {
-    let cluster = Cluster::start_steady_raft(2).await;
+    let cluster = Cluster::start_raft(2).await;
     let token = create_token(&cluster[0].root, json!({})).await;
     let number = 1 - cluster.active().await;
     let (active, removed, id) = (&cluster[1 - number], &cluster[number].server, node_id(number));

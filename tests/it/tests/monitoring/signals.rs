@@ -52,7 +52,7 @@ async fn the_process_has_metrics() {
 
 #[tokio::test]
 async fn a_clean_stop_of_all_raft_nodes_logs_no_error() {
-    let mut cluster = Cluster::start_steady_raft(NODES).await;
+    let mut cluster = Cluster::start_raft(NODES).await;
     let all: Vec<usize> = (0..NODES).collect();
     for is_at_once in [true, false] {
         cluster[0].root.write("kv/data/a", &json!({"data": {"a": 1}})).await.unwrap();

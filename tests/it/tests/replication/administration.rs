@@ -67,8 +67,7 @@ async fn get(site: &Site) -> Value {
 
 #[tokio::test]
 async fn a_dr_secondary_on_raft_is_administered_with_vaults_commands() {
-    let east =
-        SiteSettings { nodes: 2, is_steady: true, ..SiteSettings::new("east", Storage::Raft) };
+    let east = SiteSettings { nodes: 2, ..SiteSettings::new("east", Storage::Raft) };
     let (west, mut east) = tokio::join!(Site::start("west", Storage::File), east.start());
     east.join(DR, &west).await;
     assert_eq!(health(&west, 0, ("drsecondarycode", "299"), 200).await, "primary");

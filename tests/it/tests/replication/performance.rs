@@ -42,8 +42,7 @@ fn index_of(reply: &RawReply) -> &str {
 
 #[tokio::test]
 async fn standbys_and_secondaries_say_that_a_revocation_has_found_nothing() {
-    let west =
-        SiteSettings { nodes: 2, is_steady: true, ..SiteSettings::new("west", Storage::Raft) };
+    let west = SiteSettings { nodes: 2, ..SiteSettings::new("west", Storage::Raft) };
     let (west, mut south) = tokio::join!(west.start(), Site::start("south", Storage::File));
     west.write("sys/auth/approle", json!({"type": "approle"})).await;
     west.write("auth/approle/role/a", json!({})).await;

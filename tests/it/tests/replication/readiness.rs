@@ -31,7 +31,7 @@ async fn until_shown(client: &Client, request: &ApiRequest, texts: &[&str]) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_standby_that_would_fail_ends_the_failure_tolerance_and_its_primary_knows() {
     let east = SiteSettings::new("east", Storage::Raft);
-    let east = SiteSettings { nodes: 3, is_steady: true, stanzas: AUDIT.to_owned(), ..east };
+    let east = SiteSettings { nodes: 3, stanzas: AUDIT.to_owned(), ..east };
     let (west, mut east) = tokio::join!(Site::start("west", Storage::File), east.start());
     let test = ApiRequest::get("sys/ha-status/connectivity").query("fresh", "true");
     let autopilot = ApiRequest::get("sys/storage/raft/autopilot/state");

@@ -3,7 +3,7 @@
 use std::{
     fmt::Write,
     ops::{Deref, DerefMut},
-    path::PathBuf,
+    path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
@@ -43,8 +43,6 @@ pub(crate) struct SiteSettings {
     pub(crate) name: &'static str,
     pub(crate) storage: Storage,
     pub(crate) nodes: usize,
-    /// Whether the Raft leader stays on a loaded machine. Failovers then take longer.
-    pub(crate) is_steady: bool,
     /// Further configuration of each node, such as a seal.
     pub(crate) stanzas: String,
     pub(crate) variables: Variables,
@@ -70,7 +68,6 @@ impl SiteSettings {
             name,
             storage,
             nodes: 1,
-            is_steady: false,
             stanzas: String::new(),
             variables: Variables::new(),
             program: binary(),
@@ -89,7 +86,7 @@ impl SiteSettings {
         for (number, address) in addresses.iter().enumerate() {
             let storage = match &self.storage {
                 Storage::File => FILE.to_owned(),
-                Storage::Raft => raft_stanza(number, &addresses, self.is_steady),
+                Storage::Raft => raft_stanza(number, &addresses, &self.program),
                 Storage::Server(_) => stores[0].stanza("storage"),
                 Storage::Stanza(stanza) => stanza.clone(),
             };
@@ -234,12 +231,13 @@ async fn is_active(node: &Node) -> bool {
     ["sealed", "standby"].iter().all(|name| reply.member(name) == Some(&json!(false)))
 }
 
-fn raft_stanza(number: usize, addresses: &[String], is_steady: bool) -> String {
+fn raft_stanza(number: usize, addresses: &[String], program: &Path) -> String {
     let id = node_id(number);
     let mut stanza =
         format!("storage \"raft\" {{\n path = \"{{folder}}/data\"\n node_id = \"{id}\"\n");
     for address in addresses.iter().filter(|_| addresses.len() > 1) {
         writeln!(stanza, " retry_join {{ leader_api_addr = \"http://{address}\" }}").unwrap();
     }
-    stanza + if is_steady { " performance_multiplier = 4\n}\n" } else { "}\n" }
+    // Older releases lose their leader on a busy machine.
+    stanza + if program != binary() { " performance_multiplier = 4\n}\n" } else { "}\n" }
 }

@@ -175,7 +175,7 @@ async fn a_global_lease_count_includes_namespaces_but_no_batch_tokens() {
 
 #[tokio::test]
 async fn a_standby_passes_on_rate_limits_and_cors() {
-    let cluster = Cluster::start_steady_raft(2).await;
+    let cluster = Cluster::start_raft(2).await;
     let active = cluster.active().await;
     let (root, standby) = (&cluster[active].root, &cluster[1 - active]);
     set(root, "sys/quotas/config", json!({"enable_rate_limit_response_headers": true})).await;

@@ -46,8 +46,7 @@ async fn last_index(root: &Client, number: usize) -> u64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_token_that_stays_valid_authorizes() {
-    // With long timeouts, a busy machine does not change the leader.
-    let settings = RaftSettings { stanzas: AUDIT, multipliers: &[4, 4], ..RaftSettings::new(2) };
+    let settings = RaftSettings { stanzas: AUDIT, ..RaftSettings::new(2) };
     let mut cluster = Cluster::start_raft_with(&settings).await;
     let allowed = token_with(&cluster, &["update", "sudo"], 0).await;
     let revoked = token_with(&cluster, &["update", "sudo"], 0).await;

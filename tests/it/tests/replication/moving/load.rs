@@ -31,7 +31,6 @@ async fn move_twice(nodes: usize, third: SiteSettings) {
     let (aws, azure) = tokio::join!(Kms::aws(), Kms::azure());
     let site = |name, storage, kms: &Kms| SiteSettings {
         nodes,
-        is_steady: true,
         stanzas: kms.stanza(""),
         variables: kms.variables.clone(),
         ..SiteSettings::new(name, storage)

@@ -20,7 +20,7 @@ const SCHEDULES: &str = "sys/storage/raft/snapshot-auto/config";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_manual_works() {
-    let old = SiteSettings { nodes: 2, is_steady: true, ..SiteSettings::new("old", Storage::Raft) };
+    let old = SiteSettings { nodes: 2, ..SiteSettings::new("old", Storage::Raft) };
     // Both clusters may have the same name.
     let new = start_empty(SiteSettings::new("old", Storage::File));
     let (mut old, mut new) = tokio::join!(old.start(), new);
