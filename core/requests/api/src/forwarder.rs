@@ -14,6 +14,7 @@ use std::{
 };
 
 use node::{ActiveNode, HealthState, Node};
+use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, watch},
     time::{Instant, timeout_at},
@@ -25,10 +26,17 @@ pub(crate) mod validation;
 
 pub(crate) use link::{BoxError, Link, RequestBody, SendOutcome, full_body, send};
 
+/// Number of storage round trips that a node needs to get the HA lock and to become active.
+const TAKEOVER_ROUND_TRIPS: u32 = 30;
+/// Maximum time by which a slow storage extends the wait for an active node.
+const SLOW_TAKEOVER_MAX: Duration = Duration::from_secs(45);
+
 /// Forwards requests from this node to the active one. All listeners share it.
 pub struct Forwarder {
-    /// Maximum time until another node is active after the active one has crashed.
+    /// Maximum time until another node is active after the active one has crashed, on a fast storage.
     takeover_max: Duration,
+    /// Duration of the last successful lookup of the active node.
+    storage_round_trip: Mutex<Duration>,
     target: watch::Sender<Target>,
     /// Signal that wakes the task that finds the active node.
     wake: Notify,
@@ -46,7 +54,7 @@ pub(crate) enum Target {
     Node(Arc<Link>),
     /// The active node takes no forwarded requests (`disable_clustering`). Clients are redirected.
     ForwardingDisabled(ActiveNode),
-    /// This standby has been unable to connect to the active node for the duration `takeover_max`.
+    /// This standby has been unable to connect to the active node for longer than a failover takes.
     /// Clients are redirected.
     Unreachable {
         active: ActiveNode,
@@ -61,6 +69,7 @@ impl Forwarder {
     pub fn new(takeover_max: Duration) -> Self {
         Self {
             takeover_max,
+            storage_round_trip: Mutex::default(),
             target: watch::Sender::new(Target::Unknown),
             wake: Notify::new(),
             is_started: AtomicBool::new(false),
@@ -88,7 +97,13 @@ impl Forwarder {
 
     /// Returns the time until which a request that arrives now may wait for an active node.
     pub(crate) fn deadline(&self) -> Instant {
-        Instant::now() + self.takeover_max
+        Instant::now() + self.takeover_time()
+    }
+
+    /// Returns the time that a failover may take at the present speed of the storage.
+    fn takeover_time(&self) -> Duration {
+        let storage_time = *self.storage_round_trip.lock() * TAKEOVER_ROUND_TRIPS;
+        self.takeover_max + storage_time.min(SLOW_TAKEOVER_MAX)
     }
 
     /// Reports whether this standby has a link to the active node, or needs none.

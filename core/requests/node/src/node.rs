@@ -100,8 +100,6 @@ impl StartError {
 /// One server process, as the HTTP layer uses it.
 pub struct Node {
     pub(crate) facts: Arc<Facts>,
-    /// The storage of this node, in the form that [`barrier::Barrier`] takes.
-    pub(crate) store: Store,
     /// The HA lock. For a single server, it is always free.
     pub(crate) lock: Lock,
     pub(crate) transition: Arc<Transitions>,
@@ -140,15 +138,8 @@ impl Node {
         let store = Store::new(Arc::clone(&storage));
         let (state, pending_cleanup) =
             stored::await_state(&store, &storage, cache.as_deref(), &protection, &settings).await?;
-        let facts = Arc::new(Facts::new(
-            settings,
-            store.clone(),
-            cache,
-            protection,
-            clock,
-            lock.is_some(),
-            state,
-        ));
+        let facts =
+            Arc::new(Facts::new(settings, store, cache, protection, clock, lock.is_some(), state));
         let buckets = facts.settings.snapshot_buckets.clone();
         let archives =
             Archives::new(&facts.storage, facts.cache.clone(), &facts.protection, buckets);
@@ -161,7 +152,6 @@ impl Node {
             rollback: Arc::new(RollbackDetector::new(&facts)),
             rounds: Arc::new(Rounds::new(&facts, &archives)),
             facts,
-            store,
             lock: lock.unwrap_or_else(Lock::always_free),
             transition,
             archives,
@@ -185,7 +175,7 @@ impl Node {
         }
         let transition = self.transition.lock().await;
         let found = stored::state(
-            &self.store,
+            &self.facts.store,
             self.facts.storage.as_ref(),
             &self.facts.protection,
             &self.facts.settings,

@@ -33,7 +33,8 @@ impl Node {
     /// The caller must do this before the node gets a request or unseals itself.
     pub fn enter_recovery_mode(&self) {
         let (protection, storage) = (self.facts.protection.clone(), self.facts.storage.clone());
-        let token = RecoveryToken::new(SealAccess { protection, storage }, self.store.clone());
+        let token =
+            RecoveryToken::new(SealAccess { protection, storage }, self.facts.store.clone());
         self.recovery.get_or_init(|| token);
         tracing::warn!(
             "the server is in recovery mode, and serves no clients; create a token for sys/raw with \

@@ -81,11 +81,18 @@ impl Forwarder {
     /// Reads which node is active, and replaces the link if it leads to another activation.
     async fn look_up(&self, node: &Node, found: &Found) {
         let known = found.borrow().as_ref().map(|link| link.active.clone());
-        let active = node.active_node().await.unwrap_or_else(|error| {
-            tracing::debug!(%error, "cannot read which node is active");
-            // The active node may still reach the storage.
-            known.clone()
-        });
+        let start = Instant::now();
+        let active = match node.active_node().await {
+            Ok(active) => {
+                *self.storage_round_trip.lock() = start.elapsed();
+                active
+            }
+            Err(error) => {
+                tracing::debug!(%error, "cannot read which node is active");
+                // The active node may still reach the storage.
+                known.clone()
+            }
+        };
 
         match active {
             Some(active) if active.cluster_addr.is_empty() => {
@@ -127,7 +134,7 @@ impl Forwarder {
                 // If the active node had crashed, another one would be active by now. So the node
                 // still runs, and only the connection to it does not work.
                 Some(Err(error))
-                    if failing_since.get_or_insert(start).elapsed() >= self.takeover_max =>
+                    if failing_since.get_or_insert(start).elapsed() >= self.takeover_time() =>
                 {
                     Target::Unreachable { active: link.active.clone(), error }
                 }
@@ -171,7 +178,7 @@ impl Forwarder {
 
     /// Records that this node can serve. Requests wait during a failover, so that is no outage.
     fn note_contact(&self, node: &Node, outages: Vec<Fault>) {
-        node.note_active_node(self.takeover_max + HEARTBEAT_INTERVAL, outages);
+        node.note_active_node(self.takeover_time() + HEARTBEAT_INTERVAL, outages);
     }
 }
 

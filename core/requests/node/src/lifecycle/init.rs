@@ -50,7 +50,7 @@ impl Node {
             }
             let token_key = token_key(&request.root_token_pgp_key)?;
             // Vault may have written to the storage since this server was started.
-            self.store.check_origin().await.map_err(barrier_error)?;
+            self.facts.store.check_origin().await.map_err(barrier_error)?;
             // The other nodes must see this flag before this node asks them. Otherwise two nodes could
             // be initialized at the same time, and create two clusters.
             let _flag = self.initialization.begin();
@@ -183,7 +183,7 @@ impl Node {
                  storage if the server reports that it is initialized"
             );
         }
-        self.store.forget_commits();
+        self.facts.store.forget_commits();
         *self.initialization.pending_cleanup.lock().await = Some(cleanup);
     }
 
@@ -235,7 +235,8 @@ impl Node {
             *pending = None;
         }
         let found =
-            stored::state(&self.store, storage, &self.facts.protection, &self.facts.settings).await;
+            stored::state(&self.facts.store, storage, &self.facts.protection, &self.facts.settings)
+                .await;
         let (state, unfinished) = found.map_err(StartError::into_logical)?;
         if !matches!(state, State::Uninitialized) {
             // A node of a cluster is already waiting for the data. A rejected `sys/init` must not make
@@ -274,7 +275,7 @@ impl Node {
         lease: &Arc<LeaderLease>,
     ) -> Result<InitialState> {
         let (records, now) = (prepared.records.clone(), self.facts.clock.now());
-        let store = self.store.clone();
+        let store = self.facts.store.clone();
         let barrier = Barrier::initialize_with(store, &prepared.root_key, records, now)
             .await
             .map_err(barrier_error)?;

@@ -125,7 +125,7 @@ impl Node {
         archive: Arc<File>,
     ) -> Result<Result<bool>> {
         let active = &activation.active;
-        self.store.expect_restore();
+        self.facts.store.expect_restore();
         let marked = stage.mark(self.facts.storage.as_ref(), active).await;
         if matches!(&marked, Err(barrier::Error::Storage(error)) if error.maybe_applied)
             && !self.facts.storage.capabilities().checks

@@ -148,7 +148,7 @@ impl Node {
             if self.is_initialized() || !founder::is_founder(&self.facts, rule).await? {
                 return Ok(SelfInitOutcome::NotNeeded);
             }
-            self.store.check_origin().await.map_err(barrier_error)?;
+            self.facts.store.check_origin().await.map_err(barrier_error)?;
             let without_keys = params(&InitRequest::default());
             let keys = self.facts.protection.prepare(&without_keys).await.map_err(seal_error)?;
             self.set_self_init_status("self-initialization is waiting for the HA lock".to_owned());

@@ -95,7 +95,7 @@ impl Node {
     async fn load_seals(&self) -> Result<()> {
         self.await_committed_writes().await;
         self.archives.finish_restore(None).await.map_err(unfinished_restore)?;
-        self.store.check_origin().await.map_err(barrier_error)?;
+        self.facts.store.check_origin().await.map_err(barrier_error)?;
         self.facts.protection.load(self.facts.storage.as_ref()).await.map(drop).map_err(seal_error)
     }
 
@@ -275,7 +275,7 @@ impl Node {
         opened: seal::UnsealedKeys,
         migrate: bool,
     ) -> Result<()> {
-        let barrier = Barrier::open(self.store.clone(), &opened.root_key).await;
+        let barrier = Barrier::open(self.facts.store.clone(), &opened.root_key).await;
         let unsealed = Unsealed::new(barrier.map_err(barrier_error)?, opened.seal_key);
         unsealed.set_migration_key(opened.entered.filter(|_| migrate));
         // A standby also reports the name and ID of the cluster. If this read fails, the first
