@@ -39,6 +39,9 @@ use crate::{
 /// Maximum number of concurrent calls of one plugin, each on a thread. A plugin that leaves
 /// this many calls unanswered after their deadline gets no more calls.
 const CALLS_MAX: usize = 256;
+/// Number of further threads for renewals and releases of the HA lock, so that a slow storage under
+/// load cannot end the lock.
+const LOCK_CALLS_MAX: usize = 8;
 
 /// Nice value that lowers the priority of the plugin's threads. If a plugin loops on many threads,
 /// the server's own threads still get the processor at once.
@@ -62,6 +65,7 @@ pub(super) struct Library {
     threads: Runtime,
     /// Limits the number of concurrent calls on the plugin's threads.
     permits: Semaphore,
+    lock_permits: Semaphore,
     calls: Mutex<PendingCalls>,
     /// The number of open plugin instances.
     pub(super) open: AtomicUsize,
@@ -95,7 +99,7 @@ fn threads(plugin: &str) -> io::Result<Runtime> {
         .thread_name(format!("plugin-{plugin}"))
         .on_thread_start(|| _ = rustix::process::nice(NICE))
         // One thread for each call, and one for its `cancel` or for a `close`.
-        .max_blocking_threads(2 * CALLS_MAX)
+        .max_blocking_threads(2 * (CALLS_MAX + LOCK_CALLS_MAX))
         .thread_keep_alive(Duration::MAX)
         .build()?;
     // tokio panics if it needs the first thread and the system refuses it. So the first thread is
@@ -117,6 +121,7 @@ impl Library {
             telemetry: PluginTelemetry::new(&spec.name, spec.limits.log_lines_per_second),
             threads: threads(&spec.name).map_err(|error| LoadError::Refused(error.to_string()))?,
             permits: Semaphore::new(CALLS_MAX),
+            lock_permits: Semaphore::new(LOCK_CALLS_MAX),
             calls: Mutex::default(),
             open: AtomicUsize::new(0),
             tables: OnceLock::new(),
@@ -165,7 +170,7 @@ impl Library {
                 format!("the deadline passed before {name} of the plugin {} was called", self.name);
             return Err(Error::new(ErrorKind::Timeout, message));
         }
-        let permit = if in_place { None } else { Some(self.permit(deadline).await?) };
+        let permit = if in_place { None } else { Some(self.permit(&call, deadline).await?) };
 
         let handle = instance.as_ref().map_or(Handle::NULL, |instance| instance.handle());
         let plugin_deadline = match &call {
@@ -237,13 +242,23 @@ impl Library {
     }
 
     /// Waits until the plugin has a thread for one more call.
-    async fn permit(&'static self, deadline: Instant) -> Result<SemaphorePermit<'static>> {
-        match timeout_at(deadline.into(), self.permits.acquire()).await {
+    async fn permit(
+        &'static self,
+        call: &NativeCall,
+        deadline: Instant,
+    ) -> Result<SemaphorePermit<'static>> {
+        let (permits, count) = match call {
+            NativeCall::Renew { .. } | NativeCall::Release { .. } => {
+                (&self.lock_permits, LOCK_CALLS_MAX)
+            }
+            _ => (&self.permits, CALLS_MAX),
+        };
+        match timeout_at(deadline.into(), permits.acquire()).await {
             Ok(Ok(permit)) => Ok(permit),
             _ => {
                 let plugin = &self.name;
                 let message = format!(
-                    "the deadline passed while all {CALLS_MAX} threads of the plugin {plugin} were busy"
+                    "the deadline passed while all {count} threads of the plugin {plugin} were busy"
                 );
                 Err(Error::new(ErrorKind::Timeout, message))
             }

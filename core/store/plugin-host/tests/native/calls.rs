@@ -164,6 +164,24 @@ async fn blocks_all_threads() {
     check_unanswered("loop", 256).await;
 }
 
+#[tokio::test]
+async fn the_lock_is_renewed_while_storage_calls_block_all_their_threads() {
+    let Some(path) = faulty(&["-DWITH_LOCK"]) else { return };
+    let loaded = plugin_host::load(&spec(ProviderKind::Storage, &path)).unwrap();
+    let opened = open(&loaded, &[("lock", "")]).await.unwrap();
+    let storage = opened.storage.unwrap();
+
+    let mut calls: Vec<_> = (0..300).map(|_| storage.get(op(), "loop")).collect();
+    let start = poll_fn(|context| {
+        Poll::Ready(calls.iter_mut().all(|call| call.as_mut().poll(context).is_pending()))
+    });
+    assert!(tokio::task::coop::unconstrained(start).await);
+
+    let lock = opened.ha_lock.unwrap();
+    assert_eq!(lock.renew(op(), "lock", "one", CALL_TIME).await.unwrap(), None);
+    lock.release(op(), "lock", "one").await.unwrap();
+}
+
 /// Checks that the functions of a non-blocking plugin run on the caller's thread.
 #[tokio::test]
 async fn never_blocks() {

@@ -10,6 +10,9 @@
 #ifndef MANIFEST_ABI
 #define MANIFEST_ABI SR_ABI
 #endif
+#ifdef WITH_LOCK
+#define KINDS "\"storage\",\"ha-lock\""
+#endif
 #ifndef KINDS
 #define KINDS "\"storage\""
 #endif
@@ -137,6 +140,7 @@ static void open_(const sr_setting *settings, size_t n, const sr_call *call) {
   sr_opened o = { .struct_size = sizeof o, .interfaces = SR_STORAGE, .handle = &left_open, .max_key_bytes = 1024, .max_value_bytes = 1 << 20 };
   if (n > 0 && is(settings->name, "claims")) o.caps = SR_CAP_CHANGES;
   if (n > 0 && is(settings->name, "seal")) o.interfaces = SR_SEAL;
+  if (n > 0 && is(settings->name, "lock")) o.interfaces |= SR_HA_LOCK;
   done(call->op_id, SR_OK, NULL, &o);
 }
 
@@ -144,8 +148,23 @@ static void close_(void *h, const sr_call *call) { (void)h; done(call->op_id, SR
 
 static const sr_storage storage = { .struct_size = sizeof storage, .get = get, .list = list, .apply = NO_APPLY ? NULL : apply };
 
+#ifdef WITH_LOCK
+static void refuse(void *h, sr_bytes key, sr_bytes owner, uint64_t ttl_ms, const sr_call *call) {
+  (void)h; (void)key; (void)owner; (void)ttl_ms;
+  sr_granted granted = { .struct_size = sizeof granted };
+  done(call->op_id, SR_OK, NULL, &granted);
+}
+
+static void release(void *h, sr_bytes key, sr_bytes owner, const sr_call *call) { (void)key; (void)owner; close_(h, call); }
+
+static const sr_ha_lock lock = { .struct_size = sizeof lock, .acquire = refuse, .renew = refuse, .release = release };
+#endif
+
 static const void *query(const char *name, uint32_t major) {
   (void)major;
+#ifdef WITH_LOCK
+  if (strcmp(name, "ha-lock") == 0) return &lock;
+#endif
 #ifdef NO_TABLE
   return name ? NULL : &storage;
 #else
