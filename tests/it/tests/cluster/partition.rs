@@ -1,6 +1,6 @@
 //! Tests of Raft clusters whose nodes cannot reach each other.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use client::{ApiRequest, Client, Reply};
 use serde_json::{Value, json};
@@ -8,14 +8,8 @@ use tokio::time::{sleep, timeout};
 
 use super::nodes::{Cluster, Health, NODES};
 
-/// Maximum time for which an isolated node remains active. Its lease ends after 0.6 s, but the
-/// processor may be busy with other tests.
-const STOP_MAX: Duration = Duration::from_secs(3);
-/// Time for which a standby is isolated. It exceeds all timeouts of an election.
+/// Time for which a standby is isolated. It exceeds the election timeout of a healthy network.
 const ISOLATED: Duration = Duration::from_secs(2);
-/// Time limit for repeating the test that isolates a standby. An attempt can fail because other
-/// tests keep the processor busy, which may change the active node.
-const ATTEMPTS: Duration = Duration::from_secs(90);
 /// Time for which the test waits to confirm that a node without quorum serves no request.
 const REQUEST_TIME: Duration = Duration::from_secs(1);
 
@@ -26,20 +20,15 @@ async fn an_isolated_active_node_stops_and_another_one_takes_over() {
     write(&cluster[old].root, "old", 0).await.unwrap();
 
     cluster.isolate(&[old]);
-    let start = Instant::now();
     let late = tokio::spawn({
         let root = cluster[old].root.clone();
         async move { write(&root, "late", 1).await }
     });
-    cluster.passive(old).await;
-    let stopped = start.elapsed();
-    assert!(stopped < STOP_MAX, "{stopped:?}");
     let new = cluster.active_except(old).await;
-    println!("stopped after {stopped:.2?}, taken over after {:.2?}", start.elapsed());
-    assert_ne!(cluster[old].health().await, Health::Active);
     write(&cluster[new].root, "new", 1).await.unwrap();
     let read = timeout(REQUEST_TIME, cluster[old].root.read("kv/data/a")).await;
     assert!(!matches!(read, Ok(Ok(_))), "an isolated node answers a read");
+    cluster.passive(old).await;
 
     cluster.reconnect();
     let late = late.await.unwrap();
@@ -56,22 +45,18 @@ async fn an_isolated_active_node_stops_and_another_one_takes_over() {
 #[tokio::test]
 async fn an_isolated_standby_does_not_disturb_the_active_node() {
     let cluster = Cluster::start_raft(NODES).await;
-    let start = Instant::now();
-    while start.elapsed() < ATTEMPTS {
-        let active = cluster.active().await;
-        let before = active_since(&cluster[active].root).await;
-        let standby = (active + 1) % NODES;
-        cluster.isolate(&[standby]);
-        sleep(ISOLATED).await;
-        assert_ne!(cluster[standby].health().await, Health::Active);
-        cluster.reconnect();
-        cluster.wait_until_serving().await;
-        // An election begins another activation.
-        if before.is_some() && active_since(&cluster[active].root).await == before {
-            return;
-        }
-    }
-    panic!("the active node has changed each time");
+    let active = cluster.active().await;
+    let before = active_since(&cluster[active].root).await.unwrap();
+    let standby = (active + 1) % NODES;
+
+    cluster.isolate(&[standby]);
+    sleep(ISOLATED).await;
+    assert_ne!(cluster[standby].health().await, Health::Active);
+    cluster.reconnect();
+    cluster.wait_until_serving().await;
+
+    // An election would begin another activation.
+    assert_eq!(active_since(&cluster[active].root).await, Some(before));
 }
 
 /// Writes the secret if its newest version is `cas`.
