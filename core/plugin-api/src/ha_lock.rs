@@ -37,6 +37,9 @@ pub trait HaLock: Send + Sync {
     ) -> Result<Option<Duration>>;
 
     /// Extends the HA lock to `ttl` from now. Returns `None` if `owner` does not hold the lock.
+    ///
+    /// A success must prove that no other owner has held the lock since `owner` acquired it. While
+    /// the service is slow, `ttl` grows, and calls of one owner may overlap.
     async fn renew(
         &self,
         op: Op,
