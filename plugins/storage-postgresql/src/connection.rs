@@ -4,11 +4,7 @@ use std::{collections::HashMap, future::poll_fn, time::Duration};
 
 use parking_lot::Mutex;
 use plugin_api::Result;
-use tokio::{
-    sync::watch,
-    task::AbortHandle,
-    time::{Instant, timeout},
-};
+use tokio::{sync::watch, task::AbortHandle, time::timeout};
 use tokio_postgres::{AsyncMessage, Client, Statement};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
@@ -17,8 +13,9 @@ use crate::{
     query::{Query, Tables},
 };
 
-/// Time after which an SQL statement is cancelled if its caller no longer waits for it.
-const FINISH_TIME: Duration = Duration::from_millis(500);
+/// Time after which an SQL statement is cancelled if its caller no longer waits for it. It exceeds a
+/// slow round trip, because cancelling costs the connection.
+const FINISH_TIME: Duration = Duration::from_secs(3);
 /// Maximum time for cancelling an SQL statement.
 const CANCEL_TIME: Duration = Duration::from_secs(1);
 
@@ -32,8 +29,6 @@ pub(crate) struct Connection {
     /// outstanding.
     task: AbortHandle,
     notifications: watch::Receiver<()>,
-    /// Duration of the login, which takes several round trips. It extends the time limits above.
-    login_time: Duration,
 }
 
 impl Connection {
@@ -42,7 +37,6 @@ impl Connection {
         config: &tokio_postgres::Config,
         tls: &MakeRustlsConnect,
     ) -> Result<Self> {
-        let start = Instant::now();
         let connected = sql::postgresql::connect(config, tls).await;
         let (client, mut socket) = connected.map_err(|error| convert(&error))?;
 
@@ -66,7 +60,6 @@ impl Connection {
             prepared: Mutex::default(),
             task: task.abort_handle(),
             notifications,
-            login_time: start.elapsed(),
         })
     }
 
@@ -109,14 +102,13 @@ impl Connection {
     /// Reports whether the connection can be used again.
     pub(crate) async fn finish(&self) -> bool {
         // The server answers in order, so this answer comes after that of the statement.
-        match timeout(FINISH_TIME + self.login_time, self.client.check_connection()).await {
+        match timeout(FINISH_TIME, self.client.check_connection()).await {
             Ok(answer) => answer.is_ok(),
             Err(_elapsed) => {
                 self.abort();
                 let cancel = self.client.cancel_token();
                 // If the server cannot be reached, it notices the closed connection later.
-                let time = CANCEL_TIME + self.login_time;
-                let _ = timeout(time, cancel.cancel_query(self.tls.clone())).await;
+                let _ = timeout(CANCEL_TIME, cancel.cancel_query(self.tls.clone())).await;
                 false
             }
         }

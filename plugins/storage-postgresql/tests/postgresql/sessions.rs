@@ -10,9 +10,9 @@ use plugin_api::{ErrorKind, Op};
 
 use crate::server::{Postgres, op};
 
-/// Runs an SQL statement in a transaction that stays open for two seconds. Returns when it has run.
-async fn in_slow_transaction(server: &Postgres, statement: &str) -> Child {
-    let statements = format!("BEGIN; {statement}; SELECT pg_sleep(2); COMMIT");
+/// Runs an SQL statement in a transaction that stays open for `seconds`. Returns when it has run.
+async fn in_slow_transaction(server: &Postgres, seconds: u32, statement: &str) -> Child {
+    let statements = format!("BEGIN; {statement}; SELECT pg_sleep({seconds}); COMMIT");
     let session = server.psql(&statements).stdout(Stdio::null()).spawn().unwrap();
     wait_until(server, "SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event = 'PgSleep'")
         .await;
@@ -27,7 +27,7 @@ async fn wait_until(server: &Postgres, condition: &str) {
 async fn a_statement_is_cancelled_after_its_deadline() {
     let server = Postgres::start();
     let storage = server.storage().await;
-    let mut session = in_slow_transaction(&server, "LOCK TABLE openbao_kv_store").await;
+    let mut session = in_slow_transaction(&server, 600, "LOCK TABLE openbao_kv_store").await;
     let error = storage.get(Op::within(Duration::from_millis(100)), "k").await.unwrap_err();
     assert_eq!(error.kind, ErrorKind::Timeout, "{error:?}");
     wait_until(
@@ -36,6 +36,7 @@ async fn a_statement_is_cancelled_after_its_deadline() {
             AND EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'PgSleep')",
     )
     .await;
+    server.sql("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'");
     session.wait().unwrap();
     assert_eq!(storage.get(op(), "k").await.unwrap(), None);
 }
