@@ -39,7 +39,7 @@ pub trait HaLock: Send + Sync {
     /// Extends the HA lock to `ttl` from now. Returns `None` if `owner` does not hold the lock.
     ///
     /// A success must prove that no other owner has held the lock since `owner` acquired it. While
-    /// the service is slow, `ttl` grows, and calls of one owner may overlap.
+    /// the service is slow, `ttl` grows.
     async fn renew(
         &self,
         op: Op,
@@ -50,4 +50,10 @@ pub trait HaLock: Send + Sync {
 
     /// Releases the HA lock if `owner` holds it. Succeeds in any case.
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()>;
+
+    /// Reports whether the renewals of one owner may overlap, and take effect in any order without
+    /// shortening what another has granted. The server then starts a renewal beside a slow one.
+    fn renews_in_any_order(&self) -> bool {
+        false
+    }
 }

@@ -344,6 +344,10 @@ impl HaLock for EtcdLock {
         }
         Ok(())
     }
+
+    fn renews_in_any_order(&self) -> bool {
+        true
+    }
 }
 
 impl HeldLock {

@@ -98,6 +98,10 @@ impl HaLock for MysqlLock {
         let sql = format!("DELETE FROM {} WHERE {}", self.table, owned_row(key, owner));
         self.change(op, &sql).await.map(drop)
     }
+
+    fn renews_in_any_order(&self) -> bool {
+        true
+    }
 }
 
 impl Job for Change {

@@ -115,4 +115,8 @@ impl HaLock for PostgresqlLock {
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
         self.pool.query(op, Query::Release, &[&key, &owner]).await.map(drop)
     }
+
+    fn renews_in_any_order(&self) -> bool {
+        true
+    }
 }

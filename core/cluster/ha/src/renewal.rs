@@ -1,7 +1,8 @@
 //! Renews the HA lock, for a time that follows the speed of the lock service.
 //!
-//! A slow renewal is not cancelled: the next one starts beside it. The node gives up the lock only
-//! when its leader lease has lapsed and the renewals since the last success have failed.
+//! A slow renewal is not cancelled: the next one starts beside it, if the provider allows that. The
+//! node gives up the lock only when its leader lease has lapsed and the renewals since the last
+//! success have failed.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -63,7 +64,7 @@ impl Renewals {
         }
     }
 
-    /// Records the start of a renewal. Returns the longest grant on which the node may rely.
+    /// Records the start of a renewal. Returns the shortest time to live that is unsettled.
     fn begin(&mut self, start: CallStart, ttl: Duration) -> Duration {
         self.last_start = start;
         self.last_ttl = ttl;
@@ -136,7 +137,7 @@ impl Renewer {
             }
 
             // After a lapse, further renewals would put off the decision without end.
-            let may_start = running.len() < PARALLEL_MAX && (holds || awaited.is_empty());
+            let may_start = running.len() < self.parallel_max() && (holds || awaited.is_empty());
             let pause = self.time_until_renewal(failure.as_ref());
             if may_start && pause.is_zero() {
                 let start = CallStart::now();
@@ -168,6 +169,10 @@ impl Renewer {
         LockLoss::Expired(Error::new(ErrorKind::Cancelled, "the leader lease has ended"))
     }
 
+    fn parallel_max(&self) -> usize {
+        if self.lock.provider.renews_in_any_order() { PARALLEL_MAX } else { 1 }
+    }
+
     pub(crate) fn time_until_renewal(&self, failure: Option<&Error>) -> Duration {
         let renewals = self.renewals.lock();
         let interval = renewals.interval() / if failure.is_some() { 5 } else { 1 };
@@ -196,7 +201,8 @@ impl Renewer {
         let wanted = self.lock.ttl();
         let ttl = self.renewals.lock().next_ttl(wanted);
         let start = CallStart::now();
-        let reliable = self.renewals.lock().begin(start, ttl);
+        let shortest = self.renewals.lock().begin(start, ttl);
+        let reliable = if self.lock.provider.renews_in_any_order() { ttl } else { shortest };
 
         async move {
             let answer = self.ask_provider(ttl).await;

@@ -23,6 +23,7 @@ struct Service {
     /// The next call of `acquire` takes effect, but its answer is lost.
     loses_answer: AtomicBool,
     renewals: AtomicUsize,
+    renews_in_any_order: bool,
     /// Time that each renewal takes.
     delay: Mutex<Duration>,
 }
@@ -70,6 +71,10 @@ impl HaLock for Service {
         Ok(Some(self.granted.min(ttl)))
     }
 
+    fn renews_in_any_order(&self) -> bool {
+        self.renews_in_any_order
+    }
+
     async fn release(&self, _: Op, _: &str, owner: &str) -> Result<()> {
         self.check()?;
         self.owner.lock().take_if(|held_by| held_by == owner);
@@ -105,9 +110,10 @@ async fn the_interval_of_renewals_follows_the_granted_time() {
         // Without a guaranteed time, only the TTL is known.
         (Duration::ZERO, TTL / 3),
     ] {
+        let start = CallStart::now();
         let (renewer, _) = renewer(&Lock::new(Service::granting(granted), TTL), granted);
         let found = renewer.time_until_renewal(None);
-        let least = interval.saturating_sub(Duration::from_millis(500));
+        let least = interval.saturating_sub(start.elapsed());
         assert!(least <= found && found <= interval, "{granted:?}: {found:?}");
     }
 }
@@ -159,7 +165,8 @@ async fn the_ttl_grows_if_renewals_take_longer_than_the_lock_lasts() {
 
 #[tokio::test]
 async fn a_hanging_renewal_does_not_delay_the_next() {
-    let service = Service::granting(TTL);
+    let service =
+        Arc::new(Service { granted: TTL, renews_in_any_order: true, ..Service::default() });
     let held = acquire_for(&service, Duration::from_secs(4)).await;
     let before = service.renewals.load(SeqCst);
 
