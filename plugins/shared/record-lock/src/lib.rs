@@ -196,6 +196,10 @@ impl<R: Records> HaLock for RecordLock<R> {
         };
         in_time(op, release).await
     }
+
+    fn renews_in_any_order(&self) -> bool {
+        true
+    }
 }
 
 /// Cancels calls of the service at the deadline.

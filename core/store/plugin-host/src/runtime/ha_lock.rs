@@ -78,4 +78,8 @@ impl HaLock for ReloadableHaLock {
         let timer = self.release.start();
         timer.end(current.release(op, key, owner).await)
     }
+
+    fn renews_in_any_order(&self) -> bool {
+        self.plugin().is_some_and(|lock| lock.renews_in_any_order())
+    }
 }
