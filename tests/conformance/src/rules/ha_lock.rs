@@ -65,16 +65,23 @@ pub(super) const RULES: &[Rule] = &[
     ),
     Rule::tested("Extends the HA lock to `ttl` from now.", "H18", "RenewsNothing"),
     Rule::tested(
-        "Returns `None` if `owner` does not hold the lock.",
+        "Returns `None` if `owner` does not hold the lock. A success must prove that no other owner \
+         has held the lock since `owner` acquired it.",
         "H04 H18",
         "RenewsForAll RenewsFreeLocks SetsExpiryForAll",
     ),
+    Rule::note("While the service is slow, `ttl` grows."),
     Rule::tested(
         "Releases the HA lock if `owner` holds it.",
         "H05 H15",
         "ReleasesNothing ReleasesForAll ReleasesInTwoSteps",
     ),
     Rule::tested("Succeeds in any case.", "H05", "FailsIfNotHeld"),
+    // A plugin file cannot declare this. The tests of the bundled locks check it.
+    Rule::note(
+        "Reports whether the renewals of one owner may overlap, and take effect in any order without \
+         shortening what another has granted. The server then starts a renewal beside a slow one.",
+    ),
 ];
 
 const NO_BACKGROUND_WORK: &str = "A provider does no background work.";
