@@ -32,13 +32,14 @@ def rates(comparison: list[list[str]]) -> list[Bar]:
     return bars
 
 
-def failovers(comparison: list[list[str]], storages: list[list[str]]) -> list[Bar]:
-    own, peer = next(row[2:4] for row in comparison if row[1].startswith("failover"))
-    times = [("Vault on raft", peer, PEER), ("raft", own, OWN)]
-    times += [
-        (f"{name.strip('`')}, ha_lock_ttl = {ttl}", killed, OWN)
-        for name, ttl, killed, *_ in storages[2:]
-        if ttl
+def failovers(table: list[list[str]]) -> list[Bar]:
+    _, raft, vault, etcd, _, postgresql, _ = table[2]
+    times = [
+        ("Vault on raft", vault, PEER),
+        ("Vault, performance_multiplier = 1", table[3][2], PEER),
+        ("raft", raft, OWN),
+        ("etcd, ha_lock_ttl = 3s", etcd, OWN),
+        ("postgresql, ha_lock_ttl = 3s", postgresql, OWN),
     ]
     return [
         Bar(label, number(cell), f"{number(cell):.1f} s", colour)
@@ -59,8 +60,8 @@ def panel(title: str, bars: list[Bar], top: int) -> list[str]:
     return lines
 
 
-def draw(comparison: list[list[str]], storages: list[list[str]]) -> str:
-    first, second = rates(comparison), failovers(comparison, storages)
+def draw(comparison: list[list[str]], times: list[list[str]]) -> str:
+    first, second = rates(comparison), failovers(times)
     middle = (len(first) + 3) * LINE
     height = middle + (len(second) + 1) * LINE
     lines = [

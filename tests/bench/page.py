@@ -28,6 +28,7 @@ COMMANDS = {
     "instructions": ["instructions.py"],
     "neighbour": ["clusters --peer {vault} --parts neighbour --seconds 10"],
     "failovers": ["clusters --parts failovers --runs 3 --seconds 10"],
+    "availability": ["availability.py --vault {vault}"],
     "large-failover": ["clusters --peer {vault} --parts large-failover"],
     "storages": ["clusters --parts storages --seconds 2"],
     "steady": ["clusters --parts soak --seconds 60 --rounds 4"],
@@ -108,10 +109,10 @@ def render(table: Table) -> str:
     return re.sub(r"\b(the )?peer\b", "Vault", text)
 
 
-def machine(programs: Path, vault: str) -> str:
+def machine(strongroom: Path | str, vault: str) -> str:
     own, peer = [
         subprocess.check_output([program, "version"], text=True).strip()
-        for program in (programs / "strongroom", vault)
+        for program in (strongroom, vault)
     ]
     model = re.findall(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
     processor = f"{len(os.sched_getaffinity(0))} cores ({model[0] if model else os.uname().machine})"
@@ -133,7 +134,7 @@ def publish(name: str, output: str, caption: str) -> None:
     before, _, after = split(PAGE.read_text(), name)
     page = f"{before}{text}\n{after}"
     PAGE.write_text(page)
-    charted = [parse(split(page, it)[1])[0] for it in ("vault", "failovers")]
+    charted = [parse(split(page, it)[1])[-1] for it in ("vault", "availability")]
     CHART.write_text(chart.draw(*charted))
 
 
@@ -145,7 +146,7 @@ def main() -> None:
     for table, tool in (("instructions", "valgrind"), ("zones", "strace")):
         if table in chosen and not shutil.which(tool):
             sys.exit(f"{tool} is missing; install it: apt install {tool}")
-    caption = machine(programs, vault)
+    caption = machine(programs / "strongroom", vault)
     digest = hashlib.sha256(caption.encode())
     for name in ("strongroom", "clusters", "migration", "plugins", vault):
         if (programs / name).exists():

@@ -1,0 +1,141 @@
+#!/usr/bin/env python3
+"""Measures the share of requests that three nodes answer under bad conditions, beside Vault.
+
+Each cell of the tables has its own cluster in its own namespaces, which needs root. Results and logs
+are kept under the digest of the binary, and a later run measures only the missing cells.
+"""
+
+import argparse
+import hashlib
+import os
+import shutil
+import subprocess
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+
+import page
+from conditions import BACKENDS, CONDITIONS, SHARES, TIMES
+
+SERVERS = ("strongroom", "vault")
+# Seconds between the starts of two clusters, because a start needs most of their CPU time.
+STAGGER = 4
+
+
+@dataclass(frozen=True)
+class Cell:
+    server: str
+    binary: str
+    backend: str
+    row: str
+    folder: Path
+
+    def result(self) -> str:
+        path = self.folder / "result"
+        return path.read_text() if path.exists() else ""
+
+    def measure(self) -> None:
+        shutil.rmtree(self.folder, ignore_errors=True)
+        self.folder.mkdir(parents=True)
+        unshare = (
+            "setpriv --pdeathsig=KILL unshare --net --pid --mount-proc --kill-child"
+        )
+        script = [sys.executable, "-B", str(Path(__file__).with_name("conditions.py"))]
+        words = [self.server, self.binary, self.backend, self.row, str(self.folder)]
+        with (self.folder / "client.log").open("w") as log:
+            command = [*unshare.split(), *script, *words]
+            # With autogroups, the kernel gives each session an equal share of the CPUs.
+            subprocess.run(
+                command, stdout=log, stderr=log, check=False, start_new_session=True
+            )
+        print(f"{self.folder}: {self.result() or 'failed'}", file=sys.stderr)
+
+
+def cells_of(server: str, program: str, results: Path) -> list[Cell]:
+    binary = Path(shutil.which(program) or sys.exit(f"{program} is no program"))
+    with binary.open("rb") as file:
+        digest = hashlib.file_digest(file, "sha256").hexdigest()
+
+    folder = results.resolve() / f"{server}-{digest[:8]}"
+    return [
+        Cell(server, str(binary.resolve()), backend, row, folder / f"{backend}-{row}")
+        for row, condition in CONDITIONS.items()
+        for backend in BACKENDS
+        if backend == "raft" or not condition.raft
+    ]
+
+
+def measure_all(cells: list[Cell], parallel: int) -> None:
+    with ThreadPoolExecutor(parallel) as pool:
+        running = []
+        # Long round trips take longest, so they start first.
+        for cell in sorted(cells, key=lambda it: -CONDITIONS[it.row].round_trip):
+            running.append(pool.submit(cell.measure))
+            time.sleep(STAGGER)
+
+    for measurement in running:
+        measurement.result()
+
+
+def tables(cells: list[Cell]) -> str:
+    results = {(it.row, it.backend, it.server): it.result() for it in cells}
+    columns = [(backend, server) for backend in BACKENDS for server in SERVERS]
+    heads = [f"{server.title()}, `{backend}`" for backend, server in columns]
+
+    texts = []
+    for title, rows in (("Requests answered", SHARES), ("Failover, s", TIMES)):
+        table = [[title, *heads], ["---", *["--:"] * len(columns)]]
+        for row, condition in rows.items():
+            table.append(
+                [condition.title, *(results.get((row, *it), "") for it in columns)]
+            )
+        texts.append(page.render(table) + "\n")
+    return "\n".join(texts)
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__)
+    add = parser.add_argument
+    add("strongroom", help="the binary to measure")
+    add("--vault", default="vault", help="the binary of Vault")
+    add("--servers", nargs="+", choices=SERVERS, default=SERVERS)
+    add("--backends", nargs="+", choices=BACKENDS, default=BACKENDS)
+    add("--rows", nargs="+", choices=CONDITIONS, default=CONDITIONS)
+    add("--parallel", type=int, default=10, help="clusters at a time (default: 10)")
+    add("--results", type=Path, default=page.ROOT / "target/availability")
+    add("--again", action="store_true", help="replaces kept results")
+    add("--publish", metavar="NOTE", help="writes the page, with a note on the build")
+    return parser.parse_args()
+
+
+def main() -> None:
+    options = parse_options()
+    if os.geteuid() != 0:
+        sys.exit("the benchmark creates namespaces; run it as root")
+
+    cells = cells_of("strongroom", options.strongroom, options.results)
+    cells += cells_of("vault", options.vault, options.results)
+    chosen = [
+        cell
+        for cell in cells
+        if cell.server in options.servers and cell.backend in options.backends
+        if cell.row in options.rows and (options.again or not cell.result())
+    ]
+    # The load of the other clusters would lengthen the failover times.
+    for rows in (SHARES, TIMES):
+        measure_all([it for it in chosen if it.row in rows], options.parallel)
+
+    print(tables(cells))
+    for cell in cells if options.publish else chosen:
+        if not cell.result():
+            sys.exit(f"{cell.folder} has no result; read its logs, and run again")
+
+    if options.publish:
+        caption = page.machine(options.strongroom, options.vault)
+        page.publish("availability", tables(cells), f"{caption} {options.publish}")
+
+
+if __name__ == "__main__":
+    main()
