@@ -76,7 +76,7 @@ async fn only_a_token_that_stays_valid_authorizes() {
     expect(server, "", "-yes", 1, "needs a token or keys").await;
     expect(server, &allowed, "", 1, "add -yes").await;
     expect(server, &allowed, "-dry-run", 0, "Nothing was changed").await;
-    assert_eq!(cluster[leader].health().await, Health::Passive);
+    cluster.passive(leader).await;
     expect(server, &allowed, "-yes -format=json", 0, "\"active\": true").await;
     assert!(cluster[leader].with_token(&revoked).read("auth/token/lookup-self").await.is_err());
 
@@ -115,7 +115,7 @@ async fn a_sealed_leader_is_unsealed_and_asks_for_the_key_in_a_terminal() {
     let dialogue = |answer| [("Unseal Key 1 of 1", key), ("Type \"yes\"", answer)];
     let screen = in_terminal(&cluster, leader, dialogue("no")).await;
     assert!(screen.contains("was not confirmed"), "{screen}");
-    assert_eq!(cluster[leader].health().await, Health::Passive);
+    cluster.passive(leader).await;
     let screen = in_terminal(&cluster, leader, dialogue("yes")).await;
     assert!(screen.contains("Success!"), "{screen}");
     assert_eq!(cluster[leader].health().await, Health::Active);
