@@ -98,7 +98,10 @@ async fn clients_on_dynamodb_see_one_state_during_faults() {
 
 #[tokio::test]
 async fn clients_on_raft_see_one_state_during_faults() {
-    let faults = [RAFT_FAULTS.as_slice(), &[Fault::Delayed(&Fault::IsolateActive)]].concat();
+    let faults = RAFT_FAULTS.map(|fault| match fault {
+        Fault::IsolateActive => Fault::Delayed(&Fault::IsolateActive),
+        other => other,
+    });
     check(Cluster::start_raft_with_delay(binary()).await, &faults).await;
 }
 
