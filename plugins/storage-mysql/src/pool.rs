@@ -25,6 +25,8 @@ use crate::{
 const TRUSTED_TIME: Duration = Duration::from_secs(1);
 /// Maximum time for checking or closing an unused connection.
 const PING_TIME: Duration = Duration::from_secs(3);
+/// Time for which a login may run even if its call has an earlier deadline.
+const CONNECT_TIME: Duration = Duration::from_secs(15);
 
 /// A pool of connections to one database server.
 pub(crate) struct Pool {
@@ -72,13 +74,25 @@ impl Pool {
 
     async fn run_with_permit<J: Job>(
         self: Arc<Self>,
-        _permit: OwnedSemaphorePermit,
+        permit: OwnedSemaphorePermit,
         deadline: Instant,
         job: J,
     ) -> Result<J::Output> {
-        let connection = timeout_at(deadline, self.connection::<J>()).await;
-        let connection = connection.map_err(|_elapsed| Failure::Unsent)??;
-        let mut session = Session { connection, deadline };
+        let pool = self.clone();
+        let connect_deadline = Instant::now() + CONNECT_TIME;
+        let mut connecting = Box::pin(async move { pool.connection::<J>().await });
+        let Ok(connection) = timeout_at(deadline, &mut connecting).await else {
+            // A login that is too slow for this call still serves the next one.
+            tokio::spawn(async move {
+                if let Ok(Ok(connection)) = timeout_at(connect_deadline, connecting).await {
+                    self.idle.push(connection);
+                }
+                drop(permit);
+            });
+            return Err(Failure::Unsent.into());
+        };
+
+        let mut session = Session { connection: connection?, deadline };
         let result = job.run(&mut session).await;
         match &result {
             Ok(_) => self.idle.push(Connection { used: Instant::now(), ..session.connection }),

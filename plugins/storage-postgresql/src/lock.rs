@@ -24,6 +24,9 @@ use crate::{
     query::{Query, RELEASES, Tables},
 };
 
+/// Time after a failed `LISTEN` in which a waiting node only polls.
+const LISTEN_PAUSE: Duration = Duration::from_secs(60);
+
 /// An HA lock that is stored in a PostgreSQL table.
 pub(crate) struct PostgresqlLock {
     /// Database connections that only the HA lock uses, so that a busy storage does not delay a
@@ -31,12 +34,13 @@ pub(crate) struct PostgresqlLock {
     pool: Arc<Pool>,
     /// Notifications of the connection that listens for releases.
     releases: Mutex<Option<watch::Receiver<()>>>,
+    listen_failed_at: Mutex<Option<Instant>>,
 }
 
 impl PostgresqlLock {
     pub(crate) fn new(hosts: Arc<Hosts>, tables: Tables) -> Self {
         let pool = Pool::new(hosts, tables, CONNECTIONS_MAX, CONNECTIONS_MAX as usize);
-        Self { pool, releases: Mutex::default() }
+        Self { pool, releases: Mutex::default(), listen_failed_at: Mutex::default() }
     }
 
     /// Runs a statement that extends the HA lock, and returns its row. The database adds `ttl` to a
@@ -69,11 +73,19 @@ impl PostgresqlLock {
             return;
         }
 
-        match self.pool.listen(RELEASES).await {
-            Ok(releases) => *self.releases.lock() = Some(releases),
-            Err(error) => {
-                tracing::debug!(%error, "cannot listen for the release of the HA lock; polling");
-                sleep(POLL_INTERVAL).await;
+        if self.listen_failed_at.lock().is_some_and(|time| time.elapsed() < LISTEN_PAUSE) {
+            return sleep(POLL_INTERVAL).await;
+        }
+
+        // A compatible database may accept both statements, but deliver nothing.
+        match self.pool.signal(&format!("LISTEN {RELEASES}; NOTIFY {RELEASES}")).await {
+            Ok(releases) if releases.has_changed().unwrap_or(false) => {
+                *self.releases.lock() = Some(releases);
+            }
+            failed => {
+                let error = failed.err();
+                tracing::debug!(?error, "cannot listen for the release of the HA lock; polling");
+                *self.listen_failed_at.lock() = Some(Instant::now());
             }
         }
     }
@@ -113,7 +125,11 @@ impl HaLock for PostgresqlLock {
     }
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
-        self.pool.query(op, Query::Release, &[&key, &owner]).await.map(drop)
+        self.pool.query(op, Query::Release, &[&key, &owner]).await?;
+
+        // Unlike `pg_notify`, this needs no privilege. If the database lacks it, waiting nodes poll.
+        timeout(op.remaining(), self.pool.signal(&format!("NOTIFY {RELEASES}"))).await.ok();
+        Ok(())
     }
 
     fn renews_in_any_order(&self) -> bool {

@@ -110,15 +110,19 @@ impl Pool {
         })
     }
 
-    /// Subscribes one connection to a channel of `NOTIFY`. The connection stays in the pool.
-    pub(crate) async fn listen(self: &Arc<Self>, channel: &str) -> Result<watch::Receiver<()>> {
+    /// Runs `LISTEN` or `NOTIFY` on a connection that stays in the pool. Returns the notifications
+    /// that this connection receives from the start of the statements on.
+    pub(crate) async fn signal(self: &Arc<Self>, sql: &str) -> Result<watch::Receiver<()>> {
         let mut pooled = self.connection().await?;
+        let mut notifications = pooled.connection.notifications();
+        notifications.mark_unchanged();
+
         pooled.state = State::Running;
-        let result = pooled.connection.client().batch_execute(&format!("LISTEN {channel}")).await;
+        let result = pooled.connection.client().batch_execute(sql).await;
         pooled.state = State::Usable;
 
         result.map_err(|error| convert(&error))?;
-        Ok(pooled.connection.notifications())
+        Ok(notifications)
     }
 
     /// Runs a statement, and repeats it whenever concurrent ones have made it fail.

@@ -73,10 +73,7 @@ impl Query {
                 WHERE ha_key = $1 AND ha_identity = $2
                 RETURNING 1"
             ),
-            Self::Release => format!(
-                "DELETE FROM {locks} WHERE ha_key = $1 AND ha_identity = $2
-                RETURNING pg_notify('{RELEASES}', '')"
-            ),
+            Self::Release => format!("DELETE FROM {locks} WHERE ha_key = $1 AND ha_identity = $2"),
         }
     }
 }

@@ -4,8 +4,9 @@ use std::time::{Duration, Instant};
 
 use tokio::time::{sleep, timeout};
 
-/// Maximum number of connections of an HA lock: three concurrent renewals, and a release.
-pub const CONNECTIONS_MAX: u32 = 4;
+/// Maximum number of connections of an HA lock. Operators size their databases and poolers by
+/// this number, so it must not grow.
+pub const CONNECTIONS_MAX: u32 = 2;
 /// Time between two attempts to acquire an HA lock whose release is not announced.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Time before the deadline at which a wait ends, to return in time.

@@ -182,3 +182,17 @@ async fn the_connections_of_a_burst_are_closed() {
     testkit::poll::until("one connection is left", async || connections() == 1).await;
     assert_eq!(storage.get(op(), "k").await.unwrap(), None);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_login_that_outlasts_its_call_serves_the_next() {
+    const ROUND_TRIP: Duration = Duration::from_millis(300);
+    let database = Database::start(Flavor::Mariadb, &[]);
+    let delay = testkit::delay::Delay::default();
+    let address = delay.relay_to(database.address()).await;
+    let lock = database.open(&[("address", &address)]).await.unwrap().ha_lock.unwrap();
+
+    delay.set_round_trip(ROUND_TRIP);
+    let renew = || lock.renew(Op::within(ROUND_TRIP * 3), "lock", "one", Duration::from_secs(10));
+    assert_eq!(renew().await.unwrap_err().kind, ErrorKind::Timeout);
+    testkit::poll::until("a renewal is answered", async || renew().await.is_ok()).await;
+}

@@ -111,6 +111,7 @@ async fn pooled_transactions_are_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_waiting_node_polls_only_if_the_release_is_not_announced() {
     let server = Postgres::start();
+    server.sql("ALTER FUNCTION pg_notify RENAME TO missing_function");
     let pooler = PgBouncer::start(&server);
     let holder = server.open(&[]).await.unwrap().ha_lock.unwrap();
     let proxy = conformance::Proxy::start(&pooler.address).await.unwrap();
@@ -129,4 +130,18 @@ async fn a_waiting_node_polls_only_if_the_release_is_not_announced() {
     // A renewal that arrives after the expiry succeeds if no other node has taken the lock.
     server.sql("UPDATE openbao_ha_locks SET valid_until = now()");
     assert_eq!(holder.renew(op(), "core/lock", "new", ttl).await.unwrap(), Some(ttl));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn concurrent_renewals_need_only_two_sessions() {
+    let server = Postgres::start();
+    let proxy = conformance::Proxy::start(&server.address()).await.unwrap();
+    let settings = Postgres::settings_at(&proxy.address(), "sslmode=disable");
+    let opened = Postgres::open_in(settings, &[]).await.unwrap();
+    let lock = opened.ha_lock.unwrap();
+    let before = proxy.connections();
+
+    let renew = || lock.renew(op(), "core/lock", "one", Duration::from_secs(10));
+    tokio::try_join!(renew(), renew(), renew(), renew()).unwrap();
+    assert!(proxy.connections() <= before + 2);
 }
