@@ -18,7 +18,10 @@ use etcd_client::{
 };
 use parking_lot::Mutex;
 use plugin_api::{ErrorKind, Op, Result};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::{
+    sync::Semaphore,
+    time::{Instant, sleep, timeout_at},
+};
 
 use crate::{
     channel,
@@ -41,6 +44,9 @@ const HEAD_START_MIN: Duration = Duration::from_millis(250);
 const HEAD_START_MAX: Duration = Duration::from_secs(3);
 /// Maximum number of members that one request waits for. A cluster of five can lose two.
 const PARALLEL_MAX: usize = 3;
+/// Maximum number of hedges of a [`Cluster`]: attempts that duplicate a running one. Large responses
+/// on a narrow link are slow too, and copies slow them further. A renewal of the HA lock needs four.
+const HEDGES_MAX: usize = 4;
 /// Time limit for a new connection, as a multiple of `request_timeout`. The handshakes, the login
 /// and the check of the member follow each other.
 const CONNECT_FACTOR: u32 = 3;
@@ -50,6 +56,7 @@ const CONNECT_FACTOR: u32 = 3;
 pub(crate) struct Cluster {
     shared: Arc<Shared>,
     members: Arc<Mutex<Members>>,
+    hedges: Arc<Semaphore>,
 }
 
 struct Members {
@@ -69,6 +76,8 @@ struct Shared {
     warned: AtomicBool,
     /// Whether the warning about an etcd without authentication was already logged.
     warned_of_authentication: AtomicBool,
+    /// Whether one of the addresses is etcd's gRPC proxy.
+    has_proxy: AtomicBool,
 }
 
 struct Member {
@@ -77,6 +86,8 @@ struct Member {
     client: Mutex<Option<Arc<Client>>>,
     /// Lock that lets only one task at a time connect to the etcd member.
     connecting: Arc<tokio::sync::Mutex<()>>,
+    /// Start of the first request that has missed its deadline since the member's last response.
+    silent_since: Mutex<Option<Instant>>,
 }
 
 /// Whether an etcd request may be sent again after an unknown outcome.
@@ -95,6 +106,8 @@ struct Exchange<R> {
     request: R,
     /// Whether a write may have taken effect. An attempt holds this lock while it sends a write.
     maybe_applied: tokio::sync::Mutex<bool>,
+    /// One permit, for the attempt that is not a hedge.
+    main_attempt: Semaphore,
 }
 
 // === impl Cluster ===
@@ -108,6 +121,7 @@ impl Cluster {
             id: OnceLock::new(),
             warned: AtomicBool::new(false),
             warned_of_authentication: AtomicBool::new(false),
+            has_proxy: AtomicBool::new(false),
         }))
     }
 
@@ -120,7 +134,13 @@ impl Cluster {
     fn with_shared(shared: Arc<Shared>) -> Self {
         let members = shared.config.endpoints.iter().map(|url| Arc::new(Member::new(url)));
         let members = Members { ordered: members.collect(), response_time: Duration::ZERO };
-        Self { members: Arc::new(Mutex::new(members)), shared }
+        let hedges = Arc::new(Semaphore::new(HEDGES_MAX));
+        Self { members: Arc::new(Mutex::new(members)), hedges, shared }
+    }
+
+    /// Reports whether any connection so far has led to etcd's gRPC proxy.
+    pub(crate) fn has_proxy(&self) -> bool {
+        self.shared.has_proxy.load(Ordering::Relaxed)
     }
 
     /// Connects to the first etcd member that responds. Fails only if the settings are wrong,
@@ -162,7 +182,9 @@ impl Cluster {
     where
         F: Future<Output = Result<T, ClientError>> + Send,
     {
-        let exchange = Exchange { op, repeat, request, maybe_applied: Default::default() };
+        let main_attempt = Semaphore::new(1);
+        let exchange =
+            Exchange { op, repeat, request, main_attempt, maybe_applied: Default::default() };
         let failures = match self.first_success(|member| self.ask(member, &exchange)).await {
             Ok(result) => return result,
             Err(failures) => failures,
@@ -237,6 +259,11 @@ impl Cluster {
     {
         let sending = self.send(exchange.op, member, &client, (exchange.request)(client.clone()));
         if exchange.repeat == Repeat::Allowed {
+            let _permit = tokio::select! {
+                biased;
+                permit = exchange.main_attempt.acquire() => permit,
+                permit = self.hedges.acquire() => permit,
+            };
             return sending.await.map_err(Failure::without_effect);
         }
 
@@ -260,6 +287,7 @@ impl Cluster {
         let request = dial::timeout(self.shared.config.request_timeout, request);
         let mut failure = match timeout_at(op.deadline.into(), request).await {
             Ok(Ok(Ok(response))) => {
+                *member.silent_since.lock() = None;
                 let mut members = self.members.lock();
                 members.ask_first(member);
                 members.response_time = start.elapsed();
@@ -268,7 +296,14 @@ impl Cluster {
             Ok(Ok(Err(error))) => Failure::from(error),
             // A connection that has not responded for so long may be dead.
             Ok(Err(_elapsed)) => Failure::timeout(&member.url, Retry::NewConnection),
-            Err(_deadline) => Failure::timeout(&member.url, Retry::OtherMember),
+            Err(_deadline) => {
+                // The margin covers a call that has about as much time as `request_timeout`.
+                let silence = member.silent_since.lock().get_or_insert(start).elapsed();
+                if silence >= self.shared.config.request_timeout / 5 * 4 {
+                    member.disconnect(client);
+                }
+                Failure::timeout(&member.url, Retry::OtherMember)
+            }
         };
 
         // etcd may have enabled its authentication since this client has connected.
@@ -302,6 +337,7 @@ impl Cluster {
         let task = tokio::spawn(async move {
             let client = Arc::new(cluster.connect_in_time(&member.url).await?);
             *member.client.lock() = Some(client.clone());
+            *member.silent_since.lock() = None;
             drop(connecting);
             Ok(client)
         });
@@ -384,15 +420,17 @@ impl Cluster {
     }
 
     /// Returns the members that the etcd cluster reports, if the setting `sync` allows their use.
+    /// Also detects the gRPC proxy, which reports itself as a member without an ID.
     async fn list_members(&self, url: &str, client: &Client) -> Option<MemberListResponse> {
-        if !self.shared.config.sync {
-            return None;
-        }
         let reported = client.cluster_client().member_list().await;
         if let Err(error) = &reported {
             tracing::debug!("{url} does not report the members of its cluster: {error}");
         }
-        reported.ok()
+
+        let reported = reported.ok()?;
+        let is_proxy = reported.members().iter().all(|member| member.id() == 0);
+        self.shared.has_proxy.fetch_or(is_proxy, Ordering::Relaxed);
+        self.shared.config.sync.then_some(reported)
     }
 }
 
@@ -420,7 +458,12 @@ impl Members {
 
 impl Member {
     fn new(url: &str) -> Self {
-        Self { url: url.to_owned(), client: Mutex::default(), connecting: Default::default() }
+        Self {
+            url: url.to_owned(),
+            client: Mutex::default(),
+            connecting: Default::default(),
+            silent_since: Mutex::default(),
+        }
     }
 
     fn connected(&self) -> Option<Arc<Client>> {

@@ -9,7 +9,10 @@
 //! key to a new lease. That takes a second round trip, and goes through the log.
 
 use std::{
-    sync::{Arc, Weak},
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -44,6 +47,8 @@ pub(crate) struct EtcdLock {
     /// The last grant of this instance. Renewals take turns, because a move to a new lease would
     /// undo a concurrent keep-alive of the old one.
     last: Mutex<Option<Grant>>,
+    /// Raft term of etcd at the last read.
+    term: AtomicU64,
 }
 
 /// The arguments of a call that acquires or renews an HA lock.
@@ -75,6 +80,9 @@ struct Lease {
     ttl: Duration,
     /// End of the time that calls have granted to the owner.
     needed_until: Instant,
+    /// Raft term before the lease was created. No leader of an earlier term knows the lease, so
+    /// none can renew it, even if a proxy sends the keep-alive and the read to different members.
+    term: u64,
 }
 
 /// An HA lock that this instance has granted.
@@ -99,12 +107,24 @@ struct Baseline {
 
 impl EtcdLock {
     pub(crate) fn new(cluster: Cluster, keys: Keys) -> Self {
-        Self { cluster, keys, last: Mutex::default() }
+        Self { cluster, keys, last: Mutex::default(), term: AtomicU64::new(0) }
     }
 
     async fn read(&self, op: Op, name: &str) -> Result<Option<HeldLock>> {
-        let request = |client: Arc<Client>| async move { read(&client, name).await };
+        let request = |client: Arc<Client>| async move { self.read_from(&client, name).await };
         self.cluster.call(op, Repeat::Allowed, request).await
+    }
+
+    /// Reads an HA lock. Returns `None` if it is free.
+    async fn read_from(
+        &self,
+        client: &Arc<Client>,
+        name: &str,
+    ) -> Result<Option<HeldLock>, ClientError> {
+        let response = kv(client).get(name, None).await?;
+        let term = response.header().map_or(0, |header| header.raft_term());
+        self.term.store(term, Ordering::Relaxed);
+        Ok(HeldLock::new(client, &response))
     }
 
     async fn take_turn(&self, op: Op) -> Result<MutexGuard<'_, Option<Grant>>> {
@@ -168,9 +188,12 @@ impl EtcdLock {
                 (Ok(None), Some(grant))
                     if is_alive && baseline.is_some_and(|it| it.matches(&held)) =>
                 {
+                    let Some(lasts) = self.confirm(request.op, grant.lease, start).await? else {
+                        continue;
+                    };
                     grant.lease.needed_until = start + ttl.min(grant.lease.ttl);
                     grant.baseline = Some(Baseline::after(start, held));
-                    return Ok(Some(request.ttl.min(grant.lease.ttl)));
+                    return Ok(Some(request.ttl.min(lasts)));
                 }
                 (Ok(None), _) => can_move = true,
                 // A full etcd grants no leases and moves no keys, but accepts keep-alives.
@@ -200,7 +223,7 @@ impl EtcdLock {
                     opened => opened.map(|_stream| Some(lease.id)),
                 }
             };
-            tokio::try_join!(renewal, read(&client, name))
+            tokio::try_join!(renewal, self.read_from(&client, name))
         };
 
         let (renewed, held) = self.cluster.call(op, Repeat::Allowed, request).await?;
@@ -210,6 +233,27 @@ impl EtcdLock {
         }))
     }
 
+    /// Returns how long a lease lasts from the `start` of a keep-alive, or `None` if it ends soon.
+    ///
+    /// If a keep-alive fails, etcd's gRPC proxy answers with the lease's remaining time. The client
+    /// library hides that time, so the answer looks like a success.
+    async fn confirm(&self, op: Op, lease: Lease, start: Instant) -> Result<Option<Duration>> {
+        if !self.cluster.has_proxy() {
+            return Ok(Some(lease.ttl));
+        }
+
+        let request = |client: Arc<Client>| async move {
+            client.lease_client().time_to_live(lease.id, None).await
+        };
+        let passed = start.elapsed();
+        let seconds = self.cluster.call(op, Repeat::Allowed, request).await?.ttl();
+
+        // A deposed leader reports an endless time, and a new one adds its election timeout.
+        let left = Duration::from_secs(seconds.max(0).cast_unsigned());
+        let is_renewed = (lease.ttl / 2..=lease.ttl).contains(&left);
+        Ok(is_renewed.then(|| lease.ttl.min(passed + left)))
+    }
+
     /// Creates a lease. Leases that no key uses simply expire.
     async fn new_lease(&self, op: Op, ttl: Duration) -> Result<Lease> {
         let seconds = i64::try_from(whole_seconds(ttl).as_secs()).unwrap_or(i64::MAX);
@@ -217,9 +261,10 @@ impl EtcdLock {
             |client: Arc<Client>| async move { client.lease_client().grant(seconds, None).await };
 
         let start = Instant::now();
+        let term = self.term.load(Ordering::Relaxed);
         let granted = self.cluster.call(op, Repeat::Allowed, request).await?;
         let lasts = Duration::from_secs(granted.ttl().clamp(0, seconds).cast_unsigned());
-        Ok(Lease { id: granted.id(), ttl: lasts, needed_until: start + ttl.min(lasts) })
+        Ok(Lease { id: granted.id(), ttl: lasts, needed_until: start + ttl.min(lasts), term })
     }
 
     /// Writes the key with a lease, unless it has changed since the revision `modified`, which is 0
@@ -242,8 +287,7 @@ impl EtcdLock {
             let Some(TxnOpResponse::Get(found)) = response.op_responses().pop() else {
                 return Ok(None);
             };
-            let term = response.header().map_or(0, |header| header.raft_term());
-            Ok(HeldLock::new(&client, &found).map(|held| HeldLock { term, ..held }))
+            Ok(HeldLock::new(&client, &found).map(|held| HeldLock { term: lease.term, ..held }))
         };
 
         let held = self.cluster.call(op, Repeat::Allowed, request).await?;
@@ -389,11 +433,6 @@ impl Baseline {
     fn matches(&self, held: &HeldLock) -> bool {
         self.held.term == held.term && self.held.client.ptr_eq(&held.client)
     }
-}
-
-/// Reads an HA lock. Returns `None` if it is free.
-async fn read(client: &Arc<Client>, name: &str) -> Result<Option<HeldLock>, ClientError> {
-    Ok(HeldLock::new(client, &kv(client).get(name, None).await?))
 }
 
 /// Reads an etcd watch until it reports a deletion. Returns `false` if the watch ends before.

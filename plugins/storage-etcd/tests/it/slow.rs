@@ -7,10 +7,10 @@ use std::{
 };
 
 use bytes::Bytes;
-use conformance::Proxy;
+use conformance::{Direction, Proxy};
 use plugin_api::{Op, Opened};
 use testkit::delay::Delay;
-use tokio::{process::Command, time::sleep};
+use tokio::{process::Command, task::JoinSet, time::sleep};
 
 use crate::cluster::{Cluster, op, open};
 
@@ -92,10 +92,12 @@ async fn a_silent_member_is_overtaken() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_lock_works_behind_the_grpc_proxy() {
     let cluster = Cluster::start(1, &[]).await;
+    let delay = Delay::default();
+    let member = delay.relay_to(cluster.host(0)).await;
     let folder = tempfile::tempdir().unwrap();
     let host = format!("127.0.0.1:{}", conformance::free_port().unwrap());
     let _process = Command::new("etcd")
-        .args(["grpc-proxy", "start", "--endpoints", &cluster.address(0)])
+        .args(["grpc-proxy", "start", "--endpoints", &member])
         .args(["--listen-addr", &host, "--advertise-client-url", &host])
         .current_dir(&folder)
         .stderr(Stdio::null())
@@ -110,10 +112,64 @@ async fn the_lock_works_behind_the_grpc_proxy() {
 
     // An ordinary renewal writes nothing.
     let before = revision(&cluster).await;
-    assert_eq!(lock.renew(op(), LOCK, "one", TTL).await.unwrap(), Some(TTL));
+    let start = Instant::now();
+    let granted = lock.renew(op(), LOCK, "one", TTL).await.unwrap().unwrap();
+    // Only the remaining time counts, which etcd rounds down to seconds.
+    assert!(granted > TTL / 2 && granted <= TTL - Duration::from_secs(1) + start.elapsed());
     assert_eq!(revision(&cluster).await, before);
     assert_eq!(lock.renew(op(), LOCK, "one", TTL * 2).await.unwrap(), Some(TTL * 2));
 
+    // The proxy repeats a keep-alive after 500 ms. The second renewal could get that response, so it
+    // must move the key.
+    let before = revision(&cluster).await;
+    delay.set_round_trip(Duration::from_millis(800));
+    for _ in 0..2 {
+        lock.renew(op(), LOCK, "one", TTL * 2).await.unwrap().unwrap();
+    }
+    delay.set_round_trip(Duration::ZERO);
+    assert_eq!(revision(&cluster).await, before + 1);
+
     let holder = cluster.open().await.ha_lock.unwrap();
     testkit::ha_lock::assert_waits_quietly(&*holder, &*lock, &proxy).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn short_calls_replace_a_silent_connection() {
+    let cluster = Cluster::start(1, &[]).await;
+    let proxy = Proxy::start(&cluster.host(0)).await.unwrap();
+    let storage = open_at(&[proxy.address()], "2s").await.storage.unwrap();
+    storage.get(op(), "k").await.unwrap();
+
+    proxy.black_hole();
+    for _ in 0..2 {
+        storage.get(Op::within(Duration::from_millis(900)), "k").await.unwrap_err();
+    }
+
+    // A write is not repeated, so it fails on the connection that has lost data.
+    proxy.pass();
+    storage.put(op(), "k", Bytes::from("v")).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn few_slow_reads_are_duplicated() {
+    const READS: usize = 40;
+    const SIZE: usize = 10_000;
+    let cluster = Cluster::start(1, &[]).await;
+    let proxy = Proxy::start(&cluster.host(0)).await.unwrap();
+    let delay = Delay::default();
+    let hosts = [delay.relay_to(proxy.address()).await, delay.relay_to(proxy.address()).await];
+    let storage = open_at(&hosts, "60s").await.storage.unwrap();
+    storage.put(op(), "k", Bytes::from(vec![0; SIZE])).await.unwrap();
+
+    // A slow read connects the second address, and a fast one shortens the head start again.
+    for millis in [600, 600, 0] {
+        delay.set_round_trip(Duration::from_millis(millis));
+        storage.get(op(), "missing").await.unwrap();
+    }
+
+    delay.set_round_trip(Duration::from_millis(1500));
+    let reads = std::iter::repeat_n(storage, READS)
+        .map(|storage| async move { storage.get(op(), "k").await.unwrap() });
+    reads.collect::<JoinSet<_>>().join_all().await;
+    assert!(proxy.received(Direction::Down) < READS * SIZE * 3 / 2);
 }
