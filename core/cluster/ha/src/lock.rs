@@ -145,6 +145,14 @@ impl Lock {
         }
     }
 
+    /// Repeats the releases that have failed, until the lock service answers. May be cancelled.
+    pub async fn finish_releases(&self) {
+        let limit = self.call_timeout.lock().get();
+        while self.release_previous(limit).await.is_err() {
+            sleep(POLL).await;
+        }
+    }
+
     /// Releases this node's earlier HA locks that are still unreleased, for example because the
     /// lock service could not be reached.
     async fn release_previous(&self, limit: Duration) -> Result<()> {

@@ -17,6 +17,7 @@ mod tests;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Time between two checks of an idle shared storage, which the rollback detection reads anyway.
+/// Without that detection, this is the time between two test reads.
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 /// Time limit for one health check of the storage.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -26,6 +27,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) async fn wait_for_damage(storage: &dyn Storage, node: &Node) -> Error {
     let is_shared = node.settings().storage_placement == Placement::Shared;
     let mut passed = None;
+    let mut last_read: Option<Instant> = None;
     loop {
         tokio::time::sleep(INTERVAL).await;
         if is_shared && passed.is_some_and(|at| node.is_storage_idle_since(at, IDLE_INTERVAL)) {
@@ -39,7 +41,8 @@ pub(crate) async fn wait_for_damage(storage: &dyn Storage, node: &Node) -> Error
 
         // A plugin may have no health check, or pass it while its reads hang.
         let has_failed = result.as_ref().is_err_and(|error| error.kind != ErrorKind::Unsupported);
-        let answers_reads = node.is_storage_idle_since(Instant::now(), IDLE_INTERVAL);
+        let answers_reads = node.is_storage_idle_since(Instant::now(), IDLE_INTERVAL)
+            || last_read.is_some_and(|at| at.elapsed() < IDLE_INTERVAL);
         if is_shared
             && node.has_ha()
             && node.unsealed_period().is_some()
@@ -47,6 +50,7 @@ pub(crate) async fn wait_for_damage(storage: &dyn Storage, node: &Node) -> Error
             && !answers_reads
         {
             result = storage.get(Op::within(TIMEOUT), HEARTBEAT_KEY).await.map(drop);
+            last_read = result.is_ok().then(Instant::now);
         }
 
         node.note_storage_health(&result);

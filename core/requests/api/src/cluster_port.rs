@@ -270,6 +270,9 @@ async fn record_heartbeat(node: &Node, request: Request<Incoming>) -> HttpRespon
             if node.is_outranked(&standby) {
                 response.headers.extend([(heartbeat::OUTRANKED, http::HeaderValue::from(1))]);
             }
+            if node.needs_write_test() {
+                response.headers.extend([(heartbeat::TEST_WRITE, http::HeaderValue::from(1))]);
+            }
             response.headers.extend(heartbeat::outage_headers(&node.outages()));
             response
                 .headers

@@ -35,8 +35,8 @@ const SLOW_TAKEOVER_MAX: Duration = Duration::from_secs(45);
 pub struct Forwarder {
     /// Maximum time until another node is active after the active one has crashed, on a fast storage.
     takeover_max: Duration,
-    /// Duration of the last successful lookup of the active node.
-    storage_round_trip: Mutex<Duration>,
+    /// Durations of the last two successful lookups of the active node.
+    storage_round_trips: Mutex<[Duration; 2]>,
     target: watch::Sender<Target>,
     /// Signal that wakes the task that finds the active node.
     wake: Notify,
@@ -69,7 +69,7 @@ impl Forwarder {
     pub fn new(takeover_max: Duration) -> Self {
         Self {
             takeover_max,
-            storage_round_trip: Mutex::default(),
+            storage_round_trips: Mutex::default(),
             target: watch::Sender::new(Target::Unknown),
             wake: Notify::new(),
             is_started: AtomicBool::new(false),
@@ -102,7 +102,9 @@ impl Forwarder {
 
     /// Returns the time that a failover may take at the present speed of the storage.
     fn takeover_time(&self) -> Duration {
-        let storage_time = *self.storage_round_trip.lock() * TAKEOVER_ROUND_TRIPS;
+        // One slow lookup does not show a slow storage.
+        let [previous, last] = *self.storage_round_trips.lock();
+        let storage_time = previous.min(last) * TAKEOVER_ROUND_TRIPS;
         self.takeover_max + storage_time.min(SLOW_TAKEOVER_MAX)
     }
 

@@ -20,6 +20,8 @@ const OUTAGE: HeaderName = HeaderName::from_static("x-strongroom-outage");
 pub(crate) const PROBES: HeaderName = HeaderName::from_static("x-strongroom-probes");
 /// Header of the response to a standby that must let another one take over first.
 pub(crate) const OUTRANKED: HeaderName = HeaderName::from_static("x-strongroom-outranked");
+/// Header of the response of an active node that cannot write to the storage.
+pub(crate) const TEST_WRITE: HeaderName = HeaderName::from_static("x-strongroom-test-write");
 
 #[derive(Deserialize, Serialize)]
 struct Heartbeat {

@@ -102,6 +102,7 @@ pub(crate) fn own_conditions(facts: &Facts) -> Vec<Condition> {
     );
     all.extend(facts.standby_read_problem().map(|why| Fault::STANDBY_READS.because(why)));
     all.extend(successor::standby_audit_condition(facts));
+    all.extend(successor::last_outage_condition(facts));
     all.extend(facts.observed.all());
     all
 }

@@ -80,7 +80,7 @@ pub(crate) struct Probes {
 struct State {
     entries: BTreeMap<Key, Entry>,
     next_scan: Option<Instant>,
-    earlier: parking_lot::Mutex<view::EarlierReads>,
+    earlier: Option<view::EarlierReads>,
 }
 
 /// The kind of a probe, and a text that is equal for all mounts that can share its result.
@@ -142,13 +142,16 @@ impl Probes {
 
         let mut deadline = None;
         if is_outdated || is_due {
-            let earlier = state.earlier.get_mut();
-            if is_outdated || !facts.store.is_idle_since(earlier.since, IDLE_READ_PERIOD) {
-                *earlier = view::EarlierReads::default();
-            }
+            let is_current =
+                |it: &view::EarlierReads| facts.store.is_idle_since(it.since, IDLE_READ_PERIOD);
+            let earlier = state.earlier.take().filter(|it| !is_outdated && is_current(it));
+            let earlier = parking_lot::Mutex::new(earlier.unwrap_or_default());
 
             state.next_scan = None;
-            let (found, reads) = scan::scan(facts, archives, barrier, &state.earlier).await?;
+            let (found, reads) = scan::scan(facts, archives, barrier, &earlier).await?;
+            // The values are decrypted, so they stay only if the next scan may use them.
+            state.earlier = Some(earlier.into_inner()).filter(is_current);
+
             self.start_due(&mut state, found, facts.clock.now().as_second(), is_fresh);
             let pause = (PAUSE_PER_READ * reads).clamp(PAUSE_MIN, PAUSE_MAX);
             state.next_scan = Some(Instant::now() + pause);

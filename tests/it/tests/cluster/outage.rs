@@ -24,3 +24,20 @@ async fn a_node_is_active_soon_after_an_outage_of_etcd() {
     assert!(start.elapsed() < TAKEOVER_MAX, "{:?}", start.elapsed());
     cluster.wait_until_serving().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_node_that_steps_down_during_an_outage_releases_its_lock_afterwards() {
+    let mut cluster = Cluster::start(StoreKind::Etcd).await;
+    cluster.wait_until_serving().await;
+    let former = cluster.active().await;
+
+    cluster.stores[0].crash();
+    cluster[former].root.write("sys/step-down", &serde_json::json!({})).await.unwrap();
+    cluster[former].server.logged("cannot release the HA lock").await;
+
+    cluster.stores[0].start_again().await;
+    let start = Instant::now();
+    cluster.active().await;
+    assert!(start.elapsed() < TAKEOVER_MAX, "{:?}", start.elapsed());
+}

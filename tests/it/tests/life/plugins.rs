@@ -13,8 +13,11 @@ use tempfile::TempDir;
 
 use super::{data, mount_kv, status};
 use crate::{
-    cluster::store::{Store, StoreKind},
-    support::{TestServer, repository},
+    cluster::{
+        nodes::{Cluster, start_server},
+        store::{Store, StoreKind},
+    },
+    support::{TestServer, binary, repository},
 };
 
 pub(super) fn sha256(file: &Path) -> String {
@@ -192,6 +195,26 @@ async fn a_blocked_plugin_does_not_stop_the_server() {
     server.launch();
     server.until("block in the plugin", async |_: &Client| blocked.exists()).await;
     assert!(server.stop().success());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_node_whose_plugin_hangs_gives_up_its_lock() {
+    let files = TempDir::new().unwrap();
+    let library = blocking_library(files.path());
+    let lock = Store::start(StoreKind::Etcd).await;
+    let stanzas = with_library(&library, &sha256(&library)) + &lock.stanza("ha_storage");
+    let server = start_server(&stanzas, binary(), None).await;
+    let cluster = Cluster::form(vec![server], vec![lock]).await;
+
+    fs::write(files.path().join("gate"), "").unwrap();
+    let start = Instant::now();
+    while !cluster[0].server.log().contains("steps down, because it cannot reach the storage") {
+        cluster.pause(start, "the node keeps its lock").await;
+    }
+
+    fs::remove_file(files.path().join("gate")).unwrap();
+    cluster.wait_until_serving().await;
 }
 
 #[tokio::test]

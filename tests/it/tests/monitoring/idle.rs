@@ -16,8 +16,8 @@ use crate::cluster::{
 
 /// Time over which reads are counted. It covers a scan of the readiness check.
 const WINDOW: Duration = Duration::from_secs(5);
-/// Reads per second of three nodes. The rollback detection needs three.
-const RATE_MAX: f64 = 6.0;
+/// Reads per second of three nodes. The rollback detection needs four.
+const RATE_MAX: f64 = 7.0;
 
 async fn reads(etcd: &Store) -> f64 {
     let mut stream = TcpStream::connect(etcd.address()).await.unwrap();

@@ -84,7 +84,9 @@ impl Forwarder {
         let start = Instant::now();
         let active = match node.active_node().await {
             Ok(active) => {
-                *self.storage_round_trip.lock() = start.elapsed();
+                let mut round_trips = self.storage_round_trips.lock();
+                let [_, last] = *round_trips;
+                *round_trips = [last, start.elapsed()];
                 active
             }
             Err(error) => {

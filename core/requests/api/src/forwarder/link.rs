@@ -96,6 +96,9 @@ impl Link {
             StatusCode::NO_CONTENT => {
                 node.note_probes_asked(heartbeat::probes_asked(response.headers()).unwrap_or(0));
                 node.note_outranked(response.headers().contains_key(heartbeat::OUTRANKED));
+                if response.headers().contains_key(heartbeat::TEST_WRITE) {
+                    node.start_write_test();
+                }
                 Ok(heartbeat::outages(response.headers()))
             }
             StatusCode::MISDIRECTED_REQUEST => Err(format!(

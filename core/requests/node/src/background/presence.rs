@@ -2,9 +2,15 @@
 //!
 //! The command has no keys and must not take the HA lock, and a single server has no lock at all.
 //! So the active node replaces a plain entry regularly, and deletes it when it is sealed. The entry
-//! does not check the claim: its value means nothing, and its failure must not end an activation.
+//! does not check the claim: its failure must not end an activation.
+//!
+//! While the active node cannot write the entry, its standbys try. A value from a standby proves
+//! that a failover would help.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering::Relaxed},
+    time::Duration,
+};
 
 use logical::Result;
 use plugin_api::{Op, Storage};
@@ -18,21 +24,51 @@ pub const HEARTBEAT_KEY: &str = "core/in-use";
 pub const HEARTBEAT_PERIOD: Duration = Duration::from_secs(10);
 /// Maximum time that sealing waits for the deletion of the heartbeat.
 const DELETION_TIME_MAX: Duration = Duration::from_secs(2);
+/// Start of the values that standbys write.
+const STANDBY_PREFIX: &str = "standby-";
 
-/// Writes one heartbeat, and waits until the next one is due.
+/// Writes heartbeats for as long as this node is active.
 pub(crate) async fn run(active: Arc<Active>, storage: Arc<dyn Storage>) -> Result<StepResult> {
+    let mut previous = None;
+    loop {
+        let has_failed = !write(&active, storage.as_ref()).await;
+        active.health.needs_write_test.store(has_failed, Relaxed);
+
+        let read = if has_failed { storage.get(op(), HEARTBEAT_KEY).await.ok() } else { None };
+        let stored = read.map(|entry| entry.map(|it| it.value).unwrap_or_default());
+        let is_new = previous.is_some() && stored != previous;
+        let is_from_standby =
+            stored.as_ref().is_some_and(|it| it.starts_with(STANDBY_PREFIX.as_bytes()));
+        active.health.only_standby_writes.store(is_new && is_from_standby, Relaxed);
+
+        previous = stored;
+        sleep(HEARTBEAT_PERIOD).await;
+    }
+}
+
+/// Writes one heartbeat of the active node, and reports whether that has succeeded.
+async fn write(active: &Active, storage: &dyn Storage) -> bool {
     let value = crypto::random::uuid().into();
     let failure = storage.put(op(), HEARTBEAT_KEY, value).await.err();
     // Other log lines report a storage that fails.
     if let Some(error) = &failure {
         tracing::debug!(%error, "cannot write the heartbeat to the storage, retrying");
     }
+
+    let is_written = failure.is_none();
     // The health checks of the storage find an outage, and notice its end sooner.
     *active.health.write_failure.lock() = failure.filter(|error| !error.retryable).map(|error| {
         format!("the storage accepts no writes: {error}; check its space and its permissions")
     });
-    sleep(HEARTBEAT_PERIOD).await;
-    Ok(StepResult::Repeat)
+    is_written
+}
+
+/// Shows the active node that this standby can write.
+pub(crate) async fn write_as_standby(storage: Arc<dyn Storage>) {
+    let value = format!("{STANDBY_PREFIX}{}", crypto::random::uuid()).into();
+    if let Err(error) = storage.put(Op::within(HEARTBEAT_PERIOD), HEARTBEAT_KEY, value).await {
+        tracing::debug!(%error, "this standby cannot write to the storage either");
+    }
 }
 
 /// Deletes the heartbeat. If it stays, a migration only waits before it begins.

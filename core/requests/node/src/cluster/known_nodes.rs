@@ -61,9 +61,16 @@ pub(crate) async fn run(active: Arc<Active>, facts: Weak<Facts>) -> Result<StepR
 
         compared_at = Instant::now();
         match remember(&active, present.clone()).await {
-            Ok(_) => compared = present,
-            // Other log lines report a storage that fails.
-            Err(error) => tracing::debug!(%error, "cannot read the list of known nodes, retrying"),
+            Ok(nodes) => {
+                facts.checks.lock().succession.known_nodes = nodes.len();
+                compared = present;
+            }
+            Err(error) => {
+                // Other log lines report a storage that fails.
+                tracing::debug!(%error, "cannot read the list of known nodes, retrying");
+                let count = &mut facts.checks.lock().succession.known_nodes;
+                *count = present.len().max(*count);
+            }
         }
     }
 }

@@ -36,6 +36,10 @@ pub(crate) struct ActiveHealth {
     pub(crate) is_probed: Arc<AtomicBool>,
     /// Why a shared storage has refused the last heartbeat.
     pub(crate) write_failure: Mutex<Option<String>>,
+    /// Whether the last heartbeat in the storage has failed, so that standbys must try to write one.
+    pub(crate) needs_write_test: AtomicBool,
+    /// Whether a standby has written a heartbeat between the last two failures of this node.
+    pub(crate) only_standby_writes: AtomicBool,
     /// Result of the last check for expiring issuers.
     pub(super) issuers: Mutex<Vec<Condition>>,
 }

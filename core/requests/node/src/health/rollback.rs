@@ -26,7 +26,7 @@ use crate::{
 const ROLLBACK_MARKER: &str = "core/check-rollback";
 /// Time between two checks.
 const PERIOD: Duration = Duration::from_secs(1);
-/// Time between two reads of a missing marker while the storage is idle.
+/// Time between two reads of a missing marker on a standby, while the storage is idle.
 const IDLE_MARKER_PERIOD: Duration = Duration::from_secs(10);
 
 /// Compares the storage with the commits that this node has seen.
@@ -73,13 +73,16 @@ impl RollbackDetector {
 
         let store = &self.facts.store;
         let is_new = store.take_rollback();
-        let is_idle = marker_read.is_some_and(|at| store.is_idle_since(at, IDLE_MARKER_PERIOD));
+        let is_idle = active.is_none()
+            && marker_read.is_some_and(|at| store.is_idle_since(at, IDLE_MARKER_PERIOD));
         if is_idle && !is_new && !self.facts.observed.has(Fault::STORAGE_ROLLBACK) {
             return Ok(());
         }
 
-        *marker_read = Some(Instant::now());
-        self.report_rollback(is_new).await
+        let start = Instant::now();
+        self.report_rollback(is_new).await?;
+        *marker_read = Some(start);
+        Ok(())
     }
 
     /// Compares the storage with the memory of this node. An activation calls this before its claim

@@ -1,21 +1,24 @@
 //! Lets a standby take over from an active node with an outage, and ranks the standbys.
 //!
 //! An outage may hit all nodes, and failovers would then only interrupt what still works. So the
-//! heartbeats of the standbys report on their storage, and during an audit outage on their devices.
+//! heartbeats of a standby say whether it shares the outage. A standby tests its storage and its
+//! audit devices. It learns of other outages by taking over, so these go round at most once.
 
 use std::{
-    sync::{Arc, Weak},
+    sync::{Arc, Weak, atomic::Ordering::Relaxed},
     time::Duration,
 };
 
 use audit::Broker;
+use plugin_api::Op;
 use sys::{Condition, Fault, HaNode, ReadinessState};
 use tokio::time::{Instant, sleep};
 
 use crate::{
     active::served_view,
+    background::presence::HEARTBEAT_KEY,
     facts::{Facts, state::State},
-    readiness::standbys::readiness_of,
+    readiness::standbys::{missing_format, readiness_of},
 };
 
 /// Time between two looks for an outage. A look uses only the memory.
@@ -23,6 +26,15 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// Time for which an outage must spare a standby. Nodes notice the start and the end of a shared
 /// outage at different times.
 const OUTAGE_MAX: Duration = Duration::from_secs(10);
+/// Replaces [`OUTAGE_MAX`] for the storage, whose checks can be 11 s apart.
+const STORAGE_OUTAGE_MAX: Duration = Duration::from_secs(15);
+/// Time limit of the read that confirms the loss of the storage.
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time for which a node remembers an outage that no active node shows. A successor needs a while
+/// to notice an outage.
+const MEMORY: Duration = Duration::from_mins(2);
+/// The faults for which a standby has a test.
+const TESTED: [Fault; 3] = [Fault::STORAGE_UNREACHABLE, Fault::STORAGE, Fault::AUDIT];
 /// Minimum time between two step-downs of a node, in case a standby shares an outage unknowingly.
 const PAUSE: Duration = Duration::from_mins(1);
 
@@ -35,11 +47,14 @@ enum Fitness {
     Ready,
 }
 
-/// An outage of the active node, with the reason for the log.
+/// What an active node knows about the extent of its outage.
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum Outage {
-    Own(&'static str),
-    Shared(&'static str),
+enum Extent {
+    /// A standby does not report the outage.
+    Own,
+    /// Only a node that sends no heartbeats could take over.
+    Unknown,
+    Shared,
 }
 
 /// Makes an active node step down for a lasting outage that a standby does not share.
@@ -51,41 +66,97 @@ pub(crate) async fn watch(facts: Weak<Facts>, step_down: impl Fn(&str)) {
     loop {
         sleep(PERIOD).await;
         let Some(facts) = facts.upgrade().filter(|it| it.has_ha()) else { return };
-        let found = outage(&facts);
+        forget_ended_outage(&facts);
+
+        let found = outage(&facts).map(|fault| (fault, extent(&facts)));
         if found != known {
             known = found;
             since = Instant::now();
         }
+        let lasting = known.filter(|(fault, _)| since.elapsed() >= patience(*fault));
+        let Some((fault, extent)) = lasting else { continue };
 
-        match known.filter(|_| since.elapsed() >= OUTAGE_MAX) {
-            Some(Outage::Own(why)) if is_due(&mut stepped_down) => step_down(&format!("it {why}")),
-            Some(Outage::Shared(why)) if is_due(&mut warned) => {
-                tracing::warn!("this node {why}, and no standby can take over");
-            }
-            _ => {}
+        let should_yield = match extent {
+            Extent::Own => true,
+            // No node that cannot read becomes active, so the role does not go back and forth.
+            Extent::Unknown => fault == Fault::STORAGE_UNREACHABLE && !can_read(&facts).await,
+            Extent::Shared => false,
+        };
+        if should_yield && is_due(&mut stepped_down) {
+            let untested = (!TESTED.contains(&fault)).then(|| (fault, Instant::now()));
+            facts.checks.lock().succession.last_outage = untested;
+            step_down(&format!("it {}", describe(fault)));
+        } else if !should_yield && is_due(&mut warned) {
+            tracing::warn!("this node {}, and no standby can take over", describe(fault));
         }
     }
 }
 
 /// Returns the outage of an active node, unless its cause lies in the data or in another cluster.
-fn outage(facts: &Facts) -> Option<Outage> {
-    facts.state.load().active()?;
-    let faults = super::outages(facts);
-    let lacks_storage = faults.contains(&Fault::STORAGE_UNREACHABLE);
-    let why = if lacks_storage {
-        "cannot reach the storage"
-    } else if faults.contains(&Fault::AUDIT) {
-        "cannot write the audit log"
-    } else if faults.contains(&Fault::STATE_NOT_LOADED) && facts.checks.lock().has_failed_reload {
-        "cannot load its state"
-    } else {
-        return None;
-    };
+fn outage(facts: &Facts) -> Option<Fault> {
+    let state = facts.state.load();
+    let active = state.active()?;
+    let mut faults = super::outages(facts);
+    faults.extend(active.health.only_standby_writes.load(Relaxed).then_some(Fault::STORAGE));
 
-    // Standbys may exist although no heartbeat arrives. A node without storage can safely leave the
-    // lock to them: no node with that outage can become active, so the role does not go back and forth.
-    let is_own = best_standby(facts).map_or(lacks_storage, |best| best > Fitness::Unable);
-    Some(if is_own { Outage::Own(why) } else { Outage::Shared(why) })
+    faults.retain(|fault| match *fault {
+        Fault::DAMAGED_RATE_LIMIT | Fault::SECONDARY_INCOMPLETE | Fault::NEW_CLUSTER => false,
+        Fault::STATE_NOT_LOADED => facts.checks.lock().has_failed_reload,
+        // A promotion is replacing the state, and may end the outage.
+        Fault::RELAY => active.gate.invalidation().is_none(),
+        _ => true,
+    });
+    // A failing storage also causes other outages.
+    TESTED.into_iter().find(|it| faults.contains(it)).or(faults.first().copied())
+}
+
+fn extent(facts: &Facts) -> Extent {
+    let known_nodes = facts.checks.lock().succession.known_nodes;
+    match best_standby(facts) {
+        Some(Fitness::NotReady | Fitness::Ready) => Extent::Own,
+        Some(Fitness::Unable) if facts.current_standbys().len() + 1 >= known_nodes => {
+            Extent::Shared
+        }
+        _ => Extent::Unknown,
+    }
+}
+
+fn patience(fault: Fault) -> Duration {
+    match fault {
+        Fault::STORAGE_UNREACHABLE | Fault::STORAGE => STORAGE_OUTAGE_MAX,
+        _ => OUTAGE_MAX,
+    }
+}
+
+fn describe(fault: Fault) -> String {
+    match fault {
+        Fault::STORAGE_UNREACHABLE => "cannot reach the storage".to_owned(),
+        Fault::STORAGE => "cannot write to the storage".to_owned(),
+        Fault::AUDIT => "cannot write the audit log".to_owned(),
+        _ => format!("has the outage {}", fault.code),
+    }
+}
+
+async fn can_read(facts: &Facts) -> bool {
+    facts.storage.get(Op::within(READ_TIMEOUT), HEARTBEAT_KEY).await.is_ok()
+}
+
+fn forget_ended_outage(facts: &Facts) {
+    let outages = super::outages(facts);
+    let last_outage = &mut facts.checks.lock().succession.last_outage;
+    *last_outage = match *last_outage {
+        Some((fault, _)) if outages.contains(&fault) => Some((fault, Instant::now())),
+        other => other.filter(|(_, seen)| seen.elapsed() < MEMORY),
+    };
+}
+
+/// Returns the warning of a standby that has stepped down for an outage which it cannot test. The
+/// subject is the code of the outage.
+pub(super) fn last_outage_condition(facts: &Facts) -> Option<Condition> {
+    facts.as_standby()?;
+    let (fault, _) = facts.checks.lock().succession.last_outage?;
+    let message = "this standby had that outage while it was active; its log names the cause";
+    Some(Fault::STANDBY_DIFFERS.about(fault.code, message))
 }
 
 /// Reports whether another standby would replace this active node better than `standby`.
@@ -100,8 +171,16 @@ fn best_standby(facts: &Facts) -> Option<Fitness> {
 }
 
 fn fitness(facts: &Facts, standby: &HaNode) -> Fitness {
-    let disables = |it: &Condition| it.disables_node() || it.is(Fault::AUDIT_DEVICE);
-    if !facts.may_become_active(standby) || standby.conditions.iter().any(disables) {
+    let outage = outage(facts);
+    let disables = |it: &Condition| {
+        let had_outage =
+            it.is(Fault::STANDBY_DIFFERS) && outage.is_some_and(|own| own.code == it.subject);
+        had_outage || it.disables_node() || it.is(Fault::AUDIT_DEVICE)
+    };
+    if !facts.may_become_active(standby)
+        || missing_format(facts, standby).is_some()
+        || standby.conditions.iter().any(disables)
+    {
         return Fitness::Unable;
     }
 

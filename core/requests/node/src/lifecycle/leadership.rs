@@ -9,7 +9,7 @@ use std::{
 
 use ha::{HeldLock, LockLoss};
 use logical::{Error, Result};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::{
     Node,
@@ -47,6 +47,16 @@ impl Node {
         let why = "another node is active, or is initializing the storage; retry if this node stays \
                    uninitialized";
         acquired.ok_or_else(|| Error::unavailable(why, "the HA lock is held"))
+    }
+
+    /// Waits before the next attempt to become active.
+    async fn pause_competing(&self, pause: Duration) {
+        let end = sleep(pause);
+        if pause == STEP_DOWN_PAUSE {
+            // No other node can use the pause while the lock service keeps this node's lock.
+            let _ = timeout(pause, self.lock.finish_releases()).await;
+        }
+        end.await;
     }
 
     /// Activates the node if it gets the HA lock within [`LOCK_WAIT`].
@@ -155,7 +165,7 @@ async fn run(node: Weak<Node>, unsealed: Arc<Unsealed>) {
         }
         let Some(node) = node.upgrade() else { return };
         let attempt = async {
-            sleep(pause).await;
+            node.pause_competing(pause).await;
             node.try_to_lead(&unsealed).await
         };
         let attempt = tokio::select! {
@@ -216,6 +226,6 @@ async fn run_checks(node: Weak<Node>, unsealed: Arc<Unsealed>) {
     }
     if let Some(node) = node.upgrade() {
         node.facts.protection.end_proofs();
-        node.rounds.forget();
+        node.rounds.forget().await;
     }
 }

@@ -1,6 +1,8 @@
 //! Reads concurrently what each activation needs, because its parts load one after the other.
 
-use futures_util::{StreamExt, TryStreamExt, future::join, stream};
+use std::pin::pin;
+
+use futures_util::{StreamExt, TryStreamExt, stream};
 use plugin_api::Storage;
 use storage::Cache;
 
@@ -51,8 +53,15 @@ pub(super) async fn during<T>(cache: Option<&Cache>, load: impl Future<Output = 
 
     let reads: Vec<_> = NAMES.iter().map(|name| read(cache, name)).collect();
     let reads = stream::iter(reads).buffer_unordered(READS_MAX).try_collect::<()>();
-    // `load` repeats a read that has failed, and reports the error.
-    join(load, reads).await.0
+
+    let mut load = pin!(load);
+    tokio::select! {
+        biased;
+        // This cancels the remaining reads, so none of them fills the cache later.
+        loaded = &mut load => loaded,
+        // `load` repeats a read that has failed, and reports the error.
+        _ = reads => load.await,
+    }
 }
 
 async fn read(cache: &Cache, name: &str) -> plugin_api::Result<()> {

@@ -1,7 +1,7 @@
 //! The entry points of `health` and `readiness` for the server and the HTTP layer.
 
 use std::{
-    sync::Arc,
+    sync::{Arc, atomic::Ordering::Relaxed},
     time::{Duration, Instant},
 };
 
@@ -10,6 +10,7 @@ use tokio::sync::Notify;
 
 use crate::{
     Health, Node,
+    background::presence,
     health::{self, NO_RENEWAL},
 };
 
@@ -48,6 +49,16 @@ impl Node {
     /// Records whether the active node knows a better successor than this standby.
     pub fn note_outranked(&self, is_outranked: bool) {
         self.facts.checks.lock().succession.is_outranked = is_outranked;
+    }
+
+    /// Reports whether this active node cannot write to the storage, so that its standbys must try.
+    pub fn needs_write_test(&self) -> bool {
+        self.facts.state.load().active().is_some_and(|it| it.health.needs_write_test.load(Relaxed))
+    }
+
+    /// Starts a write that shows the active node whether this standby could replace it.
+    pub fn start_write_test(&self) {
+        tokio::spawn(presence::write_as_standby(Arc::clone(&self.facts.storage)));
     }
 
     /// Reports whether a poll of the storage can be skipped. See [`barrier::Store::is_idle_since`].

@@ -73,12 +73,11 @@ impl Rounds {
         )))
     }
 
-    /// Drops the results, because the node is sealed or its data is being replaced.
-    pub(crate) fn forget(&self) {
+    /// Drops the results, because the node is sealed or its data is being replaced. Waits for the
+    /// end of a running round, which holds decrypted values.
+    pub(crate) async fn forget(&self) {
         *self.facts.probes.lock() = ProbeProgress::default();
-        if let Ok(mut probes) = self.probes.try_lock() {
-            *probes = Probes::default();
-        }
+        *self.probes.lock().await = Probes::default();
     }
 
     /// Makes the next round notice a reloaded configuration.
@@ -150,7 +149,8 @@ impl Rounds {
         if let Some(active) = active
             && !has_data(active).await
         {
-            return self.forget();
+            drop(probes);
+            return self.forget().await;
         }
         let is_disputed = active.is_some() && self.has_new_dispute();
         let (depth, answered) = self.begin(active, is_demanded || is_disputed);

@@ -15,8 +15,7 @@ const CONDITIONS_MAX: usize = 8;
 /// Compares a standby with this active node.
 pub(crate) fn readiness_of(facts: &Facts, standby: &HaNode) -> Readiness {
     let mut readiness = compare_profiles(facts, standby);
-    let format = facts.state.load().active().map_or(0, |active| active.format.get());
-    if supported_format(standby.data_format, &standby.version) < format {
+    if let Some(format) = missing_format(facts, standby) {
         readiness.state = ReadinessState::NotReady;
         let message = format!(
             "the standby cannot become active, because its release lacks data format {format}; \
@@ -26,6 +25,12 @@ pub(crate) fn readiness_of(facts: &Facts, standby: &HaNode) -> Readiness {
         readiness.differences.insert(0, Difference { kind, subject, message });
     }
     readiness
+}
+
+/// Returns the data format of the cluster, if the release of a standby lacks it.
+pub(crate) fn missing_format(facts: &Facts, standby: &HaNode) -> Option<u32> {
+    let format = facts.state.load().active()?.format.get();
+    (supported_format(standby.data_format, &standby.version) < format).then_some(format)
 }
 
 fn compare_profiles(facts: &Facts, standby: &HaNode) -> Readiness {

@@ -124,3 +124,16 @@ async fn both_directions_of_the_link_must_work() {
     assert!(old[0].root.read("plain/a").await.unwrap().is_some());
     check_move(&old, &new, "", 2, &["are both primaries"]);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: tests/run full runs it"]
+async fn each_node_tries_once_to_reach_the_new_cluster() {
+    let old = SiteSettings { nodes: 2, ..SiteSettings::new("old", Storage::Raft) }.start().await;
+    let mut new = start_empty(SiteSettings::new("new", Storage::File)).await;
+    complete_move(&old, &mut new);
+
+    new.link().await.down();
+    old.logged("steps down, because it has the outage relay").await;
+    old.logged("has the outage relay, and no standby can take over").await;
+    assert_eq!(old.log().matches("steps down, because it has the outage").count(), 1);
+}
