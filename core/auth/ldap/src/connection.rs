@@ -57,6 +57,19 @@ pub(crate) fn failed(why: impl std::fmt::Display) -> Error {
     Error::new(Code::Upstream, format!("ldap operation failed: {why}"))
 }
 
+/// Connects to the first server that responds within `time`. The error has the cause for each server.
+pub(crate) async fn connect_any(
+    servers: &[Server],
+    time: Duration,
+) -> std::result::Result<Box<dyn Stream>, String> {
+    let attempts = servers.iter().map(wire::connect).collect();
+    let late = || format!("no answer within {time:?}");
+    dial::first_host(attempts, time, late).await.map_err(|causes| {
+        let causes = servers.iter().zip(causes).map(|(it, why)| format!("{}: {why}", it.address));
+        causes.collect::<Vec<_>>().join("; ")
+    })
+}
+
 /// An entry of the directory.
 pub(crate) struct Entry {
     pub(crate) dn: String,
@@ -110,16 +123,10 @@ impl Connection {
     pub(crate) async fn open(servers: &[Server], config: &Config) -> Result<Self> {
         let share = CONNECT_TIME_MAX / u32::try_from(servers.len().max(1)).unwrap_or(1);
         let time = limited(config.connection_timeout, share);
-        let mut failures = Vec::new();
-        for server in servers {
-            let why = match dial::timeout(time, wire::connect(server)).await {
-                Ok(Ok(stream)) => return Self::on(stream, config).await,
-                Ok(Err(why)) => why,
-                Err(_) => format!("no answer within {time:?}"),
-            };
-            failures.push(format!("{}: {why}", server.address));
+        match connect_any(servers, time).await {
+            Ok(stream) => Self::on(stream, config).await,
+            Err(causes) => Err(failed(format!("cannot connect to a server in url: {causes}"))),
         }
-        Err(failed(format!("cannot connect to a server in url: {}", failures.join("; "))))
     }
 
     async fn on(stream: Box<dyn Stream>, config: &Config) -> Result<Self> {

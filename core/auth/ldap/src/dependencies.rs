@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use sdk::{Code, Dependency, Error, Result};
 
-use crate::{config::Config, servers::servers, wire};
+use crate::{config::Config, connection::connect_any, servers::servers};
 
 /// Time for the answer of one server.
 const SERVER_TIME_MAX: Duration = Duration::from_secs(5);
@@ -23,16 +23,9 @@ pub(crate) fn directory(config: Config) -> Dependency {
 }
 
 async fn reach_any(config: Config) -> Result<()> {
-    let (all, mut causes) = (servers(&config, "url", &config.url)?, Vec::new());
-    for server in &all {
-        let cause = match dial::timeout(SERVER_TIME_MAX, wire::connect(server)).await {
-            Ok(Ok(_)) => return Ok(()),
-            Ok(Err(cause)) => cause,
-            Err(_) => format!("no answer within {SERVER_TIME_MAX:?}"),
-        };
-        causes.push(format!("{}: {cause}", server.address));
-    }
-    let causes = causes.join("; ");
+    let all = servers(&config, "url", &config.url)?;
+    let Err(causes) = connect_any(&all, SERVER_TIME_MAX).await else { return Ok(()) };
+
     let text = format!("cannot reach the LDAP server: {causes}; allow this node in the firewall");
     Err(Error::new(Code::Upstream, text))
 }

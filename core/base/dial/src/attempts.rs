@@ -5,6 +5,26 @@ use std::time::Duration;
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::time::sleep;
 
+/// Maximum number of hosts that one call tries at the same time.
+const HOSTS_MAX: usize = 16;
+
+/// Tries hosts in the order of preference, each with a [`timeout`](crate::timeout) of `limit`. The
+/// next host starts after `limit` even if a lookup still runs. `late` creates the error of a timeout.
+pub async fn first_host<T, E>(
+    attempts: Vec<impl Future<Output = Result<T, E>>>,
+    limit: Duration,
+    late: impl Fn() -> E,
+) -> Result<T, Vec<E>> {
+    let mut limited = Vec::new();
+    for attempt in attempts {
+        limited
+            .push(async { crate::timeout(limit, attempt).await.unwrap_or_else(|_| Err(late())) });
+    }
+
+    // Without the margin, the head start and the timeout of one host could each start another host.
+    first_success(limited, limit.saturating_add(crate::HEAD_START), HOSTS_MAX).await
+}
+
 /// Returns the first success and cancels the other attempts, or returns all errors in the order of
 /// `attempts`.
 ///
@@ -60,6 +80,18 @@ mod tests {
             pending().await
         };
         first_success(vec![first.boxed(), second.boxed()], SHORT, 2).await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_hanging_lookup_does_not_hold_up_the_next_host() {
+        let hanging = async {
+            let _lookup = crate::time_limit::StoppedClocks::new();
+            pending().await
+        };
+        let attempts = vec![hanging.boxed(), ready(Ok(2)).boxed(), ready(Ok(3)).boxed()];
+        let connecting = first_host(attempts, SHORT, || ());
+        let limit = crate::lookup::LOOKUP_TIME_MAX / 2;
+        assert_eq!(tokio::time::timeout(limit, connecting).await, Ok(Ok(2)));
     }
 
     #[tokio::test]

@@ -14,7 +14,7 @@ use std::{io, net::SocketAddr, time::Duration};
 use tokio::net::TcpStream;
 
 pub use crate::{
-    attempts::first_success,
+    attempts::{first_host, first_success},
     lookup::{lookup, lookup_fresh},
     time_limit::timeout,
 };

@@ -32,6 +32,10 @@ const RECENT: Duration = Duration::from_secs(60);
 const WAIT_IF_RECENT: Duration = Duration::from_millis(250);
 /// The wait for other names. Their addresses have more likely changed, and left the DNS caches.
 const WAIT_IF_OLD: Duration = Duration::from_secs(1);
+/// Age of an answer from which its addresses may well belong to another machine.
+const STALE: Duration = Duration::from_hours(1);
+/// The wait before stale addresses are used. The system's resolver repeats a lost query after 5 s.
+const WAIT_IF_STALE: Duration = Duration::from_secs(6);
 
 static SYSTEM: Lookups = Lookups::new(ask_system);
 
@@ -92,6 +96,22 @@ struct Known {
     addresses: Vec<SocketAddr>,
     /// End of the last lookup, even if it failed.
     asked: Instant,
+    /// End of the last successful lookup.
+    answered: Instant,
+}
+
+impl Known {
+    /// Returns the duration of a lookup after which callers use these addresses.
+    fn wait(&self, now: Instant) -> Duration {
+        // A recent failure counts too, so that a long DNS outage does not delay each connection.
+        if now.duration_since(self.asked) < RECENT {
+            WAIT_IF_RECENT
+        } else if now.duration_since(self.answered) < STALE {
+            WAIT_IF_OLD
+        } else {
+            WAIT_IF_STALE
+        }
+    }
 }
 
 impl Lookups {
@@ -116,8 +136,7 @@ impl Lookups {
 
     async fn ask_or_recall(&'static self, host: &str) -> Found {
         let wait = match self.known.lock().get(host) {
-            Some(known) if known.asked.elapsed() < RECENT => WAIT_IF_RECENT,
-            Some(_) => WAIT_IF_OLD,
+            Some(known) => known.wait(Instant::now()),
             None => LOOKUP_TIME_MAX,
         };
 
@@ -165,9 +184,12 @@ impl Lookups {
 
     fn remember(&self, host: &str, found: &Found) {
         let mut known = self.known.lock();
-        let addresses = match (found, known.remove(host)) {
-            (Ok(addresses), _) => addresses.clone(),
-            (Err(error), Some(last)) if error.kind() != io::ErrorKind::NotFound => last.addresses,
+        let now = Instant::now();
+        let entry = match (found, known.remove(host)) {
+            (Ok(addresses), _) => Known { addresses: addresses.clone(), asked: now, answered: now },
+            (Err(error), Some(last)) if error.kind() != io::ErrorKind::NotFound => {
+                Known { asked: now, ..last }
+            }
             // The address of a deleted record may soon belong to another machine.
             (Err(_), _) => return,
         };
@@ -176,6 +198,6 @@ impl Lookups {
             let oldest = known.values().map(|entry| entry.asked).min();
             known.retain(|_, entry| Some(entry.asked) != oldest);
         }
-        known.insert(host.to_owned(), Known { addresses, asked: Instant::now() });
+        known.insert(host.to_owned(), entry);
     }
 }

@@ -56,6 +56,7 @@ fn builder(settings: &ClientSettings, address: Option<IpAddr>) -> Result<ClientB
         .tls_backend_preconfigured(config)
         .redirect(Policy::none())
         .retry(reqwest::retry::never())
+        .dial_timeout(settings.timeout)
         .timeout(settings.timeout)
         .user_agent(concat!("strongroom/", env!("CARGO_PKG_VERSION")));
     if !settings.proxy.is_empty() {

@@ -108,14 +108,14 @@ fn url_hosts(url: &str) -> Option<(&str, u16)> {
 }
 
 async fn reach_any(connection: &Connection, hosts: &[Host]) -> Result<()> {
-    let mut causes = Vec::new();
-    for host in hosts {
-        match dial::timeout(HOST_TIME_MAX, reach(connection, host)).await {
-            Ok(Ok(())) => return Ok(()),
-            Ok(Err(failure)) => causes.push(format!("{host}: {}", failure.text)),
-            Err(_) => causes.push(format!("{host}: no answer within {HOST_TIME_MAX:?}")),
-        }
-    }
+    let attempts = hosts.iter().map(|host| reach(connection, host)).collect();
+    let late = || Failure::unavailable(format!("no answer within {HOST_TIME_MAX:?}"));
+    let Err(failures) = dial::first_host(attempts, HOST_TIME_MAX, late).await else {
+        return Ok(());
+    };
+
+    let causes: Vec<_> =
+        hosts.iter().zip(failures).map(|(host, it)| format!("{host}: {}", it.text)).collect();
     let text = causes.join("; ") + "; allow this node in the firewall and in the database";
     Err(Failure::unavailable(text).into_error("cannot reach the database"))
 }

@@ -83,9 +83,9 @@ impl Session {
         is_trial: bool,
     ) -> Answer<Self> {
         let (address, details) = (connection.address()?, &connection.details);
-        let mut failure = Failure::unavailable("connection_url has no host");
+        let mut logins = Vec::new();
         for host in &address.hosts {
-            let opened = async {
+            logins.push(async {
                 Ok::<_, Failure>(match connection.plugin()? {
                     Plugin::Postgresql => {
                         let options = postgresql::Options::new(&address, details)?;
@@ -98,16 +98,21 @@ impl Session {
                         Self::Mysql(options.open(host, user, password).await?)
                     }
                 })
-            };
-            let time = address.connect_time();
-            let late = || Failure::unavailable(format!("no login within {} s", time.as_secs()));
-            match dial::timeout(time, opened).await.unwrap_or_else(|_| Err(late())) {
-                Ok(session) => return Ok(session),
-                // The caller tries another password after a refused login.
-                Err(_) if failure.kind == FailureKind::Login => {}
-                Err(Failure { kind, text }) => {
-                    failure = Failure { kind, text: format!("cannot log in at {host}: {text}") };
-                }
+            });
+        }
+
+        let time = address.connect_time();
+        let late = || Failure::unavailable(format!("no login within {} s", time.as_secs()));
+        let failures = match dial::first_host(logins, time, late).await {
+            Ok(session) => return Ok(session),
+            Err(failures) => failures,
+        };
+
+        let mut failure = Failure::unavailable("connection_url has no host");
+        for (host, Failure { kind, text }) in address.hosts.iter().zip(failures) {
+            // The caller tries another password after a refused login.
+            if failure.kind != FailureKind::Login {
+                failure = Failure { kind, text: format!("cannot log in at {host}: {text}") };
             }
         }
         Err(failure)
