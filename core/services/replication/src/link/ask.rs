@@ -5,6 +5,7 @@ use std::time::Duration;
 use cluster::link::LinkReply;
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use logical::Result;
+use tokio::time::timeout;
 
 use crate::link::{
     Kind, Links,
@@ -12,9 +13,6 @@ use crate::link::{
     messages::{self, Greeting, Reply},
     records::{Member, Own},
 };
-
-/// Time limit for the reply of one node.
-const REPLY_MAX: Duration = Duration::from_secs(3);
 
 /// What a DR secondary says about its role.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -35,21 +33,22 @@ impl Links {
         Ok(self.read(Kind::Dr).await?.map(|it| it.own.primary_id).filter(|id| !id.is_empty()))
     }
 
-    /// Asks the nodes of the DR secondary `id` once. A removed secondary counts as following.
-    pub async fn ask_secondary(&self, id: &str) -> Result<Answer> {
+    /// Asks the nodes of the DR secondary `id` once, and waits at most for the time `limit`. A removed
+    /// secondary counts as following.
+    pub async fn ask_secondary(&self, id: &str, limit: Duration) -> Result<Answer> {
         let Some(records) = self.read(Kind::Dr).await? else { return Ok(Answer::Follows) };
         let member = records.members.get(id).filter(|_| !self.state.of(Kind::Dr).is_connected(id));
         let Some(member) = member else { return Ok(Answer::Follows) };
-        Ok(self.ask_nodes(&records.own, member).await)
+        Ok(self.ask_nodes(&records.own, member, limit).await)
     }
 
     /// Asks all nodes of a DR secondary, and returns the answer of the active one.
-    pub(super) async fn ask_nodes(&self, own: &Own, member: &Member) -> Answer {
+    pub(super) async fn ask_nodes(&self, own: &Own, member: &Member, limit: Duration) -> Answer {
         let greeting = Greeting::new(self.host.identity(), Kind::Dr, &own.id, own.epoch);
         let greeting = messages::encode(&greeting);
         let mut answers = FuturesUnordered::new();
         for address in &member.addresses {
-            answers.push(ask_node(address, own, &greeting));
+            answers.push(ask_node(address, own, &greeting, limit));
         }
         while let Some(answer) = answers.next().await {
             if answer != Answer::Silent {
@@ -60,10 +59,13 @@ impl Links {
     }
 }
 
-async fn ask_node(address: &str, own: &Own, greeting: &[u8]) -> Answer {
-    let reply = cluster::link::connect(host_port(address), &own.secret.0, greeting, REPLY_MAX);
+async fn ask_node(address: &str, own: &Own, greeting: &[u8], limit: Duration) -> Answer {
+    let reply = cluster::link::connect(host_port(address), &own.secret.0, greeting, limit);
+    // The limit of the connection does not include the DNS lookup.
+    let reply = timeout(limit, reply).await;
+
     // Anybody could send a reply without the proof of the secret.
-    let Ok(LinkReply::Proven(reply, _)) = reply.await else { return Answer::Silent };
+    let Ok(Ok(LinkReply::Proven(reply, _))) = reply else { return Answer::Silent };
     match messages::decode(&reply) {
         Some(Reply::Welcome(primary)) if !primary.is_demoted && primary.epoch > own.epoch => {
             Answer::Promoted

@@ -16,7 +16,7 @@ use crate::link::{
     Answer, Kind, LinkState, Links,
     manage::required,
     messages::{self, Greeting},
-    search::Search,
+    search::{CONNECT_MAX, Search},
     state::Connection,
 };
 
@@ -82,7 +82,7 @@ impl Links {
         let records = self.read(Kind::Dr).await.map_err(|it| format!("cannot be read: {it}"))?;
         let found = records.as_ref().and_then(|it| Some((&it.own, it.members.get(id)?)));
         let (own, member) = found.ok_or("was removed")?;
-        match self.ask_nodes(own, member).await {
+        match self.ask_nodes(own, member, CONNECT_MAX).await {
             Answer::Follows => Ok(()),
             Answer::Promoted | Answer::NotDemoted | Answer::Silent => Err(format!(
                 "does not answer this cluster at {}, so no request could be relayed; check its \

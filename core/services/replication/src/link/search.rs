@@ -17,7 +17,7 @@ use crate::link::{
 };
 
 /// Time limit for one connection, until the reply to its greeting.
-const CONNECT_MAX: Duration = Duration::from_secs(10);
+pub(super) const CONNECT_MAX: Duration = Duration::from_secs(10);
 /// Pause after the first failure at an address. It doubles with each further failure.
 const PAUSE_MIN: Duration = Duration::from_millis(25);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
