@@ -295,7 +295,14 @@ impl Node {
             Role::Voter => Some(ids.clone()),
             Role::NonVoter | Role::Removed => groups.last().map(|voters| voters - &ids),
         });
-        self.check_quorums(&groups).await?;
+        let has_role = members.get_joint_config().iter().all(|voters| match role {
+            Role::Voter => voters.contains(&id),
+            Role::NonVoter => !voters.contains(&id),
+            Role::Removed => false,
+        });
+        if !has_role {
+            self.check_quorums(&groups).await?;
+        }
 
         // An interrupted removal leaves a member without a vote, which autopilot must not promote.
         let is_non_voter = role != Role::Voter;

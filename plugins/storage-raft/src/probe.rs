@@ -7,8 +7,10 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::{StreamExt as _, future::join_all, stream::FuturesUnordered};
+use openraft::async_runtime::WatchReceiver as _;
 use plugin_api::{Error, ErrorKind, Op, Probe, Result};
 use prost::Message;
+use tokio::time::timeout;
 
 use crate::{
     link::Link,
@@ -41,31 +43,27 @@ impl Node {
         self.link_to(id, address).call(PING, WAIT_MAX).await
     }
 
-    /// Fails unless a majority of each group of members responds and has space for writes. Returns
+    /// Fails unless a majority of each group of members responds and can commit writes. Returns
     /// as soon as that is certain, so a dead member delays only a refusal.
     pub(crate) async fn check_quorums(&self, groups: &[BTreeSet<NodeId>]) -> Result<()> {
         let members = self.members();
-        let mut pings = FuturesUnordered::new();
+        let committed = self.metrics.borrow_watched().local_committed.map_or(0, |id| id.index);
+        let mut checks = FuturesUnordered::new();
         for (id, member) in members.nodes() {
             if *id != self.id && groups.iter().any(|group| group.contains(id)) {
-                pings.push(async move { (id, &member.name, self.ping(id, &member.address).await) });
+                let check = self.check_member(id, &member.address, committed);
+                checks.push(async move { (id, &member.name, check.await) });
             }
         }
 
-        let full = self.followers.with_less_space(Space::Reserve);
         let mut working = BTreeSet::from([self.id.clone()]);
         let mut failures = Vec::new();
         while groups.iter().any(|group| group.intersection(&working).count() <= group.len() / 2) {
-            match pings.next().await {
-                Some((id, name, Ok(_))) if full.contains(id) => {
-                    failures.push(format!("{name:?} has a full disk"));
-                }
-                Some((id, _, Ok(_))) => {
+            match checks.next().await {
+                Some((id, _, Ok(()))) => {
                     working.insert(id.clone());
                 }
-                Some((_, name, Err(error))) => {
-                    failures.push(format!("{name:?} does not respond ({})", error.message));
-                }
+                Some((_, name, Err(problem))) => failures.push(format!("{name:?} {problem}")),
                 None => {
                     let problem = format!(
                         "this change would put the quorum at risk, because {}; repair or remove \
@@ -77,6 +75,43 @@ impl Node {
             }
         }
         Ok(())
+    }
+
+    /// Checks that a member accepts this node, has disk space, and stores the log up to `index`.
+    pub(crate) async fn check_member(
+        &self,
+        id: &NodeId,
+        address: &str,
+        index: u64,
+    ) -> Result<(), String> {
+        let start = Instant::now();
+        let silent = |error: Error| format!("does not respond ({})", error.message);
+        let reply = self.ping(id, address).await.map_err(silent)?;
+        if self.followers.with_less_space(Space::Reserve).contains(id) {
+            return Err("has a full disk".to_owned());
+        }
+
+        let mut metrics = self.metrics.clone();
+        let stored =
+            async { while self.is_behind(id, index) && metrics.changed().await.is_ok() {} };
+        if timeout(WAIT_MAX.saturating_sub(start.elapsed()), stored).await.is_err() {
+            return Err("has not stored the latest writes".to_owned());
+        }
+
+        // A new member may know this node only from the log that it has just received.
+        if let ReplyBody::Refused(_) = reply
+            && let ReplyBody::Refused(_) = self.ping(id, address).await.map_err(silent)?
+        {
+            return Err("refuses the requests of the leader".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Reports whether this node leads, and a member has not confirmed the log up to `index`.
+    fn is_behind(&self, id: &NodeId, index: u64) -> bool {
+        let metrics = self.metrics.borrow_watched();
+        let Some(logs) = &metrics.replication else { return false };
+        logs.get(id).and_then(Option::as_ref).is_none_or(|last| last.index < index)
     }
 
     /// Opens a new connection to a member, measures the round trip, and asks for its report.

@@ -164,7 +164,12 @@ impl ClusterContact for Contact {
             None => ApiRequest::get(path),
         };
         let reply = self.client(node, path)?.send(&request).await.and_then(Reply::check);
-        let reply = reply.map_err(|error| failed(node, &error))?;
+        let reply = reply.map_err(|error| match error.status().map(u16::from) {
+            Some(400) if path == JOIN_ANSWER => {
+                Error { code: Code::PreconditionFailed, ..failed(node, &error) }
+            }
+            _ => failed(node, &error),
+        })?;
         Ok(reply.data().cloned().unwrap_or_default())
     }
 

@@ -46,7 +46,7 @@ use crate::{
     errors::no_longer_active,
     health::active::ActiveHealth,
     metrics::Metrics,
-    proof::SecretCache,
+    proof::Admissions,
     replication_metrics::ReplicationMetrics,
     roles::transfers::Transfers,
     settings::NodeSettings,
@@ -90,8 +90,7 @@ pub(crate) struct Active {
     pub(crate) gate: Gate,
     pub(crate) contention: Contention,
     pub(crate) detached: detached::DetachedCalls,
-    /// Secret for nodes that want to join the cluster. Empty until a node asks for it.
-    pub(crate) join_secret: tokio::sync::Mutex<SecretCache>,
+    pub(crate) admissions: Admissions,
     /// Members of a clustered storage with their health, as of the last check.
     pub(crate) member_health: Mutex<MemberHealth>,
     pub(crate) health: ActiveHealth,
@@ -154,7 +153,7 @@ impl Active {
             intents: Arc::new(IntentQueue::new()),
             contention: Contention::default(),
             detached: detached::DetachedCalls::default(),
-            join_secret: tokio::sync::Mutex::default(),
+            admissions: Admissions::default(),
             member_health: Mutex::default(),
             health: ActiveHealth::default(),
             schedules: Schedules::default(),

@@ -124,6 +124,14 @@ pub(crate) struct SecretCache {
     pub(crate) failed: Option<Instant>,
 }
 
+/// State of the active node for the admission of joining nodes.
+#[derive(Default)]
+pub(crate) struct Admissions {
+    pub(crate) secret: tokio::sync::Mutex<SecretCache>,
+    /// Each admission holds this lock for reading, and the removal of a member for writing.
+    pub(crate) running: tokio::sync::RwLock<()>,
+}
+
 /// A cluster join secret that the active node has created, and the conditions under which it is
 /// valid.
 pub(crate) struct IssuedSecret {

@@ -92,6 +92,7 @@ pub trait ClusterContact: Send + Sync {
     /// Sends a request without a token to a node: a write if there is a body, otherwise a read.
     /// Returns the data of the response. Each request uses a new connection. The error has the code
     /// `Sealed` if the node serves no requests at present, and `NotFound` if the address leads to no node.
+    /// It has the code `PreconditionFailed` if the active node refuses the answer to a join challenge.
     async fn send(&self, node: &str, path: &str, body: Option<Value>) -> Result<Value>;
 
     /// Reports whether a server accepts a connection at this address, and keeps it open.

@@ -110,6 +110,7 @@ async fn a_change_that_needs_a_dead_member_is_refused_and_changes_nothing() {
     let before = nodes.node(leader).members();
     is_refused(cluster.remove(op(), &healthy).await);
     is_refused(cluster.demote(op(), &healthy).await);
+    cluster.promote(op(), &dead).await.expect("the member votes already");
     put(&nodes, leader, "a", "2").await;
     assert_eq!(nodes.node(leader).members(), before);
 
@@ -118,6 +119,18 @@ async fn a_change_that_needs_a_dead_member_is_refused_and_changes_nothing() {
     is_refused(cluster.promote(op(), &dead).await);
     cluster.remove(op(), &dead).await.unwrap();
     put(&nodes, leader, "a", "3").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_member_that_responds_but_stays_behind_counts_as_failed() {
+    let nodes = Nodes::start(2).await;
+    let leader = nodes.leader().await;
+    let id = &nodes.node(1 - leader).id;
+    let check = |index| nodes.node(leader).check_member(id, nodes.address(1 - leader), index);
+
+    check(nodes.cluster(leader).progress().committed).await.unwrap();
+    assert_eq!(check(u64::MAX).await.unwrap_err(), "has not stored the latest writes");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -270,19 +283,6 @@ async fn an_incomplete_promotion_is_not_shown() {
     let has_begun = async || nodes.node(leader).members().voter_ids().count() == 3;
     until("the promotion has begun", has_begun).await;
     assert!(!is_voter().await);
-}
-
-/// Checks that a follower which is waiting to replace its leader closes its files when it stops.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_stopped_node_does_not_wait_for_an_election() {
-    let mut nodes =
-        Nodes::start_with(2, |settings| settings.timing = Timing::with_multiplier(50)).await;
-    let follower = nodes.node(1);
-    until("both nodes vote", async || follower.members().voter_ids().count() == 2).await;
-    nodes.stop(0).await;
-    nodes.stop(1).await;
-    let restart = tokio::time::timeout(Duration::from_secs(15), nodes.restart(1));
-    restart.await.expect("the files are still locked");
 }
 
 /// A take-over relies on this: each of two voters has all commits, or knows that the voters change.

@@ -21,7 +21,7 @@ use std::{
 };
 
 use jiff::Timestamp;
-use logical::Result;
+use logical::{Code, Result};
 use mount::TransactionView;
 use plugin_api::{Candidate, Member};
 use sys::{AutopilotConfig, Condition, MemberChange, MemberState, ReadinessState};
@@ -61,7 +61,8 @@ pub(crate) async fn run(active: Arc<Active>, facts: Weak<Facts>) -> Result<StepR
     }
 }
 
-/// Makes all changes that are due, and returns the resulting members.
+/// Makes all changes that are due, and returns the resulting members. If the storage refuses a
+/// change, makes the other ones before it returns that error.
 async fn make_changes(
     facts: &Facts,
     active: &Active,
@@ -71,12 +72,22 @@ async fn make_changes(
         let transaction = active.begin();
         AutopilotConfig::read(&TransactionView(&transaction)).await?
     };
+
+    let mut refused = Vec::new();
+    let mut refusal = None;
     loop {
         let members = member_states(facts, active, &config).await?;
-        let next = next_change(&members, &config, active.clock.now(), required_index);
-        let Some((id, change)) = next else { return Ok(members) };
-        change_member(facts, id, change).await?;
-        tracing::info!("autopilot has {} the cluster member {id:?}", change.verb());
+        let next = next_change(&members, &refused, &config, active.clock.now(), required_index);
+        let Some((id, change)) = next else { return refusal.map_or(Ok(members), Err) };
+
+        match change_member(facts, active, id, change).await {
+            Ok(()) => tracing::info!("autopilot has {} the cluster member {id:?}", change.verb()),
+            Err(error) if error.code == Code::InvalidRequest => {
+                refused.push(id.to_owned());
+                refusal = Some(error);
+            }
+            Err(error) => return Err(error),
+        }
     }
 }
 
@@ -123,12 +134,20 @@ pub(crate) async fn member_states(
     Ok(states)
 }
 
-pub(crate) async fn change_member(facts: &Facts, id: &str, change: MemberChange) -> Result<()> {
+pub(crate) async fn change_member(
+    facts: &Facts,
+    active: &Active,
+    id: &str,
+    change: MemberChange,
+) -> Result<()> {
     let clustered = facts.clustered()?;
     let changed = match change {
         MemberChange::Promote => clustered.promote(member_op(), id).await,
         MemberChange::Demote => clustered.demote(member_op(), id).await,
-        MemberChange::Remove => clustered.remove(member_op(), id).await,
+        MemberChange::Remove => {
+            let _removing = active.admissions.running.write().await;
+            clustered.remove(member_op(), id).await
+        }
     };
     changed.map_err(member_error)
 }
@@ -174,9 +193,10 @@ fn awaits_vote(state: &MemberState) -> bool {
 }
 
 /// Returns the next cluster member that autopilot must change. Promotions come first, and need the
-/// log up to `required_index`.
+/// log up to `required_index`. Skips the members with the IDs in `refused`.
 fn next_change<'m>(
     members: &'m [MemberState],
+    refused: &[String],
     config: &AutopilotConfig,
     now: Timestamp,
     required_index: u64,
@@ -185,8 +205,9 @@ fn next_change<'m>(
         Duration::try_from(now.duration_since(state.since)).unwrap_or_default()
     };
     let voters = members.iter().filter(|state| state.member.voter).count();
+    let is_refused = |state: &MemberState| refused.contains(&state.member.node.id);
     let is_ready = |state: &&MemberState| {
-        awaits_vote(state) && state.member.last_index >= Some(required_index)
+        awaits_vote(state) && !is_refused(state) && state.member.last_index >= Some(required_index)
     };
     let ready = members.iter().filter(is_ready).count();
     let at_once = voters.is_multiple_of(2) || (voters == 1 && ready >= 2);
@@ -204,6 +225,7 @@ fn next_change<'m>(
         let silence = member.last_contact.unwrap_or_else(|| age(state));
         !healthy
             && !member.leader
+            && !is_refused(state)
             && silence >= config.dead_server_last_contact_threshold
             && (!member.voter || may_remove_voter)
     };

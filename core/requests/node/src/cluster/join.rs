@@ -38,6 +38,9 @@ const CHALLENGE: &str = "sys/storage/raft/bootstrap/challenge";
 /// API path at which a joining node answers its challenge, and the cluster adds the node.
 pub const JOIN_ANSWER: &str = "sys/storage/raft/bootstrap/answer";
 
+/// Error code of a refusal by the leader. Other addresses would only repeat its slow connection test.
+const REFUSED: Code = Code::PreconditionFailed;
+
 /// Time that an accepted node waits for the cluster's data before it asks to join again.
 const DATA_TIMEOUT: Duration = Duration::from_secs(60);
 /// Pause between two attempts to join a cluster, or to find the data of another node.
@@ -120,8 +123,13 @@ impl Joining {
     /// Tries to join each known cluster once, until one accepts this node. Returns `None` if there
     /// is nothing to try.
     pub(crate) async fn try_to_join(&self) -> Result<Option<JoinOutcome>> {
-        let mut failures = Vec::new();
-        for target in self.join_targets() {
+        let mut failures = match self.join_configured().await {
+            Ok(joined) => return Ok(Some(joined)),
+            Err(failures) => failures,
+        };
+
+        let requested = self.requested.lock().clone();
+        if let Some(target) = requested {
             match self.join_cluster(&target).await {
                 Ok(joined) => return Ok(Some(joined)),
                 Err(error) => failures.push(error.to_string()),
@@ -144,15 +152,16 @@ impl Joining {
             return Ok(JoinResult::HasData);
         }
         let target = (self.facts.settings.join.requested)(request)?;
-        for configured in &self.facts.settings.join.targets {
-            if self.join_cluster(configured).await.is_ok() {
-                self.wake.notify_one();
-                return Ok(JoinResult::Joined);
-            }
+        if self.join_configured().await.is_ok() {
+            self.wake.notify_one();
+            return Ok(JoinResult::Joined);
         }
         let result = match self.join_cluster(&target).await {
             Ok(_) => JoinResult::Joined,
             Err(error) if request.retry => JoinResult::Retrying(error.to_string()),
+            Err(error) if error.code == REFUSED => {
+                return Err(Error { code: Code::Upstream, ..error });
+            }
             Err(error) => return Err(error),
         };
         *self.requested.lock() = Some(target);
@@ -182,10 +191,17 @@ impl Joining {
         Ok(())
     }
 
-    /// Returns the clusters that this node can join. The clusters of the configuration come first.
-    fn join_targets(&self) -> Vec<JoinTarget> {
-        let requested = self.requested.lock().clone();
-        self.facts.settings.join.targets.iter().cloned().chain(requested).collect()
+    /// Tries the targets of the configuration until a leader accepts or refuses this node.
+    async fn join_configured(&self) -> std::result::Result<JoinOutcome, Vec<String>> {
+        let mut failures = Vec::new();
+        for target in &self.facts.settings.join.targets {
+            match self.join_cluster(target).await {
+                Ok(joined) => return Ok(joined),
+                Err(error) if error.code == REFUSED => return Err(vec![error.to_string()]),
+                Err(error) => failures.push(error.to_string()),
+            }
+        }
+        Err(failures)
     }
 
     /// Asks the nodes of a cluster to accept this node, until one of them responds as expected.
@@ -208,6 +224,7 @@ impl Joining {
                     *accepted = (joined == JoinOutcome::Accepted).then(Instant::now);
                     return Ok(joined);
                 }
+                Err(error) if error.code == REFUSED => return Err(error),
                 Err(error) => failures.push(error.to_string()),
             }
         }

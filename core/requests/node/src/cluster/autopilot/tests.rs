@@ -40,7 +40,7 @@ fn member(id: &str, role: &str, healthy: bool, age: i64) -> MemberState {
 
 fn check(members: &[MemberState], config: &AutopilotConfig, want: Option<(&str, MemberChange)>) {
     let now = Timestamp::from_second(1_000_000).unwrap();
-    assert_eq!(next_change(members, config, now, 100), want);
+    assert_eq!(next_change(members, &[], config, now, 100), want);
 }
 
 #[test]
@@ -59,6 +59,24 @@ fn a_new_member_gets_a_vote_when_this_is_safe() {
     check(&[leader(), voter("b"), voter("c"), voter("d"), new("e", 0)], &config, promote("e"));
     check(&[leader(), voter("b"), member("c", "observer", true, 100)], &config, None);
     check(&[leader(), voter("b"), member("c", "new", false, 100)], &config, None);
+}
+
+#[test]
+fn a_refused_change_does_not_hold_up_the_others() {
+    let config = AutopilotConfig { cleanup_dead_servers: true, ..AutopilotConfig::default() };
+    let members = [
+        member("a", "leader", true, 100),
+        member("b", "new", true, 100),
+        member("c", "new", true, 100),
+        member("d", "observer", false, 100_000),
+    ];
+    let now = Timestamp::from_second(1_000_000).unwrap();
+    let refused = ["b", "c", "d"].map(str::to_owned);
+    let next = |count: usize| next_change(&members, &refused[..count], &config, now, 100);
+
+    assert_eq!(next(1), Some(("c", MemberChange::Promote)));
+    assert_eq!(next(2), Some(("d", MemberChange::Remove)));
+    assert_eq!(next(3), None);
 }
 
 #[test]

@@ -22,7 +22,8 @@ impl StorageCluster for NodeControl {
     }
 
     async fn change_member(&self, id: &str, change: MemberChange) -> Result<()> {
-        autopilot::change_member(&self.node()?.facts, id, change).await
+        let (node, active) = self.active()?;
+        autopilot::change_member(&node.facts, &active, id, change).await
     }
 
     async fn take_over(&self, dry_run: bool) -> Result<sys::TakeOver> {
