@@ -5,7 +5,7 @@
 #   consul agent -server -bootstrap -bind=127.0.0.1 -data-dir=consul-data
 #   strongroom server -config=config/examples/consul.hcl
 #
-# Every node needs its own api_addr and cluster_addr. Nodes on the same machine also need their own
+# Every node needs its own cluster_addr. Nodes on the same machine also need their own api_addr,
 # address and cluster_address. These commands create the files of a second and a third node:
 #
 #   sed 's/:820/:821/' config/examples/consul.hcl > node-2.hcl

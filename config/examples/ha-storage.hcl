@@ -8,7 +8,7 @@
 #   etcd --data-dir=etcd-data --auto-compaction-retention=1
 #   strongroom server -config=config/examples/ha-storage.hcl
 #
-# Every node needs its own api_addr and cluster_addr. Nodes on the same machine also need their own
+# Every node needs its own cluster_addr. Nodes on the same machine also need their own api_addr,
 # address and cluster_address. These commands create the files of a second and a third node:
 #
 #   sed 's/:820/:821/' config/examples/ha-storage.hcl > node-2.hcl

@@ -6,7 +6,7 @@
 #   sudo mysql -e "GRANT CREATE, SELECT, INSERT, UPDATE, DELETE ON strongroom.* TO strongroom@'127.0.0.1'"
 #   strongroom server -config=config/examples/mysql.hcl
 #
-# Every node needs its own api_addr and cluster_addr. Nodes on the same machine also need their own
+# Every node needs its own cluster_addr. Nodes on the same machine also need their own api_addr,
 # address and cluster_address. These commands create the files of a second and a third node:
 #
 #   sed 's/:820/:821/' config/examples/mysql.hcl > node-2.hcl

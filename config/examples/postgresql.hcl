@@ -6,7 +6,7 @@
 #   sudo -u postgres createdb --owner=strongroom --encoding=UTF8 --template=template0 strongroom
 #   strongroom server -config=config/examples/postgresql.hcl
 #
-# Every node needs its own api_addr and cluster_addr. Nodes on the same machine also need their own
+# Every node needs its own cluster_addr. Nodes on the same machine also need their own api_addr,
 # address and cluster_address. These commands create the files of a second and a third node:
 #
 #   sed 's/:820/:821/' config/examples/postgresql.hcl > node-2.hcl
