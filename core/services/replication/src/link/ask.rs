@@ -5,7 +5,7 @@ use std::time::Duration;
 use cluster::link::LinkReply;
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use logical::Result;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::link::{
     Kind, Links,
@@ -13,6 +13,9 @@ use crate::link::{
     messages::{self, Greeting, Reply},
     records::{Member, Own},
 };
+
+/// Time after which a question is repeated while some node has not replied.
+const REPEAT: Duration = Duration::from_secs(2);
 
 /// What a DR secondary says about its role.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -33,9 +36,28 @@ impl Links {
         Ok(self.read(Kind::Dr).await?.map(|it| it.own.primary_id).filter(|id| !id.is_empty()))
     }
 
-    /// Asks the nodes of the DR secondary `id` once, and waits at most for the time `limit`. A removed
+    /// Asks the nodes of the DR secondary `id`, and waits at most for the time `limit`. A removed
     /// secondary counts as following.
     pub async fn ask_secondary(&self, id: &str, limit: Duration) -> Result<Answer> {
+        // While one address hangs, the node at another may become active.
+        let repeat = async {
+            let mut questions = FuturesUnordered::new();
+            loop {
+                tokio::select! {
+                    () = sleep(REPEAT) => questions.push(self.ask_once(id, limit)),
+                    Some(answer) = questions.next() => if !matches!(answer, Ok(Answer::Silent)) {
+                        return answer;
+                    },
+                }
+            }
+        };
+        tokio::select! {
+            answer = self.ask_once(id, limit) => answer,
+            answer = repeat => answer,
+        }
+    }
+
+    async fn ask_once(&self, id: &str, limit: Duration) -> Result<Answer> {
         let Some(records) = self.read(Kind::Dr).await? else { return Ok(Answer::Follows) };
         let member = records.members.get(id).filter(|_| !self.state.of(Kind::Dr).is_connected(id));
         let Some(member) = member else { return Ok(Answer::Follows) };
