@@ -33,7 +33,7 @@ pub(crate) struct Succession {
     /// Whether the active node has last said that another standby is a better successor.
     pub(crate) is_outranked: bool,
     /// The outage for which this node has stepped down, if a standby cannot test it, and the time
-    /// at which an active node has last shown it.
+    /// of the step-down.
     pub(crate) last_outage: Option<(Fault, Instant)>,
     /// Number of nodes that are in the stored list or have sent heartbeats, including this node.
     pub(crate) known_nodes: usize,

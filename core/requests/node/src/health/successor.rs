@@ -2,7 +2,7 @@
 //!
 //! An outage may hit all nodes, and failovers would then only interrupt what still works. So the
 //! heartbeats of a standby say whether it shares the outage. A standby tests its storage and its
-//! audit devices. It learns of other outages by taking over, so these go round at most once.
+//! audit devices. It learns of other outages by taking over, and then remembers them.
 
 use std::{
     sync::{Arc, Weak, atomic::Ordering::Relaxed},
@@ -30,9 +30,8 @@ const OUTAGE_MAX: Duration = Duration::from_secs(10);
 const STORAGE_OUTAGE_MAX: Duration = Duration::from_secs(15);
 /// Time limit of the read that confirms the loss of the storage.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time for which a node remembers an outage that no active node shows. A successor needs a while
-/// to notice an outage.
-const MEMORY: Duration = Duration::from_mins(2);
+/// Time for which a node remembers an outage that it cannot test. It may be repaired by then.
+const MEMORY: Duration = Duration::from_mins(10);
 /// The faults for which a standby has a test.
 const TESTED: [Fault; 3] = [Fault::STORAGE_UNREACHABLE, Fault::STORAGE, Fault::AUDIT];
 /// Minimum time between two step-downs of a node, in case a standby shares an outage unknowingly.
@@ -66,7 +65,6 @@ pub(crate) async fn watch(facts: Weak<Facts>, step_down: impl Fn(&str)) {
     loop {
         sleep(PERIOD).await;
         let Some(facts) = facts.upgrade().filter(|it| it.has_ha()) else { return };
-        forget_ended_outage(&facts);
 
         let found = outage(&facts).map(|fault| (fault, extent(&facts)));
         if found != known {
@@ -141,20 +139,12 @@ async fn can_read(facts: &Facts) -> bool {
     facts.storage.get(Op::within(READ_TIMEOUT), HEARTBEAT_KEY).await.is_ok()
 }
 
-fn forget_ended_outage(facts: &Facts) {
-    let outages = super::outages(facts);
-    let last_outage = &mut facts.checks.lock().succession.last_outage;
-    *last_outage = match *last_outage {
-        Some((fault, _)) if outages.contains(&fault) => Some((fault, Instant::now())),
-        other => other.filter(|(_, seen)| seen.elapsed() < MEMORY),
-    };
-}
-
 /// Returns the warning of a standby that has stepped down for an outage which it cannot test. The
 /// subject is the code of the outage.
 pub(super) fn last_outage_condition(facts: &Facts) -> Option<Condition> {
     facts.as_standby()?;
-    let (fault, _) = facts.checks.lock().succession.last_outage?;
+    let last_outage = facts.checks.lock().succession.last_outage;
+    let (fault, _) = last_outage.filter(|(_, since)| since.elapsed() < MEMORY)?;
     let message = "this standby had that outage while it was active; its log names the cause";
     Some(Fault::STANDBY_DIFFERS.about(fault.code, message))
 }
