@@ -425,6 +425,8 @@ impl Cluster {
         let reported = client.cluster_client().member_list().await;
         if let Err(error) = &reported {
             tracing::debug!("{url} does not report the members of its cluster: {error}");
+            // The renewals for a proxy are slower, but safe everywhere.
+            self.shared.has_proxy.store(true, Ordering::Relaxed);
         }
 
         let reported = reported.ok()?;

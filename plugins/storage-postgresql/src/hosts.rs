@@ -89,7 +89,9 @@ impl Hosts {
         let attempts =
             hosts.map(|(index, host)| self.try_host(&address, index, host, purpose)).collect();
 
-        let connected = dial::first_success(attempts, address.head_start, ATTEMPTS_MAX).await;
+        // The time limit of a connection does not include a lookup, which may hang.
+        let head_start = address.head_start.min(address.connect_time);
+        let connected = dial::first_success(attempts, head_start, ATTEMPTS_MAX).await;
         connected.map_err(|errors| combine(&errors.concat()))
     }
 
