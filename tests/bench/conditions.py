@@ -60,17 +60,17 @@ async def write(cluster: Cluster, node: Node) -> None:
     await cluster.put(node, f"kv/{next(numbers)}", value="x" * 500)
 
 
-async def share(cluster: Cluster) -> str:
+async def share(cluster: Cluster, count: int = REQUESTS) -> str:
     """Sends a read and a write to each node in turn, and returns the share that succeeds."""
     note("counting requests")
     requests = []
-    for number in range(REQUESTS):
+    for number in range(count):
         nodes = [node for node in cluster.nodes if node.is_up]
         node = nodes[number // 2 % len(nodes)]
         request = write(cluster, node) if number % 2 else cluster.get(node, "kv/read")
         requests.append(asyncio.create_task(is_answered(request)))
         await asyncio.sleep(INTERVAL)
-    return f"{100 * sum(await asyncio.gather(*requests)) // REQUESTS} %"
+    return f"{100 * sum(await asyncio.gather(*requests)) // count} %"
 
 
 async def first_write(cluster: Cluster) -> float:
@@ -153,7 +153,8 @@ async def snapshot(cluster: Cluster) -> str:
     cluster.network.bytes_per_second = 1_000_000
     cluster.network.spawn(absent.start())
     start = time.monotonic()
-    answered = asyncio.create_task(share(cluster))
+    # The requests must outlast the transfer and the installation.
+    answered = asyncio.create_task(share(cluster, 3 * REQUESTS))
     try:
         await asyncio.wait_for(until(has_caught_up), RECOVERY_MAX)
     except TimeoutError:
