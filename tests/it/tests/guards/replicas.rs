@@ -1,6 +1,6 @@
 //! Guards for clusters that join a primary, or leave one that still runs.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use serde_json::json;
 use tempfile::TempDir;
@@ -10,7 +10,7 @@ use super::restore::connect;
 use crate::replication::{
     link::DR,
     shell::Shell,
-    site::{Site, Storage},
+    site::{Site, SiteSettings, Storage},
 };
 
 const REVOKE: &str = "strongroom lease revoke -sync -prefix ssh/";
@@ -78,6 +78,18 @@ async fn a_promotion_after_the_loss_of_the_primary_holds_nothing() {
     assert_eq!(hold.data().unwrap()["reasons"], json!([]));
     let reply = east.write("sys/leases/revoke-prefix/ssh", json!({"sync": true})).await;
     assert!(!reply.notice().is_some_and(|text| text.contains("hold")), "{reply:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_distant_primary_does_not_count_as_lost() {
+    let link_delay = Some(Duration::from_secs(1));
+    let west = SiteSettings { link_delay, ..SiteSettings::new("west", Storage::File) };
+    let (west, mut east) = tokio::join!(west.start(), Site::start("east", Storage::File));
+    east.join(DR, &west).await;
+
+    east.promote(DR).await;
+    until_held(&east, true).await;
 }
 
 /// Returns a primary with a connection and a static role below `db/`, and its DR secondary.

@@ -12,7 +12,8 @@ pub(crate) mod recovered;
 
 const RELEASE: &str = "\"strongroom operator hold release\"";
 /// Time for which a rotation right after a promotion waits for the answer of the former primary.
-const ANSWER_WAIT_MAX: Duration = Duration::from_secs(1);
+/// The question has a shorter limit, unless the storage fails.
+const ANSWER_WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// What the restore of a snapshot has made of a cluster. A later variant holds more.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]

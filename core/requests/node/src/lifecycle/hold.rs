@@ -37,8 +37,8 @@ const RELEASED: &str = "core/hold-released";
 pub(crate) const ASKING_MAX: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 15 });
 /// Time for which a cluster that was just promoted repeats its question to a silent former primary.
 const PROMOTION_ASKING_MAX: Duration = Duration::from_secs(1);
-/// Time that a question has for its reply even if less waiting time remains.
-const REPLY_TIME_MIN: Duration = Duration::from_secs(3);
+/// Time that a question has for its reply. A slow primary must not count as a lost one.
+const REPLY_MAX: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 15 });
 /// Silence after which a former primary that has answered counts as stopped. A failover is shorter.
 const SILENCE_MAX: Duration = ASKING_MAX.saturating_mul(4);
 /// Pause between two questions to the DR secondaries.
@@ -160,9 +160,8 @@ async fn ask_secondaries(active: &Active, links: &Links) -> Result<()> {
         false => (links.secondary_ids(Kind::Dr).await?, ASKING_MAX),
     };
     loop {
-        let has_rival = !promoted.is_empty() || !not_demoted.is_empty();
-        let left = if has_rival { ASKING_MAX } else { patience.saturating_sub(began.elapsed()) };
-        let answers = ask_all(links, &open, left).await?;
+        let questions: Vec<_> = open.iter().map(|id| links.ask_secondary(id, REPLY_MAX)).collect();
+        let answers = try_join_all(questions).await?;
 
         for (id, answer) in std::mem::take(&mut open).into_iter().zip(answers) {
             let deadline = not_demoted.get(&id).map_or(began + patience, |at| *at + SILENCE_MAX);
@@ -200,13 +199,6 @@ async fn ask_secondaries(active: &Active, links: &Links) -> Result<()> {
         }
         sleep(pause).await;
     }
-}
-
-/// Asks each DR secondary once, and waits for the time `left`, but at least for [`REPLY_TIME_MIN`].
-async fn ask_all(links: &Links, ids: &[String], left: Duration) -> Result<Vec<Answer>> {
-    let limit = left.max(REPLY_TIME_MIN);
-    let questions: Vec<_> = ids.iter().map(|id| links.ask_secondary(id, limit)).collect();
-    try_join_all(questions).await
 }
 
 /// Replaces what is known about the secondaries, unless an operator has released the hold.
