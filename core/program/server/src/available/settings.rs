@@ -77,7 +77,7 @@ const RAFT: &[SettingInfo] = &[
     rare("node_id", "The node's permanent name, by default derived from its key."),
     rare(
         "performance_multiplier",
-        "Multiplies election and lease times for slow networks, and may differ between nodes. 0 \
+        "Multiplies the shortest election and lease times, and may differ between nodes. 0 \
          means 1, and values above 10 mean 10.",
     )
     .or("1"),
@@ -150,9 +150,17 @@ const ETCD: &[SettingInfo] = &[
     asked("tls_cert_file", "A client certificate file, if etcd requires one."),
     asked("tls_key_file", "The client certificate's key file."),
     HA_ENABLED,
-    rare("sync", "Also uses the members that etcd reports. Disable it behind a load balancer.")
-        .or("true"),
-    rare("request_timeout", "The time until another member is tried, or a write fails.").or("5s"),
+    rare(
+        "sync",
+        "Also uses the members that etcd reports. Disable it behind a load balancer or \
+         `etcd grpc-proxy`.",
+    )
+    .or("true"),
+    rare(
+        "request_timeout",
+        "The time that a member has for one request. A new connection has three times as long.",
+    )
+    .or("5s"),
     rare("max_txn_ops", "The value of etcd's `--max-txn-ops`.").or("128"),
     rare("max_request_bytes", "The value of etcd's `--max-request-bytes`.").or("1572864"),
 ];
