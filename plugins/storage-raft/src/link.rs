@@ -66,8 +66,8 @@ impl Link {
         self.address = address;
     }
 
-    /// Takes the peer connection. Opens it first if necessary, and waits up to `wait` for this.
-    pub(crate) async fn take(&mut self, wait: Duration) -> Result<OpenLink> {
+    /// Begins to open the peer connection, if it is closed.
+    pub(crate) fn open(&mut self) {
         if self.is_closed() {
             let transport = self.transport.clone();
             let (peer, address) = (self.peer.clone(), self.address.clone());
@@ -76,6 +76,11 @@ impl Link {
                 transport.connect(op, &address, &peer.to_string()).await
             }));
         }
+    }
+
+    /// Takes the peer connection. Opens it first if necessary, and waits up to `wait` for this.
+    pub(crate) async fn take(&mut self, wait: Duration) -> Result<OpenLink> {
+        self.open();
         if let LinkState::Opening(opening) = &mut self.state {
             let opened = timeout(wait, opening).await.map_err(|_| {
                 let problem = format!("{} has not accepted a connection yet", self.address);

@@ -10,7 +10,7 @@ use std::{
 };
 
 use backoff::AdaptiveTimeout;
-use futures_util::{StreamExt as _, future::try_join, stream::FuturesUnordered};
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Result, Transport};
 use tokio::time::sleep;
@@ -25,6 +25,8 @@ use crate::{
     types::NodeId,
 };
 
+/// Number of connections that stay open to a voter: one for a test, and two for a new leader.
+const IDLE_MIN: usize = 3;
 /// Maximum number of idle connections to one member.
 const IDLE_MAX: usize = 4;
 /// Ratio of the timeout to the longest recent delay.
@@ -85,22 +87,34 @@ impl Peers {
         self.timeout.lock().back_off();
     }
 
-    /// Measures the time until a majority answers. This tests two connections to each of the other
-    /// voters, because a leader needs one for heartbeats and one for entries.
+    /// Measures the time until a majority answers, and opens connections to the voters that do.
     async fn measure(&self, others: &[NodeId]) {
         let start = Instant::now();
         let mut replies = FuturesUnordered::new();
         for id in others {
-            let ping = || self.call_within(id, PING, TIMEOUT_MAX);
-            replies.push(try_join(ping(), ping()));
+            replies.push(async move { (id, self.call_within(id, PING, TIMEOUT_MAX).await) });
         }
 
         let mut answered = 0;
-        while let Some(reply) = replies.next().await {
-            answered += usize::from(reply.is_ok());
-            if reply.is_ok() && answered == others.len().div_ceil(2) {
+        while let Some((id, reply)) = replies.next().await {
+            let Ok(ReplyBody::Members(_)) = reply else { continue };
+            self.open_spares(id);
+
+            answered += 1;
+            if answered == others.len().div_ceil(2) {
                 self.record_delay(start.elapsed());
             }
+        }
+    }
+
+    fn open_spares(&self, target: &NodeId) {
+        let Some(address) = self.members.address(target) else { return };
+        let mut idle = self.idle.lock();
+        let links = idle.entry(target.clone()).or_default();
+        while links.len() < IDLE_MIN {
+            let mut link = Link::new(self.transport.clone(), target.clone(), address.clone());
+            link.open();
+            links.push(link);
         }
     }
 
@@ -158,7 +172,8 @@ impl Drop for Borrowed<'_> {
         let mut idle = self.peers.idle.lock();
         let links = idle.entry(self.target.clone()).or_default();
         if links.len() < IDLE_MAX {
-            links.push(link);
+            // The connections take turns, so that the tests reach each of them.
+            links.insert(0, link);
         }
     }
 }
