@@ -76,7 +76,7 @@ struct Shared {
     warned: AtomicBool,
     /// Whether the warning about an etcd without authentication was already logged.
     warned_of_authentication: AtomicBool,
-    /// Whether one of the addresses is etcd's gRPC proxy.
+    /// Whether one of the addresses may be etcd's gRPC proxy.
     has_proxy: AtomicBool,
 }
 
@@ -138,7 +138,7 @@ impl Cluster {
         Self { members: Arc::new(Mutex::new(members)), hedges, shared }
     }
 
-    /// Reports whether any connection so far has led to etcd's gRPC proxy.
+    /// Reports whether any connection so far may have led to etcd's gRPC proxy.
     pub(crate) fn has_proxy(&self) -> bool {
         self.shared.has_proxy.load(Ordering::Relaxed)
     }
@@ -365,11 +365,16 @@ impl Cluster {
 
         let keys = Keys::new(&config.path);
         let (identity, reported) =
-            tokio::join!(identify(&client, keys.root()), self.list_members(url, &client));
+            tokio::join!(identify(&client, keys.root()), Self::list_members(url, &client));
         let (id, version) = identity?;
         self.check(url, id, version.as_deref())?;
 
-        if let Some(reported) = reported {
+        // The gRPC proxy reports itself as a member without an ID. In doubt, the lock uses the
+        // renewals for a proxy, which are slower but safe everywhere.
+        let is_proxy = reported.iter().flat_map(|it| it.members()).all(|member| member.id() == 0);
+        self.shared.has_proxy.fetch_or(is_proxy, Ordering::Relaxed);
+
+        if let Some(reported) = reported.filter(|_| config.sync) {
             self.members.lock().add(url, &reported);
         }
         Ok(client)
@@ -419,20 +424,13 @@ impl Cluster {
         Ok(())
     }
 
-    /// Returns the members that the etcd cluster reports, if the setting `sync` allows their use.
-    /// Also detects the gRPC proxy, which reports itself as a member without an ID.
-    async fn list_members(&self, url: &str, client: &Client) -> Option<MemberListResponse> {
+    /// Returns the members that the etcd cluster reports.
+    async fn list_members(url: &str, client: &Client) -> Option<MemberListResponse> {
         let reported = client.cluster_client().member_list().await;
         if let Err(error) = &reported {
             tracing::debug!("{url} does not report the members of its cluster: {error}");
-            // The renewals for a proxy are slower, but safe everywhere.
-            self.shared.has_proxy.store(true, Ordering::Relaxed);
         }
-
-        let reported = reported.ok()?;
-        let is_proxy = reported.members().iter().all(|member| member.id() == 0);
-        self.shared.has_proxy.fetch_or(is_proxy, Ordering::Relaxed);
-        self.shared.config.sync.then_some(reported)
+        reported.ok()
     }
 }
 

@@ -16,8 +16,8 @@ use crate::{
 /// Time after which an SQL statement is cancelled if its caller no longer waits for it. It exceeds a
 /// slow round trip, because cancelling costs the connection.
 const FINISH_TIME: Duration = Duration::from_secs(3);
-/// Maximum time for cancelling an SQL statement.
-const CANCEL_TIME: Duration = Duration::from_secs(1);
+/// Maximum time for cancelling an SQL statement, which needs a new connection.
+const CANCEL_TIME: Duration = Duration::from_secs(10);
 
 /// An open database connection. Dropping it closes it.
 pub(crate) struct Connection {
@@ -107,8 +107,9 @@ impl Connection {
             Err(_elapsed) => {
                 self.abort();
                 let cancel = self.client.cancel_token();
+                let tls = self.tls.clone();
                 // If the server cannot be reached, it notices the closed connection later.
-                let _ = timeout(CANCEL_TIME, cancel.cancel_query(self.tls.clone())).await;
+                tokio::spawn(async move { timeout(CANCEL_TIME, cancel.cancel_query(tls)).await });
                 false
             }
         }

@@ -39,7 +39,7 @@ const SHORT_PERIOD: Duration = Duration::from_secs(2);
 const SHORT_PERIOD_MAX: Duration = Duration::from_mins(10);
 const LONG_PERIOD: Duration = Duration::from_secs(30);
 /// Time that a former member has to accept a connection, and again to send a message.
-const ANSWER_MAX: Duration = Duration::from_secs(3);
+const ANSWER_MAX: Duration = Duration::from_secs(8);
 /// Time without contact after which a second cluster counts as stopped.
 const SILENCE_MAX: Duration = Duration::from_secs(15);
 /// Time between two log lines about a split brain.
