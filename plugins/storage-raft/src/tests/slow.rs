@@ -6,17 +6,32 @@ use plugin_api::Op;
 
 use super::{
     nodes::{Nodes, op, until},
-    replication::put,
+    replication::{put, wait_for_value},
 };
 use crate::settings::TIMEOUT_MIN;
 
 const TTL: Duration = Duration::from_hours(1);
 const ROUND_TRIP: Duration = Duration::from_secs(1);
 
+/// Returns the leader once its entries and heartbeats reach all nodes. It reconnects after each
+/// promotion, and a sudden delay at that moment would cause an election.
+async fn connected_leader(nodes: &Nodes) -> usize {
+    let leader = nodes.leader().await;
+    put(nodes, leader, "connected", "1").await;
+
+    let later = Instant::now() + TIMEOUT_MIN;
+    for follower in [(leader + 1) % 3, (leader + 2) % 3] {
+        wait_for_value(nodes, follower, "connected", "1").await;
+        let has_heartbeat = async || *nodes.node(follower).leader_contact.lock() > later;
+        until("the follower gets heartbeats", has_heartbeat).await;
+    }
+    leader
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_lease_grows_with_the_round_trip_and_outlasts_restarts_of_the_followers() {
     let mut nodes = Nodes::start(3).await;
-    let leader = nodes.leader().await;
+    let leader = connected_leader(&nodes).await;
     nodes.network.set_round_trip(ROUND_TRIP);
     put(&nodes, leader, "a", "1").await;
 
@@ -43,7 +58,7 @@ async fn the_lease_grows_with_the_round_trip_and_outlasts_restarts_of_the_follow
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_without_a_lease_serves_only_what_a_majority_confirms() {
     let nodes = Nodes::start(3).await;
-    let leader = nodes.leader().await;
+    let leader = connected_leader(&nodes).await;
     let lock = nodes.lock(leader);
     lock.acquire(op(), "lock", "owner", TTL).await.unwrap().unwrap();
     for number in 0..3 {
