@@ -18,6 +18,7 @@ use terminal::{
 
 use crate::{output_file::OutputFile, progress::Progress, session::Session};
 
+mod offline;
 mod recover;
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -76,6 +77,10 @@ const RESTORE: Command = Command {
             "Restore a backup on a test cluster:",
             "strongroom operator snapshot restore -force -test-copy backup.snap",
         ),
+        (
+            "Undo a restore without a token, while all servers are stopped:",
+            "strongroom operator snapshot restore -config=server.hcl before-restore.snap",
+        ),
     ],
     flags: &[&[
         Flag::new(
@@ -89,6 +94,7 @@ const RESTORE: Command = Command {
             "With -force: the restored cluster makes no changes to external systems, and does not \
          resume replication. Without this flag, it acts as the original.",
         ),
+        offline::CONFIG,
     ]],
     globals: Globals::Format,
     arguments: Arguments::Exactly(1),
@@ -138,6 +144,10 @@ fn save(args: &Args) -> Outcome {
 }
 
 fn restore(args: &Args) -> Outcome {
+    if args.flags.has("config") {
+        return offline::restore(args);
+    }
+
     let file = open(args)?;
     let endpoint = match (args.flags.is("force"), args.flags.boolean("test-copy")) {
         (false, Some(true)) => {
