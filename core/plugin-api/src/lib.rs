@@ -9,6 +9,7 @@
 //! ABI of native libraries, `wit/` the interfaces of components.
 
 pub mod abi;
+pub mod account;
 pub mod capabilities;
 pub mod clustered;
 pub mod digest;
@@ -37,6 +38,7 @@ pub use async_trait::async_trait;
 pub use bytes::Bytes;
 
 pub use crate::{
+    account::Account,
     capabilities::Capabilities,
     clustered::{
         Candidate, ClusteredStorage, Describe, EntryStream, Member, Membership, NodeIdentity,

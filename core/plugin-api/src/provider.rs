@@ -5,8 +5,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 
 use crate::{
-    Capabilities, Error, ErrorKind, HaLock, Placement, Properties, Result, Seal, Settings, Storage,
-    Transport,
+    Account, Capabilities, Error, ErrorKind, HaLock, Placement, Properties, Result, Seal, Settings,
+    Storage, Transport,
 };
 
 /// A storage, HA lock or seal implementation that a stanza of the configuration selects.
@@ -39,6 +39,16 @@ pub trait Provider: Send + Sync {
     /// Returns what the server must know about a storage backend before it opens the backend.
     fn properties(&self) -> Properties {
         Properties::default()
+    }
+
+    /// Returns the account that these settings select, or `None` if no secrets engine can rotate the
+    /// provider's credential. May read local files, but sends no request.
+    ///
+    /// The server rejects rotations of this account. After an error, which is the default, each
+    /// rotation warns that it could not be checked.
+    fn account(&self, settings: Settings) -> Result<Option<Account>> {
+        drop(settings);
+        Err(Error::unsupported("reporting the account"))
     }
 
     /// Checks the settings and the local files of a storage backend, which a server may be using.

@@ -133,6 +133,20 @@ pub trait Backend: Send + Sync {
         Ok(None)
     }
 
+    /// Reports whether the node must call [`check_rotation`](Self::check_rotation) before an intent.
+    fn rotates_credentials(&self) -> bool {
+        false
+    }
+
+    /// Fails if an intent would replace or delete a credential of the server.
+    async fn check_rotation(
+        &self,
+        check: crate::RotationCheck<'_>,
+    ) -> Result<crate::RotationWarnings> {
+        let _ = check;
+        Ok(crate::RotationWarnings::default())
+    }
+
     /// Carries out an intent that this backend has created with [`View::add_intent`]. `work` is the
     /// payload.
     ///

@@ -38,13 +38,14 @@ mod program;
 pub mod record;
 mod request;
 mod response;
+mod rotation;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod view;
 
 pub use hcl::{network, units::boolean};
 pub use plugin_api::{
-    Page,
+    Account, Page,
     walk::{KeyTree, Walk},
 };
 pub use policy::{PathAuth, Spellings, Twin};
@@ -88,5 +89,6 @@ pub use crate::{
     response::{
         HEADER_SEPARATOR, LeaseTerms, NodeAction, Outcome, Raw, Refusal, Response, WrapInfo,
     },
+    rotation::{RotationCheck, RotationWarnings, ServerAccounts},
     view::{INTENTS, PASSWORD_POLICIES, PeekView, View, WRITES_MAX},
 };

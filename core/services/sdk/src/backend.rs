@@ -217,6 +217,17 @@ impl<E: Engine> Backend for Mounted<E> {
         self.engine.task_destination(work, view).await
     }
 
+    fn rotates_credentials(&self) -> bool {
+        E::ROTATES_CREDENTIALS
+    }
+
+    async fn check_rotation(
+        &self,
+        check: logical::RotationCheck<'_>,
+    ) -> Result<logical::RotationWarnings> {
+        E::check_rotation(check).await
+    }
+
     async fn resume(&self, work: &[u8], call: BackgroundCall<'_>) -> Result<()> {
         let task = self.routes.task.as_ref();
         let task = task.ok_or_else(|| Error::internal("the engine has no handler for tasks"))?;

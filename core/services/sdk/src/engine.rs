@@ -23,6 +23,9 @@ pub trait Engine: Send + Sync + Sized + 'static {
     /// Whether [`periodic`](Self::periodic) runs every 5 s. It must then ask no other system.
     const HAS_SHORT_PERIOD: bool = false;
 
+    /// Whether [`check_rotation`](Self::check_rotation) runs before the engine's tasks.
+    const ROTATES_CREDENTIALS: bool = false;
+
     /// The values that handlers assume for named segments that a path lacks. They complete the paths
     /// of twins, such as `issuer/default/sign-verbatim` for `sign-verbatim`.
     const SEGMENT_DEFAULTS: &'static [(&'static str, &'static str)] = &[];
@@ -70,6 +73,15 @@ pub trait Engine: Send + Sync + Sized + 'static {
     ) -> impl Future<Output = Result<Option<String>>> + Send {
         let _ = (task, view);
         async { Ok(None) }
+    }
+
+    /// Fails if a task would replace or delete a credential of the server. This runs before the commit
+    /// of a write that awaits the task, or else before the task runs in the background.
+    fn check_rotation(
+        check: logical::RotationCheck<'_>,
+    ) -> impl Future<Output = Result<logical::RotationWarnings>> + Send {
+        let _ = check;
+        async { Ok(logical::RotationWarnings::default()) }
     }
 
     /// Returns the state of each external plugin that the mount uses. Must not block.

@@ -37,9 +37,9 @@ mod twins;
 
 pub use fair::Tenant;
 pub use logical::{
-    Alias, Backend, BackgroundCall, Code, Data, Dependency, Error, Flag, Implied, LeaseCall,
-    LeaseTerms, LoginAttempt, LoginTerms, MountInfo, Outcome, Parse, PathAuth, Result, View,
-    WriteTarget, Writes, budget, comma_separated, read_each,
+    Account, Alias, Backend, BackgroundCall, Code, Data, Dependency, Error, Flag, Implied,
+    LeaseCall, LeaseTerms, LoginAttempt, LoginTerms, MountInfo, Outcome, Parse, PathAuth, Result,
+    RotationCheck, RotationWarnings, View, WriteTarget, Writes, budget, comma_separated, read_each,
     record::{keep_unknown, recode},
 };
 pub use patterns::{Placeholder, Scanner, glob};
