@@ -136,6 +136,13 @@ impl Error {
         Self { code: Code::Internal, public: "internal error".into(), source: Some(source.into()) }
     }
 
+    /// Creates an internal error for failed I/O. Any client may read `problem`, so only the cause
+    /// names the path.
+    pub fn io(problem: &str, cause: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
+        let public = format!("internal error: {problem}; the server's log has the cause");
+        Self { public: public.into(), ..Self::internal(cause) }
+    }
+
     /// Creates the error for a stored entry that cannot be decrypted or read. Clients do not see the
     /// storage key, because it can contain the names of other users' objects.
     pub fn damaged(key: &str, cause: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {

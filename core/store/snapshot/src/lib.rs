@@ -13,12 +13,11 @@
 //! more than one entry in memory. Both block, so async code calls them on a thread of its own.
 //! Start with `writer.rs`, then read `reader.rs`.
 
-use std::{fs::File, io, path::PathBuf};
-
 use bytes::Bytes;
 use prost::Message;
 
 mod error;
+mod file;
 mod reader;
 mod tar;
 #[cfg(test)]
@@ -27,6 +26,7 @@ mod writer;
 
 pub use crate::{
     error::{Error, Result},
+    file::{NamedFile, file_error, temporary_file},
     reader::{Summary, read, read_any_keys},
     writer::{PendingArchive, Writer},
 };
@@ -69,11 +69,4 @@ impl Summary {
 /// Returns the lines of a snapshot's `SHA256SUMS`.
 fn checksums(meta: &[u8], state: &[u8]) -> [String; 2] {
     [(meta, META), (state, STATE)].map(|(hash, name)| format!("{}  {name}", hex::encode(hash)))
-}
-
-/// Creates a file without a name, which disappears when it is closed. The environment variable
-/// `TMPDIR` sets its folder. The default is `/var/tmp`, because many systems keep `/tmp` in memory.
-pub fn temporary_file() -> io::Result<File> {
-    let folder = std::env::var_os("TMPDIR").map_or_else(|| "/var/tmp".into(), PathBuf::from);
-    tempfile::tempfile_in(folder).or_else(|_| tempfile::tempfile())
 }

@@ -13,8 +13,8 @@ use prost::Message;
 use serde::Deserialize;
 
 use crate::{
-    CHECKSUMS, Error, META, Result, SEALED_CHECKSUMS, STATE, StoredEntry, VERSION, checksums,
-    error::INCOMPLETE, tar,
+    CHECKSUMS, Error, META, NamedFile, Result, SEALED_CHECKSUMS, STATE, StoredEntry, VERSION,
+    checksums, error::INCOMPLETE, tar,
 };
 
 /// Maximum size of a storage entry in a snapshot, in bytes.
@@ -72,7 +72,7 @@ pub fn read_any_keys(
 ) -> Result<Summary> {
     let bytes_max = archive.metadata()?.len().saturating_mul(EXPANSION_MAX);
     archive.rewind()?;
-    let mut input = BufReader::new(MultiGzDecoder::new(BufReader::new(archive)));
+    let mut input = BufReader::new(MultiGzDecoder::new(BufReader::new(NamedFile(archive))));
     let meta = read_small_file(&mut input, META)?;
     let Meta { index, term, .. } = parse_meta(&meta)?;
     let bytes = read_header(&mut input, STATE)?;

@@ -13,7 +13,8 @@ use prost::Message;
 use serde_json::json;
 
 use crate::{
-    CHECKSUMS, META, Result, SEALED_CHECKSUMS, STATE, StoredEntry, VERSION, checksums, tar,
+    CHECKSUMS, META, NamedFile, Result, SEALED_CHECKSUMS, STATE, StoredEntry, VERSION, checksums,
+    tar,
 };
 
 /// Size of a snapshot's `meta.json`, in bytes. Spaces fill it.
@@ -32,7 +33,7 @@ const GZIP_OVERHEAD: usize = GZIP_HEADER.len() + 5 + 8;
 /// the beginning is a gzip file of its own with a fixed length, and is written last. Decompressors
 /// treat consecutive gzip files as one.
 pub struct Writer {
-    output: GzEncoder<BufWriter<File>>,
+    output: GzEncoder<BufWriter<NamedFile<File>>>,
     index: u64,
     term: u64,
     /// Creation time of the snapshot, in seconds since 1970.
@@ -43,7 +44,7 @@ pub struct Writer {
 
 /// A snapshot archive that has all entries, but no encrypted checksums yet.
 pub struct PendingArchive {
-    output: GzEncoder<BufWriter<File>>,
+    output: GzEncoder<BufWriter<NamedFile<File>>>,
     now: u64,
     front: Vec<u8>,
     checksums: String,
@@ -52,7 +53,7 @@ pub struct PendingArchive {
 impl Writer {
     /// Begins a snapshot archive in an empty file. `index` and `term` are those of the last write.
     pub fn new(file: File, index: u64, term: u64) -> Result<Self> {
-        let mut output = BufWriter::new(file);
+        let mut output = BufWriter::new(NamedFile(file));
         output.write_all(&[0; GZIP_OVERHEAD + FRONT_BYTES as usize])?;
         // The values are encrypted, so better compression would save little.
         let output = GzEncoder::new(output, Compression::fast());
@@ -110,10 +111,10 @@ impl PendingArchive {
         }
         output.write_all(&[0; 2 * tar::BLOCK])?;
         let mut file = output.finish()?.into_inner().map_err(|error| error.into_error())?;
-        file.rewind()?;
+        file.0.rewind()?;
         file.write_all(&front)?;
-        file.rewind()?;
-        Ok(file)
+        file.0.rewind()?;
+        Ok(file.0)
     }
 }
 
