@@ -170,6 +170,11 @@ pub trait Backend: Send + Sync {
         false
     }
 
+    /// Returns how a mount of this backend is recovered from a snapshot.
+    fn recovery_rules(&self) -> RecoveryRules {
+        RecoveryRules::DEFAULT
+    }
+
     /// Runs the backend's periodic maintenance. The active node calls this about once a minute for
     /// each mount.
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
@@ -186,6 +191,32 @@ pub trait Backend: Send + Sync {
     /// Ends the backend's connections to other systems. The node calls this when the mount is
     /// removed or opened anew, and when the node stops being active.
     async fn close(&self) {}
+}
+
+/// What a secrets engine needs when its mount is recovered from a snapshot.
+#[derive(Clone, Copy, Debug)]
+pub struct RecoveryRules {
+    /// Key prefixes of the local data that is not recovered, because it belongs to leases or is valid
+    /// only once. An empty prefix means all local data.
+    pub skipped_local_data: &'static [&'static str],
+    /// Whether background work waits for the operator, even if it changes no other system.
+    pub needs_hold: bool,
+    /// A warning about what the recovered mount lacks.
+    pub warning: Option<&'static str>,
+}
+
+impl RecoveryRules {
+    /// The rules of an engine whose data is complete and safe to use after a recovery.
+    pub const DEFAULT: Self = Self { skipped_local_data: &[], needs_hold: false, warning: None };
+
+    /// The rules of an engine that leases and rotates the credentials of another system.
+    pub const LEASED_CREDENTIALS: Self = Self {
+        skipped_local_data: &[""],
+        needs_hold: true,
+        warning: Some(
+            "Leases are not recovered, and credentials rotated after the snapshot are outdated.",
+        ),
+    };
 }
 
 /// Parameters of a backend call that is not part of a request.

@@ -54,7 +54,9 @@ pub use crate::{
     auth::{
         Alias, Auth, LockoutRules, Login, LoginRecord, LoginTerms, MfaUser, TokenType, UnboundName,
     },
-    backend::{Backend, BackgroundCall, LeaseCall, LoginAttempt, LoginRenewal, TokenFacts},
+    backend::{
+        Backend, BackgroundCall, LeaseCall, LoginAttempt, LoginRenewal, RecoveryRules, TokenFacts,
+    },
     bulk::{ReadAhead, keys_below, read_each},
     call::{Call, Caller, MountInfo, TemplateValues, WriteTarget},
     clock::{AHEAD_MAX, Clock, is_ahead},

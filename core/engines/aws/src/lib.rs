@@ -22,7 +22,7 @@ mod users;
 use std::{sync::Arc, time::Duration};
 
 use jiff::Timestamp;
-use sdk::{Backend, BackgroundCall, Engine, Error, JsonSchema, Result, Routes};
+use sdk::{Backend, BackgroundCall, Engine, Error, JsonSchema, RecoveryRules, Result, Routes};
 use serde::{Deserialize, Serialize};
 
 /// Maximum length of the name of a role. IAM has this limit for the policy that gets the name.
@@ -79,6 +79,8 @@ impl Engine for AwsEngine {
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     const HAS_SHORT_PERIOD: bool = true;
+
+    const RECOVERY: RecoveryRules = RecoveryRules::LEASED_CREDENTIALS;
 
     fn routes(routes: &mut Routes<Self>) {
         config::routes(routes);

@@ -34,7 +34,8 @@ use std::{sync::Arc, time::Duration};
 use jiff::Timestamp;
 use logical::{DatabasePlugins, PluginState};
 use sdk::{
-    Backend, BackgroundCall, Dependency, Engine, JsonSchema, MountInfo, Result, Routes, View,
+    Backend, BackgroundCall, Dependency, Engine, JsonSchema, MountInfo, RecoveryRules, Result,
+    Routes, View,
 };
 use serde::{Deserialize, Serialize};
 
@@ -81,6 +82,8 @@ impl Engine for DatabaseEngine {
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     const HAS_SHORT_PERIOD: bool = true;
+
+    const RECOVERY: RecoveryRules = RecoveryRules::LEASED_CREDENTIALS;
 
     fn routes(routes: &mut Routes<Self>) {
         connections::routes(routes);

@@ -26,7 +26,7 @@ mod validation;
 use sdk::Routes;
 
 pub use self::addresses::AddressRules;
-pub(crate) use self::tidy::tidy;
+pub(crate) use self::{eab::EAB_FOLDER, tidy::tidy};
 use crate::Pki;
 
 /// The state of a mount's ACME server that is not stored.

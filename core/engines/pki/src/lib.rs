@@ -14,7 +14,7 @@ mod store;
 mod urls;
 mod x509;
 
-use sdk::{BackgroundCall, Engine, Result, Routes};
+use sdk::{BackgroundCall, Engine, RecoveryRules, Result, Routes};
 use serde::{Deserialize, Serialize};
 
 pub use crate::{acme::AddressRules, issuers::expiring_issuers};
@@ -48,6 +48,17 @@ impl Engine for Pki {
                                 issuer first, and then write a role that defines what it may sign.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const SEGMENT_DEFAULTS: &'static [(&'static str, &'static str)] = &[("issuer_ref", "default")];
+
+    const RECOVERY: RecoveryRules = RecoveryRules {
+        // The one-time keys for new ACME accounts may be spent by now.
+        skipped_local_data: &[acme::EAB_FOLDER],
+        warning: Some(
+            "Certificate revocations after the snapshot are missing, so those certificates count as \
+             valid again. The same applies to ACME accounts, and to all revocations on performance \
+             secondaries. Revoke them again.",
+        ),
+        ..RecoveryRules::DEFAULT
+    };
 
     fn routes(routes: &mut Routes<Self>) {
         issuers::routes(routes);

@@ -27,7 +27,7 @@ mod sign;
 
 use std::sync::Arc;
 
-use sdk::{Backend, Engine, Routes};
+use sdk::{Backend, Engine, RecoveryRules, Routes};
 
 /// Returns the backend for one mount.
 pub fn open() -> Arc<dyn Backend> {
@@ -42,6 +42,10 @@ impl Engine for Ssh {
                                 public keys to sign/<role>. OTPs come from creds/<role>, and hosts \
                                 check them at verify.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
+
+    // A used one-time password would be valid again.
+    const RECOVERY: RecoveryRules =
+        RecoveryRules { skipped_local_data: &[""], ..RecoveryRules::DEFAULT };
 
     fn routes(routes: &mut Routes<Self>) {
         issuers::routes(routes);

@@ -24,7 +24,7 @@ mod tools;
 
 use std::sync::Arc;
 
-use sdk::{Backend, BackgroundCall, Engine, Result, Routes};
+use sdk::{Backend, BackgroundCall, Engine, RecoveryRules, Result, Routes};
 
 /// Returns the backend for one mount.
 pub fn open() -> Arc<dyn Backend> {
@@ -43,6 +43,16 @@ impl Engine for Transit {
                                 engine stores the keys, but not the data.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const SEGMENT_DEFAULTS: &'static [(&'static str, &'static str)] = &[("version", "latest")];
+
+    const RECOVERY: RecoveryRules = RecoveryRules {
+        // A new version of a key would take the number of a lost one.
+        needs_hold: true,
+        warning: Some(
+            "Key versions created after the snapshot are missing, so their ciphertexts cannot be \
+             decrypted.",
+        ),
+        ..RecoveryRules::DEFAULT
+    };
 
     fn routes(routes: &mut Routes<Self>) {
         // The first matching pattern wins, so the most frequent requests come first.

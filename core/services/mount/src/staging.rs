@@ -7,7 +7,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use logical::{Error, INTENTS, Result, View};
+use logical::{Error, INTENTS, RecoveryRules, Result, View};
 
 use crate::{
     Mount, MountClass,
@@ -69,9 +69,13 @@ pub fn discard(view: &dyn View, uuid: &str) -> Result<()> {
 }
 
 impl MountTable {
-    /// Checks that a mount of a snapshot can be recovered. Reports whether its background work
-    /// changes other systems.
-    pub async fn check_recovery(&self, view: &dyn View, record: &MountRecord) -> Result<bool> {
+    /// Checks that a mount of a snapshot can be recovered. Returns the rules of its engine, with a
+    /// hold if its background work changes other systems.
+    pub async fn check_recovery(
+        &self,
+        view: &dyn View,
+        record: &MountRecord,
+    ) -> Result<RecoveryRules> {
         let (path, routes) = (&record.path, self.routes());
         if is_reserved(path) {
             return Err(Error::invalid(format!("cannot recover the built-in mount {path}")));
@@ -87,7 +91,9 @@ impl MountTable {
             ))),
             Some(_) | None => {
                 let mount = self.open(&*self.catalog()?, Secret, record.clone())?;
-                Ok(!mount.backend.has_internal_intents())
+                let mut rules = mount.backend.recovery_rules();
+                rules.needs_hold |= !mount.backend.has_internal_intents();
+                Ok(rules)
             }
         }
     }
@@ -104,13 +110,24 @@ impl MountTable {
         let replaced = routes.at(&record.path).cloned();
         if let Some(replaced) = &replaced {
             view.delete(&record_key(Secret, &replaced.record.uuid))?;
-            self.keep_removed(view, replaced)?;
+            self.keep_removed(view, &self.without_rotations(replaced)?)?;
         }
         view.delete(&task_key(&record.uuid))?;
         put_record(view, Secret, &record)?;
         let mount = Arc::new(self.open(&*self.catalog()?, Secret, record)?);
         self.commit(view, routes.replaced(mount.path(), Some(Arc::clone(&mount))))?;
         Ok(replaced)
+    }
+
+    /// Returns a replaced mount with a hold, so that it only revokes its leases. A rotation would
+    /// invalidate the credentials in the safety snapshot.
+    fn without_rotations(&self, mount: &Mount) -> Result<Arc<Mount>> {
+        let mut record = mount.record.clone();
+        record.is_held |= !record.is_external && !mount.backend.has_internal_intents();
+
+        let catalog = self.catalog()?;
+        let kind = catalog.of(Secret, &record);
+        Ok(Arc::new(mount.with_record(record, kind, self.system)))
     }
 
     /// Ends the hold of the recovered mount at `path`.

@@ -234,6 +234,10 @@ impl<E: Engine> Backend for Mounted<E> {
         task(&self.engine, call, work).await
     }
 
+    fn recovery_rules(&self) -> logical::RecoveryRules {
+        E::RECOVERY
+    }
+
     fn has_internal_intents(&self) -> bool {
         self.routes.has_internal_tasks
     }

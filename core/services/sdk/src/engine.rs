@@ -1,6 +1,6 @@
 //! The trait of secrets engines and auth methods.
 
-use logical::{BackgroundCall, Call, Flag, LoginAttempt, Operation, Result, View};
+use logical::{BackgroundCall, Call, Flag, LoginAttempt, Operation, RecoveryRules, Result, View};
 use serde::Serialize;
 
 use crate::{Nothing, Reply, Routes, encode};
@@ -32,6 +32,9 @@ pub trait Engine: Send + Sync + Sized + 'static {
 
     /// Whether a last segment `:name*` that ends in a slash is a folder, and never names an object.
     const HAS_FOLDERS: bool = false;
+
+    /// How a mount is recovered from a snapshot.
+    const RECOVERY: RecoveryRules = RecoveryRules::DEFAULT;
 
     /// Declares the endpoints. The first pattern that matches a path handles the request. This
     /// function runs once in the life of the server.

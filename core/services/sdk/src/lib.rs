@@ -38,8 +38,9 @@ mod twins;
 pub use fair::Tenant;
 pub use logical::{
     Account, Alias, Backend, BackgroundCall, Code, Data, Dependency, Error, Flag, Implied,
-    LeaseCall, LeaseTerms, LoginAttempt, LoginTerms, MountInfo, Outcome, Parse, PathAuth, Result,
-    RotationCheck, RotationWarnings, View, WriteTarget, Writes, budget, comma_separated, read_each,
+    LeaseCall, LeaseTerms, LoginAttempt, LoginTerms, MountInfo, Outcome, Parse, PathAuth,
+    RecoveryRules, Result, RotationCheck, RotationWarnings, View, WriteTarget, Writes, budget,
+    comma_separated, read_each,
     record::{keep_unknown, recode},
 };
 pub use patterns::{Placeholder, Scanner, glob};

@@ -330,6 +330,11 @@ impl Transaction {
         state.writes.iter().filter_map(|(key, value)| select(key, value.as_deref()?)).collect()
     }
 
+    /// Reports whether the commit would write or delete a key that `matches`.
+    pub fn changes_any(&self, matches: impl Fn(&str) -> bool) -> bool {
+        self.state.lock().writes.iter().any(|(key, _)| matches(key))
+    }
+
     /// Passes each key whose value the commit checks, and whether the commit would write a new value
     /// to it. `visit` must not use the transaction.
     pub fn visit_reads(&self, mut visit: impl FnMut(&str, bool)) {

@@ -20,7 +20,8 @@ use super::{
 use crate::{Pki, x509::format_time};
 
 /// The unused keys by ID, in the local data.
-const KEYS: Collection<Unused> = Collection::new("acme/eab/");
+const KEYS: Collection<Unused> = Collection::new(EAB_FOLDER);
+pub(crate) const EAB_FOLDER: &str = "acme/eab/";
 /// Start of each key. Secret scanners know it, and no key looks like a flag on a command line.
 const PREFIX: &str = "vault-eab-0-";
 /// The API's name for keys of HMAC.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use access::RevokeMode;
 use engine_kv::kv::SecretEntry;
-use logical::{Data, INTENTS, LOCAL, Operation, PeekView};
+use logical::{Data, INTENTS, LOCAL, Operation, PeekView, RecoveryRules};
 use mount::{Mount, MountClass::Secret, MountRecord, mount::data_prefix, programs};
 use policy::Capability;
 use sdk::{Code, Error, Reply, Result};
@@ -14,14 +14,10 @@ use serde_json::{Value, json};
 use super::{AUDITED_MAX, Output, Recovery, source::Source, stage::Stage};
 use crate::kv::location::data_path;
 
-/// Secrets engines whose local data belongs to leases. An SSH password would be valid again.
-const WITH_LEASED_DATA: [&str; 3] = ["aws", "database", "ssh"];
-/// Folder of a PKI mount with the one-time keys for new ACME accounts, which may be spent by now.
-const EAB_KEYS: &str = "acme/eab/";
-
 /// A mount whose data is staged. All attempts of the request share it.
 struct Staged {
     record: MountRecord,
+    rules: RecoveryRules,
     /// API paths of the KV secrets, up to one more than [`AUDITED_MAX`].
     paths: Vec<String>,
     _stage: Stage,
@@ -52,7 +48,7 @@ pub(super) async fn recover(recovery: &Recovery<'_>) -> Result<Reply<Output>> {
         recovery.audit(path.clone(), &staged.paths);
         recovery.log(format!("mount {path}"));
     }
-    let mut warnings = warnings(&staged.record);
+    let mut warnings = warnings(&staged);
     if replaced.is_some() {
         warnings.push("Overwriting a mount revokes its leases.".to_owned());
     }
@@ -63,9 +59,8 @@ pub(super) async fn recover(recovery: &Recovery<'_>) -> Result<Reply<Output>> {
 async fn stage(recovery: &Recovery<'_>, path: &str) -> Result<Staged> {
     let (source, mounts) = (recovery.source().await?, &recovery.permissions.mounts);
     let mut record = source.mount(path, None).await?;
-    let changes_others = mounts.check_recovery(&PeekView(recovery.cx.view), &record).await?;
-    // A new version of a transit key would take the number of a lost one.
-    record.is_held = changes_others || record.kind == "transit";
+    let rules = mounts.check_recovery(&PeekView(recovery.cx.view), &record).await?;
+    record.is_held = rules.needs_hold;
     require(recovery, &record, mounts.at(path).as_deref())?;
     check_moved(recovery, &record, path)?;
     if let Some(known) = recovery.sys.control.programs().filter(|_| record.is_external) {
@@ -76,18 +71,20 @@ async fn stage(recovery: &Recovery<'_>, path: &str) -> Result<Staged> {
         }
     }
     let mut stage = Stage::create(recovery, &record)?;
-    let paths = copy(&source, &record, &mut stage).await?;
+    let paths = copy(&source, &record, rules, &mut stage).await?;
     let record = MountRecord { uuid: stage.uuid.clone(), former_paths: Vec::new(), ..record };
-    Ok(Staged { record, paths, _stage: stage })
+    Ok(Staged { record, rules, paths, _stage: stage })
 }
 
 /// Copies the data and the tasks of a mount, except those of its leases. Returns [`Staged::paths`].
-async fn copy(source: &Source, record: &MountRecord, stage: &mut Stage) -> Result<Vec<String>> {
+async fn copy(
+    source: &Source,
+    record: &MountRecord,
+    rules: RecoveryRules,
+    stage: &mut Stage,
+) -> Result<Vec<String>> {
     let (prefix, local_tasks) = (data_prefix(Secret, &record.uuid), [INTENTS, LOCAL].concat());
-    let mut areas = vec!["", INTENTS];
-    if !WITH_LEASED_DATA.contains(&record.kind.as_str()) {
-        areas.push(LOCAL);
-    }
+    let mut areas = vec!["", INTENTS, LOCAL];
     if !record.is_held {
         areas.push(&local_tasks);
     }
@@ -96,7 +93,7 @@ async fn copy(source: &Source, record: &MountRecord, stage: &mut Stage) -> Resul
     while let Some((key, stored)) = entries.next().await? {
         if let Some((area, rest)) = key.split_once(&prefix)
             && areas.contains(&area)
-            && !(record.kind == "pki" && rest.starts_with(EAB_KEYS))
+            && !(area == LOCAL && rules.skipped_local_data.iter().any(|it| rest.starts_with(it)))
         {
             stage.put(area, rest, source.decrypt(&key, &stored)?).await?;
             if let Some(entry) = SecretEntry::parse(rest)
@@ -175,25 +172,10 @@ pub(super) fn check_moved(
     }
 }
 
-fn warnings(record: &MountRecord) -> Vec<String> {
-    let of_engine = match record.kind.as_str() {
-        "pki" => Some(
-            "Certificate revocations after the snapshot are missing, so those certificates count as \
-             valid again. The same applies to ACME accounts, and to all revocations on performance \
-             secondaries. Revoke them again.",
-        ),
-        "transit" => Some(
-            "Key versions created after the snapshot are missing, so their ciphertexts cannot be \
-             decrypted.",
-        ),
-        "aws" | "database" => Some(
-            "Leases are not recovered, and credentials rotated after the snapshot are outdated.",
-        ),
-        _ => None,
-    };
+fn warnings(Staged { record, rules, .. }: &Staged) -> Vec<String> {
     let hold = record.is_held.then_some(match record.is_external {
         true => "The plugin of this mount does not run until \"strongroom operator hold release\".",
         false => "Rotations are held until \"strongroom operator hold release\".",
     });
-    [of_engine, hold].into_iter().flatten().map(str::to_owned).collect()
+    [rules.warning, hold].into_iter().flatten().map(str::to_owned).collect()
 }
