@@ -69,6 +69,12 @@ pub trait ClusteredStorage: Send + Sync {
         Err(crate::Error::unsupported("take-over"))
     }
 
+    /// Makes this node the only member of its cluster from its next start on, without a majority.
+    /// An offline restore calls this while all other members are stopped.
+    fn restart_alone(&self) -> Result<()> {
+        Err(Error::unsupported("an offline restore in a cluster of several nodes"))
+    }
+
     /// Reports whether a former member is known to run a second cluster with a copy of the data.
     fn has_split_brain(&self) -> bool {
         false

@@ -22,6 +22,7 @@ use tokio::{sync::MutexGuard, time::timeout};
 use crate::{
     command::Change,
     node::Node,
+    recovery::Recovery,
     types::{self, NodeId, NodeInfo, Outcome, Payload, TypeConfig},
 };
 
@@ -181,6 +182,10 @@ impl ClusteredStorage for RaftCluster {
 
     async fn take_over(&self, op: Op, dry_run: bool) -> Result<Option<NodeIdentity>> {
         self.0.take_over(op, dry_run).await
+    }
+
+    fn restart_alone(&self) -> Result<()> {
+        Recovery::request_alone(&self.0.former_members.folder, self.0.identity())
     }
 
     fn has_split_brain(&self) -> bool {

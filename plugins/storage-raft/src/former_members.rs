@@ -74,7 +74,7 @@ pub(crate) struct FormerMemberList {
 
 /// The former members of this node's cluster.
 pub(crate) struct FormerMembers {
-    folder: NodeFolder,
+    pub(crate) folder: NodeFolder,
     members: Mutex<Vec<FormerMember>>,
     /// Mutex that serializes the changes of the file.
     writing: tokio::sync::Mutex<()>,

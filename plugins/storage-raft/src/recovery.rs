@@ -15,7 +15,7 @@ use std::{
 };
 
 use openraft::StorageHelper;
-use plugin_api::{Error, ErrorKind, Result};
+use plugin_api::{Error, ErrorKind, NodeIdentity, Result};
 use serde::Deserialize;
 
 use crate::{
@@ -48,6 +48,13 @@ struct Peer {
 }
 
 impl Recovery {
+    /// Writes a `peers.json` that lists only this node.
+    pub(crate) fn request_alone(folder: &NodeFolder, own: NodeIdentity) -> Result<()> {
+        let NodeIdentity { id, address, .. } = own;
+        let peers = serde_json::json!([{ "id": id, "address": address }]);
+        folder.write(FILE, peers.to_string().as_bytes())
+    }
+
     /// Begins a cluster recovery if `peers.json` exists: replaces the members that the Raft log and
     /// the state machine return.
     pub(crate) async fn begin(
