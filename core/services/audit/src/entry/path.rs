@@ -75,7 +75,7 @@ pub(super) fn special_parameters(path: &str) -> (&'static [&'static str], &'stat
     match path.trim_end_matches('/') {
         "sys/kv/copy" | "sys/kv/move" => (&["source", "destination"], &[]),
         "sys/storage/raft/snapshot-recover" => {
-            (&["mount", "kv", "policy", "dry_run", "overwrite", "force"], &[])
+            (&["mount", "kv", "policy", "dry_run", "overwrite", "force", "reject_losses"], &[])
         }
         "sys/policies/explain" => (&[], &["parameters"]),
         _ => (&[], SECRETS),
