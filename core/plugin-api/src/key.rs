@@ -2,6 +2,10 @@
 
 use crate::{Error, ErrorKind, Result};
 
+/// Prefix of the keys with a random name that the server writes for its rollback detection. Two
+/// stores with such a key in common have data of the same cluster.
+pub const SERIES_PREFIX: &str = "core/check-series-";
+
 /// Maximum length of a storage key, in bytes.
 pub const KEY_BYTES_MAX: usize = 32_768;
 

@@ -196,18 +196,25 @@ impl Guard {
 
     /// Reports whether the claim was renewed after `used`. The answer to that renewal may be missing.
     async fn is_renewed(&self, store: &Store, used: Stamp) -> Result<bool> {
-        let key = &self.claim.key;
         if self.stamp() == used
-            && let Some(entry) = store.storage.get(op(), key).await?
-            && let Some(value) = self.keyring().and_then(|it| it.decrypt(key, &entry.value).ok())
-            && let Some((found, _)) = Stamp::parse(&value)
+            && let Some((found, version)) = self.read_claim(store).await?
         {
             let mut stored = self.stored.lock();
             if found.continues(stored.0.renewed()) {
-                *stored = (found, entry.version);
+                *stored = (found, version);
             }
         }
         Ok(self.stamp() != used)
+    }
+
+    /// Returns the stamp and the version of the stored claim, if this node can decrypt it.
+    async fn read_claim(&self, store: &Store) -> Result<Option<(Stamp, Version)>> {
+        let key = &self.claim.key;
+        let entry = store.storage.get(op(), key).await?;
+        Ok(entry.and_then(|entry| {
+            let value = self.keyring()?.decrypt(key, &entry.value).ok()?;
+            Some((Stamp::parse(&value)?.0, entry.version))
+        }))
     }
 
     /// Renews the claim if that is necessary, and then verifies the commits before the renewal.
@@ -244,7 +251,15 @@ impl Guard {
         let store = &barrier.inner.store;
         if stored.is_some_and(|stored| stored.continues(own)) {
             let verified = self.verify(store, self.recent.now()).await;
-            return if failed_check(&verified).is_some() { Ok(()) } else { verified };
+            if failed_check(&verified).is_none() {
+                return verified;
+            }
+
+            // A restore has given the same claim a new version, so no version proves a commit.
+            if self.read_claim(store).await?.is_some_and(|(found, _)| found == own) {
+                self.note_loss(store);
+            }
+            return Ok(());
         }
         if stored.is_some_and(|stored| stored.lacks(own))
             || store.storage.get(op(), &own.series_key()).await?.is_none()

@@ -3,6 +3,8 @@
 //! A stamp has 32 bytes: the owner (16), the series (8), and two numbers (4 each, big-endian). Older
 //! releases write random bytes after the owner, so each of their claims begins a series.
 
+use plugin_api::key::SERIES_PREFIX;
+
 /// The first part of a stored claim.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Stamp {
@@ -38,7 +40,7 @@ impl Stamp {
 
     /// Returns the storage key of the entry that proves that the storage has seen this series.
     pub(super) fn series_key(self) -> String {
-        format!("core/check-series-{:016x}", u64::from_be_bytes(self.series))
+        format!("{SERIES_PREFIX}{:016x}", u64::from_be_bytes(self.series))
     }
 
     pub(super) const fn renewed(self) -> Self {
