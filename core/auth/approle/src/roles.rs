@@ -55,7 +55,10 @@ pub(crate) fn routes(routes: &mut Routes<AppRole>) {
         .read(read)
         .write(write)
         .delete(delete)
-        .revoking_nothing();
+        .revoking_nothing()
+        .leaving_tokens(|name, _| {
+            Some(sdk::LiveTokens::OfRole { field: "role_name", name: name.to_owned() })
+        });
     routes
         .at("role/:role_name/role-id", "Reads or sets a role's role ID.")
         .ignoring_case()

@@ -137,6 +137,7 @@ pub(crate) fn routes(routes: &mut Routes<AppRole>) {
         .ignoring_case()
         .write(destroy)
         .writes(Writes::SharedOrLocal)
+        .using_reserve()
         .delete(destroy)
         .writes(Writes::SharedOrLocal);
     routes
@@ -149,6 +150,7 @@ pub(crate) fn routes(routes: &mut Routes<AppRole>) {
         .ignoring_case()
         .write(destroy_accessor)
         .writes(Writes::SharedOrLocal)
+        .using_reserve()
         .delete(destroy_accessor)
         .writes(Writes::SharedOrLocal);
 }

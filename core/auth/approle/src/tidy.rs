@@ -35,7 +35,8 @@ pub(crate) fn routes(routes: &mut Routes<AppRole>) {
             "Starts deleting expired secret IDs. The server also does this every minute.",
         )
         .write(tidy)
-        .writes(Writes::SharedOrLocal);
+        .writes(Writes::SharedOrLocal)
+        .using_reserve();
     routes.internal_task(run);
 }
 

@@ -52,7 +52,8 @@ impl Engine for Azure {
             .read_record(roles::RESOURCE)
             .write(roles::write)
             .delete_record(roles::RESOURCE)
-            .revoking_nothing();
+            .revoking_nothing()
+            .leaving_tokens(sdk::tokens_of_role);
     }
 
     async fn login_role(&self, login: LoginAttempt<'_>) -> Result<Option<String>> {

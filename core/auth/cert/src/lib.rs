@@ -43,7 +43,8 @@ impl Engine for CertMethod {
             .read_record(roles::RESOURCE)
             .write(roles::write)
             .delete(roles::delete)
-            .revoking_nothing();
+            .revoking_nothing()
+            .leaving_tokens(sdk::tokens_of_role);
         routes.at("crls", "Lists the revocation lists.").list(crls::list);
         routes
             .at("crls/:name", "Manages a certificate revocation list.")

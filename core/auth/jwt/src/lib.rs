@@ -62,7 +62,8 @@ impl Engine for JwtAuth {
             .read_record(roles::RESOURCE)
             .write(roles::write)
             .delete_record(roles::RESOURCE)
-            .revoking_nothing();
+            .revoking_nothing()
+            .leaving_tokens(sdk::tokens_of_role);
     }
 
     async fn login_role(&self, attempt: LoginAttempt<'_>) -> Result<Option<String>> {

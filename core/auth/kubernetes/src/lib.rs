@@ -32,7 +32,8 @@ impl Engine for Kubernetes {
         routes
             .at("config", "Configures access to the Kubernetes API.")
             .read(config::read)
-            .write(config::write);
+            .write(config::write)
+            .changing_dependencies();
         routes.at("role", "Lists the roles.").list_records(roles::RESOURCE);
         routes
             .at("role/:name", "Manages a role.")
@@ -40,7 +41,8 @@ impl Engine for Kubernetes {
             .read_record(roles::RESOURCE)
             .write(roles::write)
             .delete_record(roles::RESOURCE)
-            .revoking_nothing();
+            .revoking_nothing()
+            .leaving_tokens(sdk::tokens_of_role);
     }
 
     async fn dependencies(&self, view: &dyn View, _: &MountInfo) -> Result<Vec<Dependency>> {

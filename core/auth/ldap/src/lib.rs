@@ -22,7 +22,10 @@ mod wire;
 
 use std::sync::Arc;
 
-use sdk::{Backend, BackgroundCall, Dependency, Engine, Lockout, MountInfo, Result, Routes, View};
+use sdk::{
+    Backend, BackgroundCall, CredentialKind, Dependency, Engine, Lockout, MountInfo, Result,
+    RotatedCredential, Routes, View,
+};
 
 /// Returns the backend for one mount.
 pub fn open() -> Arc<dyn Backend> {
@@ -36,13 +39,28 @@ impl Engine for LdapMethod {
                                 connection at config, and map groups to policies at groups/<name>. \
                                 Users log in at login/<name>.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
+    const ROTATED_CREDENTIALS: &'static [RotatedCredential] = &[
+        RotatedCredential {
+            kind: CredentialKind::Root,
+            prefix: config::CONFIG.key(),
+            path: "config",
+            field: "/bindpass",
+        },
+        RotatedCredential {
+            kind: CredentialKind::Root,
+            prefix: rotation::NEXT.key(),
+            path: "config",
+            field: "",
+        },
+    ];
 
     fn routes(routes: &mut Routes<Self>) {
         routes.at("login/:username*", "Authenticates a user.").ignoring_case().login(login::login);
         routes
             .at("config", "Configures the LDAP connection.")
             .read(config::read)
-            .write(config::write);
+            .write(config::write)
+            .changing_dependencies();
         routes.at("config/rotate-root", "Rotates the binddn password.").write(rotation::start);
         routes.at("groups", "Lists the groups that have policies.").list(mappings::list_groups);
         routes

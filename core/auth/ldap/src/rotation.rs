@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// The new password of an unfinished rotation.
-const NEXT: Item<Sensitive> = Item::new("next-bindpass");
+pub(crate) const NEXT: Item<Sensitive> = Item::new("next-bindpass");
 const TASK: &str = "rotate-root";
 /// The capability by which a domain controller of Active Directory identifies itself.
 const ACTIVE_DIRECTORY: &str = "1.2.840.113556.1.4.800";

@@ -31,18 +31,22 @@ impl Engine for Userpass {
             .record_exists(users::RESOURCE)
             .read_record(users::RESOURCE)
             .write(users::write)
+            .leaving_tokens(users::outdated_tokens)
             .delete_record(users::RESOURCE)
-            .revoking_nothing();
+            .revoking_nothing()
+            .leaving_tokens(|name, _| users::tokens(name));
         routes
             .at("users/:username/password", "Changes a user's password.")
             .part_of(&["users/:username"])
             .ignoring_case()
-            .write(users::set_password);
+            .write(users::set_password)
+            .leaving_tokens(users::outdated_tokens);
         routes
             .at("users/:username/policies", "Changes a user's policies.")
             .part_of(&["users/:username"])
             .ignoring_case()
-            .write(users::set_policies);
+            .write(users::set_policies)
+            .leaving_tokens(users::outdated_tokens);
     }
 
     async fn user_names(&self, _: &dyn View, name: &str) -> Result<Vec<String>> {

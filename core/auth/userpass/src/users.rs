@@ -1,8 +1,8 @@
 //! The users of a mount, and the endpoints that manage them.
 
 use sdk::{
-    Changes, Code, Collection, Context, Error, JsonSchema, OldTokenParams, PolicyNames, Reply,
-    Resource, Result, Sensitive, TokenParams,
+    Changes, Code, Collection, Context, Data, Error, JsonSchema, LiveTokens, OldTokenParams,
+    PolicyNames, Reply, Resource, Result, Sensitive, TokenParams,
 };
 use serde::{Deserialize, Serialize};
 
@@ -106,6 +106,17 @@ pub(crate) async fn set_policies(
     user.old.update(&user.token, &cx.request.data);
     USERS.put(cx.view, &name, &user)?;
     Ok(Reply::none())
+}
+
+/// Selects the tokens of a user.
+pub(crate) fn tokens(name: &str) -> Option<LiveTokens> {
+    Some(LiveTokens::IssuedAt(format!("login/{}", RESOURCE.key(name).ok()?)))
+}
+
+/// Selects the tokens of a user if a write sets the password or the policies.
+pub(crate) fn outdated_tokens(name: &str, data: &Data) -> Option<LiveTokens> {
+    let fields = ["password", "password_hash", "policies", "token_policies"];
+    tokens(name).filter(|_| fields.iter().any(|field| data.contains_key(*field)))
 }
 
 fn no_password() -> Error {

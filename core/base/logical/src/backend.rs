@@ -71,6 +71,22 @@ pub trait Backend: Send + Sync {
         None
     }
 
+    /// Returns the tokens that stay valid although a request changes their user or role.
+    fn live_tokens(
+        &self,
+        path: &str,
+        operation: Operation,
+        data: &Data,
+    ) -> Option<crate::LiveTokens> {
+        let _ = (path, operation, data);
+        None
+    }
+
+    /// Returns the credentials that the backend rotates in other systems.
+    fn rotated_credentials(&self) -> &'static [crate::RotatedCredential] {
+        &[]
+    }
+
     /// Reports whether the target of a write exists. `None` means that the endpoint does not
     /// distinguish between create and update, and the write counts as an update.
     async fn exists(&self, target: WriteTarget<'_>) -> Result<Option<bool>> {
@@ -173,6 +189,11 @@ pub trait Backend: Send + Sync {
     /// Returns how a mount of this backend is recovered from a snapshot.
     fn recovery_rules(&self) -> RecoveryRules {
         RecoveryRules::DEFAULT
+    }
+
+    /// Reports whether all intents free space, and so may use the reserve of a full storage backend.
+    fn intents_free_space(&self) -> bool {
+        false
     }
 
     /// Runs the backend's periodic maintenance. The active node calls this about once a minute for

@@ -29,9 +29,10 @@ pub struct EndpointInfo {
     pub has_protecting_twins: bool,
     /// Whether the requested operation is a patch, which gives `null` another meaning.
     pub is_patch: bool,
-    /// Whether the requested operation revokes or deletes, and so may use the reserve of a full
-    /// storage backend.
-    pub is_removal: bool,
+    /// What the requested operation declares about its consequences.
+    pub consequences: &'static crate::Consequences,
+    /// Whether a write or a deletion may change what the readiness check tries.
+    pub changes_dependencies: bool,
     /// Whether the endpoint takes a wrapping token, either as the parameter `token` or as the token
     /// of the request.
     pub takes_wrapping_token: bool,

@@ -13,6 +13,7 @@ mod bulk;
 mod call;
 mod clock;
 mod confirmation;
+mod consequences;
 mod data;
 mod database;
 mod dependency;
@@ -36,9 +37,11 @@ mod pattern;
 mod prefix_view;
 mod program;
 pub mod record;
+mod report;
 mod request;
 mod response;
 mod rotation;
+mod stored;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod view;
@@ -61,6 +64,7 @@ pub use crate::{
     call::{Call, Caller, MountInfo, TemplateValues, WriteTarget},
     clock::{AHEAD_MAX, Clock, is_ahead},
     confirmation::{CAN_CONFIRM_HEADER, PREVIEW_HEADER},
+    consequences::{Condition, Consequences, LiveTokens},
     data::Data,
     database::{
         BUILT_IN_DATABASES, DatabaseHost, DatabasePlugin, DatabasePlugins, NewDatabaseUser,
@@ -87,10 +91,12 @@ pub use crate::{
     pattern::Pattern,
     prefix_view::{LOCAL, PrefixView},
     program::{Program, ProgramKind},
+    report::{Report, report_progress, warn_early, with_reports},
     request::{POLICY_OVERRIDE_HEADER, Peer, Request, TlsSession, Upload, Wrap, WrapFormat},
     response::{
         HEADER_SEPARATOR, LeaseTerms, NodeAction, Outcome, Raw, Refusal, Response, WrapInfo,
     },
     rotation::{RotationCheck, RotationWarnings, ServerAccounts},
+    stored::{CredentialKind, RotatedCredential, StoredFeature},
     view::{INTENTS, PASSWORD_POLICIES, PeekView, View, WRITES_MAX},
 };

@@ -22,7 +22,10 @@ mod users;
 use std::{sync::Arc, time::Duration};
 
 use jiff::Timestamp;
-use sdk::{Backend, BackgroundCall, Engine, Error, JsonSchema, RecoveryRules, Result, Routes};
+use sdk::{
+    Backend, BackgroundCall, CredentialKind, Engine, Error, JsonSchema, RecoveryRules, Result,
+    RotatedCredential, Routes,
+};
 use serde::{Deserialize, Serialize};
 
 /// Maximum length of the name of a role. IAM has this limit for the policy that gets the name.
@@ -81,6 +84,20 @@ impl Engine for AwsEngine {
     const HAS_SHORT_PERIOD: bool = true;
 
     const RECOVERY: RecoveryRules = RecoveryRules::LEASED_CREDENTIALS;
+    const ROTATED_CREDENTIALS: &'static [RotatedCredential] = &[
+        RotatedCredential {
+            kind: CredentialKind::Root,
+            prefix: config::CONFIG.key(),
+            path: "config/root",
+            field: "/access_key",
+        },
+        RotatedCredential {
+            kind: CredentialKind::StaticRole,
+            prefix: static_roles::STATIC_ROLES.folder(),
+            path: "static-roles/",
+            field: "/key/id",
+        },
+    ];
 
     fn routes(routes: &mut Routes<Self>) {
         config::routes(routes);

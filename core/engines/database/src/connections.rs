@@ -93,7 +93,8 @@ pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
         .write(write)
         .delete(delete)
         .revoking_nothing()
-        .exists(exists);
+        .exists(exists)
+        .changing_dependencies();
     // The sessions belong to the active node of each cluster.
     routes
         .at("reset/:name", "Closes a database connection and reconnects.")

@@ -34,10 +34,21 @@ use std::{sync::Arc, time::Duration};
 use jiff::Timestamp;
 use logical::{DatabasePlugins, PluginState};
 use sdk::{
-    Backend, BackgroundCall, Dependency, Engine, JsonSchema, MountInfo, RecoveryRules, Result,
-    Routes, View,
+    Backend, BackgroundCall, CredentialKind, Dependency, Engine, JsonSchema, MountInfo,
+    RecoveryRules, Result, RotatedCredential, Routes, StoredFeature, View,
 };
 use serde::{Deserialize, Serialize};
+
+/// The features that need a newer data format.
+pub const FEATURES: &[StoredFeature] = &[
+    // Format 1 drops the parameters when it rewrites the connection.
+    StoredFeature {
+        name: "a connection of an external database plugin",
+        format: 2,
+        prefix: connection::CONNECTIONS.folder(),
+        is_used: |_, value| !StoredFeature::field(value, "plugin_parameters").is_null(),
+    },
+];
 
 /// Returns the backend for a mount of the type `database`.
 pub fn open() -> Arc<dyn Backend> {
@@ -84,6 +95,26 @@ impl Engine for DatabaseEngine {
     const HAS_SHORT_PERIOD: bool = true;
 
     const RECOVERY: RecoveryRules = RecoveryRules::LEASED_CREDENTIALS;
+    const ROTATED_CREDENTIALS: &'static [RotatedCredential] = &[
+        RotatedCredential {
+            kind: CredentialKind::Root,
+            prefix: connection::CONNECTIONS.folder(),
+            path: "config/",
+            field: "/sent_passwords/0",
+        },
+        RotatedCredential {
+            kind: CredentialKind::Root,
+            prefix: connection::CONNECTIONS.folder(),
+            path: "config/",
+            field: "/next_password",
+        },
+        RotatedCredential {
+            kind: CredentialKind::StaticRole,
+            prefix: rotation::STATIC_ROLES.folder(),
+            path: "static-roles/",
+            field: "/password",
+        },
+    ];
 
     fn routes(routes: &mut Routes<Self>) {
         connections::routes(routes);

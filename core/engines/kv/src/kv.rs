@@ -16,6 +16,9 @@ pub use self::v2::{
     transfer::{Secret, Secrets},
 };
 
+const NO_SECRET: &str = "No secret has this path, so nothing was deleted. Check the spelling. A \
+    deletion applies to one secret, not to a folder or a wildcard.";
+
 /// Creates the KV engine for a mount with these options.
 pub fn open(options: &BTreeMap<String, String>) -> Result<Arc<dyn Backend>> {
     match options.get("version").map_or("", String::as_str) {

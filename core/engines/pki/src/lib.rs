@@ -59,6 +59,7 @@ impl Engine for Pki {
         ),
         ..RecoveryRules::DEFAULT
     };
+    const TASKS_FREE_SPACE: bool = true;
 
     fn routes(routes: &mut Routes<Self>) {
         issuers::routes(routes);

@@ -15,7 +15,10 @@ const CACHE_SIZE_MIN: u64 = 10;
 
 pub(crate) fn routes(routes: &mut Routes<Transit>) {
     routes.at("keys/:name/config", "Changes the settings of a key.").write(configure);
-    routes.at("keys/:name/trim", "Permanently deletes old versions of a key.").write(trim);
+    routes
+        .at("keys/:name/trim", "Permanently deletes old versions of a key.")
+        .write(trim)
+        .using_reserve();
     routes
         .at("config/keys", "Manages the settings for all keys.")
         .read(read_keys)

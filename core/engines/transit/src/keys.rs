@@ -38,7 +38,8 @@ pub(crate) fn routes(routes: &mut Routes<Transit>) {
     routes
         .at("keys/:name/soft-delete-restore", "Restores a soft-deleted key.")
         .reaches(&["keys/:name", "keys/:name/config"])
-        .write(soft_restore);
+        .write(soft_restore)
+        .using_reserve();
 }
 
 #[derive(Deserialize, JsonSchema)]

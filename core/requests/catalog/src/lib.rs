@@ -55,17 +55,25 @@ pub fn backend_types() -> Vec<BackendType> {
     let plain =
         of_class(MountClass::Secret, ENGINES).chain(of_class(MountClass::Auth, AUTH_METHODS));
     #[cfg(feature = "engine-database")]
-    let plain = plain.chain(
-        of_class(MountClass::Secret, &[("database", engine_database::open)]).map(|kind| {
-            BackendType { open_with_plugins: Some(engine_database::open_with_plugins), ..kind }
-        }),
-    );
+    let plain =
+        plain.chain(of_class(MountClass::Secret, &[("database", engine_database::open)]).map(
+            |kind| BackendType {
+                open_with_plugins: Some(engine_database::open_with_plugins),
+                features: engine_database::FEATURES,
+                ..kind
+            },
+        ));
     #[cfg(feature = "engine-pki")]
     let plain = plain.map(|mut kind| {
         if kind.name == "pki" {
             kind.expiry_check = Some(|call| Box::pin(engine_pki::expiring_issuers(call)));
         }
         kind
+    });
+    #[cfg(feature = "engine-ssh")]
+    let plain = plain.map(|kind| match kind.name {
+        "ssh" => BackendType { features: engine_ssh::FEATURES, ..kind },
+        _ => kind,
     });
     plain.collect()
 }

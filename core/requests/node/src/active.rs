@@ -143,7 +143,7 @@ impl Active {
             links: Arc::default(),
             performance,
             versions: history.versions,
-            format: DataFormat::default(),
+            format: DataFormat::new(settings),
             clock,
             barrier,
             leader_lease,

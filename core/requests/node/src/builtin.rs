@@ -18,6 +18,7 @@ pub(crate) fn catalog(
         .alias("kv-v1", &[("version", "1")])
         .alias("kv-v2", &[("version", "2")])
         .alias("generic", &[]);
+    let kv = BackendType { features: kv::v2::FEATURES, ..kv };
     let cubbyhole = BackendType::new(
         "cubbyhole",
         MountClass::Secret,
@@ -32,10 +33,17 @@ pub(crate) fn catalog(
         Box::new(move |_| Ok(Arc::clone(&identity))),
     )
     .builtin(Scope::Mount);
+    let identity = BackendType { features: identity::mfa::FEATURES, ..identity };
     let system = server_backend("system", MountClass::Secret, system);
     let token = server_backend("token", MountClass::Auth, token);
     let own = [kv, cubbyhole, identity, system, token];
     Arc::new(BackendCatalog::new(own.into_iter().chain(others).collect()).with_external(external))
+}
+
+/// Returns a catalog that belongs to no namespace. Its server backends reject all requests.
+pub(crate) fn detached_catalog(others: Vec<BackendType>) -> Arc<BackendCatalog> {
+    let unused = || -> Arc<dyn Backend> { Arc::new(mount::UnsupportedBackend) };
+    catalog(unused(), unused(), unused(), others, Vec::new())
 }
 
 /// Returns the catalog entry of a backend that belongs to the server and can access the whole

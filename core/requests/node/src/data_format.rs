@@ -26,10 +26,12 @@ use replication::{
 };
 use tokio::time::{Instant, sleep};
 
+pub(crate) use self::features::{EngineFeature, EngineFeatures};
 use self::features::{Feature, Use};
 use crate::{
     active::{Active, cluster_record, versions},
     cluster::known_nodes,
+    settings::NodeSettings,
     storage_calls::op,
 };
 
@@ -40,6 +42,7 @@ const POLL_PERIOD: Duration = Duration::from_millis(100);
 /// The data format during one activation.
 #[derive(Default)]
 pub(crate) struct DataFormat {
+    pub(crate) engines: EngineFeatures,
     stored: Arc<AtomicU32>,
     /// The newest format that the first release of this cluster supports.
     of_creator: AtomicU32,
@@ -50,6 +53,10 @@ pub(crate) struct DataFormat {
 }
 
 impl DataFormat {
+    pub(crate) fn new(settings: &NodeSettings) -> Self {
+        Self { engines: EngineFeature::all(settings), ..Self::default() }
+    }
+
     pub(crate) fn get(&self) -> u32 {
         self.stored.load(Ordering::SeqCst)
     }
@@ -103,14 +110,14 @@ impl Active {
 
     /// Commits the writes of this cluster, and raises the format if they use a new feature.
     pub(crate) fn commit_in_format(&self, transaction: Transaction) -> BoxFuture<'_, Result<()>> {
-        let uses = features::uses(&transaction, self.format.get());
+        let uses = features::uses(&self.format.engines, &transaction, self.format.get());
         match uses.is_empty() {
             true => Box::pin(self.gate.commit(transaction.commit())),
             false => Box::pin(self.commit_first_use(transaction, uses)),
         }
     }
 
-    async fn commit_first_use(&self, transaction: Transaction, uses: Vec<Use>) -> Result<()> {
+    async fn commit_first_use(&self, transaction: Transaction, uses: Vec<Use<'_>>) -> Result<()> {
         let Some(feature) = features::confirm(&transaction, uses).await else {
             return self.gate.commit(transaction.commit()).await;
         };
@@ -126,7 +133,7 @@ impl Active {
     }
 
     /// Raises the format for a feature that is in use already. Older peers cannot prevent that.
-    async fn adopt_format(&self, feature: &'static Feature) -> Result<()> {
+    async fn adopt_format(&self, feature: Feature) -> Result<()> {
         let _raising = self.format.raising.lock().await;
         if feature.format <= self.format.get() {
             return Ok(());
@@ -135,8 +142,8 @@ impl Active {
         self.commit_raising(self.begin(), feature).await
     }
 
-    async fn commit_raising(&self, transaction: Transaction, feature: &Feature) -> Result<()> {
-        let Feature { name, format } = *feature;
+    async fn commit_raising(&self, transaction: Transaction, feature: Feature) -> Result<()> {
+        let Feature { name, format } = feature;
         cluster_record::raise_format(&transaction, format).await?;
         let stored = Arc::clone(&self.format.stored);
         transaction.on_commit(Box::new(move || {
@@ -195,11 +202,12 @@ impl Active {
 /// Commits the writes that a secondary has received. `active` is `None` while the node becomes active.
 /// A new format gets an earlier commit, because the received writes may fill theirs.
 pub(crate) async fn commit_received(
+    engines: &[EngineFeature],
     active: Option<&Active>,
     log: &CommitLog,
     transaction: Transaction,
 ) -> barrier::Result<()> {
-    let uses = features::uses(&transaction, active.map_or(0, |it| it.format.get()));
+    let uses = features::uses(engines, &transaction, active.map_or(0, |it| it.format.get()));
     if let Some(feature) = features::confirm(&transaction, uses).await {
         let raised = match active {
             Some(active) => Box::pin(active.adopt_format(feature)).await,

@@ -19,6 +19,7 @@ use crate::{
         cluster_record,
         namespaces::{NamespaceState, SharedServices},
     },
+    data_format::{EngineFeature, search},
     node::control::NodeControl,
     settings::NodeSettings,
 };
@@ -56,7 +57,7 @@ pub async fn load_on_trial(barrier: &Barrier, settings: &NodeSettings) -> Result
         let state = load(record.namespace(), Some(parent), &shared).await;
         loaded.insert(record.uuid.clone(), state.map_err(|it| in_namespace(it.with_cause()))?);
     }
-    crate::data_format::search::record_imported(barrier).await
+    search::record_imported(&EngineFeature::all(settings), barrier).await
 }
 
 async fn load(

@@ -84,7 +84,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .at("audit/:path*", "Enables or disables an audit device.")
         .auth(PathAuth::Sudo)
         .write(enable)
-        .delete(disable);
+        .delete(disable)
+        .changing_dependencies();
     routes
         .at("audit-hash/:path*", "Returns the HMAC that an audit device writes for a string.")
         .write(hash)

@@ -165,7 +165,8 @@ fn renew_and_revoke_routes(routes: &mut Routes<Services>) {
         .formerly_at("revoke/:url_lease_id*")
         .flags(&[Flag::InNamespaces])
         .write(revoke)
-        .writes(Writes::Local);
+        .writes(Writes::Local)
+        .using_reserve();
     routes
         .at(
             "leases/revoke-prefix/:prefix*",
@@ -176,7 +177,9 @@ fn renew_and_revoke_routes(routes: &mut Routes<Services>) {
         .auth(PathAuth::Sudo)
         .read(progress)
         .write(revoke_prefix)
-        .writes(Writes::Local);
+        .writes(Writes::Local)
+        .using_reserve()
+        .warning_of_other_clusters(crate::survivors::REVOKED_ONLY_HERE);
     let help = "Revokes all leases under a prefix, even if the backend fails.";
     routes
         .at("leases/revoke-force/:prefix*", help)
@@ -184,7 +187,9 @@ fn renew_and_revoke_routes(routes: &mut Routes<Services>) {
         .flags(&[Flag::InNamespaces])
         .auth(PathAuth::Sudo)
         .write(revoke_by_force)
-        .writes(Writes::Local);
+        .writes(Writes::Local)
+        .using_reserve()
+        .warning_of_other_clusters(crate::survivors::REVOKED_ONLY_HERE);
 }
 
 impl Lookup {

@@ -126,6 +126,7 @@ pub use crate::{
     services::Services,
     snapshot_control::{RecoveryHost, ScheduleStatus, Snapshots},
     storage_cluster::{MemberChange, MemberState, StorageCluster, failure_tolerance},
+    survivors::REVOKED_ONLY_HERE,
     sys::{SysSettings, backend},
     take_over::TakeOver,
     ui_headers::UiHeaders,

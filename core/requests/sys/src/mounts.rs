@@ -34,7 +34,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .reaches_from("mounts/auth/:first/:path*", &["auth/:first/:path*"])
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .read(read_tune)
-        .write(tune);
+        .write(tune)
+        .changing_dependencies();
     routes
         .at("mounts/:path*", "Enables, reads or disables a secrets engine.")
         .distinct()
@@ -42,7 +43,9 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .read(read)
         .write(enable)
-        .delete(disable);
+        .delete(disable)
+        .warning_of_other_clusters(crate::survivors::OF_SHARED_MOUNT)
+        .changing_dependencies();
     routes
         .at("auth", "Lists the auth methods.")
         .distinct()
@@ -56,7 +59,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .auth(PathAuth::Sudo)
         .read(read_tune)
-        .write(tune);
+        .write(tune)
+        .changing_dependencies();
     routes
         .at("auth/:path*", "Enables, reads or disables an auth method.")
         .distinct()
@@ -66,7 +70,9 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .auth(PathAuth::Sudo)
         .read(read)
         .write(enable)
-        .delete(disable);
+        .delete(disable)
+        .warning_of_other_clusters(crate::survivors::OF_SHARED_MOUNT)
+        .changing_dependencies();
 }
 
 /// Returns the class of mounts that the endpoint of a request manages.

@@ -87,7 +87,9 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .read(read)
         .write(write)
         .patch(patch)
-        .delete(delete);
+        .delete(delete)
+        .warning_of_other_clusters(crate::survivors::OF_SHARED_NAMESPACE)
+        .changing_dependencies();
 }
 
 /// Returns the error for a namespace that does not exist.
@@ -235,7 +237,8 @@ async fn patch(sys: &Services, cx: Context<'_>, input: Settings) -> Result<Reply
 async fn delete(sys: &Services, cx: Context<'_>, name: Name) -> Result<Reply<Deletion>> {
     let root = cx.view.in_namespace("")?;
     let Some(record) = name.find(sys, &*root).await? else {
-        return Ok(Reply::warning("requested namespace does not exist"));
+        let reply = Reply::warning("requested namespace does not exist");
+        return Ok(reply.edit(|response| response.is_unmatched = true));
     };
     if record.has_children(&*root).await? {
         return Err(Error::invalid("unable to delete namespace containing child namespaces"));

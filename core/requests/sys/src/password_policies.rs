@@ -58,7 +58,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .read(read)
         .write(write)
-        .delete(delete);
+        .delete(delete)
+        .warning_if_absent();
     routes
         .at("policies/password/:name/generate", "Generates a password.")
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])

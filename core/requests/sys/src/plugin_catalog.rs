@@ -108,7 +108,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .splitting(&[("command", |command| split_command(command.as_str()?))])
         .read(read)
         .write(register)
-        .delete(deregister);
+        .delete(deregister)
+        .changing_dependencies();
 }
 
 impl From<&Program> for Entry {

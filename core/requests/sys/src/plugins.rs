@@ -69,12 +69,14 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .at("plugins/reload/backend", help)
         .flags(&[Flag::InNamespaces])
         .write(reload)
-        .writes(Writes::Nothing);
+        .writes(Writes::Nothing)
+        .changing_dependencies();
     routes
         .at("plugins/reload/:type/:name", "Restarts an external plugin in all namespaces.")
         .auth(PathAuth::Sudo)
         .write(reload_everywhere)
-        .writes(Writes::Nothing);
+        .writes(Writes::Nothing)
+        .changing_dependencies();
 }
 
 async fn reload(sys: &Services, cx: Context<'_>, input: Reload) -> Result<Reply<Reloaded>> {

@@ -140,7 +140,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .ignoring_case()
         .read(deprecated_read)
         .write(deprecated_write)
-        .delete(delete);
+        .delete(delete)
+        .warning_if_absent();
     routes
         .at("policies/acl", "Lists the policies.")
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
@@ -152,7 +153,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .ignoring_case()
         .read(read)
         .write(write)
-        .delete(delete);
+        .delete(delete)
+        .warning_if_absent();
     routes
         .at("policies/detailed/acl", "Lists the policies with their texts and settings.")
         .reaches(&["policies/acl"])

@@ -53,7 +53,13 @@ struct Info {
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     let help = "Moves a secrets engine or an auth method, and revokes its leases and tokens.";
-    routes.at("remount", help).flags(&[Flag::InNamespaces]).auth(PathAuth::Sudo).write(remount);
+    routes
+        .at("remount", help)
+        .flags(&[Flag::InNamespaces])
+        .auth(PathAuth::Sudo)
+        .write(remount)
+        .warning_of_other_clusters(crate::survivors::OF_SHARED_MOUNT)
+        .changing_dependencies();
     routes
         .at("remount/status/:migration_id", "Returns the status of a move.")
         .flags(&[Flag::InNamespaces])

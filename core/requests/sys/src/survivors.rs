@@ -11,6 +11,19 @@ use sdk::{Reply, Result, View};
 
 use crate::Services;
 
+/// Warning of a revocation on one cluster of a performance replication.
+pub const REVOKED_ONLY_HERE: &str = "With performance replication, each cluster has its own tokens \
+    and leases. Those of other clusters stay valid, so repeat this revocation on each cluster.";
+
+pub(crate) const OF_SHARED_MOUNT: &str = "With performance replication, each cluster that shares \
+    this mount revokes its own tokens and leases when it gets the change. This request does not \
+    wait for the leases of any secondary. To wait for them, run \
+    \"strongroom lease revoke -sync -prefix\" on each cluster, with the path that issued them.";
+
+pub(crate) const OF_SHARED_NAMESPACE: &str = "With performance replication, the tokens and leases \
+    of each secondary stay valid until it gets the change. Check on each cluster that the \
+    namespace is gone.";
+
 pub(crate) const OF_NAMESPACE: &str = "The leases of the namespace are revoked in the background. \
     Its certificates, STS credentials, OIDC tokens and the credentials of static roles stay valid \
     in other systems.";

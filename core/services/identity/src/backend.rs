@@ -62,6 +62,7 @@ impl IdentityBackend {
 impl Engine for IdentityBackend {
     const HELP: &'static str = "Manages entities, their aliases and groups, and issues identity \
                                 tokens. An entity is a person or an application that logs in.";
+    const IF_ABSENT: Option<&'static str> = Some(sdk::NOTHING_DELETED);
 
     fn routes(routes: &mut Routes<Self>) {
         endpoints::routes(routes);

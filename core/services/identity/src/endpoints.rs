@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use logical::{Data, EndpointInfo};
 use sdk::{JsonSchema, Paging, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
 
@@ -89,4 +90,18 @@ fn given(text: &str) -> Option<&str> {
 fn updated<T>(cx: sdk::Context<'_>) -> Reply<T> {
     let names = ["external_id", "issuer", "scim_client_id"];
     Reply::none().ignoring(&cx.request.data, &names, "the server does not store it")
+}
+
+/// Reports whether a write only disables an entity, or empties lists such as its policies.
+fn only_blocks_access(endpoint: &EndpointInfo, data: &Data) -> bool {
+    let blocks = |(name, given): (&String, _)| {
+        let value = endpoint.field(name).and_then(|field| field.decode(given, false).ok()?);
+        value.is_some_and(|value| match name.as_str() {
+            "disabled" => value.as_bool() == Some(true),
+            _ => value.as_array().is_some_and(Vec::is_empty),
+        })
+    };
+
+    let mut changes = data.iter().filter(|(name, _)| *name != "id" && *name != "name").peekable();
+    changes.peek().is_some() && changes.all(blocks)
 }

@@ -22,6 +22,7 @@ use sdk::{BackgroundCall, PathAuth, Result, Routes, Writes};
 
 pub use self::{
     login::{Codes, PendingLogin, user_of_request},
+    rules::FEATURES,
     rules::{ReadRules, Rules},
 };
 use crate::IdentityBackend;
@@ -33,7 +34,7 @@ pub(crate) fn routes(routes: &mut Routes<IdentityBackend>) {
     let at = "mfa/method/totp/admin-generate";
     routes.at(at, "Generates a TOTP secret for an entity.").write(enrolment::generate);
     let at = "mfa/method/totp/admin-destroy";
-    routes.at(at, "Destroys an entity's TOTP secret.").write(enrolment::destroy);
+    routes.at(at, "Destroys an entity's TOTP secret.").write(enrolment::destroy).using_reserve();
     routes
         .at(
             "mfa/method/totp/self-enroll",

@@ -32,7 +32,8 @@ pub(crate) fn routes(routes: &mut Routes<IdentityBackend>) {
     routes
         .at("oidc/config", "Manages the issuer of identity tokens.")
         .read(config::read)
-        .write(config::write);
+        .write(config::write)
+        .changing_dependencies();
     routes
         .at("oidc/.well-known/openid-configuration", "Returns the discovery document.")
         .auth(PathAuth::None)
@@ -49,7 +50,7 @@ pub(crate) fn routes(routes: &mut Routes<IdentityBackend>) {
         .read(keys::read)
         .write(keys::write)
         .delete(keys::delete);
-    routes.at("oidc/key/:name/rotate", "Rotates a key.").write(keys::rotate);
+    routes.at("oidc/key/:name/rotate", "Rotates a key.").write(keys::rotate).using_reserve();
     routes.at("oidc/role", "Lists the roles.").list_records(roles::RESOURCE);
     routes
         .at("oidc/role/:name", "Manages an identity token role.")
@@ -57,7 +58,8 @@ pub(crate) fn routes(routes: &mut Routes<IdentityBackend>) {
         .read_record(roles::RESOURCE)
         .write(roles::write)
         .delete(roles::delete)
-        .revoking_nothing();
+        .revoking_nothing()
+        .changing_dependencies();
     routes
         .at("oidc/token/:name", "Creates an identity token for the caller.")
         .survives_revocation(SURVIVOR)

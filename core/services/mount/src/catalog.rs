@@ -39,6 +39,8 @@ pub struct BackendType {
     pub open_with_plugins: Option<OpenWithPlugins>,
     /// Health check of a backend that has issuers.
     pub expiry_check: Option<ExpiryCheck>,
+    /// The features of a secrets engine that need a newer data format.
+    pub features: &'static [logical::StoredFeature],
 }
 
 impl BackendType {
@@ -60,6 +62,7 @@ impl BackendType {
             open,
             open_with_plugins: None,
             expiry_check: None,
+            features: &[],
         }
     }
 
@@ -117,6 +120,11 @@ impl BackendCatalog {
             true => self.external.iter().find(|kind| kind.class == class),
             false => self.find(class, &record.kind),
         }
+    }
+
+    /// Returns the backend types, except those of external plugins.
+    pub fn kinds(&self) -> &[BackendType] {
+        &self.kinds
     }
 
     /// Returns the backend type with this name. Aliases do not count.

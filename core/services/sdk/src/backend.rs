@@ -4,9 +4,9 @@ use std::{any::Any, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use logical::{
-    Backend, BackendDescription, BackgroundCall, Call, Code, EndpointInfo, Error, LeaseCall,
-    LeaseTerms, LoginAttempt, LoginRenewal, LoginTerms, Operation, PathAuth, Pattern, Response,
-    Result, WriteTarget, Writes,
+    Backend, BackendDescription, BackgroundCall, Call, Code, Data, EndpointInfo, Error, LeaseCall,
+    LeaseTerms, LiveTokens, LoginAttempt, LoginRenewal, LoginTerms, Operation, PathAuth, Pattern,
+    Response, Result, WriteTarget, Writes,
 };
 use parking_lot::Mutex;
 
@@ -56,11 +56,6 @@ impl<E: Engine> Mounted<E> {
     }
 }
 
-/// Reports whether the fixed words of a pattern name a revocation or a deletion.
-fn names_removal(pattern: Pattern) -> bool {
-    pattern.0.split(['/', '-']).any(|word| matches!(word, "revoke" | "delete" | "destroy"))
-}
-
 #[async_trait]
 impl<E: Engine> Backend for Mounted<E> {
     fn endpoint(&self, path: &str, operation: Operation) -> EndpointInfo {
@@ -72,8 +67,7 @@ impl<E: Engine> Backend for Mounted<E> {
             info.fields = endpoint.fields(pattern, operation);
         }
         info.is_patch = operation == Operation::Patch;
-        info.is_removal = operation == Operation::Delete
-            || (operation.writes() && pattern.is_some_and(names_removal));
+        info.consequences = route.map(|route| &route.consequences).unwrap_or_default();
         info.keeps_final_slash =
             route.is_none() || (E::HAS_FOLDERS && pattern.is_some_and(|it| it.0.ends_with('*')));
         if E::needs_sudo(path, operation) {
@@ -109,7 +103,7 @@ impl<E: Engine> Backend for Mounted<E> {
         self.engine.dependencies(view, mount).await
     }
 
-    fn twins(&self, path: &str, parameters: &logical::Data) -> Vec<logical::Twin> {
+    fn twins(&self, path: &str, parameters: &Data) -> Vec<logical::Twin> {
         match self.find(path) {
             Some((endpoint, pattern)) => endpoint.twins_of(Some(pattern), path, parameters),
             // The entry of a list may have no endpoint.
@@ -121,8 +115,21 @@ impl<E: Engine> Backend for Mounted<E> {
         self.endpoints().filter_map(|endpoint| endpoint.survivor_below(prefix)).collect()
     }
 
-    fn survivor_of_lease(&self, internal: &logical::Data) -> Option<&'static str> {
+    fn survivor_of_lease(&self, internal: &Data) -> Option<&'static str> {
         self.routes.lease_kind(internal).ok()?.survivor
+    }
+
+    fn live_tokens(&self, path: &str, operation: Operation, data: &Data) -> Option<LiveTokens> {
+        let (endpoint, pattern) = self.find(path)?;
+        let select = endpoint.route(operation)?.live_tokens?;
+
+        let mut name = None;
+        pattern.matches(path, |_, segment| name = name.or(Some(segment)));
+        select(name?, data)
+    }
+
+    fn rotated_credentials(&self) -> &'static [logical::RotatedCredential] {
+        E::ROTATED_CREDENTIALS
     }
 
     async fn exists(&self, target: WriteTarget<'_>) -> Result<Option<bool>> {
@@ -203,7 +210,7 @@ impl<E: Engine> Backend for Mounted<E> {
         (self.routes.lease_kind(call.internal)?.revoke)(&self.engine, call).await
     }
 
-    fn lease_destination(&self, _: &str, internal: &logical::Data) -> String {
+    fn lease_destination(&self, _: &str, internal: &Data) -> String {
         // The revocation reports a corrupt record.
         let kind = self.routes.lease_kind(internal);
         kind.and_then(|kind| (kind.destination)(internal)).unwrap_or_default()
@@ -240,6 +247,10 @@ impl<E: Engine> Backend for Mounted<E> {
 
     fn has_internal_intents(&self) -> bool {
         self.routes.has_internal_tasks
+    }
+
+    fn intents_free_space(&self) -> bool {
+        E::TASKS_FREE_SPACE
     }
 
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {

@@ -30,6 +30,11 @@ impl<T: Record> Collection<T> {
         Self { folder, record: PhantomData }
     }
 
+    /// Returns the storage folder.
+    pub const fn folder(&self) -> &'static str {
+        self.folder
+    }
+
     /// Reads a record.
     pub async fn get(&self, view: &dyn View, name: &str) -> Result<Option<T>> {
         get(view, &self.key(name)?).await
@@ -141,6 +146,11 @@ impl<T: Record> Item<T> {
     /// Declares the record at a storage key.
     pub const fn new(key: &'static str) -> Self {
         Self { key, record: PhantomData }
+    }
+
+    /// Returns the storage key.
+    pub const fn key(&self) -> &'static str {
+        self.key
     }
 
     /// Reads the record.

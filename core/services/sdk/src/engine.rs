@@ -36,6 +36,15 @@ pub trait Engine: Send + Sync + Sized + 'static {
     /// How a mount is recovered from a snapshot.
     const RECOVERY: RecoveryRules = RecoveryRules::DEFAULT;
 
+    /// Whether all tasks free space, and so may use the reserve of a full storage backend.
+    const TASKS_FREE_SPACE: bool = false;
+
+    /// The warning of each deletion that changes no stored value. Auth methods always warn.
+    const IF_ABSENT: Option<&'static str> = None;
+
+    /// The credentials that the engine rotates in other systems. A restore warns if it discards one.
+    const ROTATED_CREDENTIALS: &'static [logical::RotatedCredential] = &[];
+
     /// Declares the endpoints. The first pattern that matches a path handles the request. This
     /// function runs once in the life of the server.
     fn routes(routes: &mut Routes<Self>);

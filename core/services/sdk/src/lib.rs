@@ -37,10 +37,10 @@ mod twins;
 
 pub use fair::Tenant;
 pub use logical::{
-    Account, Alias, Backend, BackgroundCall, Code, Data, Dependency, Error, Flag, Implied,
-    LeaseCall, LeaseTerms, LoginAttempt, LoginTerms, MountInfo, Outcome, Parse, PathAuth,
-    RecoveryRules, Result, RotationCheck, RotationWarnings, View, WriteTarget, Writes, budget,
-    comma_separated, read_each,
+    Account, Alias, Backend, BackgroundCall, Code, CredentialKind, Data, Dependency, Error, Flag,
+    Implied, LeaseCall, LeaseTerms, LiveTokens, LoginAttempt, LoginTerms, MountInfo, Outcome,
+    Parse, PathAuth, RecoveryRules, Result, RotatedCredential, RotationCheck, RotationWarnings,
+    StoredFeature, View, WriteTarget, Writes, budget, comma_separated, read_each,
     record::{keep_unknown, recode},
 };
 pub use patterns::{Placeholder, Scanner, glob};
@@ -58,7 +58,7 @@ pub use crate::{
     login::{
         Accepted, AuthMethod, Lockout, LoginLimit, NoAutomation, NoAwsAutomation, NoRotation,
         OldTokenParams, Subject, TokenChoice, TokenParams, Verdict, WithUnset, ignore_automation,
-        refuse_automation, session_data,
+        refuse_automation, session_data, session_field,
     },
     omitted::{is_omitted, reset_warning},
     params::{
@@ -70,5 +70,6 @@ pub use crate::{
     resource::Resource,
     routes::{Endpoint, Handler, Routes},
     slow::generate_rsa,
+    survivors::{NOTHING_DELETED, tokens_of_role},
     template::Templates,
 };

@@ -88,6 +88,11 @@ pub fn session_data(session: &impl Record) -> Result<Data> {
     Ok(Data::from_iter([(SESSION.to_owned(), session)]))
 }
 
+/// Returns a text field of the session in the result of [`session_data`].
+pub fn session_field<'d>(data: &'d Data, field: &str) -> Option<&'d str> {
+    data.get(SESSION)?.get(field)?.as_str()
+}
+
 /// [`AuthMethod::renew`] with a stored session.
 pub(crate) type RenewLogin<E> = for<'a> fn(&'a E, Renewal<'a>) -> BoxFuture<'a, LoginTerms>;
 

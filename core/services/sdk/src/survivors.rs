@@ -1,12 +1,24 @@
 //! Declarations of the credentials that survive a revocation, so that its response can name them.
 
-use logical::Pattern;
+use logical::{Data, LiveTokens, Pattern};
 
 use crate::{Endpoint, Engine};
 
 /// Warning of a deletion that operators may mistake for a revocation.
 pub(crate) const NOT_REVOKED: &str = "This deletion does not revoke the tokens, certificates \
     or secrets that were already issued. They stay valid until they expire or you revoke them.";
+
+/// Warning of a deletion that has found nothing, so that the intended object may still grant access.
+pub const NOTHING_DELETED: &str =
+    "No object matched, so nothing was deleted. Check the namespace and the spelling.";
+
+/// A function of the first named segment of a request's path, and of its parameters.
+pub(crate) type SelectTokens = fn(&str, &Data) -> Option<LiveTokens>;
+
+/// Selects the tokens whose session has `name` in its field `role`.
+pub fn tokens_of_role(name: &str, _: &Data) -> Option<LiveTokens> {
+    Some(LiveTokens::OfRole { field: "role", name: name.to_owned() })
+}
 
 impl<E: Engine> Endpoint<E> {
     /// Declares that the endpoint issues credentials which the revocation of leases may not end. A
@@ -19,10 +31,26 @@ impl<E: Engine> Endpoint<E> {
     /// Declares that the handler before this call deletes a role, a user or an issuer whose
     /// credentials stay valid. The response then has a warning.
     pub fn revoking_nothing(&mut self) -> &mut Self {
-        if let Some(route) = self.routes.last_mut() {
-            route.revokes_nothing = true;
-        }
-        self
+        self.declare(|route| route.revokes_nothing = true)
+    }
+
+    /// Declares that the handler before this call leaves tokens valid, which a warning then counts.
+    /// `select` gets the first named segment of the path, and the parameters.
+    pub fn leaving_tokens(&mut self, select: SelectTokens) -> &mut Self {
+        self.declare(|route| {
+            route.consequences.leaves_tokens = true;
+            route.live_tokens = Some(select);
+        })
+    }
+
+    /// Sets the warning that the handler before this call gets with performance replication.
+    pub fn warning_of_other_clusters(&mut self, warning: &'static str) -> &mut Self {
+        self.declare(|route| route.consequences.on_other_clusters = Some(warning))
+    }
+
+    /// Makes the deletion before this call warn if it changes no stored value.
+    pub fn warning_if_absent(&mut self) -> &mut Self {
+        self.declare(|route| route.consequences.if_absent = Some(NOTHING_DELETED))
     }
 
     /// Returns the warning of the endpoint, if one of its paths begins with the segments of `prefix`.

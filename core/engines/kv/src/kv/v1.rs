@@ -33,6 +33,7 @@ impl Engine for Kv1 {
         secret tells clients how often to read it again; the secret does not expire.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_FOLDERS: bool = true;
+    const IF_ABSENT: Option<&'static str> = Some(super::NO_SECRET);
 
     fn routes(routes: &mut Routes<Self>) {
         routes

@@ -15,6 +15,7 @@ mod config;
 mod custom;
 mod data;
 mod delete;
+mod features;
 pub mod import;
 mod listing;
 mod merge;
@@ -29,6 +30,7 @@ pub use crate::kv::v2::archival::Archival;
 pub use crate::kv::v2::custom::{
     CUSTOM_METADATA_KEY_BYTES_MAX, CUSTOM_METADATA_KEYS_MAX, CUSTOM_METADATA_VALUE_BYTES_MAX,
 };
+pub use crate::kv::v2::features::FEATURES;
 use crate::kv::v2::store::Store;
 pub(super) use crate::kv::v2::store::path_of_entry;
 
@@ -44,6 +46,7 @@ impl Engine for Kv2 {
         succeeds only if nobody has changed the secret in the meantime.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_FOLDERS: bool = true;
+    const IF_ABSENT: Option<&'static str> = Some(super::NO_SECRET);
 
     fn routes(routes: &mut Routes<Self>) {
         data::routes(routes);

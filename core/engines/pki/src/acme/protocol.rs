@@ -19,8 +19,8 @@ use super::{
 };
 use crate::Pki;
 
-/// The endpoints that take signed requests, with their help texts.
-const SIGNED: [([&str; 4], &str); 12] = [
+/// The endpoints that take signed requests, except the revocation, with their help texts.
+const SIGNED: [([&str; 4], &str); 11] = [
     (patterns!("new-account"), "Creates an ACME account, or looks one up by key."),
     (patterns!("account/:kid"), "Reads, changes or deactivates an ACME account."),
     (patterns!("key-change"), "Replaces the key of an ACME account."),
@@ -35,7 +35,6 @@ const SIGNED: [([&str; 4], &str); 12] = [
     (patterns!("order/:order_id/cert"), "Returns the certificate of an ACME order with its chain."),
     (patterns!("authorization/:auth_id"), "Reads or deactivates an ACME authorization."),
     (patterns!("challenge/:auth_id/:challenge_type"), "Reads or verifies an ACME challenge."),
-    (patterns!("revoke-cert"), "Revokes a certificate through ACME."),
 ];
 
 /// A request with a valid signature and a fresh nonce.
@@ -82,6 +81,11 @@ pub(super) fn routes(routes: &mut Routes<Pki>) {
     for (patterns, help) in SIGNED {
         add(routes, patterns, help).auth(PathAuth::None).write(post).writes(Writes::Local);
     }
+    add(routes, patterns!("revoke-cert"), "Revokes a certificate through ACME.")
+        .auth(PathAuth::None)
+        .write(post)
+        .writes(Writes::Local)
+        .using_reserve();
 }
 
 async fn read_directory(_: &Pki, cx: Context<'_>, _: Nothing) -> sdk::Result<Reply> {

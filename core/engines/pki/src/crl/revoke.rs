@@ -56,15 +56,23 @@ struct Revoked {
 }
 
 pub(super) fn routes(routes: &mut Routes<Pki>) {
-    routes.at("revoke", "Revokes a certificate.").write(revoke_any).writes(Writes::Local);
+    routes
+        .at("revoke", "Revokes a certificate.")
+        .write(revoke_any)
+        .writes(Writes::Local)
+        .using_reserve();
     routes
         .at(
             "revoke-with-key",
             "Revokes a certificate, using its private key as proof of possession.",
         )
         .write(revoke_with_key)
-        .writes(Writes::Local);
-    routes.at("issuer/:issuer_ref/revoke", "Revokes an issuer.").write(revoke_issuer);
+        .writes(Writes::Local)
+        .using_reserve();
+    routes
+        .at("issuer/:issuer_ref/revoke", "Revokes an issuer.")
+        .write(revoke_issuer)
+        .using_reserve();
     routes.at("certs/revoked", "Lists the serial numbers of revoked certificates.").list(list);
 }
 

@@ -91,12 +91,14 @@ pub(super) fn routes(routes: &mut Routes<Pki>) {
     routes
         .at("tidy", "Starts a tidy operation, which deletes expired data.")
         .write(start)
-        .writes(Writes::Local);
+        .writes(Writes::Local)
+        .using_reserve();
     routes.at("tidy-status", "Returns the state of the last tidy operation.").read(status);
     routes
         .at("tidy-cancel", "Cancels the running tidy operation.")
         .write(cancel)
-        .writes(Writes::Local);
+        .writes(Writes::Local)
+        .using_reserve();
     routes
         .at("config/auto-tidy", "Configures automatic tidy operations.")
         .read(read_config)

@@ -60,7 +60,7 @@ impl Work<'_> {
                 namespace.admit(&transaction, false).await
             })
             .await;
-            if self.may_use_reserve(&transaction) {
+            if self.may_use_reserve(namespace, &transaction) {
                 transaction.allow_reserve();
             }
             let done = match done {
@@ -77,12 +77,15 @@ impl Work<'_> {
 
     /// Reports whether the work completes a revocation or an accepted task. A task that writes secrets
     /// in many steps, such as a KV upgrade, would leave nothing of a full disk's reserve.
-    fn may_use_reserve(self, transaction: &Transaction) -> bool {
+    fn may_use_reserve(self, namespace: &NamespaceState, transaction: &Transaction) -> bool {
         let writes = |folder| !written_intents(transaction, &[folder]).is_empty();
         match self {
             Self::Periodic(_) | Self::Failed(..) => false,
             Self::Resume(open) if Namespace::split_key(&open.key).1.starts_with(INTENTS) => {
-                !(writes(INTENTS) && writes("logical/"))
+                let prefix = data_prefix(Namespace::split_key(&open.key).1);
+                let mount = namespace.mounts.by_data_prefix(prefix);
+                mount.is_some_and(|it| it.backend.intents_free_space())
+                    || !(writes(INTENTS) && writes("logical/"))
             }
             _ => true,
         }

@@ -1,17 +1,18 @@
-//! The features that older releases would misread, each with the storage entries that show its use.
+//! The features that older releases would misread. Secrets engines declare their own ones.
 //!
 //! After a release, a new feature of this kind needs a higher
 //! [`DATA_FORMAT`](replication::link::DATA_FORMAT).
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use barrier::Transaction;
-use logical::{Namespace, View};
+use logical::{Namespace, StoredFeature, View};
 use mount::{MountClass, MountRecord, TransactionView, keys};
-use serde::{Deserialize, de::IgnoredAny};
-use serde_json::Value;
+
+use crate::{builtin::detached_catalog, settings::NodeSettings};
 
 /// A feature whose stored data needs a minimum data format.
+#[derive(Clone, Copy)]
 pub(super) struct Feature {
     /// Name for messages.
     pub(super) name: &'static str,
@@ -25,15 +26,14 @@ struct MountFeature {
 }
 
 /// A feature that shows in the data of a built-in secrets engine.
-pub(super) struct EngineFeature {
-    pub(super) feature: Feature,
+pub(crate) struct EngineFeature {
+    pub(super) stored: &'static StoredFeature,
     /// The types of the engine's mounts.
-    kinds: &'static [&'static str],
-    /// Key of the entry within the mount, or its folder with a trailing `/`.
-    pub(super) prefix: &'static str,
-    /// Examines the key within the mount, and the value.
-    pub(super) is_used: fn(&str, &[u8]) -> bool,
+    kinds: Vec<&'static str>,
 }
+
+/// The features of all secrets engines in the program.
+pub(crate) type EngineFeatures = Arc<[EngineFeature]>;
 
 /// Format 1 ignores the hold, and would rotate the passwords of the original cluster.
 pub(super) static RESTORED_COPY: Feature = Feature { name: "a held copy of a cluster", format: 2 };
@@ -51,66 +51,48 @@ static MOUNT_FEATURES: [MountFeature; 2] = [
     },
 ];
 
-pub(super) static ENGINE_FEATURES: [EngineFeature; 4] = [
-    // Format 1 asks for no code.
-    EngineFeature {
-        feature: Feature { name: "an MFA login enforcement", format: 2 },
-        kinds: &["identity"],
-        prefix: "mfa/rules",
-        is_used: |_, value| {
-            field(value, "enforcements").as_object().is_some_and(|it| !it.is_empty())
-        },
-    },
-    // Format 1 drops the parameters when it rewrites the connection.
-    EngineFeature {
-        feature: Feature { name: "a connection of an external database plugin", format: 2 },
-        kinds: &["database"],
-        prefix: "config/",
-        is_used: |_, value| !field(value, "plugin_parameters").is_null(),
-    },
-    // Format 2 signs certificates without the options.
-    EngineFeature {
-        feature: Feature { name: "enforce_default_critical_options", format: 3 },
-        kinds: &["ssh"],
-        prefix: "roles/",
-        is_used: |_, value| field(value, "enforce_default_critical_options") == true,
-    },
-    // Format 2 cannot read a compressed record, and drops the versions inside a record.
-    EngineFeature {
-        feature: Feature { name: "a KV secret at a limit of the storage backend", format: 3 },
-        kinds: &["kv", "generic"],
-        prefix: "keys/",
-        is_used: |key, value| value.starts_with(GZIP) || has_inline_version(key, value),
-    },
-];
-
-/// The first bytes of a compressed KV record.
-const GZIP: &[u8] = b"\x1f\x8b";
-/// Length below which a key never has inline versions. So ordinary writes need no parsing.
-const LONG_KEY_BYTES: usize = 128;
-
 /// A buffered write that seems to use a feature.
-pub(super) enum Use {
-    Mount(&'static Feature),
+pub(super) enum Use<'f> {
+    Mount(Feature),
     /// The text is the key of the mount's record. Other engines may have similar entries.
-    Engine(&'static EngineFeature, String),
+    Engine(&'f EngineFeature, String),
 }
 
 impl EngineFeature {
+    /// Collects the declarations of all secrets engines.
+    pub(crate) fn all(settings: &NodeSettings) -> EngineFeatures {
+        let mut all = Vec::new();
+        for kind in detached_catalog((settings.backend_types)()).kinds() {
+            let names = kind.aliases.iter().map(|alias| alias.name).chain([kind.name]);
+            for stored in kind.features {
+                all.push(Self { stored, kinds: names.clone().collect() });
+            }
+        }
+        all.into()
+    }
+
+    pub(super) fn feature(&self) -> Feature {
+        Feature { name: self.stored.name, format: self.stored.format }
+    }
+
     pub(super) fn applies_to(&self, record: &MountRecord) -> bool {
         !record.is_external && self.kinds.contains(&record.kind.as_str())
     }
 }
 
 /// Returns the newest feature that the record of a mount uses, up to the format `newest`.
-pub(super) fn of_mount(record: &MountRecord, newest: u32) -> Option<&'static Feature> {
+pub(super) fn of_mount(record: &MountRecord, newest: u32) -> Option<Feature> {
     let used =
         MOUNT_FEATURES.iter().filter(|it| it.feature.format <= newest && (it.is_used)(record));
-    used.map(|it| &it.feature).max_by_key(|it| it.format)
+    used.map(|it| it.feature).max_by_key(|it| it.format)
 }
 
 /// Returns the writes of a transaction that seem to need a higher format than `format`.
-pub(super) fn uses(transaction: &Transaction, format: u32) -> Vec<Use> {
+pub(super) fn uses<'f>(
+    engines: &'f [EngineFeature],
+    transaction: &Transaction,
+    format: u32,
+) -> Vec<Use<'f>> {
     transaction.filter_puts(|key, value| {
         if keys::mount_record(key).is_some() {
             let record: MountRecord = serde_json::from_slice(value).ok()?;
@@ -118,8 +100,10 @@ pub(super) fn uses(transaction: &Transaction, format: u32) -> Vec<Use> {
         }
         let (namespace, inner) = Namespace::split_key(key);
         let (uuid, path) = inner.strip_prefix(MountClass::Secret.data())?.split_once('/')?;
-        let found = ENGINE_FEATURES.iter().find(|it| {
-            it.feature.format > format && path.starts_with(it.prefix) && (it.is_used)(path, value)
+        let found = engines.iter().find(|EngineFeature { stored, .. }| {
+            stored.format > format
+                && path.starts_with(stored.prefix)
+                && (stored.is_used)(path, value)
         })?;
         let folder = Namespace::storage_prefix_of(namespace);
         Some(Use::Engine(found, format!("{folder}{}{uuid}", MountClass::Secret.records())))
@@ -128,7 +112,7 @@ pub(super) fn uses(transaction: &Transaction, format: u32) -> Vec<Use> {
 
 /// Returns the newest feature that the writes really use. An unknown mount counts as a use, because
 /// a secondary can receive data before the record of its mount.
-pub(super) async fn confirm(transaction: &Transaction, uses: Vec<Use>) -> Option<&'static Feature> {
+pub(super) async fn confirm(transaction: &Transaction, uses: Vec<Use<'_>>) -> Option<Feature> {
     let mut used = Vec::new();
     for candidate in uses {
         match candidate {
@@ -137,30 +121,10 @@ pub(super) async fn confirm(transaction: &Transaction, uses: Vec<Use>) -> Option
                 let value = TransactionView(transaction).peek(&key).await.ok().flatten();
                 let record = value.and_then(|it| serde_json::from_slice::<MountRecord>(&it).ok());
                 if record.is_none_or(|record| found.applies_to(&record)) {
-                    used.push(&found.feature);
+                    used.push(found.feature());
                 }
             }
         }
     }
     used.into_iter().max_by_key(|it| it.format)
-}
-
-/// Returns a field of a JSON object, or null.
-fn field(value: &[u8], name: &str) -> Value {
-    let mut object: Value = serde_json::from_slice(value).unwrap_or_default();
-    object.get_mut(name).map(Value::take).unwrap_or_default()
-}
-
-fn has_inline_version(key: &str, value: &[u8]) -> bool {
-    #[derive(Deserialize)]
-    struct Record {
-        versions: BTreeMap<u64, Version>,
-    }
-    #[derive(Deserialize)]
-    struct Version {
-        inline: Option<IgnoredAny>,
-    }
-    key.len() >= LONG_KEY_BYTES
-        && serde_json::from_slice::<Record>(value)
-            .is_ok_and(|record| record.versions.values().any(|it| it.inline.is_some()))
 }

@@ -72,7 +72,9 @@ impl Node {
         self.refresh_keys(unsealed).await?;
         let claim = active::keep_claim_readable(&barrier, lease, claim).await?;
         self.rollback.guard_claim(&barrier, claim.as_ref()).await?;
-        let claim = roles::begin::start_stream(&barrier, claim, self.has_ha()).await?;
+        let claim =
+            roles::begin::start_stream(&barrier, claim, self.has_ha(), &self.facts.settings)
+                .await?;
         let control = Arc::new(NodeControl::new(self.weak_self.clone()));
         let (lease, clock) = (Arc::clone(lease), self.facts.clock.clone());
         let audit = self.facts.declared_audit.load_full();

@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     active::{Active, gate::Invalidation},
-    data_format::commit_received,
+    data_format::{EngineFeatures, commit_received},
 };
 
 /// Folder of the role, the link and the position of the secondary.
@@ -31,6 +31,7 @@ const OUTDATED_MAX: usize = 100_000;
 struct Secondary {
     barrier: Barrier,
     log: CommitLog,
+    engines: EngineFeatures,
     /// `None` before the activation has loaded its state.
     active: Option<Arc<Active>>,
     set: Mutex<OpenSet>,
@@ -55,10 +56,11 @@ struct OpenSet {
 pub(crate) fn target(
     barrier: &Barrier,
     log: &CommitLog,
+    engines: EngineFeatures,
     active: Option<&Arc<Active>>,
 ) -> Arc<dyn Target> {
     let (barrier, log, active) = (barrier.clone(), log.clone(), active.cloned());
-    Arc::new(Secondary { barrier, log, active, set: Mutex::default() })
+    Arc::new(Secondary { barrier, log, engines, active, set: Mutex::default() })
 }
 
 #[async_trait]
@@ -72,7 +74,8 @@ impl Target for Secondary {
     }
 
     async fn commit(&self, transaction: Transaction) -> barrier::Result<()> {
-        let committed = commit_received(self.active.as_deref(), &self.log, transaction).await;
+        let committed =
+            commit_received(&self.engines, self.active.as_deref(), &self.log, transaction).await;
         committed.inspect_err(|error| self.give_up(error))
     }
 

@@ -17,10 +17,10 @@ use futures_util::{
     future::{BoxFuture, join_all},
 };
 use logical::{
-    Backend, Code, Dependency, DependencyCheck, Error, MountInfo, Namespace, Parse, PluginId,
-    PrefixView, Program, Programs, Result, View, read_each,
+    Code, Dependency, DependencyCheck, Error, MountInfo, Namespace, Parse, PluginId, PrefixView,
+    Program, Programs, Result, View, read_each,
 };
-use mount::{BackendCatalog, MountClass, MountRecord, TransactionView, UnsupportedBackend};
+use mount::{BackendCatalog, MountClass, MountRecord, TransactionView};
 use parking_lot::Mutex;
 use sys::{NAMESPACE_RECORDS, NamespaceRecord};
 
@@ -30,7 +30,7 @@ use super::{
 };
 use crate::{
     active::hold::Restored,
-    builtin::catalog,
+    builtin::detached_catalog,
     facts::{Facts, state::State},
     snapshots::Archives,
 };
@@ -84,9 +84,7 @@ pub(super) async fn scan(
     earlier.lock().is_test_copy = Some(is_test_copy);
     let is_held = is_test_copy || facts.hold_flag.lock().is_some();
 
-    let unused = || -> Arc<dyn Backend> { Arc::new(UnsupportedBackend) };
-    let catalog =
-        catalog(unused(), unused(), unused(), (facts.settings.backend_types)(), Vec::new());
+    let catalog = detached_catalog((facts.settings.backend_types)());
     let mut scan = Scan { facts, root: &view, catalog, is_held, found: BTreeMap::new() };
     scan.add_audit_devices().await?;
     scan.add_mounts(&Namespace::root(), read_mounts(&view, READS_MAX).await?).await?;

@@ -93,25 +93,11 @@ pub(super) async fn call_backend(
     let namespace = &identified.namespace().namespace;
     active.metrics.routed(*operation, &namespace.path, target.mount.path(), start);
     let response = handled?;
-    if operation.writes() && affects_readiness(&target.mount, target.path) {
+    if operation.writes() && target.endpoint.changes_dependencies {
         let is_probed = Arc::clone(&active.health.is_probed);
         mount_view.on_commit(Box::new(move || is_probed.store(false, Ordering::SeqCst)));
     }
     check_privileges(&target.mount, &response).map(|()| response)
-}
-
-/// Reports whether a write may change what the probes of the readiness check try.
-fn affects_readiness(mount: &Mount, path: &str) -> bool {
-    let folders: &[&str] = match (mount.path(), mount.record.kind.as_str()) {
-        ("sys/", _) => &["mounts/", "auth/", "remount", "audit/", "plugins/", "namespaces/"],
-        // Longer paths are those of logins.
-        ("identity/", _) if path.split('/').count() <= 3 => {
-            &["oidc/config", "oidc/role/", "oidc/client/", "oidc/provider/"]
-        }
-        (_, "database" | "ldap" | "kubernetes") => &["config"],
-        _ => &[],
-    };
-    folders.iter().any(|folder| path.starts_with(folder))
 }
 
 /// Creates the lease or the token of a handler's response, and wraps the response.
@@ -123,8 +109,8 @@ pub(super) async fn deliver(
     mut response: Box<Response>,
 ) -> Result<Box<Response>> {
     let Authorized { identified, target, .. } = authorized;
-    if let Some(change) = live_tokens::Change::of(authorized) {
-        Box::pin(change.warn(authorized, view, &mut response)).await;
+    if let Some(tokens) = live_tokens::declared(authorized) {
+        Box::pin(live_tokens::warn(tokens, authorized, view, &mut response)).await;
     }
     if !response.unwrapped {
         // As in Vault, the type is empty where a client needs no token.

@@ -139,9 +139,10 @@ async fn run(active: &Active, request: &Authorized<'_>, memo: &Memo) -> Result<R
         login.quota_role = quota_role;
         login.failures_key = memo.get::<_, Option<String>>(&Pending).flatten();
     } else if routed.request.wrap.is_none() {
-        if let Some(change) = super::live_tokens::Change::of(request) {
+        if let Some(tokens) = super::live_tokens::declared(request) {
             let transaction = active.begin();
-            Box::pin(change.warn(request, &namespace.view(&transaction), &mut response)).await;
+            let view = namespace.view(&transaction);
+            Box::pin(super::live_tokens::warn(tokens, request, &view, &mut response)).await;
         }
         return Ok(response);
     }

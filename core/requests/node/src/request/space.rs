@@ -10,11 +10,7 @@ use plugin_api::ErrorKind;
 use crate::{
     active::{Active, contention::Turn, intent_queue::written_intents, namespaces::NamespaceState},
     background::intents,
-    request::{
-        identity_change::commit_requested,
-        placement::parameter,
-        stages::{Authorized, Decided},
-    },
+    request::{identity_change::commit_requested, stages::Decided},
 };
 
 /// The key in a request's memo which says that a full storage has refused its commit.
@@ -33,10 +29,16 @@ pub(super) fn commit(
     if awaited.is_none() && transaction.commit_if_read_only() {
         return Either::Left(std::future::ready(Ok(())));
     }
-    if matches!(decided, Decided::Allowed(it) if it.target.endpoint.is_removal || blocks_access(it))
-    {
-        transaction.allow_reserve();
+    if let Decided::Allowed(allowed) = decided {
+        let endpoint = &allowed.target.endpoint;
+        if (endpoint.consequences.may_use_reserve)(
+            endpoint,
+            &allowed.identified.routed.request.data,
+        ) {
+            transaction.allow_reserve();
+        }
     }
+
     let namespace = decided.identified().namespace();
     let revokes = awaited.is_none() && !written_intents(&transaction, &[REVOKE_INTENTS]).is_empty();
     Either::Right(match revokes {
@@ -45,30 +47,6 @@ pub(super) fn commit(
             Either::Right(Box::pin(intents::commit(active, namespace, transaction, awaited, memo)))
         }
     })
-}
-
-/// Reports whether a write takes access away, although it is no revocation or deletion.
-fn blocks_access(request: &Authorized<'_>) -> bool {
-    let (target, data) = (&request.target, &request.identified.routed.request.data);
-    let takes_away = |name: &String| {
-        parameter(request, name).is_some_and(|value| match name.as_str() {
-            "disabled" => value.as_bool() == Some(true),
-            _ => value.as_array().is_some_and(Vec::is_empty),
-        })
-    };
-    match target.mount.path() {
-        // Unlocking counts too, or a lock would last until the storage has space again.
-        "sys/" => target.path.starts_with("namespaces/api-lock/"),
-        "identity/" => match target.path.split('/').collect::<Vec<_>>().as_slice() {
-            ["oidc", "key", _, "rotate"] => true,
-            ["entity" | "group", ..] => {
-                data.keys().any(takes_away)
-                    && data.keys().all(|it| it == "id" || it == "name" || takes_away(it))
-            }
-            _ => false,
-        },
-        _ => false,
-    }
 }
 
 /// Commits a transaction that leaves a part of a revocation to the background.

@@ -16,8 +16,10 @@ use sys::{Handover, PathFilters, SnapshotSchedule};
 use super::transfers::DrTarget;
 use crate::{
     active::Active,
+    data_format::EngineFeature,
     performance,
     readiness::compare::{Candidate, compare},
+    settings::NodeSettings,
 };
 
 /// What the roles demand of the log of commits.
@@ -35,6 +37,7 @@ pub(crate) async fn start_stream(
     barrier: &Barrier,
     claim: Option<Claim>,
     has_standbys: bool,
+    settings: &NodeSettings,
 ) -> Result<Option<Claim>> {
     let Some(mut claim) = claim else { return check_read_only(barrier).await.map(|()| None) };
     let mut needs = log_needs(barrier).await?;
@@ -44,8 +47,8 @@ pub(crate) async fn start_stream(
         let options = StreamOptions { has_standbys, replication: needs.map(options) };
         claim = barrier.start_stream(claim, options).await.map_err(translate)?;
         let Some(log) = claim.stream().and_then(Stream::log) else { return Ok(Some(claim)) };
-        if prepare(barrier, log, Kind::Dr).await? != Mode::Secondary {
-            prepare(barrier, log, Kind::Performance).await?;
+        if prepare(barrier, log, settings, Kind::Dr).await? != Mode::Secondary {
+            prepare(barrier, log, settings, Kind::Performance).await?;
         }
         // The last changes that a DR secondary has applied may contain another performance role.
         let before = std::mem::replace(&mut needs, log_needs(barrier).await?);
@@ -97,18 +100,25 @@ async fn log_needs(barrier: &Barrier) -> Result<Option<LogNeeds>> {
 
 /// Applies the rest of a marked stage, and stores the position at which the role has changed. Returns
 /// the mode.
-async fn prepare(barrier: &Barrier, log: &CommitLog, kind: Kind) -> Result<Mode> {
+async fn prepare(
+    barrier: &Barrier,
+    log: &CommitLog,
+    settings: &NodeSettings,
+    kind: Kind,
+) -> Result<Mode> {
     let transaction = log.begin();
     let mut role = Role::read(&transaction, kind).await?;
     let recover = async || {
+        let engines = EngineFeature::all(settings);
         let target: Arc<dyn Target> = match kind {
             Kind::Dr => Arc::new(DrTarget {
                 barrier: barrier.clone(),
                 log: log.clone(),
+                engines,
                 active: None,
                 cache: None,
             }),
-            Kind::Performance => performance::target(barrier, log, None),
+            Kind::Performance => performance::target(barrier, log, engines, None),
         };
         Receiver::new(target, kind).recover().await.map_err(failed)
     };

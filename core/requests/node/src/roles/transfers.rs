@@ -13,7 +13,11 @@ use parking_lot::Mutex;
 use replication::{Error, Kind, Link, Progress, Receiver, Role, Sender, Source, Target, TookOver};
 use storage::Cache;
 
-use crate::{active::Active, data_format::commit_received, performance};
+use crate::{
+    active::Active,
+    data_format::{EngineFeatures, commit_received},
+    performance,
+};
 
 /// A private key that a secondary deletes to find out whether its storage accepts writes again.
 const PROBE: &str = "core/replication/dr/probe";
@@ -37,6 +41,7 @@ struct ActiveSource {
 pub(super) struct DrTarget {
     pub(super) barrier: Barrier,
     pub(super) log: CommitLog,
+    pub(super) engines: EngineFeatures,
     /// `None` before the activation has loaded its state.
     pub(super) active: Option<Arc<Active>>,
     pub(super) cache: Option<Arc<Cache>>,
@@ -71,11 +76,16 @@ impl Transfers {
         cache: Option<Arc<Cache>>,
     ) -> Option<Arc<Receiver>> {
         let (barrier, log) = (active.barrier.clone(), log_of(active)?.clone());
+        let engines = Arc::clone(&active.format.engines);
         let target: Arc<dyn Target> = match kind {
-            Kind::Dr => {
-                Arc::new(DrTarget { barrier, log, active: Some(Arc::clone(active)), cache })
-            }
-            Kind::Performance => performance::target(&barrier, &log, Some(active)),
+            Kind::Dr => Arc::new(DrTarget {
+                barrier,
+                log,
+                engines,
+                active: Some(Arc::clone(active)),
+                cache,
+            }),
+            Kind::Performance => performance::target(&barrier, &log, engines, Some(active)),
         };
         let receiver = Arc::new(Receiver::new(target, kind));
         self.receivers.lock().insert(kind, Arc::downgrade(&receiver));
@@ -195,7 +205,7 @@ impl Target for DrTarget {
     }
 
     async fn commit(&self, transaction: Transaction) -> barrier::Result<()> {
-        commit_received(self.active.as_deref(), &self.log, transaction).await
+        commit_received(&self.engines, self.active.as_deref(), &self.log, transaction).await
     }
 
     fn is_replicated(&self, _: &str, _: bool) -> bool {

@@ -43,11 +43,13 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
             "Locks a namespace, rejecting all requests to it and its descendants.",
         )
         .flags(&[Flag::InNamespaces])
-        .write(lock);
+        .write(lock)
+        .using_reserve();
     routes
         .at("namespaces/api-lock/unlock/:path*", "Unlocks a namespace.")
         .flags(&[Flag::InNamespaces])
-        .write(unlock);
+        .write(unlock)
+        .using_reserve();
 }
 
 async fn lock(sys: &Services, cx: Context<'_>, target: Target) -> Result<Reply<Locked>> {

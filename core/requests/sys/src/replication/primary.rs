@@ -103,7 +103,13 @@ fn secondary_routes(routes: &mut Routes<Services>) {
         ("replication/performance/primary/revoke-secondary", PERFORMANCE_COMMAND),
     ] {
         let help = "Permanently revokes a secondary's access, or its unused activation token.";
-        routes.at(path, help).distinct().flags(flags).write(revoke).writes(Writes::Local);
+        routes
+            .at(path, help)
+            .distinct()
+            .flags(flags)
+            .write(revoke)
+            .writes(Writes::Local)
+            .using_reserve();
     }
 }
 

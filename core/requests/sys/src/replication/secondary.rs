@@ -146,7 +146,8 @@ fn role_routes(routes: &mut Routes<Services>) {
         .at("replication/dr/secondary/operation-token/delete", "Deletes the DR operation token.")
         .flags(DR_COMMAND)
         .write(delete_token)
-        .writes(Writes::Local);
+        .writes(Writes::Local)
+        .using_reserve();
 }
 
 async fn enable(sys: &Services, cx: Context<'_>, input: Enable) -> Result<Reply> {

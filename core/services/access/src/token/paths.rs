@@ -196,27 +196,32 @@ fn revocations(routes: &mut Routes<TokenBackend>) {
         .at("revoke-self", "Revokes the caller's token and its children.")
         .flags(&[Flag::FollowsOwnToken])
         .write(TokenBackend::revoke::<Nothing>)
-        .writes(Writes::Local);
+        .writes(Writes::Local)
+        .using_reserve();
     routes
         .at("revoke", "Revokes a token and its children.")
         .flags(&[Flag::FollowsNamedToken])
         .write(TokenBackend::revoke::<ByToken>)
-        .writes(Writes::Local);
+        .writes(Writes::Local)
+        .using_reserve();
     routes
         .at("revoke-accessor", "Revokes a token and its children by accessor.")
         .write(TokenBackend::revoke::<ByAccessor>)
-        .writes(Writes::Local);
+        .writes(Writes::Local)
+        .using_reserve();
     routes
         .at("revoke-orphan", "Revokes a token. Its children become orphan tokens.")
         .flags(&[Flag::FollowsNamedToken])
         .write(TokenBackend::revoke_orphan)
-        .writes(Writes::Local);
+        .writes(Writes::Local)
+        .using_reserve();
     routes
         .at("revoke-entity", "Revokes the tokens of an entity and their children, in pages.")
         .reaches(&["revoke-accessor"])
         .auth(PathAuth::Sudo)
         .write(TokenBackend::revoke_entity)
-        .writes(Writes::Local);
+        .writes(Writes::Local)
+        .using_reserve();
     routes
         .at("tidy", "Accepted, but has no effect: the server cleans up tokens continuously.")
         .write(tidy)

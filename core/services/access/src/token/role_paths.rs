@@ -79,7 +79,8 @@ pub(super) fn routes(routes: &mut Routes<TokenBackend>) {
         .read(read)
         .write(write)
         .delete_record(RESOURCE)
-        .revoking_nothing();
+        .revoking_nothing()
+        .leaving_tokens(|name, _| Some(sdk::LiveTokens::IssuedAt(format!("create/{name}"))));
 }
 
 async fn read(_: &TokenBackend, cx: Context<'_>, name: RoleName) -> Result<Reply<Shown>> {

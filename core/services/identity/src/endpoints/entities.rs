@@ -74,13 +74,15 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .ignoring_case()
         .part_of(&["entity/name/:name*"])
         .closing_alone("entity/name/:name*")
-        .write(write);
+        .write(write)
+        .using_reserve_if(super::only_blocks_access);
     routes.at("entity/id", "Lists the entities by ID.").flags(&[Flag::OnStandbys]).list(list_ids);
     routes
         .at("entity/id/:id", "Manages an entity by its ID.")
         .flags(&[Flag::OnStandbys])
         .read(read_by_id)
         .write(write)
+        .using_reserve_if(super::only_blocks_access)
         .delete(delete_by_id);
     routes
         .at("entity/name", "Lists the names of the entities.")
@@ -92,8 +94,12 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .ignoring_case()
         .read(read_by_name)
         .write(write_by_name)
+        .using_reserve_if(super::only_blocks_access)
         .delete(delete_by_name);
-    routes.at("entity/batch-delete", "Deletes several entities.").write(batch_delete);
+    routes
+        .at("entity/batch-delete", "Deletes several entities.")
+        .write(batch_delete)
+        .using_reserve();
     routes.at("entity/merge", "Merges entities into another one.").write(merge);
 }
 

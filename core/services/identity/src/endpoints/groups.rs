@@ -72,13 +72,15 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .ignoring_case()
         .part_of(&["group/name/:name*"])
         .closing_alone("group/name/:name*")
-        .write(write);
+        .write(write)
+        .using_reserve_if(super::only_blocks_access);
     routes.at("group/id", "Lists the groups by ID.").flags(&[Flag::OnStandbys]).list(list_ids);
     routes
         .at("group/id/:id", "Manages a group by its ID.")
         .flags(&[Flag::OnStandbys])
         .read(read_by_id)
         .write(write)
+        .using_reserve_if(super::only_blocks_access)
         .delete(delete_by_id);
     routes
         .at("group/name", "Lists the names of the groups.")
@@ -90,6 +92,7 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .ignoring_case()
         .read(read_by_name)
         .write(write_by_name)
+        .using_reserve_if(super::only_blocks_access)
         .delete(delete_by_name);
 }
 

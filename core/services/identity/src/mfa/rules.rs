@@ -6,10 +6,23 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use logical::{Parse, PeekView};
 use otp::{Key, QR_SIZE_MAX, SECRET_BYTES_MAX};
-use sdk::{Data, Error, Item, JsonSchema, Result, Seconds, View};
+use sdk::{Data, Error, Item, JsonSchema, Result, Seconds, StoredFeature, View};
 use serde::{Deserialize, Serialize};
 
 use crate::{Identities, Profile};
+
+/// The features that need a newer data format.
+pub const FEATURES: &[StoredFeature] = &[
+    // Format 1 asks for no code.
+    StoredFeature {
+        name: "an MFA login enforcement",
+        format: 2,
+        prefix: RULES_KEY,
+        is_used: |_, value| {
+            StoredFeature::field(value, "enforcements").as_object().is_some_and(|it| !it.is_empty())
+        },
+    },
+];
 
 const RULES_KEY: &str = "mfa/rules";
 const RULES: Item<Rules> = Item::new(RULES_KEY);

@@ -105,9 +105,24 @@ impl<E: Engine> Endpoint<E> {
 
     /// Declares which data the handler before this call may change. Its view refuses other writes.
     pub fn writes(&mut self, writes: Writes) -> &mut Self {
-        if let Some(route) = self.routes.last_mut() {
-            route.writes = writes;
-        }
+        self.declare(|route| route.writes = writes)
+    }
+
+    /// Declares that the handler before this call frees space or blocks access, or undoes such a block.
+    /// It may then use the reserve of a full storage backend, as each deletion may.
+    pub fn using_reserve(&mut self) -> &mut Self {
+        self.using_reserve_if(|_, _| true)
+    }
+
+    /// Declares [`using_reserve`](Self::using_reserve) for the requests that meet a condition.
+    pub fn using_reserve_if(&mut self, condition: logical::Condition) -> &mut Self {
+        self.declare(|route| route.consequences.may_use_reserve = condition)
+    }
+
+    /// Declares that writes and deletions may change what the mounts need from their node. The
+    /// readiness check then runs again.
+    pub fn changing_dependencies(&mut self) -> &mut Self {
+        self.info.changes_dependencies = true;
         self
     }
 
@@ -201,8 +216,20 @@ impl<E: Engine> Endpoint<E> {
         self
     }
 
-    pub(crate) fn add(&mut self, route: Route<E>) -> &mut Self {
+    pub(crate) fn add(&mut self, mut route: Route<E>) -> &mut Self {
+        if route.operation == Operation::Delete {
+            route.consequences.may_use_reserve = |_, _| true;
+            route.consequences.if_absent = E::IF_ABSENT;
+        }
         self.routes.push(route);
+        self
+    }
+
+    /// Changes the declaration of the handler that was added last.
+    pub(crate) fn declare(&mut self, change: impl FnOnce(&mut Route<E>)) -> &mut Self {
+        if let Some(route) = self.routes.last_mut() {
+            change(route);
+        }
         self
     }
 

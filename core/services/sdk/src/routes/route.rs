@@ -2,7 +2,7 @@
 
 use std::any::{Any, TypeId};
 
-use logical::{Operation, OperationDescription, PathAuth, Response, Result, Writes};
+use logical::{Consequences, Operation, OperationDescription, PathAuth, Response, Result, Writes};
 use serde_json::Value;
 
 use crate::{
@@ -10,6 +10,7 @@ use crate::{
     login::RenewLogin,
     params::{Values, schema},
     routes::BoxFuture,
+    survivors::SelectTokens,
 };
 
 type Handle<E> =
@@ -20,6 +21,8 @@ pub(crate) struct Route<E> {
     pub(crate) operation: Operation,
     pub(crate) writes: Writes,
     pub(crate) revokes_nothing: bool,
+    pub(crate) consequences: Consequences,
+    pub(crate) live_tokens: Option<SelectTokens>,
     pub(crate) handle: Box<Handle<E>>,
     /// Identity of the handler. Each function has a type of its own, and so has a closure around it.
     pub(crate) handler: TypeId,
@@ -48,6 +51,8 @@ impl<E> Route<E> {
             handler: Any::type_id(&handle),
             handle: Box::new(handle),
             revokes_nothing: false,
+            consequences: Consequences::NONE,
+            live_tokens: None,
             renew_login: None,
             input: schema::of_input::<I>,
             output,

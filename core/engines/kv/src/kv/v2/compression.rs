@@ -16,7 +16,7 @@ use serde::de::DeserializeOwned;
 use crate::kv::v2::record::Record;
 
 /// The first bytes of the gzip format. No JSON text begins with them.
-const MAGIC: &[u8] = b"\x1f\x8b";
+pub(super) const MAGIC: &[u8] = b"\x1f\x8b";
 /// Maximum size of a compressed record before its compression, in bytes.
 const RECORD_BYTES_MAX: usize = 128 << 20;
 

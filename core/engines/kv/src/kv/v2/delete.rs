@@ -37,9 +37,13 @@ enum Change {
 pub(super) fn routes(routes: &mut Routes<Kv2>) {
     routes
         .at("delete/:path*", "Soft-deletes versions of a secret. They can be restored.")
-        .write(delete);
+        .write(delete)
+        .using_reserve();
     routes.at("undelete/:path*", "Restores deleted versions of a secret.").write(undelete);
-    routes.at("destroy/:path*", "Permanently destroys versions of a secret.").write(destroy);
+    routes
+        .at("destroy/:path*", "Permanently destroys versions of a secret.")
+        .write(destroy)
+        .using_reserve();
 }
 
 /// Deletes the current secret version.

@@ -142,7 +142,8 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .exists(exists)
         .read(read)
         .write(write)
-        .delete(delete);
+        .delete(delete)
+        .changing_dependencies();
 }
 
 /// Returns the names of the clients that meet a condition.

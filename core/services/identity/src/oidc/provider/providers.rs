@@ -88,7 +88,8 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .exists(exists)
         .read(read)
         .write(write)
-        .delete(delete);
+        .delete(delete)
+        .changing_dependencies();
     routes
         .at(
             "oidc/provider/:name/.well-known/openid-configuration",

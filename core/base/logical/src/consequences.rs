@@ -1,0 +1,49 @@
+//! What an operation declares about its consequences, so that the node needs no knowledge of paths.
+
+use crate::{Data, EndpointInfo};
+
+/// A condition on the parameters of a request, as the client has sent them.
+pub type Condition = fn(&EndpointInfo, &Data) -> bool;
+
+/// The declared consequences of one operation of an endpoint.
+#[derive(Clone, Copy, Debug)]
+pub struct Consequences {
+    /// Selects the requests that free space or block access. They may use the reserve of a full
+    /// storage backend.
+    pub may_use_reserve: Condition,
+    /// Whether the operation may leave [tokens](crate::Backend::live_tokens) valid.
+    pub leaves_tokens: bool,
+    /// Warning about what stays valid on the other clusters of a performance replication.
+    pub on_other_clusters: Option<&'static str>,
+    /// Warning of a deletion that changes no stored value.
+    pub if_absent: Option<&'static str>,
+}
+
+impl Consequences {
+    /// The consequences of an operation that declares none.
+    pub const NONE: Self = Self {
+        may_use_reserve: |_, _| false,
+        leaves_tokens: false,
+        on_other_clusters: None,
+        if_absent: None,
+    };
+}
+
+impl Default for &Consequences {
+    fn default() -> Self {
+        &Consequences::NONE
+    }
+}
+
+/// The tokens that stay valid after a change which operators may mistake for a revocation.
+pub enum LiveTokens {
+    /// All tokens that this path has issued. The path is relative to the mount.
+    IssuedAt(String),
+    /// The tokens of one role, in a mount whose roles share a login path.
+    OfRole {
+        /// The field of a login's session that names its role.
+        field: &'static str,
+        /// Name of the role, in any case.
+        name: String,
+    },
+}
