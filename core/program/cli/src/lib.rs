@@ -47,7 +47,7 @@ const COMMIT: &str = env!("STRONGROOM_COMMIT");
 pub fn main(providers: Providers) -> ExitCode {
     let words = env::args_os().skip(1).map(OsString::into_string).collect::<Result<Vec<_>, _>>();
     match (providers.into_catalog(), words) {
-        (Ok(catalog), Ok(words)) => return ExitCode::from(run::run(&words, &catalog)),
+        (Ok(catalog), Ok(words)) => return ExitCode::from(run::to_end(&words, &catalog)),
         (Err(error), _) => out::error(&format!("This binary cannot run: {error}")),
         // The argument may be a secret, so the message does not repeat it.
         (_, Err(_)) => {

@@ -1,12 +1,14 @@
 //! Finds the command of a command line, runs it, and returns the exit code.
 
+use rustix::process::{Resource, Signal, getrlimit};
 use server::Catalog;
 use terminal::{
     command::{Command, Group},
     failure::Failure,
     flags::{self, FlagType, FlagValues},
-    out, warnings,
+    out, stdout, warnings,
 };
+use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
     commands::{self, operator::diagnose},
@@ -24,8 +26,27 @@ pub(crate) enum Lookup<'a> {
     Nothing,
 }
 
-/// Runs a command line and returns the exit code.
-pub(crate) fn run(words: &[String], providers: &Catalog) -> u8 {
+/// Runs a command line and returns the exit code, which is 0 only if the output was written.
+pub(crate) fn to_end(words: &[String], providers: &Catalog) -> u8 {
+    survive_file_size_limit();
+    let code = run(words, providers);
+
+    let has_lost_output = stdout::finish().is_err() || out::has_lost_note();
+    code.max(has_lost_output.into())
+}
+
+/// Makes a write beyond `ulimit -f` return an error. By default, SIGXFSZ kills the process.
+fn survive_file_size_limit() {
+    if getrlimit(Resource::Fsize).current.is_some()
+        && let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_io().build()
+    {
+        // The handler stays installed after its runtime has ended.
+        let _context = runtime.enter();
+        drop(signal(SignalKind::from_raw(Signal::XFSZ.as_raw())));
+    }
+}
+
+fn run(words: &[String], providers: &Catalog) -> u8 {
     match words.first().map(String::as_str) {
         Some("-v" | "-version" | "--version") => return run(&["version".to_owned()], providers),
         Some("-h" | "-help" | "--help" | "help") if words.len() == 1 => {
@@ -151,6 +172,9 @@ fn execute(command: &Command, words: &[String], providers: &Catalog) -> u8 {
             (command.run)(&args).map_err(|failure| denial::with_hint(failure, &args.flags))
         }),
     };
+
+    // With `2>&1`, unread warnings in a pipe would look like unread output.
+    let outcome = outcome.and(stdout::finish());
 
     // The error for a failed write can consist of the response's warnings.
     let error = outcome.as_ref().err().and_then(Failure::text).unwrap_or_default();

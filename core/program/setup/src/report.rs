@@ -8,8 +8,9 @@ use crypto::pgp::PgpKey;
 use serde_json::{Map, Value, json};
 use terminal::{
     failure::{Failure, Outcome},
-    out, pairs,
+    out,
     show::{self, Document, Format},
+    stdout::{self, Content},
 };
 
 use super::{
@@ -134,6 +135,8 @@ pub(super) fn keys(
     let numbered =
         keys.iter().zip(1..).map(|(key, number)| format!("{kind} Key {number}: {key}\n"));
     let table = format!("{}\nInitial Root Token: {root_token}\n", numbered.collect::<String>());
+
+    stdout::declare(Content::Keys);
     print(wizard, &format!("{table}\n{}", key_advice(plan, key_plan)), &all)?;
     if wizard.dialog.asks() {
         out::note("");
@@ -310,14 +313,16 @@ fn fields(layout: &Layout, plan: &Plan) -> Map<String, Value> {
     fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
-/// Prints the result. Unlike other commands, the wizard must know that its output has arrived.
+/// Prints the result, and fails at once unless it has arrived. The saved keys then remain.
 fn print(wizard: &Wizard, table: &str, fields: &Map<String, Value>) -> Outcome {
-    let text = match wizard.format {
-        Format::Table => table.to_owned(),
-        format => show::serialized(format, &Document::ordered(fields, &FIELD_ORDER)),
-    };
-    out::checked_line(&text).map_err(|error| {
-        let cause = pairs::cause(&error);
-        Failure::Local(format!("Cannot print the result: {cause}; run the same command again."))
+    match wizard.format {
+        Format::Table => out::line(table),
+        format => show::document(format, &Document::ordered(fields, &FIELD_ORDER)),
+    }
+
+    stdout::confirm().map_err(|problem| {
+        Failure::Local(format!(
+            "{problem}; send the output elsewhere, and run the same command again."
+        ))
     })
 }

@@ -45,11 +45,9 @@ impl Failure {
         };
         match error {
             // The server hides the cause, which may be an outage such as that of the audit log.
-            client::Error::Api(api)
-                if api.errors.as_ref().is_some_and(|it| it == &["internal error"]) =>
-            {
+            _ if error.errors().iter().any(|it| it.starts_with("internal error")) => {
                 Self::Remote(format!(
-                    "{}\n\nThe server's log has the cause. Run \"strongroom status\" to check for an outage.",
+                    "{}\n\nRead the server's log, and run \"strongroom status\" to check for an outage.",
                     text.trim_end()
                 ))
             }

@@ -18,5 +18,6 @@ pub mod pairs;
 pub mod pasted;
 pub mod pgp_key;
 pub mod show;
+pub mod stdout;
 pub mod unseal_keys;
 pub mod warnings;

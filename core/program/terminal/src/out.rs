@@ -1,12 +1,18 @@
 //! Prints to standard output and standard error. Only `progress.rs` does so, too.
 //!
-//! Errors of writing are ignored, because the reader may have closed the pipe
-//! (`strongroom list x | head -1`).
+//! Write errors decide the exit code when the command ends: see [`stdout`].
 
 use std::{
     env,
-    io::{IsTerminal, Write, stderr, stdout},
+    io::{self, IsTerminal, stderr},
+    sync::atomic::{AtomicBool, Ordering},
 };
+
+use rustix::io::Errno;
+
+use crate::stdout::{self, descriptor};
+
+static HAS_LOST_NOTE: AtomicBool = AtomicBool::new(false);
 
 const RED: &str = "\u{1b}[31m";
 const YELLOW: &str = "\u{1b}[33m";
@@ -14,35 +20,32 @@ const PLAIN: &str = "\u{1b}[0m";
 
 /// Prints a line to standard output.
 pub fn line(text: &str) {
-    drop(writeln!(stdout().lock(), "{text}"));
-}
-
-/// Prints a line to standard output, and reports an error of writing.
-pub fn checked_line(text: &str) -> std::io::Result<()> {
-    let mut stdout = stdout().lock();
-    writeln!(stdout, "{text}")?;
-    stdout.flush()
+    stdout::write(&format!("{text}\n"));
 }
 
 /// Prints a single value to standard output. A line end follows only in a terminal, so that files
 /// get the exact value.
 pub fn value(text: &str) {
-    let mut stdout = stdout().lock();
-    let end = if stdout.is_terminal() { "\n" } else { "" };
-    drop(write!(stdout, "{text}{end}"));
-    drop(stdout.flush());
+    if io::stdout().is_terminal() { line(text) } else { stdout::write(text) }
 }
 
 /// Prints a question without a line end.
 pub fn question(text: &str) {
-    let mut stdout = stdout().lock();
-    drop(write!(stdout, "{text}"));
-    drop(stdout.flush());
+    stdout::write(text);
 }
 
 /// Prints a note to standard error.
 pub fn note(text: &str) {
-    drop(writeln!(stderr().lock(), "{text}"));
+    if let Err(error) = descriptor::write_all(&stderr().lock(), format!("{text}\n").as_bytes())
+        && !matches!(Errno::from_io_error(&error), Some(Errno::PIPE | Errno::BADF))
+    {
+        HAS_LOST_NOTE.store(true, Ordering::Relaxed);
+    }
+}
+
+/// Reports whether a write to standard error has failed. Whoever closes that stream wants no notes.
+pub fn has_lost_note() -> bool {
+    HAS_LOST_NOTE.load(Ordering::Relaxed)
 }
 
 /// Prints a warning to standard error.

@@ -149,8 +149,10 @@ fn file_bytes(path: &str) -> Result<Vec<u8>, String> {
 /// Returns the text of an I/O error with a lower-case first letter and without `(os error N)`.
 pub fn cause(error: &std::io::Error) -> String {
     let text = error.to_string();
-    let text = text.split(" (os error").next().unwrap_or_default();
-    let mut letters = text.chars();
+    let (start, end) = text.split_once(" (os error").unwrap_or((&text, ""));
+    let remedy = end.split_once("); ").map(|(_, remedy)| format!("; {remedy}")).unwrap_or_default();
+
+    let mut letters = start.chars().chain(remedy.chars());
     let first = letters.next().into_iter().flat_map(char::to_lowercase);
     first.chain(letters).collect()
 }

@@ -15,7 +15,9 @@ use serde_json::{Map, Value};
 use crate::{
     args::Args,
     failure::{Failure, Outcome},
-    out, warnings,
+    out,
+    stdout::{self, Content},
+    warnings,
 };
 pub use crate::{
     format::Format,
@@ -32,7 +34,7 @@ pub fn document(format: Format, document: &Document) {
 }
 
 /// Returns a document as JSON or YAML, without a line end.
-pub fn serialized(format: Format, document: &Document) -> String {
+fn serialized(format: Format, document: &Document) -> String {
     match format {
         Format::Yaml => yaml::write(&document.value()).trim_end().to_owned(),
         Format::Table | Format::Json | Format::Raw => document.json(),
@@ -72,6 +74,10 @@ pub fn reply(args: &Args, reply: &Reply) -> Outcome {
 
 /// Prints a response: one field, a table, or the whole document.
 pub fn secret(args: &Args, secret: &Secret) -> Outcome {
+    if secret.wrap_info().is_some() {
+        stdout::declare(Content::Secret);
+    }
+
     if let Some(field) = args.field() {
         let Some(value) = secret.field(field) else { return Err(no_field(field)) };
         return field_value(args, &value);

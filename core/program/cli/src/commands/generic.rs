@@ -10,6 +10,7 @@ use terminal::{
     globals::Globals,
     out, pairs, pasted,
     show::{self, Format, Secret, text},
+    stdout::{self, Content},
 };
 
 use crate::{
@@ -129,6 +130,12 @@ fn read(args: &Args) -> Outcome {
     let request = with_parameters(ApiRequest::get(&path), args.rest(1))?;
     let reply = Session::open(args)?.find(&format!("Error reading {path}"), &request)?;
     reply.iter().for_each(warn_of_ignored);
+
+    let lease = reply.as_ref().and_then(|reply| reply.member("lease_id")?.as_str());
+    if lease.is_some_and(|id| !id.is_empty()) {
+        stdout::declare(Content::Secret);
+    }
+
     match reply.as_ref().and_then(Secret::of) {
         Some(secret) => show::secret(args, &secret),
         None => Err(Failure::Remote(format!("No value found at {path}"))),
@@ -153,8 +160,29 @@ fn send_data(args: &Args, method: Method) -> Outcome {
     let context = format!("Error writing data to {path}");
     let session = Session::open(args)?;
     folder::check_api_path(Effect::Write, args, &session)?;
+    if responds_once(&path) {
+        stdout::check(args, Content::OnlyCopy)?;
+    }
+
     let reply = session.request(&context, &request)?;
+    // Any engine may return a new credential or private key without a lease.
+    if Secret::of(&reply).is_some_and(|secret| !secret.rows().is_empty()) {
+        stdout::declare(Content::Secret);
+    }
+
     print_write_reply(args, &path, &reply)
+}
+
+/// Reports whether a write to this path returns keys or secrets that no second request can get.
+fn responds_once(path: &str) -> bool {
+    matches!(
+        path.split('/').collect::<Vec<_>>().as_slice(),
+        ["sys", "init"]
+            | ["sys", "seals", _]
+            | ["sys", .., "update"]
+            | [.., "sys", "wrapping", "unwrap" | "rewrap"]
+            | [.., "generate" | "rotate" | "root" | "intermediate", "exported"]
+    )
 }
 
 /// Prints the response to a write request, or a message if the response is empty.
@@ -244,6 +272,8 @@ fn unwrap(args: &Args) -> Outcome {
         }
         (_, None) => Value::Object(Map::new()),
     };
+
+    stdout::check(args, Content::OnlyCopy)?;
     let reply =
         session.request("Error unwrapping", &ApiRequest::put("sys/wrapping/unwrap", body))?;
     match Secret::of(&reply) {

@@ -25,6 +25,7 @@ use terminal::{
     globals::Globals,
     out,
     show::{self, Format, Secret},
+    stdout::{self, Content},
 };
 
 use self::attempt::Attempt;
@@ -106,6 +107,13 @@ fn login(args: &Args) -> Outcome {
              enabled; \"strongroom write auth/<path>/login …\" logs in with any of them."
         )));
     };
+
+    let token_only = args.flags.is("token-only");
+    let stored = !token_only && !args.flags.is("no-store");
+    if !stored && !args.flags.is("no-print") {
+        stdout::check(args, Content::Secret)?;
+    }
+
     let mut attempt = Attempt::new(args, name)?;
     let secret = (method.login)(&mut attempt)?;
     let secret = mfa::complete(&attempt, secret)?;
@@ -124,8 +132,6 @@ fn login(args: &Args) -> Outcome {
         out::warning(text);
         return show::secret(args, &secret);
     };
-    let token_only = args.flags.is("token-only");
-    let stored = !token_only && !args.flags.is("no-store");
     if stored {
         token_file::store(session.client().settings(), &token)?;
     }

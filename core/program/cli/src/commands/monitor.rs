@@ -2,7 +2,7 @@
 
 use std::{
     fs::File,
-    io::stdout,
+    io,
     os::fd::AsFd,
     time::{Duration, Instant},
 };
@@ -18,6 +18,7 @@ use terminal::{
     globals::Globals,
     out,
     show::{self, table},
+    stdout::{self, Content},
 };
 
 use crate::session::Session;
@@ -70,7 +71,7 @@ pub(super) fn log_request(args: &Args, level: &str) -> ApiRequest {
 fn monitor(args: &Args) -> Outcome {
     let request = log_request(args, args.flags.non_empty("log-level").unwrap_or("info"));
     let session = Session::open(args)?.without_wrapping();
-    let output = stdout().as_fd().try_clone_to_owned().map(File::from);
+    let output = io::stdout().as_fd().try_clone_to_owned().map(File::from);
     let output = output.map_err(|error| Failure::Local(format!("cannot print: {error}")))?;
     loop {
         let start = Instant::now();
@@ -81,9 +82,13 @@ fn monitor(args: &Args) -> Outcome {
                 ));
             }
             // The reader of the output has ended, as `head` does.
-            Err(Failure::Remote(text)) if text.contains("Broken pipe") => return Ok(()),
-            Err(_) if start.elapsed() >= RECONNECT_AFTER => {}
-            Err(failure) => return Err(failure),
+            Err(_) if stdout::is_closed() => return Ok(()),
+            Err(failure) => {
+                stdout::check(args, Content::Repeatable)?;
+                if start.elapsed() < RECONNECT_AFTER {
+                    return Err(failure);
+                }
+            }
         }
     }
 }

@@ -10,6 +10,7 @@ use terminal::{
     globals::Globals,
     out,
     show::{self, Format, Secret},
+    stdout::{self, Content},
 };
 
 use crate::session::Session;
@@ -170,6 +171,7 @@ fn lock(args: &Args) -> Outcome {
         return Err(Failure::local("The path is empty. To lock the current namespace, omit it."));
     }
 
+    stdout::check(args, Content::OnlyCopy)?;
     let request = ApiRequest::put(path(args, "api-lock/lock/"), json!({}));
     show::reply(args, &Session::open(args)?.request("Error locking namespace", &request)?)
 }

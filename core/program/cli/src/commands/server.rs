@@ -3,6 +3,7 @@
 mod cluster;
 
 use std::{
+    cell::Cell,
     io::{ErrorKind, IsTerminal, stderr},
     net::TcpListener,
     path::{Path, PathBuf},
@@ -19,6 +20,7 @@ use terminal::{
     flags::{Flag, FlagType},
     globals::Globals,
     out, pasted,
+    stdout::{self, Content},
 };
 
 use crate::{commands::lacking, token_file};
@@ -178,14 +180,31 @@ fn run(args: &Args) -> Outcome {
         return cluster::run(args, nodes);
     }
     let options = options(args)?;
+    if let Some(dev) = &options.dev {
+        stdout::check(args, welcome_content(args, dev))?;
+    }
+
+    let printed = Cell::new(Ok(()));
     let should_store_token = !args.flags.is("dev-no-store-token");
     let on_dev_ready = |server: &DevServer| {
         if should_store_token {
             store_token(&server.url, server.root_token.expose());
         }
+        if !server.is_in_memory {
+            stdout::declare(Content::OnlyCopy);
+        }
+
         out::line(&welcome(server));
+        printed.set(stdout::finish());
     };
-    serve(&options, &on_dev_ready)
+    serve(&options, &on_dev_ready).and(printed.into_inner())
+}
+
+/// Returns what a dev server prints. Its keys matter unless the user has chosen the token, and no
+/// configuration can make the data durable.
+fn welcome_content(args: &Args, dev: &DevOptions) -> Content {
+    let is_known = dev.root_token.is_some() && !args.flags.has("config");
+    if is_known { Content::Repeatable } else { Content::Secret }
 }
 
 /// Runs a server. After a failure, the process must end even if nobody reads its log.

@@ -17,6 +17,7 @@ use terminal::{
     globals::Globals,
     out, pairs, pasted,
     show::{self, text},
+    stdout::{self, Content},
     warnings,
 };
 
@@ -156,6 +157,7 @@ fn with_certificate(args: &Args, session: &Session, target: &Target) -> Outcome 
     let public = args.flags.non_empty("public-key-path").map(with_home);
     let reply = sign(args, session, target, &public.unwrap_or_else(|| format!("{key}.pub")))?;
     if args.flags.is("no-exec") {
+        stdout::declare(Content::Secret);
         return show::reply(args, &reply);
     }
     warnings::print();
@@ -211,6 +213,7 @@ fn with_password(args: &Args, session: &Session, target: &Target) -> Outcome {
     let request = ApiRequest::put(format!("{}/creds/{role}", mount(args)), body);
     let reply = session.request("Error creating a one-time password", &request)?;
     if args.flags.is("no-exec") {
+        stdout::declare(Content::Secret);
         return show::reply(args, &reply);
     }
     let password = member(&reply, "key")?;
@@ -283,6 +286,10 @@ fn temporary_file(text: &str) -> Outcome<NamedTempFile> {
     let file = NamedTempFile::with_prefix("strongroom-ssh-");
     file.and_then(|mut file| file.write_all(text.as_bytes()).map(|()| file)).map_err(|error| {
         let cause = pairs::cause(&error);
-        Failure::Local(format!("Cannot write a temporary file: {cause}; check TMPDIR"))
+        let folder = std::env::temp_dir();
+        Failure::Local(format!(
+            "Cannot write a temporary file for ssh in {}: {cause}; check TMPDIR",
+            folder.display()
+        ))
     })
 }

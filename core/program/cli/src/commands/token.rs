@@ -12,6 +12,7 @@ use terminal::{
     flags::{Flag, FlagType},
     globals::Globals,
     show::{self, Secret},
+    stdout::{self, Content},
 };
 
 use crate::session::Session;
@@ -184,6 +185,8 @@ fn create(args: &Args) -> Outcome {
         Some(role) => format!("auth/token/create/{role}"),
         None => "auth/token/create".to_owned(),
     };
+
+    stdout::check(args, Content::Secret)?;
     let request = ApiRequest::post(path, Value::Object(create_request(args)));
     let reply = Session::open(args)?.request("Error creating token", &request)?;
     match Secret::of(&reply) {

@@ -17,6 +17,7 @@ use terminal::{
     globals::Globals,
     out, pairs,
     show::text::printable,
+    stdout::{self, Content},
     warnings,
 };
 
@@ -68,18 +69,17 @@ fn export(args: &Args) -> Outcome {
         FileType::Json => format!("{:#}\n", Value::Object(data)),
         FileType::Env => env_text(&data)?,
     };
-    let failed = |error: io::Error| {
-        Failure::Local(format!("Error writing {file}: {}", pairs::cause(&error)))
-    };
     if matches!(file, "" | "-") {
-        return out::checked_line(text.strip_suffix('\n').unwrap_or(&text)).map_err(failed);
+        stdout::declare(Content::Secret);
+        out::line(text.strip_suffix('\n').unwrap_or(&text));
+        return Ok(());
     }
     save(Path::new(file), &text, args.flags.is("overwrite")).map_err(|error| {
         match error.kind() {
             ErrorKind::AlreadyExists => {
                 Failure::Local(format!("{file} exists; use -overwrite to replace it"))
             }
-            _ => failed(error),
+            _ => Failure::Local(format!("Error writing {file}: {}", pairs::cause(&error))),
         }
     })?;
     out::line(&format!("Success! Exported {} to: {file}", path.shown()));

@@ -10,6 +10,7 @@ use terminal::{
     globals::Globals,
     out, pairs, pgp_key,
     show::{self, Document, Format, data, table, text},
+    stdout::{self, Content},
 };
 
 use super::key_holder::{self, Members};
@@ -139,6 +140,10 @@ fn run(args: &Args) -> Outcome {
     }
     let state = key_holder::in_progress(args, &session, &attempt)?;
     let body = key_holder::enter_key(args, &state, "Unseal Key or Recovery Key")?;
+    if key_holder::is_last_key(&state) {
+        stdout::check(args, Content::OnlyCopy)?;
+    }
+
     let request = ApiRequest::put(format!("{folder}/update"), body);
     print(args, &data(&session.request("Error entering the key", &request)?));
     Ok(())
@@ -149,6 +154,10 @@ fn begin(args: &Args, session: &Session, attempt: &str) -> Outcome {
     if otp.is_some() && pgp_key.is_some() {
         return Err(Failure::local("Give either -otp or -pgp-key, not both"));
     }
+
+    let creates_otp = otp.is_none() && pgp_key.is_none();
+    stdout::check(args, if creates_otp { Content::OnlyCopy } else { Content::Repeatable })?;
+
     let pgp_key = pgp_key.map(pgp_key::read).transpose()?.unwrap_or_default();
     let body = json!({ "otp": otp.unwrap_or_default(), "pgp_key": pgp_key });
     let reply =
@@ -165,6 +174,10 @@ fn begin(args: &Args, session: &Session, attempt: &str) -> Outcome {
 }
 
 fn print(args: &Args, state: &Members) {
+    if key_holder::is(state, "complete") {
+        stdout::declare(Content::OnlyCopy);
+    }
+
     let order = ["nonce", "started", "progress", "required", "complete", "encoded_token"];
     let of = |name| text::of_member(state, name);
     let rows = [
@@ -214,6 +227,8 @@ fn decode(args: &Args, token: &str) -> Outcome {
     let decrypted = encrypted.iter().zip(otp.bytes()).map(|(a, b)| a ^ b).collect();
     let token = String::from_utf8(decrypted)
         .map_err(|_| invalid("the one-time password belongs to another token".to_owned()))?;
+
+    stdout::declare(Content::Secret);
     match args.format {
         Format::Table => out::value(&token),
         form => show::document(form, &Document::Leaf(json!({ "token": token }))),

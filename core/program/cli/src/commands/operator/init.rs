@@ -10,6 +10,7 @@ use terminal::{
     globals::Globals,
     pgp_key,
     show::{self, Document},
+    stdout::{self, Content},
     unseal_keys::{self, SHARES_DEFAULT, THRESHOLD_DEFAULT},
 };
 
@@ -74,6 +75,8 @@ fn init(args: &Args) -> Outcome {
     let request = init_request(args, recovery)?;
     let body = serde_json::to_value(&request)
         .map_err(|error| Failure::Local(format!("Error initializing: {error}")))?;
+
+    stdout::check(args, Content::Keys)?;
     let reply = session.request("Error initializing", &ApiRequest::put("sys/init", body))?;
     let result: InitResult = serde_json::from_str(&reply.text).map_err(|error| {
         Failure::Remote(format!("Error initializing: invalid response: {error}"))

@@ -26,6 +26,12 @@ pub(super) fn is(data: &Members, name: &str) -> bool {
     data.get(name) == Some(&Value::Bool(true))
 }
 
+/// Reports whether the next key completes the operation, or repeats the one that has completed it.
+pub(super) fn is_last_key(state: &Members) -> bool {
+    let number = |name| state.get(name).and_then(Value::as_u64).unwrap_or_default();
+    !is(state, "started") || number("progress").saturating_add(1) >= number("required")
+}
+
 /// Reads the state of the rekey or root token generation in progress.
 pub(super) fn in_progress(args: &Args, session: &Session, path: &str) -> Outcome<Members> {
     let reply = session.send_preparatory(&ApiRequest::get(path)).and_then(Reply::check);

@@ -10,6 +10,7 @@ use terminal::{
     globals::Globals,
     out, pasted,
     show::{self, Format, table, text},
+    stdout::{self, Content},
 };
 
 use crate::session::Session;
@@ -100,6 +101,8 @@ fn create(args: &Args) -> Outcome {
         "addresses": addresses.collect::<Vec<_>>(),
         "node_id": args.flags.text("node-id"),
     });
+
+    stdout::check(args, Content::Secret)?;
     let request = ApiRequest::put(CREDENTIALS, body);
     show::reply(args, &Session::open(args)?.request("Error creating a peer credential", &request)?)
 }

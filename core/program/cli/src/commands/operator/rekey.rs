@@ -2,7 +2,7 @@
 
 mod show;
 
-use client::ApiRequest;
+use client::{ApiRequest, Reply};
 use serde_json::json;
 use terminal::{
     args::Args,
@@ -11,11 +11,12 @@ use terminal::{
     flags::{Flag, FlagType},
     globals::Globals,
     out, pgp_key,
-    show::{Secret, data},
+    show::{Secret, data, text},
+    stdout::{self, Content},
     unseal_keys::{SHARES_DEFAULT, THRESHOLD_DEFAULT},
 };
 
-use super::key_holder::{self, is};
+use super::key_holder::{self, Members, is};
 use crate::session::Session;
 
 const FLAGS: &[Flag] = &[
@@ -152,9 +153,15 @@ fn begin(args: &Args, session: &Session, folder: &str) -> Outcome {
         "require_verification": flags.is("verify"),
     });
     let request = ApiRequest::put(format!("{folder}/init"), body);
+
+    let content =
+        if creates_first_keys(session, folder) { Content::Keys } else { Content::Repeatable };
+    stdout::check(args, content)?;
+
     let state = data(&session.request("Error initializing rotation", &request)?);
     if is(&state, "complete") {
         // These are the first recovery keys, so no present keys are needed.
+        stdout::declare(Content::Keys);
         show::new_keys(args, &state);
         return Ok(());
     }
@@ -170,6 +177,13 @@ fn begin(args: &Args, session: &Session, folder: &str) -> Outcome {
     Ok(())
 }
 
+/// Reports whether the cluster has no recovery keys yet, as after a self-initialization.
+fn creates_first_keys(session: &Session, folder: &str) -> bool {
+    let has_no_keys = |status: Reply| status.member("n").is_some_and(|shares| *shares == 0);
+    folder == "sys/rotate/recovery"
+        && session.send_preparatory(&ApiRequest::get("sys/seal-status")).is_ok_and(has_no_keys)
+}
+
 fn enter_key(args: &Args, session: &Session, folder: &str) -> Outcome {
     let is_new_key = args.flags.is("verify");
     let (stage, update, name) = match is_new_key {
@@ -178,14 +192,42 @@ fn enter_key(args: &Args, session: &Session, folder: &str) -> Outcome {
     };
     let state = key_holder::in_progress(args, session, &format!("{folder}/{stage}"))?;
     let body = key_holder::enter_key(args, &state, name)?;
+    let content = if is_new_key { Content::Repeatable } else { final_content(&state) };
+    if key_holder::is_last_key(&state) {
+        stdout::check(args, content)?;
+    }
+
     let request = ApiRequest::put(format!("{folder}/{update}"), body);
     let state = data(&session.request("Error entering the key", &request)?);
     match (is(&state, "complete"), is_new_key) {
         (false, _) => show::status(args, &state),
-        (true, false) => show::new_keys(args, &state),
+        (true, false) => {
+            // Another key holder may have made this key the last one.
+            stdout::declare(content);
+            show::new_keys(args, &state);
+
+            stdout::finish().inspect_err(|_| {
+                let nonce = text::of_member(&state, "nonce");
+                out::error(&format!(
+                    "To print the new keys again, enter the same key with -nonce={nonce} within \
+                     10 minutes. Until then, do not seal or restart the server."
+                ));
+            })?;
+        }
         (true, true) => out::line("Success! The new keys are in effect. The old ones are invalid."),
     }
     Ok(())
+}
+
+/// Returns what the holder of the last current key gets.
+fn final_content(state: &Members) -> Content {
+    if is(state, "started") && state.get("n").is_some_and(|shares| *shares == 0) {
+        Content::Repeatable
+    } else if is(state, "backup") || is(state, "verification_required") {
+        Content::OnlyCopy
+    } else {
+        Content::Keys
+    }
 }
 
 fn backup(args: &Args, session: &Session, folder: &str) -> Outcome {

@@ -9,6 +9,7 @@ use terminal::{
     globals::Globals,
     out, pgp_key,
     show::{self, Format, table, text},
+    stdout::{self, Content},
     unseal_keys::{self, SHARES_DEFAULT, THRESHOLD_DEFAULT},
 };
 
@@ -127,6 +128,8 @@ fn create(args: &Args) -> Outcome {
         "secret_threshold": threshold,
         "pgp_keys": pgp_key::of_flag(&args.flags, "pgp-keys")?,
     });
+
+    stdout::check(args, Content::Keys)?;
     let request = ApiRequest::put(path(args), body);
     let reply = Session::open(args)?.request("Error creating the seal", &request)?;
     let is_wrapped = show::Secret::of(&reply).is_some_and(|secret| secret.wrap_info().is_some());
@@ -134,13 +137,13 @@ fn create(args: &Args) -> Outcome {
         return show::reply(args, &reply);
     }
     let keys = reply.data().and_then(|data| data.get("keys_base64")?.as_array());
-    for (at, key) in keys.into_iter().flatten().enumerate() {
-        out::line(&format!("Unseal Key {}: {}", at + 1, text::of(key)));
-    }
+    let line = |(key, number): (&Value, u32)| format!("Unseal Key {number}: {}\n", text::of(key));
+    let keys: String = keys.into_iter().flatten().zip(1..).map(line).collect();
+
     let name = args.name(0);
     out::line(&format!(
-        "\nGive each key to a different person. {threshold} of them unseal the server with the \
-         command:\nstrongroom operator unseal -seal={name}"
+        "{keys}\nGive each key to a different person. {threshold} of them unseal the server with \
+         the command:\nstrongroom operator unseal -seal={name}"
     ));
     Ok(())
 }

@@ -13,6 +13,7 @@ use terminal::{
     globals::Globals,
     out, pasted,
     show::{self, Document},
+    stdout::{self, Content},
 };
 
 use super::{
@@ -121,6 +122,8 @@ fn add(args: &Args) -> Outcome {
     if args.field().is_some_and(|name| !["id", "kind", "token", "ttl"].contains(&name)) {
         return Err(Failure::local("-field must be id, kind, token or ttl"));
     }
+
+    stdout::check(args, Content::Secret)?;
     let cluster = Cluster::open(args)?;
     let is_new = cluster.before.of(kind).mode == Mode::Disabled;
     if is_new || filter.is_some() {

@@ -1,0 +1,156 @@
+//! Decides whether a command's output has arrived. Output that was not written is a failure.
+//!
+//! Printing never stops a command halfway. This module remembers the first error, and [`finish`]
+//! reports it when the command ends. A command whose output cannot be requested again calls
+//! [`check`] before its request.
+
+pub(crate) mod descriptor;
+mod offer;
+
+use std::{
+    io::{self, ErrorKind, stdout},
+    mem,
+    sync::{LazyLock, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+pub use self::descriptor::is_closed;
+use crate::{
+    args::Args,
+    failure::{Failure, Outcome},
+    out, pairs,
+};
+
+static STATE: LazyLock<Mutex<State>> = LazyLock::new(Mutex::default);
+
+/// What a command prints, ordered by the harm that its loss does.
+#[derive(Clone, Copy, Default, Eq, PartialEq, PartialOrd)]
+pub enum Content {
+    /// Output that can be requested again. The reader of a pipe may end early, as `head` does.
+    #[default]
+    Repeatable,
+    /// A secret that the reader needs whole, such as a new token. A closed pipe is a failure.
+    Secret,
+    /// A secret that nobody can issue again. After a failure, the terminal offers it.
+    OnlyCopy,
+    /// The only copy of unseal keys or recovery keys. Even `/dev/null` is a failure.
+    Keys,
+}
+
+#[derive(Default)]
+struct State {
+    content: Content,
+    /// All printed text that is not repeatable.
+    kept: String,
+    error: Option<io::Error>,
+    is_non_interactive: bool,
+}
+
+impl Content {
+    /// Returns the space that a file must have for this output, in bytes.
+    fn space(self) -> u64 {
+        if self == Self::Keys { 32 << 10 } else { 1 << 10 }
+    }
+
+    /// Returns how long the reader of a pipe is watched. Some programs read only after the exit.
+    fn reader_time(self) -> Duration {
+        Duration::from_millis(if self == Self::Keys { 2000 } else { 100 })
+    }
+
+    /// Returns the message for a result, unless nothing is lost.
+    fn judge(self, result: io::Result<()>) -> Result<(), String> {
+        let Err(error) = result else { return Ok(()) };
+        if self == Self::Repeatable && error.kind() == ErrorKind::BrokenPipe {
+            return Ok(());
+        }
+
+        Err(format!("Cannot print to {}: {}", descriptor::name(), pairs::cause(&error)))
+    }
+}
+
+impl State {
+    fn confirm(&mut self) -> Result<(), String> {
+        let written = self.error.take().map_or(Ok(()), Err);
+        if self.kept.is_empty() {
+            return Content::Repeatable.judge(written);
+        }
+
+        let settle = |()| descriptor::settle(self.kept.len() as u64, self.content.reader_time());
+        self.content.judge(written.and_then(settle).and_then(|()| reject_null(self.content)))
+    }
+}
+
+fn state() -> MutexGuard<'static, State> {
+    STATE.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Writes text to standard output. After an error it writes nothing, so the output has no gaps.
+pub(crate) fn write(text: &str) {
+    let mut state = state();
+    if state.content > Content::Repeatable {
+        state.kept.push_str(text);
+    }
+
+    if state.error.is_none() {
+        state.error = descriptor::write_all(&stdout().lock(), text.as_bytes()).err();
+    }
+}
+
+/// Declares what the command prints next. An earlier declaration of greater harm remains.
+pub fn declare(content: Content) {
+    let mut state = state();
+    if content > state.content {
+        state.content = content;
+    }
+}
+
+/// Works like [`declare`], and fails if standard output cannot take the content. Writes no byte.
+pub fn check(args: &Args, content: Content) -> Outcome {
+    // With these flags, the command only prints its request.
+    if args.flags.is("output-curl-string") || args.flags.is("output-policy") {
+        return Ok(());
+    }
+
+    let earlier = state().error.take();
+    let tested = earlier.map_or_else(|| descriptor::probe(content.space()), Err);
+    content.judge(tested.and_then(|()| reject_null(content))).map_err(|problem| {
+        Failure::Local(format!(
+            "{problem}. Nothing was changed. Send the output elsewhere, and run the command again."
+        ))
+    })?;
+
+    if content == Content::OnlyCopy && descriptor::is_null() {
+        out::warning(
+            "WARNING! Standard output is closed or /dev/null, so the result is discarded.",
+        );
+    }
+
+    declare(content);
+    state().is_non_interactive = args.flags.is("non-interactive");
+    Ok(())
+}
+
+fn reject_null(content: Content) -> io::Result<()> {
+    if content == Content::Keys && descriptor::is_null() {
+        return Err(io::Error::other("it is closed, or discards the only copy of the keys"));
+    }
+    Ok(())
+}
+
+/// Returns a message unless all output so far has arrived. Later output counts as repeatable.
+pub fn confirm() -> Result<(), String> {
+    mem::take(&mut *state()).confirm()
+}
+
+/// Works like [`confirm`], but prints the error, and offers the only copy of a secret.
+pub fn finish() -> Outcome {
+    let mut state = mem::take(&mut *state());
+    let Err(problem) = state.confirm() else { return Ok(()) };
+    out::error(&format!("{problem}. The output is incomplete, but any change has taken effect."));
+
+    let is_only_copy = state.content >= Content::OnlyCopy && !state.kept.is_empty();
+    if is_only_copy && (state.is_non_interactive || !offer::on_terminal(&state.kept)) {
+        out::error("The output contains keys or secrets, which nobody has received.");
+    }
+    Err(Failure::Exit(1))
+}
