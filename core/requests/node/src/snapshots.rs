@@ -27,7 +27,7 @@ mod undo;
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use logical::{Code, Error, Result};
+use logical::{Error, Result};
 use plugin_api::{Op, Storage};
 use seal::Protection;
 use storage::Cache;
@@ -93,10 +93,11 @@ async fn blocking<T: Send + 'static>(
     spawn_blocking(work).await.map_err(Error::internal)?.map_err(archive_error)
 }
 
-fn archive_error(error: snapshot::Error) -> Error {
-    let code = match &error {
-        snapshot::Error::Invalid(_) => Code::InvalidRequest,
-        snapshot::Error::Io(_) => Code::Internal,
-    };
-    Error::new(code, error.to_string())
+/// Converts the error of an archive or its file. Only operators may use the snapshot endpoints, so
+/// the text names the path.
+pub(crate) fn archive_error(error: impl Into<snapshot::Error>) -> Error {
+    match error.into() {
+        error @ snapshot::Error::Invalid(_) => Error::invalid(error.to_string()),
+        error @ snapshot::Error::Io(_) => crate::errors::public_internal(error),
+    }
 }

@@ -16,7 +16,10 @@ pub fn seal_error(error: seal::Error) -> Error {
         }
         seal::Error::Crypto(crypto::Error::PgpKey(_)) => Error::invalid(public),
         seal::Error::Barrier(error) => mount::translate(error.clone()),
-        seal::Error::Storage(_) | seal::Error::Crypto(_) => Error::internal(error),
+        seal::Error::Storage(_) => {
+            Error::io("the storage backend cannot read or write the keys", error)
+        }
+        seal::Error::Crypto(_) => Error::internal(error),
         _ => Error::invalid(public),
     }
 }

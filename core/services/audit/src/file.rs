@@ -4,6 +4,7 @@
 //! each write, and creates the file again if it was deleted.
 
 use std::{
+    fmt::Display,
     fs::{self, File, OpenOptions},
     io::{self, Write},
     os::unix::fs::{DirBuilderExt, FileTypeExt, MetadataExt, OpenOptionsExt, PermissionsExt},
@@ -144,9 +145,11 @@ impl Sink {
         self.replace_deleted_file()?;
         let entries: &[u8] = if self.torn { &[b"\n", entries].concat() } else { entries };
         let written = match &mut self.target {
-            Target::File(open) => open.file.write_all(entries),
-            Target::Stdout => write_stdout(entries),
-            Target::Stderr => io::stderr().write_all(entries),
+            Target::File(open) => {
+                open.file.write_all(entries).map_err(unwritten(open.path.display()))
+            }
+            Target::Stdout => write_stdout(entries).map_err(unwritten("standard output")),
+            Target::Stderr => io::stderr().write_all(entries).map_err(unwritten("standard error")),
             Target::Discard => Ok(()),
         };
         self.torn = written.is_err();
@@ -178,6 +181,11 @@ impl Sink {
         }
         Ok(())
     }
+}
+
+/// Returns a function that adds the destination to the error of a write.
+fn unwritten(destination: impl Display) -> impl FnOnce(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("cannot write to {destination}: {error}"))
 }
 
 /// Writes entries to standard output. Under systemd or with `2>&1`, the server's log uses the same

@@ -120,7 +120,7 @@ impl Broker {
         let accepted = delivery.finish().await;
         self.meters.request.record(began, accepted);
         if !accepted {
-            return Err(Error::internal("no audit device accepted the request entry"));
+            return Err(Error::io(NOT_LOGGED, "no audit device accepted the request entry"));
         }
         let (clock, meters) = (self.clock.clone(), Arc::clone(&self.meters));
         let (id, headers) = (info.request.id.clone(), Arc::clone(&state.headers));
@@ -144,6 +144,9 @@ impl Broker {
         }
     }
 }
+
+/// The problem that clients see. It is the same for all tokens, because no entry records the request.
+const NOT_LOGGED: &str = "the audit log cannot be written";
 
 /// Audit trail of one request, from the request entry to the response entry.
 #[must_use = "a trail must be closed, whatever the result of the request"]
@@ -196,7 +199,7 @@ impl Trail {
         self.open = None;
         match accepted {
             true => Ok(()),
-            false => Err(Error::internal("no audit device accepted the response entry")),
+            false => Err(Error::io(NOT_LOGGED, "no audit device accepted the response entry")),
         }
     }
 

@@ -160,7 +160,7 @@ pub fn translate(error: barrier::Error) -> Error {
             kind if cause.retryable || kind == ErrorKind::Unavailable => {
                 Error::unavailable("the storage does not respond; retry the request", error)
             }
-            _ => Error::internal(error),
+            _ => Error::io("the storage backend cannot read or write its data", error),
         },
         _ => Error::internal(error),
     }

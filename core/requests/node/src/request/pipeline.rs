@@ -454,8 +454,23 @@ pub(super) async fn write_response_entry(
         // Clients repeat a request after an audit error, although it may have taken effect.
         Err(_) if result.as_ref().is_err_and(|error| error.code == Code::Unconfirmed) => result,
         Err(error) => Err(error),
-        Ok(()) => result,
+        Ok(()) => result.map_err(|error| with_storage_cause(decided.identified(), error)),
     }
+}
+
+/// Adds the cause of a storage failure, with its path, for a token that may read the server's log.
+fn with_storage_cause(identified: &Identified<'_>, mut error: Error) -> Error {
+    let is_root = identified.caller().is_some_and(|it| it.is_root() && it.namespace.is_root());
+    let is_operator = is_root && identified.routed.remote.is_none();
+    if !is_operator || error.code != Code::Internal || error.damaged_key().is_some() {
+        return error;
+    }
+
+    let cause = error.chain::<barrier::Error>().next();
+    if let Some(barrier::Error::Storage(cause)) = cause {
+        error.public = format!("{error} ({})", cause.message).into();
+    }
+    error
 }
 
 /// Copies the error of a refused request. The original stays with the audit trail.
