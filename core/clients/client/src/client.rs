@@ -12,6 +12,7 @@ mod tests;
 use std::{
     fs::File,
     io::{self, Seek, Write},
+    sync::Arc,
     time::Duration,
 };
 
@@ -21,7 +22,11 @@ use http::{
 };
 use reqwest::{RequestBuilder, Url};
 
-use crate::{ApiRequest, ClientSettings, Error, Reply, Result, Token, address, transport};
+use crate::{
+    ApiRequest, ClientSettings, Error, Reply, Result, Token, address,
+    reports::{self, Listener, Report},
+    transport,
+};
 
 /// Maximum size of a response body.
 pub const REPLY_BYTES_MAX: usize = 64 << 20;
@@ -49,6 +54,7 @@ pub struct Client {
     settings: ClientSettings,
     base: Url,
     pool: reqwest::Client,
+    listener: Option<Listener>,
 }
 
 impl Client {
@@ -57,7 +63,7 @@ impl Client {
         let base = address::parse(&settings.address)?;
         let pool = address::connect_to_socket(&settings)
             .unwrap_or_else(|| transport::connect(&settings))?;
-        Ok(Self { settings, base, pool })
+        Ok(Self { settings, base, pool, listener: None })
     }
 
     /// Returns the settings of this client.
@@ -88,6 +94,13 @@ impl Client {
         let mut client = self.clone();
         client.settings.headers.push((name.to_owned(), value.to_owned()));
         client
+    }
+
+    /// Returns a client that passes the progress and the early warnings of its requests to
+    /// `listener`. Its requests get as much time as a transfer.
+    #[must_use]
+    pub fn with_reports(&self, listener: impl Fn(Report<'_>) + Send + Sync + 'static) -> Self {
+        Self { listener: Some(Listener(Arc::new(listener))), ..self.clone() }
     }
 
     /// Returns a client that never retries, for callers that want to see the first error.
@@ -210,13 +223,14 @@ impl Client {
                 Failure::Final(failure)
             }
         })?;
-        let status = response.status();
-        let headers = response.headers().clone();
-        let target = match file {
-            Some(Transfer::Download(file)) if status.is_success() => Some(file),
-            _ => None,
+
+        let has_reports =
+            response.headers().get(CONTENT_TYPE).is_some_and(|it| it == reports::LINES);
+        let parts = match &self.listener {
+            Some(listener) if has_reports => listener.read(response).await,
+            _ => read(response, file).await,
         };
-        let text = body(response, target).await.map_err(|why| Failure::Final(failed(why)))?;
+        let (status, headers, text) = parts.map_err(|why| Failure::Final(failed(why)))?;
         Ok(Reply {
             method: request.method.clone(),
             url: url.to_string(),
@@ -257,7 +271,12 @@ impl Client {
             (Some(body), None) => call.body(body.to_string()),
             (None, None) => call,
         };
-        Ok(call.headers(headers))
+
+        let call = call.headers(headers);
+        Ok(match self.listener {
+            Some(_) => call.header(reports::WANTED, "true").timeout(TRANSFER_MAX),
+            None => call,
+        })
     }
 
     fn headers(&self, request: &ApiRequest) -> Result<HeaderMap> {
@@ -324,6 +343,20 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
 fn upload(mut file: &File) -> io::Result<(u64, reqwest::Body)> {
     file.rewind()?;
     Ok((file.metadata()?.len(), tokio::fs::File::from_std(file.try_clone()?).into()))
+}
+
+async fn read(
+    response: reqwest::Response,
+    file: Option<Transfer<'_>>,
+) -> Result<reports::Parts, String> {
+    let status = response.status();
+    let headers = response.headers().clone();
+    let target = match file {
+        Some(Transfer::Download(file)) if status.is_success() => Some(file),
+        _ => None,
+    };
+
+    Ok((status, headers, body(response, target).await?))
 }
 
 /// Returns the body of a response as text, or writes it to a file.

@@ -18,6 +18,7 @@ pub mod calls;
 pub mod client;
 pub mod error;
 pub mod reply;
+mod reports;
 pub mod request;
 pub mod settings;
 mod transport;
@@ -29,6 +30,7 @@ pub use crate::{
     client::{Client, Transfer},
     error::{ApiError, Error, Result},
     reply::Reply,
+    reports::Report,
     request::ApiRequest,
     settings::{ClientIdentity, ClientSettings, Token},
 };

@@ -9,7 +9,8 @@ use std::{
 };
 
 use cliclack::{ProgressBar, Theme};
-use terminal::out;
+use client::Report;
+use terminal::{out, show::text::printable};
 
 /// Time between two looks at the position in a file.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -53,6 +54,23 @@ impl Progress {
         if self.bar.is_some() { self.say(text) } else { out::note(text) }
     }
 
+    /// Returns a function that prints the reports of the server. They replace the bar, which would
+    /// erase them.
+    pub(crate) fn printer(&self) -> impl Fn(Report<'_>) + Send + Sync + use<> {
+        let bar = self.bar.clone();
+        move |report| {
+            bar.iter().filter(|bar| !bar.is_finished()).for_each(ProgressBar::clear);
+
+            match report {
+                Report::Progress(text) => out::note(&printable(text)),
+                Report::Warning(text) => {
+                    let lines = Vec::from_iter(text.lines().map(printable));
+                    out::warning(&format!("WARNING! {}", lines.join("\n")));
+                }
+            }
+        }
+    }
+
     /// Counts one step.
     pub(crate) fn advance(&self) {
         self.bar.iter().for_each(|bar| bar.inc(1));
@@ -86,7 +104,7 @@ impl Progress {
 
 impl Drop for Progress {
     fn drop(&mut self) {
-        self.bar.iter().for_each(ProgressBar::clear);
+        self.bar.iter().filter(|bar| !bar.is_finished()).for_each(ProgressBar::clear);
     }
 }
 

@@ -93,6 +93,11 @@ impl Session {
         Ok(Self { client, has_default_token: false, ..self })
     }
 
+    /// Returns a session that prints the progress and the warnings of a request while it runs.
+    pub(crate) fn reporting(self, progress: &crate::progress::Progress) -> Self {
+        Self { client: self.client.with_reports(progress.printer()), ..self }
+    }
+
     /// Returns the HTTP client and its settings.
     pub(crate) fn client(&self) -> &Client {
         &self.client

@@ -46,6 +46,7 @@ mod query;
 mod rate_limit;
 mod redact;
 mod relay;
+mod reports;
 mod response;
 mod router;
 mod routes;

@@ -16,7 +16,10 @@ use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
 use logical::{Code, Error, Flag, Peer};
 use node::{PublicEndpoint, TOKEN_REQUIRED, has_flag};
-use tokio::time::{Instant, sleep};
+use tokio::{
+    sync::oneshot,
+    time::{Instant, sleep},
+};
 
 use crate::{
     ListenerSettings, activity,
@@ -32,7 +35,7 @@ use crate::{
     path::{PathKind, classify},
     public::{self, PublicCall},
     rate_limit::AddedHeaders,
-    redact,
+    redact, reports,
     response::{EncodedResponse, HttpResponse},
     router::{METRICS, Router, key_holders::TOKEN_PREFIX},
     run,
@@ -344,18 +347,31 @@ impl Router {
         // The tests of this crate check the decoded request, which a real node does not return.
         #[cfg(test)]
         let node = crate::tests::Echo { node, blocker: Arc::clone(&self.shared.blocker) };
-        let work = Box::pin(async move {
+        let mut work: run::BoxFuture<_> = Box::pin(async move {
             // The request keeps its memory reservation until it has ended.
             let _reservation = reservation;
             node.handle(request).await
         });
+
+        let mut streamed = None;
+        if head.parts.headers.contains_key(reports::WANTED) {
+            let (sender, receiver) = oneshot::channel();
+            work = Box::pin(reports::until_first(work, info.clone(), sender));
+            streamed = Some(receiver);
+        }
+
         let abandon = || self.shared.backlog.abandon(head);
         let turn = self.shared.backlog.read_turn(head).await;
         let on_large = || {
             turn.set_large(head);
             run::offload::tenant(head)
         };
-        match run::with_time_limit(work, duration_max, &abandon, on_large).await {
+        let result = run::with_time_limit(work, duration_max, &abandon, on_large).await;
+        if let Some(response) = streamed.and_then(|mut it| it.try_recv().ok()) {
+            return Ok(Some(response));
+        }
+
+        match result {
             Ok(response) if encode::is_large(&response) => {
                 Ok(Some(encode::large_response(response, info, on_large()).await))
             }

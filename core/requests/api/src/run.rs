@@ -41,7 +41,7 @@ pub(crate) async fn without_time_limit<T: Send + 'static>(
     poll_fn(|context| work.poll(context)).await
 }
 
-type BoxFuture<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
+pub(crate) type BoxFuture<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
 
 /// Runs a request with a time limit. After `duration_max`, the client gets an error, but the
 /// request continues.

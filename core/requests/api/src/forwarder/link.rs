@@ -141,12 +141,12 @@ async fn exchange(
 
 /// Receives a response completely before the client gets it. If the connection to the active node
 /// fails in the meantime, the client gets an error instead of an incomplete response. Only archives
-/// are passed on while they are received.
+/// and reports are passed on while they are received.
 async fn receive(response: Response<Incoming>) -> hyper::Result<HttpResponse> {
     let (mut parts, body) = response.into_parts();
     let content_type = parts.headers.remove(CONTENT_TYPE);
     let (body, large_body) = match &content_type {
-        Some(kind) if *kind == archive::GZIP => {
+        Some(kind) if *kind == archive::GZIP || *kind == crate::reports::LINES => {
             (Bytes::new(), Some(body.map_err(io::Error::other).boxed_unsync()))
         }
         _ => (body.collect().await?.to_bytes(), None),
