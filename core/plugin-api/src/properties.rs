@@ -39,6 +39,8 @@ pub struct Properties {
     pub directory_setting: Option<&'static str>,
     /// Subdirectory of the configured directory, if the backend writes only there.
     pub subdirectory: Option<&'static str>,
+    /// Subdirectory of the configured directory in which the backend ignores unknown files.
+    pub spare_directory: Option<&'static str>,
     /// Whether the server merges concurrent batches into one, if the backend has atomic batches.
     pub group_commit: bool,
     /// Whether the backend offers its HA lock if the stanza does not set `ha_enabled`.
@@ -58,6 +60,7 @@ impl Properties {
             placement,
             directory_setting: None,
             subdirectory: None,
+            spare_directory: None,
             group_commit: true,
             lock_by_default: matches!(placement, Placement::Clustered),
         }
@@ -75,6 +78,14 @@ impl Properties {
     #[must_use]
     pub const fn with_subdirectory(mut self, name: &'static str) -> Self {
         self.subdirectory = Some(name);
+        self
+    }
+
+    /// Declares a subdirectory in which the backend ignores unknown files, or its directory itself
+    /// with an empty name. The server may save a snapshot there before a restore.
+    #[must_use]
+    pub const fn with_spare_directory(mut self, name: &'static str) -> Self {
+        self.spare_directory = Some(name);
         self
     }
 

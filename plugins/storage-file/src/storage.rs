@@ -44,7 +44,10 @@ impl Provider for FileProvider {
 
     fn properties(&self) -> Properties {
         // The engine merges concurrent batches itself.
-        Properties::new(Placement::Local).with_directory("path").without_group_commit()
+        Properties::new(Placement::Local)
+            .with_directory("path")
+            .with_spare_directory("_")
+            .without_group_commit()
     }
 
     /// Fails if Vault or OpenBao have initialized the folder.

@@ -26,7 +26,10 @@ impl Provider for RaftProvider {
     }
 
     fn properties(&self) -> Properties {
-        Properties::new(Placement::Clustered).with_directory("path").with_subdirectory("raft")
+        Properties::new(Placement::Clustered)
+            .with_directory("path")
+            .with_subdirectory("raft")
+            .with_spare_directory("")
     }
 
     fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {

@@ -107,7 +107,12 @@ pub enum NodeAction {
     /// Lets another node become active.
     StepDown,
     /// Tells the node to replace all data with that of a snapshot, whose archive was checked.
-    Restore(Arc<File>),
+    Restore {
+        /// The snapshot.
+        archive: Arc<File>,
+        /// Whether the restore fails if it discards keys or credentials, or cannot be undone.
+        rejects_losses: bool,
+    },
 }
 
 impl Response {

@@ -36,12 +36,12 @@ pub mod process;
 pub mod providers;
 mod registration;
 pub mod reload;
+mod safety_folders;
 pub mod seals;
 mod self_init;
 pub mod setup;
 mod signals;
 mod snapshot_buckets;
-#[cfg(any(feature = "engine-aws", feature = "engine-database"))]
 mod storage_accounts;
 mod storage_health;
 mod systemd;
@@ -52,6 +52,7 @@ pub use external::{DeclaredPlugin, LAUNCHER, confinement_gaps, launch};
 pub use node::VerifyReport;
 pub use plugin_api::{Placement, Properties};
 pub use plugin_host::{Catalog, ProviderKind};
+pub use safety_folders::safety_folders;
 
 pub use crate::{
     available::{

@@ -228,11 +228,11 @@ pub fn settings(config: &Config, plugins: &Arc<Runtime>, metrics: RenderMetrics)
         join: node::JoinSettings::default(),
         audit_devices: config.audit.iter().map(declared_device).collect(),
         audit_restrictions: audit_restrictions(config),
+        safety_folders: crate::safety_folders(config, properties(plugins, config)),
         snapshot_buckets: Some(Arc::new(CloudBuckets { storage: config.storage.clone() })),
-        #[cfg(any(feature = "engine-aws", feature = "engine-database"))]
-        rotation_guard: Some(Arc::new(crate::storage_accounts::StorageAccounts::of(config))),
-        #[cfg(not(any(feature = "engine-aws", feature = "engine-database")))]
-        rotation_guard: None,
+        rotation_guard: Some(Arc::new(crate::storage_accounts::ProviderAccounts(Arc::clone(
+            plugins,
+        )))),
         sys: SysSettings {
             raw: config.raw_storage_endpoint,
             introspection: config.introspection_endpoint,

@@ -86,7 +86,6 @@ pub use crate::{
         expected::ExpectedInput,
     },
     proof::enrollment_key,
-    request::rotation::RotationGuard,
     request::standby::Forward,
     roles::relay::RelayConnection,
     settings::{
@@ -98,6 +97,7 @@ pub use crate::{
         checksums::match_keyring as snapshot_matches_keyring,
         copy::{HOLD_MARKER, TEST_COPY},
         stage::RESTORE_MARKER,
+        undo::folders::{SafetyFile, SafetyFolders},
     },
     standby::ActiveLink,
     status::{

@@ -140,9 +140,8 @@ impl Node {
             stored::await_state(&store, &storage, cache.as_deref(), &protection, &settings).await?;
         let facts =
             Arc::new(Facts::new(settings, store, cache, protection, clock, lock.is_some(), state));
-        let buckets = facts.settings.snapshot_buckets.clone();
         let archives =
-            Archives::new(&facts.storage, facts.cache.clone(), &facts.protection, buckets);
+            Archives::new(&facts.storage, facts.cache.clone(), &facts.protection, &facts.settings);
         let archives = Arc::new(archives);
         let transition = Arc::new(Transitions::new(&facts));
         let node = Arc::new_cyclic(|weak_self| Self {
@@ -208,17 +207,17 @@ impl Node {
                 State::Standby(_) => return Err(no_longer_active()),
                 State::Uninitialized | State::Joining | State::Sealed(_) => return Err(sealed()),
             };
-            let response = pipeline::serve(active, request).await?;
+            let mut response = pipeline::serve(active, request).await?;
             drop(running);
             if may_change_role {
                 Box::pin(self.enter_new_role(active)).await?;
             }
-            match &response.then {
+            match response.then.clone() {
                 None => {}
                 Some(NodeAction::Seal) => self.seal().await?,
                 Some(NodeAction::StepDown) => self.step_down("a client has requested it"),
-                Some(NodeAction::Restore(archive)) => {
-                    Box::pin(self.restore(Arc::clone(archive))).await?
+                Some(NodeAction::Restore { archive, rejects_losses }) => {
+                    Box::pin(self.restore(archive, rejects_losses, &mut response)).await?;
                 }
             }
             Ok(*response)

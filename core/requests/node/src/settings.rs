@@ -64,10 +64,12 @@ pub struct NodeSettings {
     pub audit_devices: Vec<DeclaredDevice>,
     /// Restrictions on audit devices that clients enable through the API.
     pub audit_restrictions: DeviceRestrictions,
+    /// Folders for the snapshot that precedes a restore.
+    pub safety_folders: crate::SafetyFolders,
     /// Clients for automatic snapshots in a cloud, if the server has any.
     pub snapshot_buckets: Option<Arc<dyn SnapshotBuckets>>,
-    /// Check of rotations, if the server has the database or AWS secrets engine.
-    pub rotation_guard: Option<Arc<dyn crate::RotationGuard>>,
+    /// The accounts that no secrets engine may rotate. Without them, rotations are not checked.
+    pub rotation_guard: Option<Arc<dyn logical::ServerAccounts>>,
     /// Settings of the `sys/` endpoints.
     pub sys: SysSettings,
     /// The effective values of the settings that nodes compare, by name. A reload replaces them.

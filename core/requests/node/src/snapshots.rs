@@ -3,8 +3,8 @@
 //! `save` writes an archive, and `archive` checks and reads one. A clustered storage replaces its
 //! data in one step. For other storages, `stage` copies the archive into the
 //! storage, and `replace` changes the entries. `copy` marks the snapshot of another cluster.
-//! For a cluster's own snapshot, `kept` adds the present peers and links, `losses` finds what the
-//! restore discards, and `undo` saves it.
+//! For a cluster's own snapshot, `kept` adds the present peers and links. `undo` saves the present
+//! data first, and `losses` warns of the keys and credentials that stop working.
 //!
 //! `schedules` saves automatic snapshots, in a `folder` or in a `bucket`. `control` serves the
 //! endpoints. `lifecycle::restore` stops the requests for a restore, and loads the new state.
@@ -15,6 +15,7 @@ pub(crate) mod bucket;
 pub(crate) mod checksums;
 pub(crate) mod copy;
 pub(crate) mod folder;
+pub(crate) mod foreign;
 pub(crate) mod kept;
 mod losses;
 pub(crate) mod recover;
@@ -22,7 +23,7 @@ pub(crate) mod replace;
 mod save;
 pub(crate) mod schedules;
 pub(crate) mod stage;
-mod undo;
+pub(crate) mod undo;
 
 use std::{sync::Arc, time::Duration};
 
@@ -53,6 +54,10 @@ pub(crate) struct Archives {
     cache: Option<Arc<Cache>>,
     protection: Arc<Protection>,
     buckets: Option<Arc<dyn SnapshotBuckets>>,
+    safety_folders: crate::SafetyFolders,
+    api_addr: String,
+    /// Time in the name of the last safety snapshot. The mutex serializes these snapshots.
+    last_safety_snapshot: Mutex<jiff::Timestamp>,
     staging: Mutex<()>,
     /// Mutex that serializes the attempts to finish a restore. It comes after `Node::transition`.
     replacing: Mutex<Marker>,
@@ -63,14 +68,17 @@ impl Archives {
         storage: &Arc<dyn Storage>,
         cache: Option<Arc<Cache>>,
         protection: &Arc<Protection>,
-        buckets: Option<Arc<dyn SnapshotBuckets>>,
+        settings: &crate::NodeSettings,
     ) -> Self {
         let (storage, protection) = (Arc::clone(storage), Arc::clone(protection));
         Self {
             storage,
             cache,
             protection,
-            buckets,
+            buckets: settings.snapshot_buckets.clone(),
+            safety_folders: settings.safety_folders.clone(),
+            api_addr: settings.identity.api_addr.clone(),
+            last_safety_snapshot: Mutex::default(),
             staging: Mutex::default(),
             replacing: Mutex::default(),
         }

@@ -24,10 +24,9 @@ pub trait Snapshots: Send + Sync {
     /// with the same seal.
     async fn check(&self, archive: Arc<File>, force: bool) -> Result<()>;
 
-    /// Returns warnings about the keys, credentials and leases that a restore would discard. If the
-    /// restore `proceeds` despite them, first saves what nobody else has.
-    async fn losses(&self, _archive: Arc<File>, _proceeds: bool) -> Result<Vec<String>> {
-        Ok(Vec::new())
+    /// Fails if a restore would discard current keys, credentials or leases.
+    async fn reject_losses(&self, _archive: Arc<File>) -> Result<()> {
+        Ok(())
     }
 
     /// Returns the archive that replaces the data. It is a new one if the restored cluster must hold

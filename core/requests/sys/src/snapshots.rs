@@ -35,7 +35,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
 #[serde(default)]
 struct Restore {
     /// Query parameter: whether the request fails if the snapshot lacks current keys, credentials
-    /// or leases.
+    /// or leases, or if the present data cannot be saved first.
     reject_losses: bool,
 }
 
@@ -73,19 +73,14 @@ async fn restore(sys: &Services, cx: Context<'_>, input: Restore, mode: Mode) ->
     let snapshots = sys.control.snapshots();
     snapshots.check(Arc::clone(&archive), mode != Mode::Own).await?;
     let archive = snapshots.prepare(archive, mode == Mode::TestCopy).await?;
-    let losses = snapshots.losses(Arc::clone(&archive), !input.reject_losses).await?;
-    if input.reject_losses && !losses.is_empty() {
-        // The CLI recognizes the start of this text.
-        return Err(Error::invalid(format!("reject_losses is set: {}", losses.join(" "))));
+    // The node checks again after it has stopped all writes. A refusal here disturbs no client.
+    if input.reject_losses {
+        snapshots.reject_losses(Arc::clone(&archive)).await?;
     }
-    let mut reply: Reply = Reply::none();
-    for loss in &losses {
-        // Other clients do not print the warnings of a response without a body.
-        tracing::warn!("restoring a snapshot: {loss}");
-        reply = reply.with_notice(loss);
-    }
+
     // The original of a test copy still has the later leases.
     let warning = (mode != Mode::TestCopy).then_some(crate::survivors::OF_RESTORE);
-    let reply = crate::survivors::warn(reply, warning);
-    Ok(reply.edit(|response| response.then = Some(NodeAction::Restore(archive))))
+    let reply = crate::survivors::warn(Reply::none(), warning);
+    let action = NodeAction::Restore { archive, rejects_losses: input.reject_losses };
+    Ok(reply.edit(|response| response.then = Some(action)))
 }

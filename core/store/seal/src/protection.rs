@@ -29,6 +29,7 @@ use crate::{
 };
 
 mod change;
+mod compare;
 mod draft;
 mod join;
 mod key_identity;

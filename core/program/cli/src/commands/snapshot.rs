@@ -60,13 +60,20 @@ const SAVE: Command = Command {
     run: save,
 };
 
+pub(crate) const REJECT_LOSSES: Flag = Flag::new(
+    &["reject-losses"],
+    FlagType::Bool,
+    "Change nothing if the present data cannot be saved first, or if a restore would discard \
+     current keys, credentials or leases.",
+);
+
 const RESTORE: Command = Command {
     name: "operator snapshot restore",
     summary: "Restore a snapshot, replacing all data",
     usage: "[options] FILE",
     about: "Replaces all of the cluster's data with the snapshot's. The server checks the whole \
-            file first. All changes since the snapshot are lost: newer secrets, tokens and leases \
-            are gone.",
+            file first. It also saves the present data, and prints how to undo the restore. Secrets, \
+            tokens and leases that are newer than the snapshot are gone.",
     examples: &[
         ("Restore a snapshot:", "strongroom operator snapshot restore backup.snap"),
         (
@@ -94,6 +101,7 @@ const RESTORE: Command = Command {
             "With -force: the restored cluster makes no changes to external systems, and does not \
          resume replication. Without this flag, it acts as the original.",
         ),
+        REJECT_LOSSES,
         offline::CONFIG,
     ]],
     globals: Globals::Format,
@@ -164,11 +172,16 @@ fn restore(args: &Args) -> Outcome {
             "snapshot-force"
         }
     };
-    let request = ApiRequest::new(Method::POST, format!("sys/storage/raft/{endpoint}"));
+    let mut request = ApiRequest::new(Method::POST, format!("sys/storage/raft/{endpoint}"));
+    if args.flags.is("reject-losses") {
+        request = request.query("reject_losses", "true");
+    }
+
     let context = "Error installing the snapshot";
     let session = Session::open(args)?;
     let progress = Progress::reading("Restoring the snapshot", &file);
-    let reply = session.transfer(context, &request, Transfer::Upload(&file))?;
+    let reply =
+        session.reporting(&progress).transfer(context, &request, Transfer::Upload(&file))?;
     drop(progress);
 
     if let Some(notice) = reply.notice() {

@@ -83,6 +83,7 @@ pub(super) async fn node(
         audit_devices: Vec::new(),
         audit_restrictions: DeviceRestrictions::default(),
         snapshot_buckets: None,
+        safety_folders: node::SafetyFolders::default(),
         rotation_guard: None,
         sys: SysSettings::default(),
         compared: Arc::default(),

@@ -2,7 +2,7 @@
 
 use std::{fs::File, sync::Arc};
 
-use logical::{Error, Result};
+use logical::{Error, Response, Result, WARNING_HEADER};
 use mount::translate;
 use plugin_api::ClusteredStorage;
 
@@ -18,19 +18,84 @@ use crate::{
         archive::ArchiveEntries,
         kept::Kept,
         stage::{self, Stage, not_restored},
-        transfer_op,
+        transfer_op, undo,
     },
     storage_calls::storage_error,
 };
+
+/// Disk space that a restore needs, as a multiple of its archive: for the log or the staged copy, for
+/// the new entries, and for an edited archive.
+const ROOM_FACTOR: u64 = 3;
+const RELEASE_HOLD: &str = "\nAfter an undo with a token, the cluster is still a test copy. Log in as \
+    before, and run \"strongroom operator hold release\".";
+
+/// A restore in progress.
+struct Restore {
+    archive: Arc<File>,
+    rejects_losses: bool,
+    /// The warnings that the client has not received yet, the undo first.
+    warnings: Vec<String>,
+}
 
 impl Node {
     /// Replaces all data by that of an archive, which was checked before, and loads the server
     /// state from it. If the archive comes from a cluster with other keys, this node is sealed
     /// afterwards.
-    pub(crate) async fn restore(&self, archive: Arc<File>) -> Result<()> {
+    pub(crate) async fn restore(
+        &self,
+        archive: Arc<File>,
+        rejects_losses: bool,
+        response: &mut Response,
+    ) -> Result<()> {
+        let mut restore = Restore { archive, rejects_losses, warnings: Vec::new() };
+        if let Err(error) = self.replace_all(&mut restore).await {
+            // The data may have changed, so the client needs the undo.
+            let Some(undo) = restore.warnings.first() else { return Err(error) };
+            return Err(Error { public: format!("{error}. {undo}").into(), ..error });
+        }
+
+        // General advice comes last, because a long header is cut off.
+        restore.warnings.extend(response.headers.remove(WARNING_HEADER));
+        restore.warnings.iter().for_each(|warning| response.add_notice(warning));
+        Ok(())
+    }
+
+    /// Saves the present data, and tells the operator what changes. The commit gate is retired, so
+    /// the snapshot holds every acknowledged write.
+    async fn save_before(&self, active: &Active, restore: &mut Restore) -> Result<()> {
+        let archives = &self.archives;
+        let archive = &restore.archive;
+        let losses = archives.losses(active, Arc::clone(archive), restore.rejects_losses).await?;
+
+        let room = archive.metadata().map_or(0, |file| file.len()).saturating_mul(ROOM_FACTOR);
+        let undo = match archives.save_leaving(active, room).await {
+            Ok(None) => None,
+            Ok(Some(saved)) if archives.begins_hold(Arc::clone(archive)).await? => {
+                Some(saved.undo_by_restore() + RELEASE_HOLD)
+            }
+            Ok(Some(saved)) => Some(saved.undo_by_restore()),
+            Err(error) => Some(undo::not_saved(&error, restore.rejects_losses)?),
+        };
+
+        // Another node may have been active during a long save, and have acknowledged writes.
+        if let Some(claim) = &active.claim
+            && matches!(active.barrier.has_claim(claim).await, Ok(false))
+        {
+            return Err(interrupted());
+        }
+
+        for warning in undo.into_iter().chain(losses) {
+            // Other clients do not print the warnings of a response without a body.
+            tracing::warn!("restoring a snapshot: {}", warning.replace('\n', " "));
+            restore.warnings.extend(logical::warn_early(warning));
+        }
+        Ok(())
+    }
+
+    async fn replace_all(&self, restore: &mut Restore) -> Result<()> {
         let reloaded = match self.facts.storage.clustered() {
-            Some(clustered) => self.import(clustered, archive).await?,
-            None => self.restore_in_steps(archive).await?,
+            Some(clustered) => self.import(clustered, restore).await?,
+            None => self.restore_in_steps(restore).await?,
         };
         tracing::warn!("a snapshot was restored and has replaced all data in the storage");
         reloaded.map(drop).map_err(|error| {
@@ -44,7 +109,7 @@ impl Node {
     async fn import(
         &self,
         clustered: &dyn ClusteredStorage,
-        archive: Arc<File>,
+        restore: &mut Restore,
     ) -> Result<Result<bool>> {
         let transition = self.transition.lock().await;
         let state = self.facts.state.load_full();
@@ -52,7 +117,10 @@ impl Node {
         let active = &activation.active;
         // Writes would be lost from now on. They fail, and clients repeat them.
         active.gate.retire().await;
-        let imported = import_into(clustered, active, &archive).await;
+        let imported = match self.save_before(active, restore).await {
+            Ok(()) => import_into(clustered, active, &restore.archive).await,
+            Err(error) => Err(error),
+        };
         // Requests wait from now on until the new activation has loaded its state.
         active.gate.invalidate(Invalidation::Outdated);
         // The import has deleted the claim. After a failure, the claim is still there.
@@ -63,7 +131,8 @@ impl Node {
 
     /// Copies the archive into the storage, and then replaces the entries. The inner result is that
     /// of the reload.
-    async fn restore_in_steps(&self, archive: Arc<File>) -> Result<Result<bool>> {
+    async fn restore_in_steps(&self, restore: &mut Restore) -> Result<Result<bool>> {
+        let archive = Arc::clone(&restore.archive);
         let _restoring = self.archives.lock_stage().await;
         let state = self.valid_state().await?;
         let State::Active(activation) = &*state else { return Err(no_longer_active()) };
@@ -85,7 +154,14 @@ impl Node {
         {
             return Err(interrupted());
         }
+
+        let saved = self.save_before(active, restore).await;
         active.gate.refuse_reads();
+        if let Err(error) = saved {
+            drop(self.reload(&transition, activation, active.claim.as_ref()).await);
+            return Err(error);
+        }
+
         // A request may have revoked a peer during the upload.
         let again = async {
             let latest = Kept::find(active, &archive).await?;

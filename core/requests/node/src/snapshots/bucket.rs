@@ -73,7 +73,7 @@ impl Archives {
             tracing::warn!(path_prefix = %schedule.path_prefix, "automatic snapshot: {IN_STORAGE}");
         }
         let time = active.clock.now();
-        let file = snapshot::temporary_file().map_err(Error::internal)?;
+        let file = snapshot::temporary_file().map_err(super::archive_error)?;
         let file = self.create_snapshot(active, file).await?;
         let url = bucket.upload(&schedule.file_name(time), file).await?;
         Ok(SavedSnapshot { url, time })

@@ -6,7 +6,8 @@
 use std::{collections::BTreeMap, fs::File, sync::Arc};
 
 use bytes::Bytes;
-use logical::Result;
+use logical::{Error, Result};
+use mount::translate;
 use snapshot::Writer;
 
 use super::{Archives, blocking};
@@ -44,6 +45,7 @@ impl Restored {
 struct Traits {
     marker: Option<Restored>,
     cluster_record: Bytes,
+    copy_id: Option<Bytes>,
     has_replication: bool,
 }
 
@@ -69,11 +71,23 @@ impl Archives {
         }
         let is_own =
             cluster_record::is_of(&active.barrier, &traits.cluster_record, &active.cluster);
+        let restored = self.restored().await?;
+        if is_test_copy
+            && is_own
+            && restored.is_none()
+            && !is_released_copy(active, &traits).await?
+        {
+            return Err(Error::invalid(
+                "the snapshot comes from this cluster, which is no test copy, so nothing was \
+                 changed; check VAULT_ADDR, and send the snapshot to a new cluster or a test copy",
+            ));
+        }
+
         let needed = match is_test_copy {
             true => Some(Restored::TestCopy),
             false => (traits.has_replication && !is_own).then_some(Restored::Secondary),
         };
-        let needed = needed.max(self.restored().await?);
+        let needed = needed.max(restored);
         if needed < Some(Restored::TestCopy) && !is_own {
             tracing::warn!(
                 "the snapshot comes from another cluster and is restored as no test copy, so this \
@@ -85,6 +99,20 @@ impl Archives {
         edits.entries.insert(HOLD_MARKER.to_owned(), Some(Bytes::from(marker.as_str())));
         blocking(move || edits.apply(&archive)).await.map(Arc::new)
     }
+
+    /// Reports whether the restore of an archive turns this cluster into a test copy.
+    pub(crate) async fn begins_hold(&self, archive: Arc<File>) -> Result<bool> {
+        let marker = blocking(move || traits(&archive)).await?.marker;
+        Ok(marker == Some(Restored::TestCopy) && self.restored().await? != marker)
+    }
+}
+
+/// Reports whether this cluster was a copy once, and has not saved the snapshot since.
+async fn is_released_copy(active: &Active, traits: &Traits) -> Result<bool> {
+    let present = active.barrier.get(COPY_ID).await.map_err(translate)?;
+    let saved =
+        traits.copy_id.as_ref().and_then(|it| active.barrier.decrypt_entry(COPY_ID, it).ok());
+    Ok(present.is_some() && present != saved)
 }
 
 fn traits(archive: &File) -> snapshot::Result<Traits> {
@@ -93,6 +121,7 @@ fn traits(archive: &File) -> snapshot::Result<Traits> {
         match key.as_str() {
             HOLD_MARKER => traits.marker = Some(Restored::parse(&value)),
             cluster_record::CLUSTER => traits.cluster_record = value,
+            COPY_ID => traits.copy_id = Some(value),
             key => traits.has_replication |= key.starts_with(REPLICATION),
         }
         Ok(())

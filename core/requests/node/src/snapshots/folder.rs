@@ -9,7 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use logical::{Code, Error, Result, is_ahead};
 use sys::{SavedSnapshot, SnapshotSchedule};
 use tokio::{
@@ -20,10 +20,10 @@ use tokio::{
 use super::Archives;
 use crate::active::Active;
 
-struct SavedFile {
-    time: Timestamp,
-    path: PathBuf,
-    bytes: u64,
+pub(super) struct SavedFile {
+    pub(super) time: Timestamp,
+    pub(super) path: PathBuf,
+    pub(super) bytes: u64,
 }
 
 /// Returns the newest snapshot in the folder of a schedule.
@@ -33,14 +33,19 @@ pub(super) async fn newest(schedule: &SnapshotSchedule, now: Timestamp) -> Optio
     Some(SavedSnapshot { url: file.path.display().to_string(), time: file.time })
 }
 
-/// Counts the snapshots in the folder of a schedule that are younger than `age`.
-pub(super) async fn count_recent(
+/// Creates the private file that a snapshot has until it is complete.
+pub(super) async fn create_unfinished(
     schedule: &SnapshotSchedule,
-    now: Timestamp,
-    age: SignedDuration,
-) -> Result<u64> {
-    let files = saved_files(schedule, now).await.map_err(|error| failure(schedule, &error))?;
-    Ok(files.iter().map(|file| u64::from(now.duration_since(file.time) < age)).sum())
+) -> io::Result<(PathBuf, std::fs::File)> {
+    // A `Draft` would block the async runtime while it deletes a large file from a slow disk.
+    let path = Path::new(&schedule.path_prefix).join(format!("{}.part", schedule.file_prefix));
+    // A crash may have left this file.
+    drop(fs::remove_file(&path).await);
+
+    let mut options = OpenOptions::new();
+    options.read(true).write(true).create_new(true).mode(0o600);
+    let file = options.open(&path).await?;
+    Ok((path, file.into_std().await))
 }
 
 /// Writes and deletes a test file in the folder of a schedule.
@@ -54,7 +59,7 @@ pub(crate) async fn check(schedule: &SnapshotSchedule) -> Result<()> {
 }
 
 /// Fails for a folder that systemd deletes when the server stops.
-async fn refuse_temporary(schedule: &SnapshotSchedule) -> Result<()> {
+pub(super) async fn refuse_temporary(schedule: &SnapshotSchedule) -> Result<()> {
     let mounts = fs::read_to_string("/proc/self/mountinfo").await.unwrap_or_default();
     let runtime = std::env::var("RUNTIME_DIRECTORY").unwrap_or_default();
     let folder = &schedule.path_prefix;
@@ -68,17 +73,27 @@ async fn refuse_temporary(schedule: &SnapshotSchedule) -> Result<()> {
 
 /// Reports whether a folder lies in a `PrivateTmp` among the `mounts`, or in a `RuntimeDirectory`.
 fn is_temporary(folder: &Path, mounts: &str, runtime_folders: &str) -> bool {
-    let sources_and_targets = mounts.lines().filter_map(|line| {
-        let mut fields = line.split(' ').skip(3);
-        fields.next().zip(fields.next())
-    });
-    let above = sources_and_targets.filter(|(_, target)| folder.starts_with(target));
-    let innermost = above.max_by_key(|(_, target)| target.len());
-    innermost.is_some_and(|(source, _)| source.contains("/systemd-private-"))
+    mount_of(folder, mounts).contains("/systemd-private-")
         || runtime_folders.split(':').any(|it| !it.is_empty() && folder.starts_with(it))
 }
 
-fn failure(schedule: &SnapshotSchedule, error: &io::Error) -> Error {
+/// Reports whether a restart of the service, its container or the machine empties a folder.
+pub(super) async fn is_volatile(folder: &Path) -> bool {
+    let mounts = fs::read_to_string("/proc/self/mountinfo").await.unwrap_or_default();
+    let real = fs::canonicalize(folder).await.unwrap_or_else(|_| folder.into());
+    let has_type = |kind: &str| mount_of(&real, &mounts).contains(&format!(" - {kind} "));
+
+    is_temporary(&real, &mounts, "") || ["tmpfs", "ramfs", "overlay"].into_iter().any(has_type)
+}
+
+/// Returns the line of the innermost mount that contains a folder.
+fn mount_of<'m>(folder: &Path, mounts: &'m str) -> &'m str {
+    let with_targets = mounts.lines().filter_map(|line| Some((line, line.split(' ').nth(4)?)));
+    let above = with_targets.filter(|(_, target)| folder.starts_with(target));
+    above.max_by_key(|(_, target)| target.len()).map_or("", |(line, _)| line)
+}
+
+pub(super) fn failure(schedule: &SnapshotSchedule, error: &io::Error) -> Error {
     let remedy = match error.kind() {
         io::ErrorKind::NotFound => "; create the folder on each node",
         io::ErrorKind::PermissionDenied => "; give the folder to the user of the server",
@@ -91,7 +106,10 @@ fn failure(schedule: &SnapshotSchedule, error: &io::Error) -> Error {
 
 /// Returns the snapshot files that a schedule has saved, the newest one last. Files from the future
 /// neither count nor are deleted, because either their time or the present one may be wrong.
-async fn saved_files(schedule: &SnapshotSchedule, now: Timestamp) -> io::Result<Vec<SavedFile>> {
+pub(super) async fn saved_files(
+    schedule: &SnapshotSchedule,
+    now: Timestamp,
+) -> io::Result<Vec<SavedFile>> {
     let mut files = Vec::new();
     let mut folder = fs::read_dir(&schedule.path_prefix).await?;
     while let Some(file) = folder.next_entry().await? {
@@ -113,14 +131,8 @@ impl Archives {
     ) -> Result<SavedSnapshot> {
         refuse_temporary(schedule).await?;
         let folder = Path::new(&schedule.path_prefix);
-        // A `Draft` would block the async runtime while it deletes a large file from a slow disk.
-        let unfinished = folder.join(format!("{}.part", schedule.file_prefix));
         let failed = |error: io::Error| failure(schedule, &error);
-        // A crash may have left this file.
-        drop(fs::remove_file(&unfinished).await);
-        let mut options = OpenOptions::new();
-        options.read(true).write(true).create_new(true).mode(0o600);
-        let file = options.open(&unfinished).await.map_err(failed)?.into_std().await;
+        let (unfinished, file) = create_unfinished(schedule).await.map_err(failed)?;
         let saved = async {
             let file = File::from_std(self.create_snapshot(active, file).await?);
             file.sync_all().await.map_err(failed)?;
@@ -153,19 +165,7 @@ impl Archives {
 
 #[cfg(test)]
 mod tests {
-    use super::{SignedDuration, SnapshotSchedule, count_recent, is_temporary, saved_files};
-
-    #[tokio::test]
-    async fn only_younger_files_count_as_recent() {
-        let (folder, now) = (tempfile::tempdir().unwrap(), jiff::Timestamp::now());
-        let path_prefix = folder.path().display().to_string();
-        let schedule = SnapshotSchedule { path_prefix, ..SnapshotSchedule::default() };
-        for hours in [0, 1, 3] {
-            let name = schedule.file_name(now - SignedDuration::from_hours(hours));
-            std::fs::write(folder.path().join(name), "").unwrap();
-        }
-        assert_eq!(count_recent(&schedule, now, SignedDuration::from_hours(2)).await.unwrap(), 2);
-    }
+    use super::{SnapshotSchedule, is_temporary, saved_files};
 
     #[test]
     fn only_the_folders_that_systemd_deletes_are_temporary() {

@@ -1,4 +1,6 @@
-//! Finds the keys, credentials and leases that the restore of a cluster's own snapshot discards.
+//! Warns of the keys, credentials and leases that stop working with a restore.
+//!
+//! This is advice. The safety snapshot holds all that a restore discards, also what is missed here.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,21 +11,23 @@ use std::{
 
 use barrier::Barrier;
 use bytes::Bytes;
-use logical::{Parse, Result};
-use mount::{MountClass, MountRecord, mount::data_prefix};
+use logical::{Error, Parse, Result, keys_below};
+use mount::{MountClass, MountRecord, TransactionView, mount::data_prefix, translate};
+use seal::StoredKeys;
 use serde_json::Value;
 use tokio::time::timeout;
 
-use super::{Archives, blocking, kept::Kept};
+use super::{Archives, blocking, kept::Kept, undo::has_user_data};
 use crate::active::{Active, cluster_record};
 
 /// Maximum time for reading the present state. A slow storage must not prevent its restore.
 const READ_TIME_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of storage keys that are listed below one prefix.
-const KEYS_MAX: usize = 10_000;
+const KEYS_MAX: usize = 100_000;
 /// Maximum number of paths in one warning.
 const NAMES_MAX: usize = 3;
-const RECOVERY_VERIFIER: &str = "core/recovery-verifier";
+const OTHER_KEYS: &str = "The snapshot has other encryption keys than this cluster. After the \
+    restore, only the unseal, recovery, emergency and KMS keys from the time of the snapshot work.";
 
 /// The credentials that the server rotates in other systems: the type of the mount, the storage key
 /// or folder, the API path, and the JSON pointer to a field that each rotation changes.
@@ -39,8 +43,6 @@ const CREDENTIALS: [(&str, &str, &str, &str, Loss); 7] = [
 
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
 enum Loss {
-    RecoveryKeys,
-    UnsealKeys,
     Root,
     StaticRole,
     Lease,
@@ -61,50 +63,69 @@ type Entries = BTreeMap<String, Entry>;
 /// Data prefixes of the present mounts, by the storage prefix of the namespace and the accessor.
 type Prefixes = BTreeMap<(String, String), String>;
 
+/// What an archive has of the present state.
+#[derive(Default)]
+struct Comparison {
+    cluster_record: Bytes,
+    keys: StoredKeys,
+    /// The entries that the archive lacks, or has with other values.
+    lost: Entries,
+}
+
 impl Archives {
-    /// Returns a warning for each kind of loss, or none for the snapshot of another cluster. If the
-    /// restore `proceeds` and may discard the only copy of a credential, saves a snapshot first.
+    /// Returns a warning for each kind of loss, and for each check that could not run. With
+    /// `rejects_losses`, returns them as an error.
     pub(crate) async fn losses(
         &self,
         active: &Active,
         archive: Arc<File>,
-        proceeds: bool,
+        rejects_losses: bool,
     ) -> Result<Vec<String>> {
-        let mut warnings = Kept::find(active, &archive).await?.warnings;
         let mut entries = Entries::new();
-        let reading = read_present(active, self.protection.is_auto(), &mut entries);
-        let is_complete = timeout(READ_TIME_MAX, reading).await.is_ok();
-        let (barrier, prefixes) = (active.barrier.clone(), data_prefixes(active));
-        let (record, lost) =
-            blocking(move || subtract(&archive, &barrier, &prefixes, entries)).await?;
-        if !cluster_record::is_of(&active.barrier, &record, &active.cluster) {
-            return Ok(Vec::new());
+        let searched = timeout(READ_TIME_MAX, read_present(active, &mut entries)).await;
+
+        let file = Arc::clone(&archive);
+        let barrier = active.barrier.clone();
+        let prefixes = data_prefixes(active);
+        let found = blocking(move || subtract(&file, &barrier, &prefixes, entries)).await?;
+
+        let mut warnings = Vec::new();
+        if cluster_record::is_of(&active.barrier, &found.cluster_record, &active.cluster) {
+            warnings.extend(self.changed_keys(active, &found.keys).await);
+            warnings.extend(Kept::find(active, &archive).await?.warnings);
+            warnings.extend(describe_all(found.lost));
+
+            let search = "The search for newer credentials and leases";
+            match searched {
+                Ok(Ok(())) => {}
+                Ok(Err(error)) => warnings.push(format!("{search} has failed: {error}.")),
+                Err(_) => warnings.push(format!("{search} has timed out.")),
+            }
+        } else if has_user_data(active).await {
+            warnings.push(OTHER_KEYS.to_owned());
+        } else {
+            // The keys of a new cluster protect nothing, so they are no loss.
+            return Ok(vec![OTHER_KEYS.to_owned()]);
         }
-        let mut paths = BTreeMap::<Loss, Vec<String>>::new();
-        for entry in lost.into_values() {
-            paths.entry(entry.loss).or_default().push(entry.path);
-        }
-        let is_final = |loss: &Loss| !matches!(loss, Loss::StaticRole | Loss::Lease);
-        if proceeds && (!is_complete || paths.keys().any(is_final)) {
-            // This sentence comes first, because a long warning header is cut off.
-            warnings.insert(0, self.save_before_restore(active).await);
-        }
-        warnings.extend(paths.iter().map(|(loss, it)| describe(*loss, it)));
-        if !is_complete {
-            warnings.push("The search for newer credentials and leases has timed out.".to_owned());
+
+        if rejects_losses && !warnings.is_empty() {
+            // The CLI of release 0.3.0 recognizes the start of this text.
+            return Err(Error::invalid(format!("reject_losses is set: {}", warnings.join(" "))));
         }
         Ok(warnings)
     }
+
+    async fn changed_keys(&self, active: &Active, saved: &StoredKeys) -> Vec<String> {
+        let changes = self.protection.changes_by(saved, self.storage.as_ref(), &active.barrier);
+        changes.await.unwrap_or_else(|error| {
+            vec![format!("Other keys may unseal the snapshot; the comparison has failed: {error}.")]
+        })
+    }
 }
 
-/// Collects the entries to compare. Skips unreadable ones, because a restore repairs corruption.
-async fn read_present(active: &Active, is_auto: bool, entries: &mut Entries) {
+/// Collects the entries to compare.
+async fn read_present(active: &Active, entries: &mut Entries) -> Result<()> {
     let barrier = &active.barrier;
-    let (key, loss) = match is_auto {
-        true => (RECOVERY_VERIFIER, Loss::RecoveryKeys),
-        false => (seal::SHAMIR_KEK, Loss::UnsealKeys),
-    };
-    entries.extend(read_entry(barrier, key.to_owned(), loss, String::new(), "").await);
     let mut lease_folders = Vec::new();
     for state in active.namespaces.loaded() {
         let (prefix, routes) = (state.namespace.storage_prefix(), state.mounts.routes());
@@ -115,9 +136,9 @@ async fn read_present(active: &Active, is_auto: bool, entries: &mut Entries) {
                     continue;
                 }
                 let start = format!("{prefix}{}{stored}", mount.data_prefix());
-                for key in keys_at(barrier, &start).await {
+                for key in keys_at(barrier, &start).await? {
                     let path = format!("{path}{shown}{}", key.trim_start_matches(start.as_str()));
-                    entries.extend(read_entry(barrier, key, loss, path, field).await);
+                    entries.extend(read_entry(barrier, key, loss, path, field).await?);
                 }
             }
             let creates_users = matches!(mount.record.kind.as_str(), "aws" | "database");
@@ -127,38 +148,39 @@ async fn read_present(active: &Active, is_auto: bool, entries: &mut Entries) {
         }
     }
     for (folder, path) in lease_folders {
-        for key in keys_at(barrier, &folder).await {
+        for key in keys_at(barrier, &folder).await? {
             let path = path.clone();
             entries.insert(key, Entry { loss: Loss::Lease, path, field: "", digest: None });
         }
     }
+    Ok(())
 }
 
+/// Skips a corrupt entry, which the restore repairs.
 async fn read_entry(
     barrier: &Barrier,
     key: String,
     loss: Loss,
     path: String,
     field: &'static str,
-) -> Option<(String, Entry)> {
-    let value = barrier.begin().peek(&key).await.ok()??;
-    Some((key, Entry { loss, path, field, digest: Some(digest(&value, field)?) }))
+) -> Result<Option<(String, Entry)>> {
+    let value = Error::unless_damaged(barrier.begin().peek(&key).await.map_err(translate))?;
+    let digest = value.flatten().and_then(|value| digest(&value, field));
+    Ok(digest.is_some().then_some((key, Entry { loss, path, field, digest })))
 }
 
 /// Returns the keys at any depth below a folder, or `start` itself if it is no folder.
-async fn keys_at(barrier: &Barrier, start: &str) -> Vec<String> {
-    let (mut open, mut keys) = (vec![(start.to_owned(), String::new())], Vec::new());
-    while keys.len() < KEYS_MAX
-        && let Some((key, after)) = open.pop()
-    {
-        if !key.ends_with('/') {
-            keys.push(key);
-        } else if let Ok(page) = barrier.list(&key, &after, 1000).await {
-            open.extend(page.keys.last().filter(|_| page.more).map(|it| (key.clone(), it.clone())));
-            open.extend(page.keys.iter().map(|name| (format!("{key}{name}"), String::new())));
-        }
+async fn keys_at(barrier: &Barrier, start: &str) -> Result<Vec<String>> {
+    if !start.ends_with('/') {
+        return Ok(vec![start.to_owned()]);
     }
-    keys
+
+    let transaction = barrier.begin().without_read_checks();
+    let names = keys_below(&TransactionView(&transaction), start, KEYS_MAX).await?;
+    if names.len() == KEYS_MAX {
+        return Err(Error::invalid(format!("a mount has {KEYS_MAX} or more of them")));
+    }
+    Ok(names.iter().map(|name| format!("{start}{name}")).collect())
 }
 
 /// Returns the hash of a value or of its field, unless the field is empty.
@@ -197,16 +219,18 @@ fn changed_prefix(
     (saved != *present).then(|| (format!("{namespace}{saved}"), format!("{namespace}{present}")))
 }
 
-/// Returns the cluster record of an archive, and the entries that it lacks or has with other values.
+/// Reads an archive, and removes from `entries` what it has.
 fn subtract(
     archive: &File,
     barrier: &Barrier,
     prefixes: &Prefixes,
     mut entries: Entries,
-) -> snapshot::Result<(Bytes, Entries)> {
-    let mut record = Bytes::new();
+) -> snapshot::Result<Comparison> {
+    let mut found = Comparison::default();
     let mut changed = Vec::<(String, String)>::new();
     snapshot::read(archive, |key, value| {
+        found.keys.add(&key, &value);
+
         // The keys are sorted, so the record of a secrets mount precedes its data.
         changed.extend(changed_prefix(barrier, prefixes, &key, &value));
         let renamed = changed.iter().find_map(|(old, new)| {
@@ -220,28 +244,28 @@ fn subtract(
         {
             entries.remove(present);
         } else if key == cluster_record::CLUSTER {
-            record = value;
+            found.cluster_record = value;
         }
         Ok(())
     })?;
-    Ok((record, entries))
+    Ok(Comparison { lost: entries, ..found })
 }
 
-/// Returns the warning about a loss. The CLI recognizes the texts about keys and root credentials.
+fn describe_all(lost: Entries) -> Vec<String> {
+    let mut paths = BTreeMap::<Loss, Vec<String>>::new();
+    for entry in lost.into_values() {
+        paths.entry(entry.loss).or_default().push(entry.path);
+    }
+    paths.iter().map(|(loss, paths)| describe(*loss, paths)).collect()
+}
+
+/// Returns the warning about a loss. The CLI of release 0.3.0 recognizes that about root credentials.
 fn describe(loss: Loss, paths: &[String]) -> String {
     let distinct: BTreeSet<&str> = paths.iter().map(String::as_str).collect();
     let more = (distinct.len() > NAMES_MAX).then_some("...");
     let names = Vec::from_iter(distinct.into_iter().take(NAMES_MAX).chain(more)).join(", ");
     let list = format!("at least {}: {names}", paths.len());
-    let of_keys = |kind: &str, flag: &str| {
-        format!(
-            "The {kind} keys have changed since the snapshot. After the restore, only the keys of \
-             that time work. Replace them with \"strongroom operator rekey{flag}\"."
-        )
-    };
     match loss {
-        Loss::RecoveryKeys => of_keys("recovery", " -target=recovery"),
-        Loss::UnsealKeys => of_keys("unseal", ""),
         Loss::Root => format!(
             "The snapshot lacks current root credentials ({list}). After rotate-root, only the \
              data from before the restore has them. Recover them, or reset them in the other system."

@@ -1,78 +1,213 @@
-//! Saves the present data before a restore that discards the only copy of a key or credential.
+//! Saves a *safety snapshot* before an operation replaces stored data in bulk, and tells the operator
+//! how to undo the operation with it.
 
-use std::{path::Path, time::Duration};
+pub(crate) mod folders;
+mod retention;
 
-use jiff::SignedDuration;
-use logical::{Error, Result};
-use mount::TransactionView;
-use sys::{SavedSnapshot, SnapshotSchedule};
-use tokio::{fs, time::timeout};
+use std::{fs::File, path::Path};
 
-use super::{Archives, folder::count_recent};
+use jiff::Timestamp;
+use logical::{Error, Result, View, keys_below};
+use mount::{TransactionView, keys::known_rule};
+use serde_json::Value;
+use sys::SnapshotSchedule;
+
+use self::folders::SafetyFile;
+use super::{Archives, blocking, folder};
 use crate::active::Active;
 
-/// Time limit for each of the two destinations. Clients wait 60 s for the restore by default.
-const SAVE_TIME_MAX: Duration = Duration::from_secs(20);
-/// Number of snapshots that a cluster keeps in a directory, besides the recent ones.
-const OLD_FILES_MAX: u64 = 10;
-/// Age below which a file is neither deleted nor counted. Each retry of a failing restore saves a
-/// file, which must not displace the only copy of an older credential.
-const RECENT: SignedDuration = SignedDuration::from_hours(7 * 24);
+const DEFAULT_POLICY: &str = "sys/policy/default";
+/// What an initialization stores besides private keys: prefixes with their numbers of entries.
+const INITIAL: [(&str, usize); 7] = [
+    ("core/auth/", 1),
+    ("core/mounts/", 3),
+    ("core/wrapping/", 1),
+    ("sys/policy/", 2),
+    ("sys/token/accessor/", 1),
+    ("sys/token/id/", 1),
+    ("sys/token/salt", 1),
+];
+/// Number of keys that no new cluster reaches.
+const INITIAL_KEYS_MAX: usize = 100;
 
-impl Archives {
-    /// Saves a snapshot, and returns a sentence about the outcome. A failure prevents no restore.
-    pub(super) async fn save_before_restore(&self, active: &Active) -> String {
-        let mut failures = Vec::new();
-        for destination in destinations(active).await {
-            // With this prefix, neither a schedule nor an unrelated cluster deletes the file.
-            let id: String = active.cluster.id.chars().filter(char::is_ascii_hexdigit).collect();
-            let file_prefix = format!("before-restore-{id:.8}");
-            let schedule = SnapshotSchedule { file_prefix, local_max_space: 0, ..destination };
-            match self.save_in_time(active, &schedule).await {
-                Ok(SavedSnapshot { url, .. }) => {
-                    return format!(
-                        "The active node has saved the data from before the restore as {url:?}. \
-                         Copy this snapshot: \"strongroom operator snapshot recover\" or a further \
-                         restore brings the discarded credentials back."
-                    );
-                }
-                Err(error) => failures.push(error.to_string()),
-            }
-        }
-        format!("The data from before the restore could not be saved: {}.", failures.join("; "))
+/// A snapshot of the data that an operation is about to replace.
+pub(crate) struct SafetySnapshot {
+    file: SafetyFile,
+    /// The copy in a bucket, if the file is in a temporary folder.
+    url: Option<String>,
+    /// API address of the node that has the file.
+    node: String,
+}
+
+impl SafetySnapshot {
+    /// Returns the instructions for a restore of all data, online or else offline.
+    pub(crate) fn undo_by_restore(&self) -> String {
+        let online = self.undo_by("operator snapshot restore -force -test-copy=false");
+        format!("{online}\nIf the cluster is sealed or no token works, {}", self.offline())
     }
 
-    async fn save_in_time(&self, active: &Active, to: &SnapshotSchedule) -> Result<SavedSnapshot> {
-        let saving = async {
-            if to.is_local() {
-                let recent = count_recent(to, active.clock.now(), RECENT).await?;
-                // The new file counts toward `retain` too.
-                let schedule =
-                    SnapshotSchedule { retain: OLD_FILES_MAX + recent + 1, ..to.clone() };
-                return self.save_in_folder(active, &schedule).await;
-            }
-            let bucket = self.open_bucket(to).await?;
-            self.save_in_bucket(active, to, bucket.as_ref()).await
+    /// Returns the instructions for a cluster that will accept no restore while it runs.
+    pub(crate) fn undo_offline(&self) -> String {
+        format!("{}\nTo undo, {}", self.place(), self.offline())
+    }
+
+    /// Returns the instructions for a command that takes the file as its last argument.
+    pub(crate) fn undo_by(&self, command: &str) -> String {
+        let place = self.place();
+        format!("{place}\nTo undo, run there with a valid token:{}", self.line(command))
+    }
+
+    fn offline(&self) -> String {
+        let line = self.line("operator snapshot restore -config=SERVER_CONFIG");
+        format!("stop all nodes, and run there:{line}")
+    }
+
+    fn line(&self, command: &str) -> String {
+        let path = self.file.path.to_string_lossy();
+        // Quoting fails only for a zero byte, which no path has.
+        format!("\n    strongroom {command} {}", shlex::try_quote(&path).unwrap_or_default())
+    }
+
+    fn place(&self) -> String {
+        let advice = match &self.url {
+            Some(url) => format!(" A copy is at {url}."),
+            None if self.file.is_temporary => " This folder is temporary, so copy the file.".into(),
+            None => String::new(),
         };
-        let saved = timeout(SAVE_TIME_MAX, Box::pin(saving)).await;
-        if saved.is_err() && to.is_local() {
-            let unfinished = Path::new(&to.path_prefix).join(format!("{}.part", to.file_prefix));
-            drop(fs::remove_file(unfinished).await);
-        }
-        saved.map_err(|late| Error::unavailable(format!("{} is too slow", to.path_prefix), late))?
+
+        let node = format!("The active node {}", self.node);
+        format!("{} has saved the previous data as {:?}.{advice}", node.trim_end(), self.file.path)
     }
 }
 
-/// Returns the destination of a schedule, if there is one, and then a directory of this node.
-async fn destinations(active: &Active) -> Vec<SnapshotSchedule> {
-    let schedules = SnapshotSchedule::read_all(&TransactionView(&active.begin())).await;
-    let scheduled = schedules.unwrap_or_default().into_values().min_by_key(|it| !it.is_local());
+/// Returns the warning about an error of [`Archives::save_first`], or the refusal to go on.
+pub(crate) fn not_saved(error: &Error, rejects_losses: bool) -> Result<String> {
+    match rejects_losses {
+        true => Err(Error::invalid(format!("reject_losses is set: {error}; nothing was changed"))),
+        false => Ok(format!("This operation cannot be undone: {error}.")),
+    }
+}
+
+impl Archives {
+    /// Saves and verifies a snapshot of all data, unless the cluster has no user data. The caller has
+    /// stopped the writes to what it replaces.
+    pub(crate) async fn save_first(&self, active: &Active) -> Result<Option<SafetySnapshot>> {
+        self.save_leaving(active, 0).await
+    }
+
+    /// Works like [`save_first`](Self::save_first), and leaves the storage `room` free bytes.
+    pub(crate) async fn save_leaving(
+        &self,
+        active: &Active,
+        room: u64,
+    ) -> Result<Option<SafetySnapshot>> {
+        if !has_user_data(active).await {
+            return Ok(None);
+        }
+
+        report("Saving the present data first.".to_owned());
+        match Box::pin(self.save_anywhere(active, room)).await {
+            Ok(saved) => {
+                tracing::warn!("{}", saved.place());
+                Ok(Some(saved))
+            }
+            Err(error) => {
+                let public = format!("the present data could not be saved ({error})");
+                tracing::warn!(cause = ?error.source, "{public}");
+                Err(Error { public: public.into(), ..error })
+            }
+        }
+    }
+
+    async fn save_anywhere(&self, active: &Active, room: u64) -> Result<SafetySnapshot> {
+        let mut folders = self.safety_folders.clone();
+        let mut bucket = None;
+        for schedule in schedules(active).await.into_iter().rev() {
+            if !schedule.is_local() {
+                bucket = Some(schedule);
+            } else if folder::refuse_temporary(&schedule).await.is_ok() {
+                folders.durable.insert(0, schedule.path_prefix.into());
+            }
+        }
+
+        // With this prefix, neither a schedule nor an unrelated cluster deletes the file.
+        let id: String = active.cluster.id.chars().filter(char::is_ascii_hexdigit).collect();
+        let file_prefix = format!("before-restore-{id:.8}");
+
+        let mut last = self.last_safety_snapshot.lock().await;
+        let next = last.checked_add(jiff::SignedDuration::from_nanos(1)).unwrap_or(*last);
+        let now = active.clock.now().max(next);
+        *last = now;
+        let write = |file| self.create_snapshot(active, file);
+        let file = folders.save(&file_prefix, now, room, write).await?;
+
+        let mut url = None;
+        if let Some(schedule) = bucket.filter(|_| file.is_temporary) {
+            let schedule = SnapshotSchedule { file_prefix, ..schedule };
+            match self.copy_to_bucket(&schedule, &file.path, now).await {
+                Ok(copy) => url = Some(copy),
+                Err(error) => tracing::warn!(%error, "cannot copy the safety snapshot to a bucket"),
+            }
+        }
+        Ok(SafetySnapshot { file, url, node: self.api_addr.clone() })
+    }
+
+    async fn copy_to_bucket(
+        &self,
+        schedule: &SnapshotSchedule,
+        path: &Path,
+        now: Timestamp,
+    ) -> Result<String> {
+        report("Copying the saved data to a bucket.".to_owned());
+        let path = path.to_owned();
+        let file = blocking(move || Ok(File::open(path)?)).await?;
+        let bucket = self.open_bucket(schedule).await?;
+        let url = bucket.upload(&schedule.file_name(now), file).await?;
+
+        let names = bucket.names().await?;
+        let times = names.iter().filter_map(|name| schedule.time_of_file(name));
+        let mut all = Vec::from_iter(times.filter(|time| *time <= now).map(|time| (time, 0)));
+        all.sort();
+        for time in retention::expired(&all, u64::MAX) {
+            bucket.delete(&schedule.file_name(time)).await?;
+        }
+        Ok(url)
+    }
+}
+
+async fn schedules(active: &Active) -> Vec<SnapshotSchedule> {
     // The schedules of a copy name the destinations of its original.
-    let scheduled = scheduled.filter(|_| !active.hold().closes_links());
-    let variable = |name: &str| std::env::var(name).ok().filter(|it| Path::new(it).is_dir());
-    // Under systemd, the temporary directory ends with the process.
-    let directory = variable("STATE_DIRECTORY").or_else(|| variable("TMPDIR"));
-    let path_prefix = directory.unwrap_or_else(|| "/var/tmp".to_owned());
-    let own = SnapshotSchedule { path_prefix, ..SnapshotSchedule::default() };
-    scheduled.into_iter().chain([own]).collect()
+    if active.hold().closes_links() {
+        return Vec::new();
+    }
+
+    // Unreadable schedules leave the folders of the node.
+    let schedules = SnapshotSchedule::read_all(&TransactionView(&active.begin())).await;
+    schedules.unwrap_or_default().into_values().collect()
+}
+
+/// Reports whether the storage may have more than an initialization writes.
+pub(super) async fn has_user_data(active: &Active) -> bool {
+    let transaction = active.barrier.begin().without_read_checks();
+    let view: &dyn View = &TransactionView(&transaction);
+    let Ok(mut keys) = keys_below(view, "", INITIAL_KEYS_MAX).await else { return true };
+    if keys.len() == INITIAL_KEYS_MAX {
+        return true;
+    }
+
+    keys.retain(|key| known_rule(key).is_none_or(|rule| rule.class != barrier::Class::Private));
+    let count = |prefix: &str| keys.iter().filter(|key| key.starts_with(prefix)).count();
+    let initial: usize = INITIAL.iter().map(|(prefix, most)| count(prefix).min(*most)).sum();
+    if keys.len() > initial {
+        return true;
+    }
+
+    let Ok(Some(default)) = view.peek(DEFAULT_POLICY).await else { return true };
+    let default: Value = serde_json::from_slice(&default).unwrap_or_default();
+    default.get("text").and_then(Value::as_str) != Some(policy::DEFAULT)
+}
+
+fn report(progress: String) {
+    tracing::info!("{progress}");
+    logical::report_progress(progress);
 }

@@ -161,6 +161,7 @@ impl Server {
                 ..DeviceRestrictions::default()
             },
             snapshot_buckets: None,
+            safety_folders: crate::SafetyFolders::default(),
             rotation_guard: None,
             sys: SysSettings::default(),
             compared: Arc::default(),

@@ -14,7 +14,7 @@ use crate::snapshots::{folder, recover::Host, schedules};
 impl Snapshots for NodeControl {
     async fn create(&self) -> Result<Arc<File>> {
         let (node, active) = self.active()?;
-        let file = snapshot::temporary_file().map_err(Error::internal)?;
+        let file = snapshot::temporary_file().map_err(crate::snapshots::archive_error)?;
         let start = active.clock.now();
         let archive = node.archives.create_snapshot(&active, file).await?;
         *active.schedules.last_download.lock() = Some(start);
@@ -31,9 +31,9 @@ impl Snapshots for NodeControl {
         node.archives.check_snapshot(&active, archive, force).await
     }
 
-    async fn losses(&self, archive: Arc<File>, proceeds: bool) -> Result<Vec<String>> {
+    async fn reject_losses(&self, archive: Arc<File>) -> Result<()> {
         let (node, active) = self.active()?;
-        node.archives.losses(&active, archive, proceeds).await
+        node.archives.losses(&active, archive, true).await.map(drop)
     }
 
     async fn prepare(&self, archive: Arc<File>, is_test_copy: bool) -> Result<Arc<File>> {
