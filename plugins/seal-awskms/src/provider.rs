@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use plugin_api::{EnvironmentLookup, Opened, Provider, Result, Settings};
+use plugin_api::{Account, EnvironmentLookup, Opened, Provider, Result, Settings};
 
 use crate::{config::Config, http::Http, seal::KmsSeal};
 
@@ -23,6 +23,11 @@ impl AwsKmsProvider {
 impl Provider for AwsKmsProvider {
     fn name(&self) -> &str {
         "awskms"
+    }
+
+    fn account(&self, settings: Settings) -> Result<Option<Account>> {
+        let config = Config::from_settings(settings, &*self.environment)?;
+        cloud::aws::account(&crate::environment::variables(&config, &self.environment))
     }
 
     /// Opens the seal from its settings. The seal does not connect to AWS KMS until its first call,

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use plugin_api::{EnvironmentLookup, Existing, Opened, Provider, Result, Settings, async_trait};
+use plugin_api::{
+    Account, EnvironmentLookup, Existing, Opened, Provider, Result, Settings, async_trait,
+};
 use record_lock::RecordLock;
 
 use crate::{
@@ -32,6 +34,10 @@ impl DynamodbProvider {
 impl Provider for DynamodbProvider {
     fn name(&self) -> &str {
         "dynamodb"
+    }
+
+    fn account(&self, settings: Settings) -> Result<Option<Account>> {
+        cloud::aws::storage_account(settings, &self.environment)
     }
 
     async fn open_existing(&self, mut settings: Settings) -> Result<Existing> {

@@ -89,15 +89,23 @@ impl Config {
     }
 }
 
-fn take_login(settings: &mut Settings) -> Result<Login> {
+/// Takes the host and the port of the database server.
+pub(crate) fn take_address(settings: &mut Settings) -> Result<(String, u16)> {
     let address = settings.take_filled("address").map(|text| with_default_host(text.trim()));
-    // The error does not repeat the value, which may be a URL with a password.
-    let Some((host, port)) = parse_address(address.as_deref().unwrap_or("127.0.0.1")) else {
-        return invalid("address", "must be HOST or HOST:PORT, such as \"db.example.com:3306\"");
-    };
-    let Some(username) = settings.take_filled("username") else {
-        return invalid("username", "is missing; set it");
-    };
+    match parse_address(address.as_deref().unwrap_or("127.0.0.1")) {
+        Some(parsed) => Ok(parsed),
+        // The error does not repeat the value, which may be a URL with a password.
+        None => invalid("address", "must be HOST or HOST:PORT, such as \"db.example.com:3306\""),
+    }
+}
+
+pub(crate) fn take_username(settings: &mut Settings) -> Result<String> {
+    settings.take_filled("username").map_or_else(|| invalid("username", "is missing; set it"), Ok)
+}
+
+fn take_login(settings: &mut Settings) -> Result<Login> {
+    let (host, port) = take_address(settings)?;
+    let username = take_username(settings)?;
     let password = Credential::take(settings, "password", &|name| std::env::var(name).ok())?;
     let tls = take_tls(settings)?;
     if password.is_none() && tls.as_ref().is_none_or(|tls| tls.identity.is_none()) {

@@ -11,13 +11,13 @@ use std::{
 
 use async_trait::async_trait;
 use plugin_api::{
-    Capabilities, Check, Entry, Error, Existing, HaLock, Op, Opened, Page, Provider, Result,
-    Settings, Storage, Version, Write, key,
+    Account, Capabilities, Check, Entry, Error, Existing, HaLock, Op, Opened, Page, Provider,
+    Result, Settings, Storage, Version, Write, key,
 };
 
 use crate::{
     batch::{self, Batch},
-    config::Config,
+    config::{Config, take_address, take_username},
     connector::Connector,
     list::Listing,
     lock::MysqlLock,
@@ -66,6 +66,12 @@ struct Get(String);
 impl Provider for MysqlProvider {
     fn name(&self) -> &str {
         "mysql"
+    }
+
+    fn account(&self, mut settings: Settings) -> Result<Option<Account>> {
+        let (host, port) = take_address(&mut settings)?;
+        let user = take_username(&mut settings)?;
+        Ok(Some(Account::Database { user, hosts: vec![(host, port)] }))
     }
 
     async fn open_existing(&self, mut settings: Settings) -> Result<Existing> {

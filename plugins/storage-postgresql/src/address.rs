@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use plugin_api::Result;
+use plugin_api::{Account, Result};
 use tokio_postgres::config::{ChannelBinding, TargetSessionAttrs};
 use watched::Watched;
 
@@ -133,6 +133,32 @@ impl Address {
     pub(crate) fn password(&self, index: usize) -> Option<Vec<u8>> {
         self.passwords.get().get(index)?.clone()
     }
+}
+
+/// Returns the user and the hosts of `connection_url`. Returns `None` without a source of a password,
+/// because a rotation does not affect certificates or peer authentication.
+pub(crate) fn account(url: &str, environment: &Environment) -> Result<Option<Account>> {
+    let mut parameters = Parameters::parse(url)?;
+    environment.complete(&mut parameters)?;
+    if parameters.take("password").is_none()
+        && take_password_file(&mut parameters, environment).is_none()
+    {
+        return Ok(None);
+    }
+
+    let user = parameters.take("user").or_else(|| environment.get("USER"));
+    let user = user.ok_or_else(|| invalid("\"connection_url\" names no user; add the user"))?;
+
+    let mut hosts = Vec::new();
+    for host in take_hosts(&mut parameters)? {
+        hosts.extend(host.ip.map(|ip| (ip.to_string(), host.port)));
+        hosts.push((host.name, host.port));
+    }
+    Ok(Some(Account::Database { user, hosts }))
+}
+
+fn take_password_file(parameters: &mut Parameters, environment: &Environment) -> Option<PathBuf> {
+    parameters.take("passfile").map(PathBuf::from).or_else(|| environment.home_file(".pgpass"))
 }
 
 fn take_hosts(parameters: &mut Parameters) -> Result<Vec<Host>> {
@@ -259,8 +285,7 @@ fn take_passwords(
     hosts: Vec<Host>,
 ) -> std::result::Result<Watched<Passwords>, String> {
     let password = parameters.take_bytes("password");
-    let path = parameters.take("passfile").map(PathBuf::from);
-    let path = path.or_else(|| environment.home_file(".pgpass")).filter(|_| password.is_none());
+    let path = take_password_file(parameters, environment).filter(|_| password.is_none());
     let Some(path) = path else { return Ok(vec![password; hosts.len()].into()) };
     let user = config.get_user().map(str::to_owned).or_else(|| environment.get("USER"));
     let user = user.unwrap_or_default();

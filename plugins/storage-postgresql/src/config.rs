@@ -75,7 +75,7 @@ impl Config {
 }
 
 /// Takes `connection_url`. It may be missing if variables of libpq select the database.
-fn take_url(settings: &mut Settings) -> Result<String> {
+pub(crate) fn take_url(settings: &mut Settings) -> Result<String> {
     let variables = ["PGHOST", "PGHOSTADDR", "PGPORT", "PGDATABASE", "PGUSER", "PGSERVICE"];
     let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
     let default = variables.into_iter().any(is_set).then(String::new);

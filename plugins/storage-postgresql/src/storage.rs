@@ -8,14 +8,14 @@ use std::sync::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use plugin_api::{
-    Capabilities, Check, Entry, EnvironmentLookup, Error, ErrorKind, Existing, HaLock, Op, Opened,
-    Page, Provider, Result, Settings, Storage, Version, Write, key,
+    Account, Capabilities, Check, Entry, EnvironmentLookup, Error, ErrorKind, Existing, HaLock, Op,
+    Opened, Page, Provider, Result, Settings, Storage, Version, Write, key,
 };
 use tokio_postgres::{Row, types::FromSqlOwned};
 
 use crate::{
     batch::{Batch, split},
-    config::Config,
+    config::{Config, take_url},
     environment::Environment,
     hosts::Hosts,
     lock::PostgresqlLock,
@@ -81,6 +81,11 @@ impl PostgresqlProvider {
 impl Provider for PostgresqlProvider {
     fn name(&self) -> &str {
         "postgresql"
+    }
+
+    fn account(&self, mut settings: Settings) -> Result<Option<Account>> {
+        let environment = Environment(Arc::new(|name: &str| std::env::var(name).ok()));
+        crate::address::account(&take_url(&mut settings)?, &environment)
     }
 
     async fn open_existing(&self, mut settings: Settings) -> Result<Existing> {

@@ -24,10 +24,10 @@ use tracing::{instrument::WithSubscriber, subscriber::NoSubscriber};
 
 use self::transport::Transport;
 pub use self::{
-    chain::{access_key_id, ca_file, profile_changes, sdk_config, variables},
+    chain::{account, ca_file, profile_changes, sdk_config, variables},
     errors::{explanation, is_temporary, retries},
     propagation::Propagation,
-    stanza::storage_credentials,
+    stanza::{storage_account, storage_credentials},
 };
 pub use crate::aws_partitions::{domains, iam_endpoint, partition_of, url};
 use crate::{Http, Variables, failed, invalid, reason};

@@ -43,6 +43,14 @@ impl Provider for ObjectProvider {
         self.cloud.name()
     }
 
+    #[cfg(feature = "s3")]
+    fn account(&self, settings: Settings) -> Result<Option<plugin_api::Account>> {
+        match self.cloud {
+            Cloud::S3 => cloud::aws::storage_account(settings, &self.environment),
+            Cloud::Azure | Cloud::Gcs => Ok(None),
+        }
+    }
+
     /// Opens the storage. If a server has ended without closing it, waits until its lease expires.
     async fn open(&self, mut settings: Settings) -> Result<Opened> {
         let (cloud, options) = (self.cloud, options(self.cloud, &mut settings)?);

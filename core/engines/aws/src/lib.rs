@@ -14,7 +14,7 @@ mod policies;
 mod roles;
 mod root;
 mod rotation;
-pub mod server_keys;
+mod server_keys;
 mod static_roles;
 mod sts;
 mod users;
@@ -82,6 +82,7 @@ impl Engine for AwsEngine {
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     const HAS_SHORT_PERIOD: bool = true;
+    const ROTATES_CREDENTIALS: bool = true;
 
     const RECOVERY: RecoveryRules = RecoveryRules::LEASED_CREDENTIALS;
     const ROTATED_CREDENTIALS: &'static [RotatedCredential] = &[
@@ -106,6 +107,10 @@ impl Engine for AwsEngine {
         credentials::routes(routes);
         static_roles::routes(routes);
         routes.task(run);
+    }
+
+    async fn check_rotation(check: sdk::RotationCheck<'_>) -> Result<sdk::RotationWarnings> {
+        server_keys::check_rotation(check).await
     }
 
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {

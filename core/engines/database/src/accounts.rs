@@ -1,16 +1,13 @@
 //! Finds out who else logs in as the user whose password a rotation replaces.
-//!
-//! A mount sees only its own data, so the server calls [`check_rotation`] before the commit of a
-//! request, and before a task runs in the background.
 
-use std::{collections::BTreeMap, net::IpAddr, time::Duration};
+use std::{net::IpAddr, time::Duration};
 
-use sdk::{Error, Result, View};
+use sdk::{Error, Result, RotationCheck, RotationWarnings, View};
 use tokio::time::timeout;
 
 use crate::{
     address::{Address, Host},
-    connection::{CONNECTIONS, Connection, Details},
+    connection::{CONNECTIONS, Connection},
     rotation::STATIC_ROLES,
     trim,
 };
@@ -26,10 +23,16 @@ const OF_STORAGE: &str = "the storage backend of this server logs in as this dat
 const NEAR_STORAGE: &str = "The storage backend logs in with the same user name at another port of \
     this host. If both ports lead to one database, set the previous password again before the \
     server restarts.";
+const MAYBE_STORAGE: &str = "The server could not check whether its storage backend logs in as this \
+    database user, because it cannot compare the hosts. If so, set the previous password again \
+    before the server restarts.";
+const INCOMPLETE: &str = "The server could not check all other connections and static roles. The \
+    password of those with the same database user no longer works.";
 
 /// A user of a database server.
-pub struct Account {
+struct Account {
     user: String,
+    /// Empty if only an external plugin knows the notation of the address.
     hosts: Vec<Host>,
 }
 
@@ -37,47 +40,38 @@ pub struct Account {
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Overlap {
     Nothing,
+    /// A host is unknown, or its lookup has failed.
+    Unknown,
     Host,
     HostAndPort,
 }
 
 impl Account {
-    /// Returns the account of a storage backend, if that is MySQL, or PostgreSQL with a password.
-    pub fn of_storage(kind: &str, settings: &BTreeMap<String, String>) -> Option<Self> {
-        let setting = |name: &str| settings.get(name).map_or("", |value| trim(value));
-        match kind {
-            "postgresql" => {
-                let address = Address::of_postgresql_storage(setting("connection_url"))
-                    .filter(Address::has_storage_password)?;
-                Some(Self { user: address.user(&Details::default()), hosts: address.hosts })
-            }
-            "mysql" => {
-                let network = if setting("address").starts_with('/') { "unix" } else { "tcp" };
-                let address = Address::of_mysql(&format!("{network}({})/", setting("address")));
-                Some(Self { user: setting("username").to_owned(), hosts: address.ok()?.hosts })
-            }
-            _ => None,
-        }
+    fn of_provider(account: sdk::Account) -> Option<Self> {
+        let sdk::Account::Database { user, hosts } = account else { return None };
+        let hosts = hosts.into_iter().map(|(name, port)| Host { name, port }).collect();
+        Some(Self { user, hosts })
     }
 
-    fn of_connection(connection: &Connection) -> Option<Self> {
+    fn of_connection(connection: &Connection) -> Self {
         // An external plugin may use either notation.
         let url = trim(&connection.details.connection_url);
         let address = connection.address().or_else(|_| Address::of_postgresql(url));
-        let address = address.or_else(|_| Address::of_mysql(url)).ok()?;
-        address.check_size(&connection.details).ok()?;
-        Some(Self { user: address.user(&connection.details), hosts: address.hosts })
+        let address = address.or_else(|_| Address::of_mysql(url)).ok();
+        let address =
+            address.filter(|it| it.check_size(&connection.details).is_ok()).unwrap_or_default();
+        Self { user: address.user(&connection.details), hosts: address.hosts }
     }
 
     /// Reads the account of `config/<name>` or `static-roles/<name>`.
     async fn read(view: &dyn View, path: &str) -> Result<Option<Self>> {
         let (folder, name) = path.split_once('/').unwrap_or_default();
         if folder == "config" {
-            return Ok(CONNECTIONS.get(view, name).await?.as_ref().and_then(Self::of_connection));
+            return Ok(CONNECTIONS.get(view, name).await?.as_ref().map(Self::of_connection));
         }
         let Some(role) = STATIC_ROLES.get(view, name).await? else { return Ok(None) };
         let connection = CONNECTIONS.get(view, &role.settings.db_name).await?;
-        let account = connection.as_ref().and_then(Self::of_connection);
+        let account = connection.as_ref().map(Self::of_connection);
         Ok(account.map(|account| Self { user: role.settings.username, hosts: account.hosts }))
     }
 
@@ -85,18 +79,23 @@ impl Account {
         if self.user != other.user {
             return Overlap::Nothing;
         }
-        let (own, others) = tokio::join!(self.endpoints(), other.endpoints());
+        let ((own, knows_own), (others, knows_others)) =
+            tokio::join!(self.endpoints(), other.endpoints());
         if own.iter().any(|endpoint| others.contains(endpoint)) {
             Overlap::HostAndPort
         } else if own.iter().any(|(host, _)| others.iter().any(|other| other.0 == *host)) {
             Overlap::Host
-        } else {
+        } else if knows_own && knows_others {
             Overlap::Nothing
+        } else {
+            Overlap::Unknown
         }
     }
 
-    /// Returns the names and the IP addresses of all hosts, each with its port.
-    async fn endpoints(&self) -> Vec<(String, u16)> {
+    /// Returns the names and the IP addresses of all hosts, each with its port, and whether the list
+    /// is complete.
+    async fn endpoints(&self) -> (Vec<(String, u16)>, bool) {
+        let mut is_complete = !self.hosts.is_empty();
         let mut endpoints = Vec::new();
         for host in &self.hosts {
             endpoints.push((host.name.trim_end_matches('.').to_ascii_lowercase(), host.port));
@@ -108,9 +107,11 @@ impl Account {
                 timeout(WAIT_MAX, dial::lookup(&host.name, host.port)).await
             {
                 endpoints.extend(found.iter().map(|it| (host_name(it.ip()), host.port)));
+            } else {
+                is_complete = false;
             }
         }
-        endpoints
+        (endpoints, is_complete)
     }
 }
 
@@ -122,34 +123,36 @@ fn host_name(address: IpAddr) -> String {
     }
 }
 
-/// Checks a task that a request has added to the mount `own`, and returns warnings. Fails if the task
-/// would rotate the password of a storage backend. Each mount is given with its full path.
+/// Fails if a task would rotate the password of a storage backend.
 ///
 /// Other connections only cause a warning, so that no namespace can block the rotations of another.
-pub async fn check_rotation(
-    task: &str,
-    own: (&str, &dyn View),
-    mounts: &[(&str, &dyn View)],
-    storages: &[Account],
-) -> Result<Vec<String>> {
-    let mut warnings = Vec::new();
-    let path = match task.split_once('-') {
+pub(crate) async fn check_rotation(check: RotationCheck<'_>) -> Result<RotationWarnings> {
+    let mut warnings = RotationWarnings::default();
+    let path = match check.task.split_once('-') {
         Some(("root", name)) => format!("config/{name}"),
         Some(("role", name)) => format!("static-roles/{name}"),
         _ => return Ok(warnings),
     };
-    let Some(account) = Account::read(own.1, &path).await? else { return Ok(warnings) };
-    for storage in storages {
-        match account.overlap(storage).await {
+    let Some(account) = Account::read(check.view, &path).await? else { return Ok(warnings) };
+
+    for provider in check.server.read(&mut warnings.unchecked).await {
+        let Some(provider) = Account::of_provider(provider) else { continue };
+        match account.overlap(&provider).await {
             Overlap::HostAndPort => return Err(Error::invalid(OF_STORAGE)),
-            Overlap::Host => warnings.push(NEAR_STORAGE.to_owned()),
+            Overlap::Host => warnings.effects.push(NEAR_STORAGE.to_owned()),
+            Overlap::Unknown => warnings.unchecked.push(MAYBE_STORAGE.to_owned()),
             Overlap::Nothing => {}
         }
     }
-    warnings.dedup();
-    let (rotated, mut others) = (format!("{}{path}", own.0), Vec::new());
-    // An incomplete search still gives a lower bound.
-    let _ = timeout(WAIT_MAX, find_users(&account, &rotated, mounts, &mut others)).await;
+    warnings.effects.dedup();
+    warnings.unchecked.dedup();
+
+    let rotated = format!("{}{path}", check.path);
+    let mut others = Vec::new();
+    let search = find_users(&account, &rotated, check.mounts, &mut others);
+    if timeout(WAIT_MAX, search).await != Ok(true) {
+        warnings.unchecked.push(INCOMPLETE.to_owned());
+    }
     if !others.is_empty() {
         tracing::warn!(
             rotated,
@@ -158,7 +161,7 @@ pub async fn check_rotation(
              give each its own user"
         );
         // The token may not be allowed to read the paths.
-        warnings.push(format!(
+        warnings.effects.push(format!(
             "Other connections or static roles (at least {}) have the same database user, and \
              their password no longer works. The server log names them. Give each its own user.",
             others.len()
@@ -167,30 +170,39 @@ pub async fn check_rotation(
     Ok(warnings)
 }
 
-/// Adds the paths of the other connections and static roles of an account. Skips unreadable records.
+/// Adds the paths of the other connections and static roles of an account. Reports whether it could
+/// compare all records.
 async fn find_users(
     account: &Account,
     rotated: &str,
     mounts: &[(&str, &dyn View)],
     found: &mut Vec<String>,
-) {
+) -> bool {
+    let mut is_complete = true;
     for &(mount, view) in mounts {
         let connections = CONNECTIONS.page(view, "", RECORDS_MAX).await;
         let roles = STATIC_ROLES.page(view, "", RECORDS_MAX).await;
         for (folder, page) in [("config", connections), ("static-roles", roles)] {
-            let Ok(page) = page else { continue };
-            let others = sdk::read_each(page.keys, |name| async move {
+            is_complete &= page.as_ref().is_ok_and(|page| !page.more);
+            let others = sdk::read_each(page.unwrap_or_default().keys, |name| async move {
                 let path = format!("{folder}/{name}");
-                let other = Account::read(view, &path).await.ok().flatten();
-                Ok(other.map(|other| (path, other)))
+                let other = Account::read(view, &path).await.transpose();
+                Ok(other.map(|other| (format!("{mount}{path}"), other)))
             });
-            for (path, other) in others.await.unwrap_or_default() {
-                if rotated.strip_prefix(mount) != Some(path.as_str())
-                    && account.overlap(&other).await == Overlap::HostAndPort
-                {
-                    found.push(format!("{mount}{path}"));
+
+            let Ok(others) = others.await else { return false };
+            for (path, other) in others {
+                let overlap = match other {
+                    _ if path == rotated => continue,
+                    Ok(other) => account.overlap(&other).await,
+                    Err(_) => Overlap::Unknown,
+                };
+                is_complete &= overlap != Overlap::Unknown;
+                if overlap == Overlap::HostAndPort {
+                    found.push(path);
                 }
             }
         }
     }
+    is_complete
 }

@@ -57,42 +57,6 @@ impl Address {
         address.checked(form)
     }
 
-    /// Parses the connection string of the storage backend, which environment variables complete.
-    pub(crate) fn of_postgresql_storage(text: &str) -> Option<Self> {
-        let (mut address, variable) = (Self::default(), |name: &str| std::env::var(name).ok());
-        address.read_postgresql(text)?;
-        address.parameters.remove("connect_timeout");
-        for (name, default) in [
-            ("user", variable("PGUSER")),
-            ("user", variable("USER")),
-            ("port", variable("PGPORT")),
-            ("host", variable("PGHOST")),
-            ("host", address.parameters.remove("hostaddr")),
-            ("host", variable("PGHOSTADDR")),
-            ("host", Some("localhost".to_owned())),
-        ] {
-            let value = address.parameters.entry(name.to_owned()).or_default();
-            if value.is_empty() {
-                *value = default.unwrap_or_default();
-            }
-        }
-        address.take_postgresql_parameters()?;
-        Some(address)
-    }
-
-    /// Reports whether the PostgreSQL storage backend has any source of a password. Without one, it
-    /// uses a certificate or peer authentication, which a rotation does not affect.
-    pub(crate) fn has_storage_password(&self) -> bool {
-        let variable = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
-        !self.password.is_empty()
-            || ["passfile", "service"].into_iter().any(|name| self.parameters.contains_key(name))
-            || ["PGPASSWORD", "PGPASSFILE", "PGSERVICE"]
-                .into_iter()
-                .any(|it| variable(it).is_some())
-            || variable("HOME")
-                .is_some_and(|home| std::path::Path::new(&home).join(".pgpass").is_file())
-    }
-
     /// Parses `user:password@tcp(host:port)/database?name=value`.
     pub(crate) fn of_mysql(text: &str) -> Result<Self> {
         let (mut address, form) = (Self::default(), "{{username}}:{{password}}@tcp(HOST:3306)/");

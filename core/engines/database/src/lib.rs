@@ -6,7 +6,7 @@
 //!
 //! `external` has the connections that an external plugin serves instead.
 
-pub mod accounts;
+mod accounts;
 mod address;
 mod connection;
 mod connections;
@@ -93,6 +93,7 @@ impl Engine for DatabaseEngine {
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     const HAS_SHORT_PERIOD: bool = true;
+    const ROTATES_CREDENTIALS: bool = true;
 
     const RECOVERY: RecoveryRules = RecoveryRules::LEASED_CREDENTIALS;
     const ROTATED_CREDENTIALS: &'static [RotatedCredential] = &[
@@ -123,6 +124,10 @@ impl Engine for DatabaseEngine {
         users::routes(routes);
         static_roles::routes(routes);
         routes.task(run);
+    }
+
+    async fn check_rotation(check: sdk::RotationCheck<'_>) -> Result<sdk::RotationWarnings> {
+        accounts::check_rotation(check).await
     }
 
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {

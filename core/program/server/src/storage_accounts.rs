@@ -1,60 +1,132 @@
-//! Keeps the secrets engines from rotating the credentials of the storage backend and the seals.
+//! Asks the storage backend, the HA lock and the seals for their accounts, which no rotation may break.
+
+use std::sync::Arc;
 
 use async_trait::async_trait;
-#[cfg(feature = "engine-database")]
-use catalog::database_accounts::{Account, check_rotation};
-use config::Config;
-use logical::{Result, View};
-use node::RotationGuard;
+use logical::ServerAccounts;
+use plugin_api::{Account, ErrorKind, Provider, Result, Settings};
+use plugin_host::Runtime;
+use tokio::task::spawn_blocking;
 
-/// The accounts without which the server cannot start.
-pub(crate) struct StorageAccounts {
-    /// The database users of `storage` and `ha_storage`.
-    #[cfg(feature = "engine-database")]
-    databases: Vec<Account>,
-    /// The settings of the storage backends and seals in AWS.
-    #[cfg(feature = "engine-aws")]
-    aws: Vec<std::collections::BTreeMap<String, String>>,
-}
+use crate::providers::is_reserved;
 
-impl StorageAccounts {
-    pub(crate) fn of(config: &Config) -> Self {
-        let storages = || std::iter::once(&config.storage).chain(config.ha_storage.as_ref());
-        Self {
-            #[cfg(feature = "engine-database")]
-            databases: storages()
-                .filter_map(|it| Account::of_storage(&it.label, &it.settings))
-                .collect(),
-            #[cfg(feature = "engine-aws")]
-            aws: storages()
-                .chain(config.seals.iter().map(|seal| &seal.stanza))
-                .filter(|it| matches!(it.label.as_str(), "awskms" | "dynamodb" | "s3"))
-                .map(|it| it.settings.clone())
-                .collect(),
+/// The warning has no details, because a client in any namespace can get it.
+const UNKNOWN: &str = "The server could not check whether its storage backend or seal uses this \
+    credential; its log says why. If one does, give it a valid credential before the next restart.";
+
+/// The accounts of the open providers. Each call asks again, because files and seals can change.
+pub(crate) struct ProviderAccounts(pub(crate) Arc<Runtime>);
+
+#[async_trait]
+impl ServerAccounts for ProviderAccounts {
+    async fn read(&self, warnings: &mut Vec<String>) -> Vec<Account> {
+        let mut accounts = Vec::new();
+        for (label, provider, settings) in self.0.in_use() {
+            let name = label.clone();
+            let error = match spawn_blocking(move || account(&name, &*provider, settings)).await {
+                Ok(Ok(account)) => {
+                    accounts.extend(account);
+                    continue;
+                }
+                Ok(Err(error)) => error.message,
+                Err(panic) => panic.to_string(),
+            };
+            tracing::warn!(
+                provider = label,
+                error,
+                "cannot check whether a rotation affects a provider"
+            );
+            warnings.push(UNKNOWN.to_owned());
         }
+
+        warnings.dedup();
+        accounts
     }
 }
 
-#[async_trait]
-impl RotationGuard for StorageAccounts {
-    async fn check(
-        &self,
-        engine: &str,
-        task: &str,
-        own: (&str, &dyn View),
-        mounts: &[(&str, &dyn View)],
-    ) -> Result<Vec<String>> {
-        #[cfg(not(feature = "engine-database"))]
-        let _ = mounts;
-        match engine {
-            #[cfg(feature = "engine-database")]
-            "database" => check_rotation(task, own, mounts, &self.databases).await,
-            #[cfg(feature = "engine-aws")]
-            "aws" => {
-                catalog::aws_keys::check_task(task, own.1, &self.aws).await?;
-                Ok(Vec::new())
-            }
-            _ => Ok(Vec::new()),
+fn account(label: &str, provider: &dyn Provider, settings: Settings) -> Result<Option<Account>> {
+    match provider.account(settings.clone()) {
+        Err(error) if error.kind == ErrorKind::Unsupported && is_reserved(label) => {
+            let settings = settings.tolerating_unknown(&[], drop);
+            original(label).map_or(Ok(None), |original| original.account(settings))
+        }
+        reported => reported,
+    }
+}
+
+/// Returns the provider that answers for a plugin file with its name, because files cannot report an
+/// account. No engine of this build rotates the credentials of Strongroom's other providers.
+fn original(label: &str) -> Option<Box<dyn Provider>> {
+    #[cfg(feature = "engine-aws")]
+    let environment: plugin_api::EnvironmentLookup =
+        Arc::new(|name: &str| std::env::var(name).ok());
+    let originals: Vec<Box<dyn Provider>> = vec![
+        #[cfg(feature = "engine-database")]
+        Box::new(storage_postgresql::PostgresqlProvider),
+        #[cfg(feature = "engine-database")]
+        Box::new(storage_mysql::MysqlProvider),
+        #[cfg(feature = "engine-aws")]
+        Box::new(seal_awskms::AwsKmsProvider::new(environment.clone())),
+        #[cfg(feature = "engine-aws")]
+        Box::new(storage_dynamodb::DynamodbProvider::new(environment.clone())),
+        #[cfg(feature = "engine-aws")]
+        Box::new(storage_s3::provider(environment)),
+    ];
+    originals.into_iter().find(|it| it.name() == label)
+}
+
+#[cfg(test)]
+mod tests {
+    use plugin_api::Opened;
+    use plugin_host::{Catalog, ProviderKind};
+
+    use super::*;
+
+    /// A provider that reports no account, like each plugin file.
+    struct Silent(&'static str);
+
+    #[async_trait]
+    impl Provider for Silent {
+        fn name(&self) -> &str {
+            self.0
+        }
+
+        async fn open(&self, _: Settings) -> Result<Opened> {
+            storage::InmemProvider.open(Settings::default()).await
+        }
+    }
+
+    async fn read(name: &'static str, pairs: &[(&str, &str)]) -> (Vec<Account>, Vec<String>) {
+        let provider: Arc<dyn Provider> = Arc::new(Silent(name));
+        let runtime = Runtime::new(Catalog::new(vec![(ProviderKind::Storage, provider)]));
+        let mut settings = Settings::default();
+        pairs.iter().for_each(|(name, value)| settings.set(name, value));
+        runtime.storage(name, settings, None).await.unwrap();
+
+        let mut warnings = Vec::new();
+        (ProviderAccounts(Arc::new(runtime)).read(&mut warnings).await, warnings)
+    }
+
+    #[tokio::test]
+    async fn an_unknown_account_gives_a_warning() {
+        assert_eq!(read("custom", &[]).await.1, [UNKNOWN]);
+        assert!(read("file", &[]).await.1.is_empty());
+    }
+
+    #[cfg(all(feature = "engine-aws", feature = "engine-database"))]
+    #[tokio::test]
+    async fn a_plugin_with_a_bundled_name_has_an_account() {
+        let user = [Account::Database { user: "u".into(), hosts: vec![("db".into(), 7)] }];
+        assert_eq!(
+            read("postgresql", &[("connection_url", "postgres://u:a/b@db:7")]).await.0,
+            user
+        );
+        assert_eq!(read("postgresql", &[("connection_url", "nonsense")]).await.1, [UNKNOWN]);
+        assert_eq!(read("mysql", &[("address", "db:7"), ("username", "u")]).await.0, user);
+
+        let key = [("access_key", "ID"), ("secret_key", "s"), ("kms_key_id", "k"), ("other", "x")];
+        for name in ["awskms", "dynamodb", "s3"] {
+            assert_eq!(read(name, &key).await.0, [Account::AwsAccessKey("ID".into())], "{name}");
         }
     }
 }

@@ -4,10 +4,6 @@
 
 use std::sync::Arc;
 
-#[cfg(feature = "engine-aws")]
-pub use engine_aws::server_keys as aws_keys;
-#[cfg(feature = "engine-database")]
-pub use engine_database::accounts as database_accounts;
 use logical::Backend;
 use mount::{BUILTIN_VERSION, BackendType, MountClass};
 

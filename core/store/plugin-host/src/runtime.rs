@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use parking_lot::Mutex;
-use plugin_api::{HaLock, Properties, Seal, Settings, Storage, Transport};
+use plugin_api::{HaLock, Properties, Provider, Seal, Settings, Storage, Transport};
 
 use crate::{
     Catalog, EarlierContract, Error, LoadedPlugin, PluginSpec, ProviderKind,
@@ -177,6 +177,17 @@ impl Runtime {
     /// Reports whether the provider of a seal is a program of its own.
     pub fn is_program(&self, label: &str) -> bool {
         self.catalog.lock().is_program(ProviderKind::Seal, label)
+    }
+
+    /// Returns the label, the provider and the current settings of each open instance.
+    pub fn in_use(&self) -> Vec<(String, Arc<dyn Provider>, Settings)> {
+        let catalog = self.catalog.lock().clone();
+        let open = self.open.lock().clone();
+        let describe = |open: &Arc<OpenProvider>| {
+            let provider = catalog.find(open.kind, &open.name).ok()?;
+            Some((open.name.clone(), Arc::clone(provider), open.state.lock().settings.clone()))
+        };
+        open.iter().filter_map(describe).collect()
     }
 
     /// Closes the seals that are no longer in use.

@@ -48,7 +48,8 @@ async fn a_rotation_spares_the_storage_backend_and_warns_of_other_connections() 
     }
     let address = database.address();
     let alias = address.replace("127.0.0.1", "LocalHost");
-    let url = format!("postgres://store:first@{address}/postgres");
+    // Only the storage backend can parse this URL. Its parameter replaces the password with "/".
+    let url = format!("postgres://store:a/b@{address}/postgres?password=first");
     let stanza = format!("storage \"postgresql\" {{\n connection_url = \"{url}\"\n}}\n");
     let (_server, root, _keys) = TestServer::unsealed(&stanza).await;
     root.write("sys/namespaces/team", &json!({})).await.unwrap();

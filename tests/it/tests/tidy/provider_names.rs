@@ -23,7 +23,6 @@ const ALLOWED: &[(&str, usize)] = &[
     // Guards that know the settings or the files of particular providers.
     ("program/offline/src/migration/open.rs", 1),
     ("program/server/src/snapshot_buckets/overlap.rs", 4),
-    ("program/server/src/storage_accounts.rs", 1),
     // The same words name secrets engines, auth methods, audit devices and other services.
     ("auth/", ANY),
     ("engines/", ANY),

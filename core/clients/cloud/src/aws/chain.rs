@@ -17,9 +17,9 @@ use aws_config::{
 use aws_runtime::env_config::file::{EnvConfigFileKind, EnvConfigFiles};
 use aws_smithy_runtime_api::client::http::HttpClient;
 use parking_lot::Mutex;
-use plugin_api::{Result, Settings};
+use plugin_api::{Account, Result};
 use tracing::{instrument::WithSubscriber, subscriber::NoSubscriber};
-use watched::{Credential, Files, Watched};
+use watched::{Files, Watched};
 
 use crate::{Variables, invalid};
 
@@ -116,33 +116,23 @@ pub async fn ca_file(variables: &Variables) -> Option<String> {
     profiles(variables, &mut Files::default())?.get("ca_bundle").map(str::to_owned)
 }
 
-/// Returns the ID of the access key that a storage backend or seal with these settings would use
-/// now. Sends no request, so it returns `None` for the role of a machine.
-pub fn access_key_id(
-    mut settings: Settings,
-    environment: &dyn Fn(&str) -> Option<String>,
-) -> Option<String> {
-    if settings.take_filled("web_identity_token_file").is_some() {
-        return None;
-    }
-    if let Some(id) = Credential::take(&mut settings, "access_key", environment).ok()? {
-        return Some(id.get().expose().trim().to_owned());
-    }
-    let mut variables = variables(environment);
-    for (setting, variable) in
-        [("shared_creds_filename", CREDENTIALS_FILE.0), ("shared_creds_profile", "AWS_PROFILE")]
-    {
-        if let Some(value) = settings.take_filled(setting) {
-            variables.insert(variable.to_owned(), value);
-            variables.remove("AWS_ACCESS_KEY_ID");
-        }
-    }
+/// Returns the access key that the SDK would find with these variables, or `None` for the role of a
+/// machine. Sends no request and runs no program.
+pub fn account(variables: &Variables) -> Result<Option<Account>> {
+    let key = |id: &str| Account::AwsAccessKey(id.trim().to_owned());
     if let Some(id) = variables.get("AWS_ACCESS_KEY_ID") {
-        return Some(id.trim().to_owned());
+        return Ok(Some(key(id)));
     }
-    let profiles = profiles(&variables, &mut Files::default())?;
-    let id = selected_chain(&profiles).find_map(|profile| profile.get("aws_access_key_id"));
-    id.map(str::to_owned)
+
+    let profiles = parse(variables, &last_complete_files(variables))
+        .ok_or_else(|| invalid("a file with AWS profiles is malformed; correct it"))?;
+    let find = |name: &str| selected_chain(&profiles).find_map(|profile| profile.get(name));
+    match find("aws_access_key_id") {
+        None if find("credential_process").is_some() => {
+            Err(invalid("the credential_process of the AWS profile can return any access key"))
+        }
+        id => Ok(id.map(key)),
+    }
 }
 
 /// Reports whether the selected profile names a source of credentials. If so, changes the variables

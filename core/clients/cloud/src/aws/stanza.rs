@@ -2,7 +2,7 @@
 
 use std::future::ready;
 
-use plugin_api::{EnvironmentLookup, Result, Settings};
+use plugin_api::{Account, EnvironmentLookup, Result, Settings};
 use watched::{Credential, Watched};
 
 use super::{
@@ -23,7 +23,7 @@ pub async fn storage_credentials(
     region: &str,
     http: Http,
 ) -> Result<Cache<Credentials>> {
-    let mut variables = super::variables(&|name| Some(environment(name)?.trim().to_owned()));
+    let mut variables = trimmed_variables(environment);
     // The SDK would ask the instance for a region.
     variables.insert("AWS_REGION".to_owned(), region.to_owned());
     match access_key(settings, &variables, environment)? {
@@ -34,6 +34,22 @@ pub async fn storage_credentials(
         }
         None => search(variables, http),
     }
+}
+
+/// Returns the access key that [`storage_credentials`] uses with these settings.
+pub fn storage_account(
+    mut settings: Settings,
+    environment: &EnvironmentLookup,
+) -> Result<Option<Account>> {
+    let variables = trimmed_variables(environment);
+    match access_key(&mut settings, &variables, environment)? {
+        Some(key) => Ok(Some(Account::AwsAccessKey(key.get().access_key_id().to_owned()))),
+        None => super::account(&variables),
+    }
+}
+
+fn trimmed_variables(environment: &EnvironmentLookup) -> Variables {
+    super::variables(&|name| Some(environment(name)?.trim().to_owned()))
 }
 
 /// Returns the access key of the settings, or else that of the variables.

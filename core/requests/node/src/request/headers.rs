@@ -41,7 +41,7 @@ pub(crate) fn withhold(namespace: Arc<NamespaceState>, mut request: Request) -> 
     };
     let may_ask = found
         .as_ref()
-        .is_some_and(|(mount, _)| mount.builtin || super::rotation::is_guarded(mount));
+        .is_some_and(|(mount, _)| mount.builtin || mount.backend.rotates_credentials());
     let is_external = found.as_ref().is_some_and(|(mount, _)| mount.record.is_external);
     let passes = |name: &str| {
         has(named, name)

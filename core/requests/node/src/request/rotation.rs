@@ -1,29 +1,14 @@
 //! Checks the rotation of a credential against the storage backend, the seals and all other mounts.
 
-use async_trait::async_trait;
-use logical::{Memo, Operation, PeekView, Response, Result, View};
+use logical::{Memo, Operation, PeekView, Response, Result, RotationCheck, ServerAccounts, View};
 use mount::{Mount, MountClass};
 
 use crate::{active::Active, request::stages::Authorized};
 
-/// Finds out who else depends on a credential of the database or AWS secrets engine.
-#[async_trait]
-pub trait RotationGuard: Send + Sync {
-    /// Returns warnings for a task of the mount `own`, or an error if the task must not run.
-    /// `mounts` has the full path and the data of each mount of the `engine` to compare with.
-    async fn check(
-        &self,
-        engine: &str,
-        task: &str,
-        own: (&str, &dyn View),
-        mounts: &[(&str, &dyn View)],
-    ) -> Result<Vec<String>>;
-}
-
-pub(super) fn is_guarded(mount: &Mount) -> bool {
-    matches!(mount.record.kind.as_str(), "aws" | "database")
-        && mount.class == MountClass::Secret
-        && !mount.record.is_external
+/// Returns the accounts of the server, if the tasks of a mount need a check.
+fn accounts_at_risk<'a>(active: &'a Active, mount: &Mount) -> Option<&'a dyn ServerAccounts> {
+    let accounts = active.namespaces.shared.settings.rotation_guard.as_deref()?;
+    mount.backend.rotates_credentials().then_some(accounts)
 }
 
 /// Checks the task at a storage key before it runs in the background. A schedule has added the task,
@@ -34,12 +19,14 @@ pub(crate) async fn check_stored(
     mount_view: &dyn View,
     key: &str,
 ) -> Result<()> {
-    let guard = active.namespaces.shared.settings.rotation_guard.as_ref();
-    let Some(guard) = guard.filter(|_| is_guarded(mount)) else { return Ok(()) };
-    let name = key.rsplit('/').next().unwrap_or_default();
-    let view: &dyn View = &PeekView(mount_view);
-    for warning in guard.check(&mount.record.kind, name, (mount.path(), view), &[]).await? {
-        tracing::warn!(mount = mount.path(), task = name, "{warning}");
+    let Some(server) = accounts_at_risk(active, mount) else { return Ok(()) };
+    let task = key.rsplit('/').next().unwrap_or_default();
+    let view = &PeekView(mount_view);
+    let check = RotationCheck { task, path: mount.path(), view, mounts: &[], server };
+
+    let warnings = mount.backend.check_rotation(check).await?;
+    for warning in warnings.effects.iter().chain(&warnings.unchecked) {
+        tracing::warn!(mount = mount.path(), task, "{warning}");
     }
     Ok(())
 }
@@ -56,11 +43,14 @@ pub(super) async fn check(
     if response.lease.is_none() {
         active.hold().check_rotation(&request.target.mount).await?;
     }
-    let (guard, own) = (&active.namespaces.shared.settings.rotation_guard, &request.target.mount);
-    let (Some(guard), Some(task)) = (guard, &response.awaited_intent) else { return Ok(()) };
-    if !is_guarded(own) || request.operation == Operation::Read {
+
+    let own = &request.target.mount;
+    let Some(server) = accounts_at_risk(active, own) else { return Ok(()) };
+    let Some(task) = &response.awaited_intent else { return Ok(()) };
+    if request.operation == Operation::Read {
         return Ok(());
     }
+
     let transaction = active.begin().without_read_checks();
     let mut mounts = Vec::new();
     for state in active.namespaces.loaded() {
@@ -75,14 +65,17 @@ pub(super) async fn check(
     let views: Vec<_> = mounts.iter().map(|(path, mount, view)| (path, mount.view(view))).collect();
     let all: Vec<_> = views.iter().map(|(path, view)| (path.as_str(), view as &dyn View)).collect();
     let path = format!("{}{}", request.identified.namespace().namespace.path, own.path());
-    let warnings = guard.check(&own.record.kind, task, (path.as_str(), mount_view), &all).await?;
-    if !warnings.is_empty() {
+    let check = RotationCheck { task, path: &path, view: mount_view, mounts: &all, server };
+
+    let warnings = own.backend.check_rotation(check).await?;
+    if !warnings.effects.is_empty() {
         let Authorized { identified, target, operation, grant } = request;
-        let text = format!("If you change this password, the result is: {}", warnings.join(" "));
+        let text =
+            format!("If you change this password, the result is: {}", warnings.effects.join(" "));
         identified.call(target, *operation, mount_view, grant, memo).confirm(&text)?;
     }
-    for warning in warnings {
-        response.add_notice(&warning);
+    for warning in warnings.effects.iter().chain(&warnings.unchecked) {
+        response.add_notice(warning);
     }
     Ok(())
 }

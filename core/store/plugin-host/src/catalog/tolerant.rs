@@ -8,8 +8,8 @@ use std::{
 };
 
 use plugin_api::{
-    Capabilities, Existing, Opened, Placement, Properties, Provider, Result, Settings, Transport,
-    async_trait,
+    Account, Capabilities, Existing, Opened, Placement, Properties, Provider, Result, Settings,
+    Transport, async_trait,
 };
 
 use super::Catalog;
@@ -94,6 +94,10 @@ impl Provider for Tolerant {
 
     fn properties(&self) -> Properties {
         self.inner.properties()
+    }
+
+    fn account(&self, settings: Settings) -> Result<Option<Account>> {
+        self.inner.account(self.prepare(settings))
     }
 
     fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {
