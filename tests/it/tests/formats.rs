@@ -10,6 +10,7 @@ mod foreign;
 mod mfa;
 mod migrations;
 mod mixed;
+mod neighbors;
 mod newer;
 mod plugins;
 mod providers;

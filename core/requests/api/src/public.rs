@@ -88,8 +88,16 @@ async fn init(call: PublicCall<'_>) -> HandlerResult {
         return ok(line(&node.init_status()));
     }
     let request = strict::init(call.body, call.limits)?;
-    let keys = call.run(async move { node.initialize(request).await }).await;
-    ok(sys_json::init(&keys.map_err(logged)?))
+    let keys = call.run(async move { node.initialize(request).await }).await.map_err(logged)?;
+
+    let mut notices = logical::Response::default();
+    for warning in &keys.warnings {
+        notices.add_notice(warning);
+    }
+
+    let mut response = ok(sys_json::init(&keys))?;
+    response.add_headers(&notices.headers);
+    Ok(response)
 }
 
 fn seal_status(call: &PublicCall<'_>) -> HandlerResult {

@@ -183,6 +183,8 @@ pub struct InitResult {
     pub recovery_keys: Option<Vec<Secret<Vec<u8>>>>,
     /// The root token that the initialization has created.
     pub root_token: Secret<String>,
+    /// Warnings about entries of other clusters or programs in the storage.
+    pub warnings: Vec<String>,
 }
 
 /// One request to `sys/storage/raft/join`.

@@ -81,9 +81,10 @@ pub async fn verify(
                 report.damaged.push(describe(barrier, key, problem).await?);
             }
         }
-        let Some(last) = keys.pop() else { return Ok(report) };
-        if start.elapsed() >= time || report.damaged.len() >= DAMAGED_MAX {
-            return Ok(VerifyReport { next: last, ..report });
+        if keys.is_empty() || start.elapsed() >= time || report.damaged.len() >= DAMAGED_MAX {
+            report.next = keys.pop().unwrap_or_default();
+            report.warnings = scan.foreign().report();
+            return Ok(report);
         }
         // A storage in memory never waits, and the renewal of the HA lock must not be delayed.
         tokio::task::yield_now().await;

@@ -17,6 +17,9 @@ pub struct VerifyReport {
     pub damaged: Vec<DamagedEntry>,
     /// The value of `after` for the next request. It is empty if no entries remain.
     pub next: String,
+    /// Warnings about entries of other clusters or programs. It is absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// A stored entry that cannot be decrypted.
@@ -63,6 +66,7 @@ impl VerifyReport {
     pub fn append(&mut self, following: Self) {
         self.entries += following.entries;
         self.damaged.extend(following.damaged);
+        self.warnings.extend(following.warnings);
         self.next = following.next;
     }
 }

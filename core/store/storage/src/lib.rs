@@ -4,7 +4,7 @@
 //! - [`stack`] builds the whole chain of layers. Start reading there.
 //! - [`Cache`], [`Limits`], [`GroupCommit`] and [`Retry`]: one layer each around any storage.
 //! - [`Group`] merges batches, for [`GroupCommit`] and for the sequencer of the barrier.
-//! - [`EntryScan`] and [`KeyScan`] read a whole storage, for migrations and snapshots.
+//! - [`EntryScan`] and [`KeyScan`] read all entries of a cluster, and skip [`Foreign`] ones.
 //! - [`Inmem`] is a storage in memory for development and tests, and [`InmemLock`] is its HA lock.
 //!
 //! All values are ciphertext. Metrics of storage calls are recorded in `plugin-host`.
@@ -15,6 +15,7 @@ mod inmem;
 mod inmem_lock;
 mod large_values;
 mod limits;
+mod ownership;
 mod retry;
 mod scan;
 mod stack;
@@ -27,6 +28,7 @@ pub use crate::{
     inmem_lock::InmemLock,
     large_values::LargeValues,
     limits::{Limits, PARALLEL_MAX},
+    ownership::{Foreign, OWN_PREFIXES, has_own_prefix},
     retry::Retry,
     scan::{EntryScan, KeyScan},
     stack::{Stack, StackOptions, stack},

@@ -1,4 +1,5 @@
-//! Reads all keys or all entries of any storage, in the byte order of the keys.
+//! Reads all keys or all entries of a cluster from any storage, in the byte order of the keys.
+//! No scan returns a [foreign](crate::ownership) entry.
 //!
 //! A storage lists one folder and reads one value with each call. So a scan sends many calls at
 //! the same time. Its memory depends on their number and on the depth of the folders, and not on
@@ -8,9 +9,12 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use plugin_api::{EntryStream, Error, ErrorKind, Op, Result, Storage};
+use plugin_api::{EntryStream, Error, ErrorKind, Op, Result, Storage, key::check_key};
 use tokio::task::JoinHandle;
 
+use crate::ownership::{Foreign, folders_of, has_own_prefix};
+
+mod probe;
 #[cfg(test)]
 mod tests;
 
@@ -26,12 +30,15 @@ const LOOKAHEAD: usize = 1_024;
 /// Size of the keys and values at which a batch of entries is complete, in bytes.
 const BATCH_BYTES: usize = 1 << 20;
 
-/// A scan over all keys of a storage. After an error, the scan is incomplete and must be dropped.
+/// A scan over all keys of a cluster. After an error, the scan is incomplete and must be dropped.
 pub struct KeyScan {
     storage: Arc<dyn Storage>,
     parallel: usize,
     /// What the scan has not returned yet, in the order of the keys.
     waiting: VecDeque<Waiting>,
+    /// The key after which the scan has started.
+    start: Arc<str>,
+    foreign: Foreign,
 }
 
 enum Waiting {
@@ -41,18 +48,42 @@ enum Waiting {
         prefix: String,
         after: String,
     },
+    /// The folder of another cluster.
+    Cluster(String),
+    /// A name that the storage cannot have written.
+    Stray(String),
 }
 
-/// A scan over all entries of a storage. It leaves out a key that is deleted before its value is
+/// A scan over all entries of a cluster. It leaves out a key that is deleted before its value is
 /// read. After an error, the scan is incomplete and must be dropped.
 pub struct EntryScan {
     keys: KeyScan,
     /// Running reads, in the order of their keys. Each is a task, so that it also ends in time
     /// while the caller is busy.
     reads: VecDeque<Read>,
+    /// The value that stands for an entry which the storage reports as corrupt.
+    corrupt_value: Option<Bytes>,
 }
 
 type Read = JoinHandle<Result<Option<(String, Bytes)>>>;
+
+// === impl Foreign ===
+
+impl Foreign {
+    /// Finds the foreign entries outside the cluster's own prefixes. This usually takes one listing.
+    pub async fn find(storage: &Arc<dyn Storage>) -> Result<Self> {
+        let mut scan = KeyScan::new(Arc::clone(storage), 1);
+        while let Some(first) = scan.waiting.front() {
+            match first {
+                Waiting::Folder { prefix, .. } if has_own_prefix(prefix) => {
+                    scan.waiting.pop_front();
+                }
+                _ => drop(scan.advance().await?),
+            }
+        }
+        Ok(scan.foreign)
+    }
+}
 
 // === impl KeyScan ===
 
@@ -73,18 +104,51 @@ impl KeyScan {
             rest = inner;
         }
         waiting.push_front(Waiting::Folder { prefix, after: rest.to_owned() });
-        Self { storage, parallel: parallel.max(1), waiting }
+        Self {
+            storage,
+            parallel: parallel.max(1),
+            waiting,
+            start: key.into(),
+            foreign: Foreign::default(),
+        }
     }
 
     /// Returns the next key, or `None` after the last one.
     pub async fn next(&mut self) -> Result<Option<String>> {
-        while let Some(Waiting::Folder { .. }) = self.waiting.front() {
-            self.list_folders().await?;
+        while !self.waiting.is_empty() {
+            if let Some(key) = self.advance().await? {
+                return Ok(Some(key));
+            }
         }
-        match self.waiting.pop_front() {
-            Some(Waiting::Key(key)) => Ok(Some(key)),
-            _ => Ok(None),
+        Ok(None)
+    }
+
+    /// Returns the foreign entries that the scan has passed.
+    pub fn foreign(&self) -> &Foreign {
+        &self.foreign
+    }
+
+    /// Handles the first waiting item, and returns it if it is a key of the cluster.
+    async fn advance(&mut self) -> Result<Option<String>> {
+        let storage = self.storage.as_ref();
+        match self.waiting.pop_front_if(|first| !matches!(first, Waiting::Folder { .. })) {
+            Some(Waiting::Key(key)) if has_own_prefix(&key) => {
+                if self.foreign.overlap.is_none() {
+                    self.foreign.overlap = probe::overlap(storage, &key).await?;
+                }
+                return Ok(Some(key));
+            }
+            Some(Waiting::Key(key)) => match probe::is_stray(storage, &key).await? {
+                true => self.foreign.add_stray(key),
+                false => return Ok(Some(key)),
+            },
+            Some(Waiting::Stray(path)) => self.foreign.add_stray(path),
+            Some(Waiting::Cluster(folder)) => {
+                self.foreign.clusters.insert(folder);
+            }
+            Some(Waiting::Folder { .. }) | None => self.list_folders().await?,
         }
+        Ok(None)
     }
 
     /// Replaces the first waiting folders by one page of their content.
@@ -93,17 +157,19 @@ impl KeyScan {
         while listings.len() < self.parallel && passed.len() < LOOKAHEAD {
             match self.waiting.pop_front() {
                 None => break,
-                Some(Waiting::Key(key)) => passed.push(Some(key)),
                 Some(Waiting::Folder { prefix, after }) => {
                     let limit = if passed.is_empty() { PAGE_NAMES } else { EARLY_PAGE_NAMES };
-                    listings.push(tokio::spawn(list(self.storage.clone(), prefix, after, limit)));
+                    let listing =
+                        list_own(self.storage.clone(), self.start.clone(), prefix, after, limit);
+                    listings.push(tokio::spawn(listing));
                     passed.push(None);
                 }
+                item => passed.push(item),
             }
         }
-        for key in passed.into_iter().rev() {
-            if let Some(key) = key {
-                self.waiting.push_front(Waiting::Key(key));
+        for item in passed.into_iter().rev() {
+            if let Some(item) = item {
+                self.waiting.push_front(item);
             } else if let Some(listing) = listings.pop() {
                 for child in joined(listing).await?.into_iter().rev() {
                     self.waiting.push_front(child);
@@ -114,21 +180,56 @@ impl KeyScan {
     }
 }
 
-/// Returns one page of a folder, followed by the rest of the folder.
-async fn list(
+/// Works like [`list`], but returns a foreign folder as a whole.
+async fn list_own(
     storage: Arc<dyn Storage>,
+    start: Arc<str>,
     prefix: String,
     after: String,
     limit: usize,
 ) -> Result<Vec<Waiting>> {
-    let page = storage.list(Op::within(CALL_TIME_MAX), &prefix, &after, limit).await?;
-    let child = |name: &String| match name.ends_with('/') {
-        true => Waiting::Folder { prefix: format!("{prefix}{name}"), after: String::new() },
-        false => Waiting::Key(format!("{prefix}{name}")),
+    let listed = list(storage.as_ref(), &prefix, &after, limit).await;
+    if prefix.is_empty() || has_own_prefix(&prefix) {
+        return listed;
+    }
+
+    if listed.as_ref().is_err_and(|error| error.kind == ErrorKind::PermissionDenied) {
+        // A folder such as `lost+found` has another owner, unless the credentials have expired.
+        list(storage.as_ref(), "", "", 1).await?;
+        return Ok(vec![Waiting::Stray(prefix)]);
+    }
+    let children = listed?;
+
+    // This follows the listing, so that it also notices a cluster that has just been initialized.
+    // The scan has passed the outer folders, unless it has started inside them.
+    for folder in folders_of(&prefix).filter(|it| *it == prefix || start.starts_with(&prefix)) {
+        if probe::is_cluster(storage.as_ref(), folder).await? {
+            return Ok(vec![Waiting::Cluster(folder.to_owned())]);
+        }
+    }
+    Ok(children)
+}
+
+/// Returns one page of a folder, followed by the rest of the folder.
+async fn list(
+    storage: &dyn Storage,
+    prefix: &str,
+    after: &str,
+    limit: usize,
+) -> Result<Vec<Waiting>> {
+    let page = storage.list(Op::within(CALL_TIME_MAX), prefix, after, limit).await?;
+    let child = |name: &String| {
+        let path = format!("{prefix}{name}");
+        match path.strip_suffix('/') {
+            folder if check_key(folder.unwrap_or(&path)).is_err() => Waiting::Stray(path),
+            Some(_) => Waiting::Folder { prefix: path, after: String::new() },
+            None => Waiting::Key(path),
+        }
     };
+
     let mut children: Vec<_> = page.keys.iter().map(child).collect();
     if let Some(last) = page.keys.last().filter(|_| page.more) {
-        children.push(Waiting::Folder { prefix, after: last.clone() });
+        children.push(Waiting::Folder { prefix: prefix.to_owned(), after: last.clone() });
     }
     Ok(children)
 }
@@ -149,7 +250,22 @@ impl EntryScan {
 
     /// Starts after `key`, which need not exist.
     pub fn after(storage: Arc<dyn Storage>, parallel: usize, key: &str) -> Self {
-        Self { keys: KeyScan::after(storage, parallel, key), reads: VecDeque::new() }
+        Self {
+            keys: KeyScan::after(storage, parallel, key),
+            reads: VecDeque::new(),
+            corrupt_value: None,
+        }
+    }
+
+    /// Makes the scan return a corrupt entry with an empty value, instead of failing.
+    #[must_use]
+    pub fn listing_corrupt(self) -> Self {
+        Self { corrupt_value: Some(Bytes::new()), ..self }
+    }
+
+    /// Returns the foreign entries that the scan has passed.
+    pub fn foreign(&self) -> &Foreign {
+        self.keys.foreign()
     }
 
     /// Returns the next key with its value, or `None` after the last one.
@@ -158,9 +274,15 @@ impl EntryScan {
             while self.reads.len() < self.keys.parallel {
                 let Some(key) = self.keys.next().await? else { break };
                 let storage = self.keys.storage.clone();
+                let corrupt_value = self.corrupt_value.clone();
                 self.reads.push_back(tokio::spawn(async move {
-                    let entry = storage.get(Op::within(CALL_TIME_MAX), &key).await?;
-                    Ok(entry.map(|entry| (key, entry.value)))
+                    let value = match storage.get(Op::within(CALL_TIME_MAX), &key).await {
+                        Err(error) if error.kind == ErrorKind::Corrupt => {
+                            Some(corrupt_value.ok_or(error)?)
+                        }
+                        entry => entry?.map(|entry| entry.value),
+                    };
+                    Ok(value.map(|value| (key, value)))
                 }));
             }
             let Some(read) = self.reads.pop_front() else { return Ok(None) };

@@ -81,6 +81,7 @@ pub(super) async fn assert_intact(client: &Client) {
         let reply = reply.unwrap().check().unwrap();
         let report = reply.data().unwrap();
         assert_eq!(report["damaged"], json!([]));
+        assert_eq!(report.get("warnings"), None, "an entry counts as foreign");
         after = report["next"].as_str().unwrap().to_owned();
         if after.is_empty() {
             return;

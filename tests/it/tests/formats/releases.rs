@@ -30,6 +30,7 @@ pub(super) async fn check(fixture: &Fixture, stanzas: &str) {
 async fn check_server(fixture: &Fixture, mut server: TestServer) {
     fixture.unseal(&server).await;
     assert_same_responses(fixture, &server).await;
+    assert_intact(&server.client(Some(fixture.token("root")))).await;
     server.restart().await;
     fixture.unseal(&server).await;
     assert_same_responses(fixture, &server).await;

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use plugin_api::{Capabilities, Check, ErrorKind, Storage, Version, Write};
 use serde::{Deserialize, Serialize};
 use server::error::{Error, Result};
-use storage::{EntryScan, KeyScan};
+use storage::{EntryScan, Foreign, KeyScan};
 use tokio::{task::JoinSet, time::sleep};
 
 use super::{
@@ -106,7 +106,12 @@ impl Destination {
         }))
     }
 
-    /// Returns the first key of the storage, unless it is empty.
+    /// Returns the entries of other clusters and programs.
+    pub(super) async fn foreign(&self) -> Result<Foreign> {
+        Foreign::find(&self.storage).await.map_err(|error| failed(READ, error))
+    }
+
+    /// Returns the first key of the storage that is not foreign.
     pub(super) async fn first_key(&self) -> Result<Option<String>> {
         KeyScan::new(self.storage.clone(), 1).next().await.map_err(|error| failed(READ, error))
     }

@@ -8,7 +8,7 @@ use config::HA_LOCK_TTL_MAX;
 use node::{HEARTBEAT_KEY, HEARTBEAT_PERIOD, RESTORE_MARKER};
 use plugin_api::{ErrorKind, Storage, digest};
 use server::error::{Error, Result};
-use storage::EntryScan;
+use storage::{EntryScan, Foreign};
 use tokio::{
     sync::mpsc,
     time::{Instant, sleep},
@@ -138,6 +138,11 @@ impl Source {
 
     pub(super) async fn get(&self, key: &str) -> Result<Option<Bytes>> {
         read(self.storage.as_ref(), key).await
+    }
+
+    /// Returns the entries of other clusters and programs.
+    pub(super) async fn foreign(&self) -> Result<Foreign> {
+        Foreign::find(&self.storage).await.map_err(|error| failed("read the source", error))
     }
 
     /// Returns the entries to copy whose keys come after `after`.

@@ -13,6 +13,9 @@ use storage::{EntryScan, Inmem};
 
 use super::*;
 
+/// A value that looks like a barrier entry.
+const ENCRYPTED: &str = "\0\0\0\x01\x02value";
+
 /// A storage with other limits, which fails after a number of writes.
 struct Limited {
     inner: Inmem,
@@ -131,7 +134,7 @@ async fn each_kind_of_difference_keeps_the_destination_closed() {
         (Write::Delete("logical/00007".into()), "\"logical/00007\" is missing in the destination"),
         (Write::Put("logical/00007".into(), "x".into()), "\"logical/00007\" has another value"),
         (Write::Put("logical/00007x".into(), "x".into()), "\"logical/00007x\" is not in the"),
-        (Write::Put("z".into(), "x".into()), "\"z\" is not in the source"),
+        (Write::Put("z".into(), ENCRYPTED.into()), "\"z\" is not in the source"),
     ] {
         let destination = limited(Capabilities::basic(), 1_200);
         migrate(&source, destination.clone(), None).await.unwrap_err();
@@ -162,7 +165,7 @@ async fn start_copies_from_its_key_and_the_whole_copy_is_verified() {
 #[tokio::test]
 async fn all_entries_that_are_too_large_are_counted() {
     let source = filled(1_500).await;
-    source.put(op(), &"k".repeat(65), "x".into()).await.unwrap();
+    source.put(op(), &"k".repeat(65), ENCRYPTED.into()).await.unwrap();
     let destination = limited(Capabilities::basic().with_entry_limits(64, 298), usize::MAX);
     let error = migrate(&source, destination.clone(), None).await.unwrap_err();
     assert!(error.contains("cannot hold 6 of the entries: the key \"kkk"), "{error}");
@@ -203,6 +206,19 @@ async fn a_lost_answer_does_not_end_the_migration() {
     let destination = limited(Capabilities::basic().with_checks(), usize::MAX);
     destination.lost_answers.store(2, SeqCst);
     assert_eq!(migrate(&filled(1).await, destination, None).await, Ok(2));
+}
+
+#[tokio::test]
+async fn neither_a_copy_nor_its_reset_changes_a_cluster_in_the_destination() {
+    let source = filled(1).await;
+    source.put(op(), "x/core/keyring", ENCRYPTED.into()).await.unwrap();
+    let destination = Arc::new(Inmem::new());
+    destination.put(op(), "x/core/keyring", "theirs".into()).await.unwrap();
+
+    let error = migrate(&source, destination.clone(), None).await.unwrap_err();
+    assert!(error.contains("another cluster in the destination"), "{error}");
+    Destination::new(destination.clone(), 1).reset(&Reporter::new(&|_| ())).await.unwrap();
+    assert_eq!(destination.get(op(), "x/core/keyring").await.unwrap().unwrap().value, "theirs");
 }
 
 /// A storage that lists nothing.

@@ -6,6 +6,7 @@ use barrier::MIGRATION_MARKER;
 use bytes::Bytes;
 use plugin_api::{Capabilities, Write};
 use server::error::{Error, Result};
+use storage::Foreign;
 use tokio::time::Instant;
 
 use super::{
@@ -46,6 +47,14 @@ pub(super) async fn copy(
     start: Option<&str>,
     reporter: &Reporter<'_>,
 ) -> Result {
+    let in_source = source.foreign().await?;
+    let in_destination = destination.foreign().await?;
+    for warning in
+        [in_source.warnings("the source"), in_destination.warnings("the destination")].concat()
+    {
+        tracing::warn!("{warning}");
+    }
+
     let after = start.unwrap_or(&destination.marker.after).to_owned();
     reporter.step(&match start {
         Some(_) => format!("copying the entries from {}", shown(&after)),
@@ -54,12 +63,15 @@ pub(super) async fn copy(
     });
     let mut chunks = source.chunks(&after);
     let mut chunk = chunks.next().await?;
-    if let Some(first) = first_entry(source, start).await? {
+    if let Some(first) = first_entry(source, start).await?
+        && !in_source.has(&first.0, &first.1)
+    {
         chunk.insert(0, first);
     }
     let (mut entries, mut bytes, mut saved) = (0, 0, None::<Instant>);
     while let Some((last, _)) = chunk.last() {
         refuse_own_copy(&chunk, source)?;
+        refuse_taken_keys(&chunk, &in_destination)?;
         check_sizes(&chunk, &mut chunks, &destination.capabilities(), reporter).await?;
         let writes = chunk.iter().map(|(key, value)| Write::Put(key.clone(), value.clone()));
         destination.write(writes.collect()).await?;
@@ -101,6 +113,18 @@ fn refuse_own_copy(chunk: &Chunk, source: &Source) -> Result {
         "the path of the destination is inside the source; delete the incomplete copy with -reset, \
          and then set a separate path",
     ))
+}
+
+/// Fails if an entry that `sys/raw` has written would land in another cluster.
+fn refuse_taken_keys(chunk: &Chunk, foreign: &Foreign) -> Result {
+    let Some((key, _)) = chunk.iter().find(|(key, _)| foreign.has_cluster_at(key)) else {
+        return Ok(());
+    };
+    Err(Error::new(format!(
+        "another cluster in the destination has the path of {}; delete the incomplete copy with \
+         -reset, and then set a separate path",
+        shown(key)
+    )))
 }
 
 /// Fails if the destination cannot hold an entry of `chunk`. It then reads the `rest` of the

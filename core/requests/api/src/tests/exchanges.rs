@@ -140,7 +140,8 @@ async fn uninitialized_node() {
 fn response_of_init() {
     let unseal_keys = vec![Secret::new(vec![0xfb, 0xff])];
     let root_token = Secret::new("s.root".to_owned());
-    let mut made = InitResult { unseal_keys, recovery_keys: None, root_token };
+    let mut made =
+        InitResult { unseal_keys, recovery_keys: None, root_token, warnings: Vec::new() };
     let keys = "{\"keys\":[\"fbff\"],\"keys_base64\":[\"+/8=\"],\"root_token\":\"s.root\"}\n";
     assert_eq!(sys_json::init(&made), keys);
     made.recovery_keys = Some(Vec::new());

@@ -61,7 +61,7 @@ impl Node {
             let lock = self.acquire_free_lock().await?;
             let write =
                 self.write_under_lock(&transition, &mut prepared, token_key.as_ref(), lock.lease());
-            let InitialState { unsealed, active, root_token } = match write.await {
+            let (InitialState { unsealed, active, root_token }, warnings) = match write.await {
                 Ok(written) => written,
                 Err(error) => {
                     lock.release().await;
@@ -74,6 +74,7 @@ impl Node {
                 unseal_keys: prepared.unseal_keys,
                 recovery_keys: Some(prepared.recovery_keys).filter(|keys| !keys.is_empty()),
                 root_token,
+                warnings,
             })
         })
     }
@@ -146,24 +147,23 @@ impl Node {
     }
 
     /// Replaces the data of an unfinished initialization by the initial data, and removes this data
-    /// after a failure. The caller holds the HA lock.
+    /// after a failure. The caller holds the HA lock. Also returns the warnings for the operator.
     async fn write_under_lock(
         &self,
         transition: &Transition<'_>,
         prepared: &mut seal::InitialKeys,
         token_key: Option<&PgpKey>,
         lease: &Arc<LeaderLease>,
-    ) -> Result<InitialState> {
+    ) -> Result<(InitialState, Vec<String>)> {
         if !self.clear_unless_initialized(transition, lease).await? {
             return Err(already_initialized());
         }
-        let storage = self.facts.storage.as_ref();
-        let cleanup =
-            Cleanup::prepare(storage, &mut prepared.records).await.map_err(storage_error)?;
+        let (cleanup, warnings) =
+            Cleanup::prepare(&self.facts.storage, &mut prepared.records).await?;
         let written = match self.write_initial_state(prepared, token_key, &cleanup, lease).await {
             Ok(state) => {
                 let finished = self.finish(&state.active, &cleanup).await;
-                finished.map(|()| state)
+                finished.map(|()| (state, warnings))
             }
             Err(error) => Err(error),
         };
@@ -260,7 +260,7 @@ impl Node {
     /// Runs a cleanup as long as this node holds the HA lock. Afterwards, the cleanup could delete
     /// the entries of the next holder.
     async fn clean_up(&self, cleanup: &Cleanup, lease: &LeaderLease) -> Result<()> {
-        let cleared = lease.guard(cleanup.run(self.facts.storage.as_ref())).await;
+        let cleared = lease.guard(cleanup.run(&self.facts.storage)).await;
         cleared.ok_or_else(lost_lock)?.map_err(storage_error)
     }
 

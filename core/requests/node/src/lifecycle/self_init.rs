@@ -30,7 +30,6 @@ use crate::{
     facts::transition::Transition,
     node::cleanup::Cleanup,
     request::pipeline,
-    storage_calls::storage_error,
 };
 
 /// Time between two looks at the state of this node while it waits for the HA lock.
@@ -208,9 +207,7 @@ impl Node {
         if !self.clear_unless_initialized(transition, lease).await? {
             return Ok(Err(SelfInitOutcome::NotNeeded));
         }
-        let storage = self.facts.storage.as_ref();
-        let mut cleanup =
-            Cleanup::prepare(storage, &mut keys.records).await.map_err(storage_error)?;
+        let (mut cleanup, _) = Cleanup::prepare(&self.facts.storage, &mut keys.records).await?;
         cleanup.keep_if_finished();
         let written = self.write_and_run(&keys, script, &cleanup, lease).await;
         if !matches!(written, Ok(Ok(_))) {

@@ -8,14 +8,16 @@
 //! replaces the marker, and each deletion checks the new marker. An initialization can finish only
 //! with its own marker. Thus either the cleanup or the initialization takes effect, never both.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
-use async_trait::async_trait;
 use barrier::Transaction;
-use logical::{KeyTree, Page, Walk};
 use plugin_api::{Bytes, Check, Error, ErrorKind, Result, Storage, Version, Write};
+use storage::{Foreign, KeyScan};
 
-use crate::{active::ACTIVATION, storage_calls::op};
+use crate::{
+    active::ACTIVATION,
+    storage_calls::{op, storage_error},
+};
 
 const KEYRING: &str = "core/keyring";
 /// Storage key of the marker of an unfinished initialization. Its value is a random ID and the list
@@ -40,16 +42,28 @@ impl Cleanup {
     /// Prepares the cleanup in case an initialization fails: lists the existing storage keys, and
     /// inserts a marker entry before the seal records. Call this before the first write. Keys can
     /// exist only if an older version was interrupted during initialization.
-    pub(crate) async fn prepare(storage: &dyn Storage, records: &mut Vec<Write>) -> Result<Self> {
-        let mut before = keys(storage).await?;
+    ///
+    /// Also returns the warnings about foreign entries. Fails if the cluster would overlap another one.
+    pub(crate) async fn prepare(
+        storage: &Arc<dyn Storage>,
+        records: &mut Vec<Write>,
+    ) -> logical::Result<(Self, Vec<String>)> {
+        let (mut before, foreign) = keys(storage).await.map_err(storage_error)?;
+        if let Some(overlap) = foreign.overlap() {
+            return Err(logical::Error::invalid(overlap));
+        }
+
         if !before.is_empty() {
             // The keys of another server's attempt must not count as older data.
-            let again = keys(storage).await?;
+            let (again, _) = keys(storage).await.map_err(storage_error)?;
             before.retain(|key| !again.contains(KEYRING) && again.contains(key));
             before.retain(|key| records.iter().all(|record| record.key() != key));
         }
-        records.insert(0, Write::Put(MARKER.to_owned(), new_marker(&before)?));
-        Ok(Self { cleanup_marker: new_marker(&before)?, before, records: records.clone() })
+
+        let marker = new_marker(&before).map_err(storage_error)?;
+        records.insert(0, Write::Put(MARKER.to_owned(), marker));
+        let cleanup_marker = new_marker(&before).map_err(storage_error)?;
+        Ok((Self { cleanup_marker, before, records: records.clone() }, foreign.report()))
     }
 
     /// Makes the cleanup keep an initialization whose last commit has succeeded without confirmation.
@@ -83,7 +97,7 @@ impl Cleanup {
 
     /// Removes the storage entries of the failed initialization, unless another server has finished
     /// or replaced it. After an error the caller may try again.
-    pub(crate) async fn run(&self, storage: &dyn Storage) -> Result<()> {
+    pub(crate) async fn run(&self, storage: &Arc<dyn Storage>) -> Result<()> {
         for _ in 1..ATTEMPTS_MAX {
             match self.try_run(storage).await {
                 Err(error) if error.kind == ErrorKind::Conflict => {}
@@ -93,8 +107,8 @@ impl Cleanup {
         self.try_run(storage).await
     }
 
-    async fn try_run(&self, storage: &dyn Storage) -> Result<()> {
-        let Some(unchanged) = self.own_records(storage).await? else { return Ok(()) };
+    async fn try_run(&self, storage: &Arc<dyn Storage>) -> Result<()> {
+        let Some(unchanged) = self.own_records(storage.as_ref()).await? else { return Ok(()) };
         let replace = Write::Put(MARKER.to_owned(), self.cleanup_marker.clone());
         let version = apply(storage, &unchanged, &[replace]).await?;
         let mut checks = vec![Check::VersionIs(MARKER.to_owned(), version)];
@@ -104,7 +118,8 @@ impl Cleanup {
         checks.push(Check::Absent(ACTIVATION.to_owned()));
         // The keyring keeps the next initialization out until everything else is gone.
         let last = [KEYRING, MARKER];
-        for key in keys(storage).await?.difference(&self.before) {
+        let (stored, _) = keys(storage).await?;
+        for key in stored.difference(&self.before) {
             if !last.contains(&key.as_str()) {
                 apply(storage, &checks, &[delete(key)]).await?;
             }
@@ -141,27 +156,19 @@ fn new_marker(before: &BTreeSet<String>) -> Result<Bytes> {
     marker.map(Bytes::from).map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))
 }
 
-/// Adapter that lists keys directly from the storage. The cleanup cannot use a barrier view,
-/// because a view needs the keyring.
-struct StorageTree<'a>(&'a dyn Storage);
-
-#[async_trait]
-impl KeyTree for StorageTree<'_> {
-    type Error = Error;
-
-    async fn children(&self, folder: &str, after: &str, limit: usize) -> Result<Page> {
-        self.0.list(op(), folder, after, limit).await
+/// Returns all keys of this cluster, and the foreign entries beside them.
+async fn keys(storage: &Arc<dyn Storage>) -> Result<(BTreeSet<String>, Foreign)> {
+    let mut scan = KeyScan::new(Arc::clone(storage), 1);
+    let mut keys = BTreeSet::new();
+    while let Some(key) = scan.next().await? {
+        keys.insert(key);
     }
-}
-
-/// Returns all keys of the storage.
-async fn keys(storage: &dyn Storage) -> Result<BTreeSet<String>> {
-    Walk::new(&StorageTree(storage), "").take(usize::MAX).await.map(BTreeSet::from_iter)
+    Ok((keys, scan.foreign().clone()))
 }
 
 /// Applies writes if the checks hold, and returns the last version. A storage without checks has
 /// only one server, so it writes in any case.
-async fn apply(storage: &dyn Storage, checks: &[Check], writes: &[Write]) -> Result<Version> {
+async fn apply(storage: &Arc<dyn Storage>, checks: &[Check], writes: &[Write]) -> Result<Version> {
     let capabilities = storage.capabilities();
     let is_checked = capabilities.checks && capabilities.atomic_batch();
     let checks = if is_checked { checks } else { &[] };

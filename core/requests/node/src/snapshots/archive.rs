@@ -10,7 +10,12 @@ use plugin_api::{Capabilities, EntryStream, ErrorKind, Storage};
 use snapshot::Summary;
 use tokio::{sync::mpsc, task::spawn_blocking};
 
-use super::{Archives, Batch, KEYRING, PARALLEL, archive_error, blocking, copy::Edits, stage};
+use super::{
+    Archives, Batch, KEYRING, PARALLEL, archive_error, blocking,
+    copy::Edits,
+    foreign::{self, ArchiveFilter},
+    stage,
+};
 use crate::{
     HEARTBEAT_KEY,
     active::{ACTIVATION, Active},
@@ -41,7 +46,11 @@ impl Archives {
         let file = Arc::clone(&archive);
         let summary = blocking(move || Ok(check(&file, limits.as_ref()))).await??;
         if limits.is_some() {
-            check_unusual_keys(self.storage.as_ref(), archive).await?;
+            check_unusual_keys(self.storage.as_ref(), Arc::clone(&archive)).await?;
+        }
+
+        for warning in foreign::before_restore(&self.storage, archive, force).await? {
+            drop(logical::warn_early(warning));
         }
         if force {
             return Ok(());
@@ -69,10 +78,11 @@ impl Archives {
 /// Reads a snapshot archive completely, and checks that this server can use its entries.
 pub(super) fn check(archive: &File, limits: Option<&Capabilities>) -> Result<Summary> {
     let (mut origin, mut has_keyring, mut too_large) = (Origin::default(), false, None);
+    let mut filter = ArchiveFilter::new(archive);
     let read = snapshot::read(archive, |key, value| {
         origin.add(&key);
         has_keyring |= key == KEYRING;
-        if too_large.is_none() {
+        if too_large.is_none() && !filter.is_foreign(&key, &value)? {
             too_large = limits.and_then(|limits| check_size(limits, &key, value.len()).err());
         }
         Ok(())
@@ -183,8 +193,9 @@ impl EntryStream for ArchiveEntries {
 /// or an error.
 fn send_entries(archive: &File, edits: &Edits, batches: &mpsc::Sender<plugin_api::Result<Batch>>) {
     let (mut batch, mut bytes) = (Batch::new(), 0);
+    let mut filter = ArchiveFilter::new(archive);
     let read = edits.read(archive, |key, value| {
-        if is_skipped(&key) {
+        if is_skipped(&key) || filter.is_foreign(&key, &value)? {
             return Ok(());
         }
         bytes += key.len() + value.len();

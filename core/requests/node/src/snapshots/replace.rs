@@ -12,7 +12,7 @@ use std::{fs::File, mem, sync::Arc};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use plugin_api::{Check, EntryStream, Error, Result, Storage, Write};
-use storage::{Cache, EntryScan};
+use storage::{Cache, EntryScan, Foreign};
 
 use super::{
     Archives, KEYRING, PARALLEL,
@@ -106,8 +106,9 @@ async fn compare(
     archive: Arc<File>,
     output: &mut Output<'_>,
 ) -> Result<()> {
+    let foreign = Foreign::find(storage).await?;
     let mut wanted = ArchiveEntries::read(archive);
-    let mut scan = EntryScan::new(Arc::clone(storage), PARALLEL);
+    let mut scan = EntryScan::new(Arc::clone(storage), PARALLEL).listing_corrupt();
     let mut stored = next_stored(storage, &mut scan).await?;
     loop {
         let batch = wanted.next().await?;
@@ -123,7 +124,12 @@ async fn compare(
                 }
                 stored = next_stored(storage, &mut scan).await?;
             }
-            if !is_stored {
+            if foreign.has_cluster_at(&key) {
+                tracing::warn!(
+                    key,
+                    "an entry is not restored, because another cluster has its path"
+                );
+            } else if !is_stored {
                 output.add(Write::Put(key, value)).await?;
             }
         }
@@ -145,7 +151,7 @@ async fn next_stored(
             Some((key, _)) if key.starts_with(PARTS) => {
                 // The names in this folder are IDs, which come before `~`.
                 let after = key.max(format!("{PARTS}~"));
-                *scan = EntryScan::after(Arc::clone(storage), PARALLEL, &after);
+                *scan = EntryScan::after(Arc::clone(storage), PARALLEL, &after).listing_corrupt();
             }
             Some((key, _)) if is_skipped(&key) => {}
             entry => return Ok(entry),

@@ -63,6 +63,7 @@ impl Archives {
             }
             writer = add(writer, keys, batch).await?;
             if is_end {
+                scan.foreign().report();
                 break;
             }
         }

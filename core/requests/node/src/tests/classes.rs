@@ -68,8 +68,10 @@ async fn classes(server: &Server, log: &CommitLog) -> BTreeMap<String, Class> {
     let (mut keys, mut classes) = (KeyScan::new(server.storage.clone(), 4), BTreeMap::new());
     while let Some(key) = keys.next().await.unwrap() {
         assert!(known_rule(&key).is_some(), "add {key:?} to mount::keys");
+        assert!(storage::has_own_prefix(&key), "add {key:?} to storage::OWN_PREFIXES");
         classes.insert(key.clone(), log.class_of(&key).await.unwrap());
     }
+    assert_eq!(*keys.foreign(), storage::Foreign::default());
     classes
 }
 
@@ -212,6 +214,6 @@ fn the_keys_of_earlier_releases_have_a_class() {
     };
     snapshot::read(&File::open(&snapshot).unwrap(), add).unwrap();
     assert!(in_folders > 100 && keys.len() > in_folders + 25, "{in_folders} {}", keys.len());
-    keys.retain(|key| known_rule(key).is_none());
+    keys.retain(|key| known_rule(key).is_none() || !storage::has_own_prefix(key));
     assert!(keys.is_empty(), "add {keys:?} to mount::keys");
 }

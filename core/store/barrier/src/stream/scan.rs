@@ -167,6 +167,7 @@ impl Scan {
                 }
             }
             if keys.is_empty() {
+                self.keys.foreign().report();
                 break;
             }
             let values = self.values(&keys).await?;

@@ -8,6 +8,7 @@ use terminal::{
     command::{Arguments, Command},
     failure::{Failure, Outcome},
     globals::Globals,
+    out,
     show::{self, Document, table},
 };
 
@@ -63,6 +64,8 @@ pub(super) fn read_report(
 
 /// Prints a complete report. Fails if it has a damaged entry.
 pub(super) fn conclude(args: &Args, report: &VerifyReport) -> Outcome {
+    warn(report);
+
     let VerifyReport { entries, damaged, .. } = report;
     let text = match damaged.len() {
         0 => format!("Success! All {entries} entries are intact."),
@@ -70,8 +73,16 @@ pub(super) fn conclude(args: &Args, report: &VerifyReport) -> Outcome {
     };
     let mut members = show::members(report);
     members.remove("next");
+    members.remove("warnings");
     show::output(args, &text, &Document::ordered(&members, &["entries"]));
     if damaged.is_empty() { Ok(()) } else { Err(Failure::Exit(DAMAGED)) }
+}
+
+/// Prints the warnings of a report.
+pub(super) fn warn(report: &VerifyReport) {
+    for warning in &report.warnings {
+        out::warning(&format!("WARNING! {warning}"));
+    }
 }
 
 /// Returns a table with one row for each damaged entry.

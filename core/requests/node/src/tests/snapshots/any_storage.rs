@@ -240,6 +240,35 @@ async fn an_unconfirmed_marker_is_deleted_on_a_storage_without_checks() {
     assert_eq!(storage.raw(RESTORE_MARKER), None);
 }
 
+#[tokio::test]
+async fn an_interrupted_restore_leaves_a_restoring_neighbor_alone() {
+    let theirs = FlakyStorage::new(Kind::Checked);
+    SingleNode::on(theirs.clone(), None).await.stop_workers();
+    theirs.set("core/keyring", "a snapshot is being restored");
+
+    let storage = FlakyStorage::new(Kind::Checked);
+    let server = SingleNode::on(storage.clone(), None).await;
+    server.active().barrier.put("x/core/keyring", "written before the neighbor").await.unwrap();
+    let archive = server.snapshot_and_change().await;
+    server.node.seal().await.unwrap();
+
+    let mut bytes = Vec::new();
+    (&*archive).rewind().unwrap();
+    (&*archive).read_to_end(&mut bytes).unwrap();
+    storage.set("core/restore", r#"{"id":"1f","parts":1}"#);
+    storage.set("core/restore-parts/1f/00000000", bytes);
+    let neighbor = theirs.entries();
+    for (key, value) in &neighbor {
+        storage.set(&format!("x/{key}"), value.clone());
+    }
+
+    server.unseal(&server.key).await;
+    assert_eq!(server.secrets().await, json!(["old", null, "old"]));
+    for (key, value) in neighbor {
+        assert_eq!(storage.raw(&format!("x/{key}")), Some(value), "{key}");
+    }
+}
+
 /// Checks the stored format of a stage, which later releases must still finish.
 #[tokio::test]
 async fn a_sealed_node_finishes_a_stored_stage_and_refuses_a_damaged_one() {

@@ -81,6 +81,7 @@ pub(super) fn check_limits(pair: &Pair, limits: &Limits) -> Outcome {
     let progress = Progress::spinner("checking the limits");
     let report = verify::read_report(old, limits, |text| progress.report(text))?;
     drop(progress);
+    verify::warn(&report);
     if !report.damaged.is_empty() {
         return Err(Failure::Remote(format!(
             "{}\n\nThese entries cannot move. Raise the limits of the new storage, or delete or \

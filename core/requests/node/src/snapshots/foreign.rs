@@ -1,0 +1,80 @@
+//! Keeps [`Foreign`] entries out of a restore. The snapshots of earlier releases can contain them.
+
+use std::{
+    fs::File,
+    io::{Seek, SeekFrom},
+    sync::Arc,
+};
+
+use logical::{Error, Result};
+use plugin_api::Storage;
+use storage::{Foreign, KeyScan, has_own_prefix};
+
+use super::{PARALLEL, blocking};
+
+/// Recognizes the foreign entries of an archive while the caller reads it.
+pub(super) struct ArchiveFilter<'a> {
+    archive: &'a File,
+    foreign: Option<Foreign>,
+}
+
+impl<'a> ArchiveFilter<'a> {
+    pub(super) fn new(archive: &'a File) -> Self {
+        Self { archive, foreign: None }
+    }
+
+    /// Reports whether an entry is foreign. The keyring of another cluster follows some of its
+    /// entries, so the first doubtful key costs a second pass over the archive.
+    pub(super) fn is_foreign(&mut self, key: &str, value: &[u8]) -> snapshot::Result<bool> {
+        if self.foreign.is_none() && !has_own_prefix(key) {
+            let position = self.archive.stream_position()?;
+            self.foreign = Some(find_in(self.archive)?);
+            self.archive.seek(SeekFrom::Start(position))?;
+        }
+        Ok(self.foreign.as_ref().is_some_and(|foreign| foreign.has(key, value)))
+    }
+}
+
+/// Logs and returns the warnings about the foreign entries of an archive and of the storage. Unless
+/// `force` is set, fails if the restore would replace the entries of another cluster.
+pub(crate) async fn before_restore(
+    storage: &Arc<dyn Storage>,
+    archive: Arc<File>,
+    force: bool,
+) -> Result<Vec<String>> {
+    let mut warnings = blocking(move || find_in(&archive)).await?.warnings("the snapshot");
+
+    // No other program writes to a clustered storage.
+    if storage.clustered().is_none() {
+        match scan_all(storage).await {
+            Ok(foreign) => {
+                if let Some(overlap) = foreign.overlap().filter(|_| !force) {
+                    return Err(Error::invalid(format!("{overlap}; nothing was changed")));
+                }
+                warnings.extend(foreign.warnings("the storage backend"));
+            }
+            Err(error) => warnings
+                .push(format!("cannot check the storage backend for other clusters: {error}")),
+        }
+    }
+
+    for warning in &warnings {
+        tracing::warn!("{warning}");
+    }
+    Ok(warnings)
+}
+
+async fn scan_all(storage: &Arc<dyn Storage>) -> plugin_api::Result<Foreign> {
+    let mut scan = KeyScan::new(Arc::clone(storage), PARALLEL);
+    while scan.next().await?.is_some() {}
+    Ok(scan.foreign().clone())
+}
+
+fn find_in(archive: &File) -> snapshot::Result<Foreign> {
+    let mut foreign = Foreign::default();
+    snapshot::read_any_keys(archive, |key, value| {
+        foreign.add(&key, &value);
+        Ok(())
+    })?;
+    Ok(foreign)
+}

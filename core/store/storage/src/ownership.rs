@@ -1,0 +1,129 @@
+//! The definition of the entries that belong to a cluster, for storages and for snapshots.
+//!
+//! Each valid key below [`OWN_PREFIXES`] belongs to the cluster. Elsewhere only `sys/raw` writes,
+//! and the barrier encrypts all that it writes. So an unencrypted entry there is *foreign*. If it is
+//! one of the records that accompany a keyring, its whole folder is another cluster.
+//!
+//! No request can store an unencrypted entry, so no request can hide data. The rule needs no keys,
+//! which a migration and an interrupted restore do not have.
+
+use std::collections::BTreeSet;
+
+/// The top-level folders in which the server stores its data.
+pub const OWN_PREFIXES: [&str; 7] =
+    ["audit/", "auth/", "core/", "local/", "logical/", "namespaces/", "sys/"];
+/// Names of the folder with a keyring. A bucket with plain names shows the second one for a
+/// neighbor that marks its folders.
+pub(crate) const CORE_FOLDERS: [&str; 2] = ["core/", "core.~/"];
+/// Entries in that folder. Each cluster of this server, Vault or OpenBao has an unencrypted one, also
+/// during its initialization, migration or restore.
+pub(crate) const KEYRING_RECORDS: [&str; 5] =
+    ["init-unfinished", "migration-state", "keyring", "seal-config", "seals"];
+/// Maximum number of paths in a warning.
+const NAMED_MAX: usize = 10;
+/// Maximum number of characters of a path in a warning.
+const SHOWN_CHARS_MAX: usize = 200;
+
+/// The foreign entries that were found in a storage or a snapshot.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Foreign {
+    /// Folders of other clusters.
+    pub(crate) clusters: BTreeSet<String>,
+    /// The first foreign paths outside these folders.
+    strays: BTreeSet<String>,
+    /// Folder of another cluster below [`OWN_PREFIXES`], whose entries count as this cluster's.
+    pub(crate) overlap: Option<String>,
+}
+
+/// Reports whether a key or a folder is below one of the [`OWN_PREFIXES`].
+pub fn has_own_prefix(key: &str) -> bool {
+    OWN_PREFIXES.iter().any(|prefix| key.starts_with(prefix))
+}
+
+/// Reports whether a value begins with the term and the version of a barrier entry.
+pub(crate) fn is_encrypted(value: &[u8]) -> bool {
+    matches!(value, [0, _, _, _, 1 | 2, ..])
+}
+
+/// Returns the folders that contain a path, the outermost first. A folder contains itself.
+pub(crate) fn folders_of(path: &str) -> impl Iterator<Item = &str> {
+    path.match_indices('/').filter_map(|(slash, _)| path.get(..=slash))
+}
+
+/// Returns the folder of a nested cluster that would store one of its [`KEYRING_RECORDS`] at `key`.
+pub(crate) fn cluster_folder(key: &str) -> Option<&str> {
+    let core = KEYRING_RECORDS.iter().find_map(|name| key.strip_suffix(name))?;
+    let folder = CORE_FOLDERS.iter().find_map(|name| core.strip_suffix(name))?;
+    folder.ends_with('/').then_some(folder)
+}
+
+impl Foreign {
+    /// Takes note of an entry of a snapshot. Add all entries before you call [`has`](Self::has).
+    pub fn add(&mut self, key: &str, value: &[u8]) {
+        if !self.has(key, value) || self.has_cluster_at(key) {
+            return;
+        }
+
+        match cluster_folder(key) {
+            Some(folder) => {
+                self.strays.retain(|stray| !stray.starts_with(folder));
+                self.clusters.insert(folder.to_owned());
+            }
+            None => self.add_stray(key.to_owned()),
+        }
+    }
+
+    /// Reports whether an entry is foreign.
+    pub fn has(&self, key: &str, value: &[u8]) -> bool {
+        !has_own_prefix(key) && (!is_encrypted(value) || self.has_cluster_at(key))
+    }
+
+    /// Reports whether a key is in the folder of another cluster.
+    pub fn has_cluster_at(&self, key: &str) -> bool {
+        folders_of(key).any(|folder| self.clusters.contains(folder))
+    }
+
+    /// Returns the sentences for the operator. `place` is a phrase such as "the snapshot".
+    pub fn warnings(&self, place: &str) -> Vec<String> {
+        let clusters = self.clusters.iter().map(|it| format!("{} (another cluster)", shown(it)));
+        let mut paths = clusters.chain(self.strays.iter().map(|stray| shown(stray)));
+        let named = paths.by_ref().take(NAMED_MAX).collect::<Vec<_>>().join(", ");
+        let rest = if paths.next().is_some() { ", and more" } else { "" };
+
+        let skipped = (!named.is_empty()).then(|| {
+            format!(
+                "{place} contains foreign entries, which are neither copied nor changed: \
+                 {named}{rest}"
+            )
+        });
+        skipped.into_iter().chain(self.overlap()).collect()
+    }
+
+    /// Describes another cluster whose entries cannot be told from those of this cluster.
+    pub fn overlap(&self) -> Option<String> {
+        Some(format!(
+            "another cluster stores its data at {}, inside a directory of this cluster, so a \
+             restore of this cluster replaces that data; give the clusters separate storage paths",
+            shown(self.overlap.as_ref()?)
+        ))
+    }
+
+    /// Logs the warnings about a storage backend, and returns them.
+    pub fn report(&self) -> Vec<String> {
+        let warnings = self.warnings("the storage backend");
+        for warning in &warnings {
+            tracing::warn!("{warning}");
+        }
+        warnings
+    }
+
+    pub(crate) fn add_stray(&mut self, path: String) {
+        if self.strays.len() <= NAMED_MAX {
+            self.strays.insert(path);
+        }
+    }
+}
+
+fn shown(path: &str) -> String {
+    format!("{:?}", path.chars().take(SHOWN_CHARS_MAX).collect::<String>())
+}

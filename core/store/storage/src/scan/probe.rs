@@ -1,0 +1,54 @@
+//! The reads with which a scan applies the [definition](crate::ownership) of foreign entries.
+
+use plugin_api::{ErrorKind, Op, Result, Storage};
+
+use super::CALL_TIME_MAX;
+use crate::ownership::{CORE_FOLDERS, KEYRING_RECORDS, cluster_folder, is_encrypted};
+
+/// Reports whether the barrier cannot have written the entry at `key`.
+pub(super) async fn is_stray(storage: &dyn Storage, key: &str) -> Result<bool> {
+    use ErrorKind::{Corrupt, TooLarge};
+    match storage.get(Op::within(CALL_TIME_MAX), key).await {
+        Ok(entry) => Ok(entry.is_some_and(|entry| !is_encrypted(&entry.value))),
+        Err(error) if matches!(error.kind, Corrupt | TooLarge) => Ok(true),
+        Err(error) => Err(error),
+    }
+}
+
+/// Reports whether a folder is the storage of another cluster.
+pub(super) async fn is_cluster(storage: &dyn Storage, folder: &str) -> Result<bool> {
+    for core in CORE_FOLDERS {
+        let core = format!("{folder}{core}");
+        if core.len() < storage.capabilities().max_key_bytes && has_record(storage, &core).await? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Reads only listed records, because the cache would remember that the others are missing.
+async fn has_record(storage: &dyn Storage, core: &str) -> Result<bool> {
+    let mut after = String::new();
+    loop {
+        let mut page = storage.list(Op::within(CALL_TIME_MAX), core, &after, 0).await?;
+        for name in page.keys.iter().filter(|name| KEYRING_RECORDS.contains(&name.as_str())) {
+            if is_stray(storage, &format!("{core}{name}")).await? {
+                return Ok(true);
+            }
+        }
+
+        let Some(last) = page.keys.pop().filter(|_| page.more) else { return Ok(false) };
+        after = last;
+    }
+}
+
+/// Returns the folder of another cluster, if `key` is one of its JSON records. A secret with such a
+/// name is encrypted, and a corrupt one is no JSON.
+pub(super) async fn overlap(storage: &dyn Storage, key: &str) -> Result<Option<String>> {
+    let Some(folder) = cluster_folder(key) else { return Ok(None) };
+    let entry = match storage.get(Op::within(CALL_TIME_MAX), key).await {
+        Err(error) if error.kind == ErrorKind::Corrupt => None,
+        entry => entry?,
+    };
+    Ok(entry.filter(|entry| entry.value.starts_with(b"{\"")).map(|_| folder.to_owned()))
+}
