@@ -149,12 +149,8 @@ pub trait Backend: Send + Sync {
         Ok(None)
     }
 
-    /// Reports whether the node must call [`check_rotation`](Self::check_rotation) before an intent.
-    fn rotates_credentials(&self) -> bool {
-        false
-    }
-
-    /// Fails if an intent would replace or delete a credential of the server.
+    /// Fails if an intent would replace or delete a credential of the server. The node calls this only
+    /// if the backend has [`rotated_credentials`](Self::rotated_credentials).
     async fn check_rotation(
         &self,
         check: crate::RotationCheck<'_>,

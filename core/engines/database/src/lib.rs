@@ -93,7 +93,6 @@ impl Engine for DatabaseEngine {
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     const HAS_SHORT_PERIOD: bool = true;
-    const ROTATES_CREDENTIALS: bool = true;
 
     const RECOVERY: RecoveryRules = RecoveryRules::LEASED_CREDENTIALS;
     const ROTATED_CREDENTIALS: &'static [RotatedCredential] = &[

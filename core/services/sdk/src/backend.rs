@@ -224,10 +224,6 @@ impl<E: Engine> Backend for Mounted<E> {
         self.engine.task_destination(work, view).await
     }
 
-    fn rotates_credentials(&self) -> bool {
-        E::ROTATES_CREDENTIALS
-    }
-
     async fn check_rotation(
         &self,
         check: logical::RotationCheck<'_>,

@@ -23,9 +23,6 @@ pub trait Engine: Send + Sync + Sized + 'static {
     /// Whether [`periodic`](Self::periodic) runs every 5 s. It must then ask no other system.
     const HAS_SHORT_PERIOD: bool = false;
 
-    /// Whether [`check_rotation`](Self::check_rotation) runs before the engine's tasks.
-    const ROTATES_CREDENTIALS: bool = false;
-
     /// The values that handlers assume for named segments that a path lacks. They complete the paths
     /// of twins, such as `issuer/default/sign-verbatim` for `sign-verbatim`.
     const SEGMENT_DEFAULTS: &'static [(&'static str, &'static str)] = &[];
@@ -88,7 +85,8 @@ pub trait Engine: Send + Sync + Sized + 'static {
     }
 
     /// Fails if a task would replace or delete a credential of the server. This runs before the commit
-    /// of a write that awaits the task, or else before the task runs in the background.
+    /// of a write that awaits the task, or else before the task runs in the background. The engine must
+    /// declare [`ROTATED_CREDENTIALS`](Self::ROTATED_CREDENTIALS).
     fn check_rotation(
         check: logical::RotationCheck<'_>,
     ) -> impl Future<Output = Result<logical::RotationWarnings>> + Send {

@@ -41,7 +41,7 @@ pub(crate) fn withhold(namespace: Arc<NamespaceState>, mut request: Request) -> 
     };
     let may_ask = found
         .as_ref()
-        .is_some_and(|(mount, _)| mount.builtin || mount.backend.rotates_credentials());
+        .is_some_and(|(mount, _)| mount.builtin || !mount.backend.rotated_credentials().is_empty());
     let is_external = found.as_ref().is_some_and(|(mount, _)| mount.record.is_external);
     let passes = |name: &str| {
         has(named, name)

@@ -8,7 +8,7 @@ use crate::{active::Active, request::stages::Authorized};
 /// Returns the accounts of the server, if the tasks of a mount need a check.
 fn accounts_at_risk<'a>(active: &'a Active, mount: &Mount) -> Option<&'a dyn ServerAccounts> {
     let accounts = active.namespaces.shared.settings.rotation_guard.as_deref()?;
-    mount.backend.rotates_credentials().then_some(accounts)
+    (!mount.backend.rotated_credentials().is_empty()).then_some(accounts)
 }
 
 /// Checks the task at a storage key before it runs in the background. A schedule has added the task,
