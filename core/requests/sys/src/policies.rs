@@ -252,7 +252,7 @@ async fn write(sys: &Services, cx: Context<'_>, input: NewPolicy) -> Result<Repl
         true => Reply::none(),
         false => Reply::warning(format!("policy name was converted to {name}")),
     };
-    let warnings = Box::pin(denials::warnings(sys, &cx, &name)).await.unwrap_or_default();
+    let warnings = Box::pin(denials::warnings(sys, &cx, &name)).await;
     Ok(warnings.iter().fold(reply, |reply, text| reply.with_notice(text)))
 }
 

@@ -70,7 +70,7 @@ async fn a_policy_write_shows_a_path_that_escapes_a_deny() {
         assert_eq!(policy(&root, "p", patterns).await, "", "{patterns}");
     }
     let too_long = format!("!kv/+/{} kv/shop/*", "a".repeat(512));
-    assert_eq!(policy(&root, "p", &too_long).await, "");
+    assert_has(&policy(&root, "p", &too_long).await, &["could not finish"]);
 }
 
 #[tokio::test]
@@ -87,6 +87,9 @@ async fn a_policy_write_shows_a_grant_of_another_policy_that_outranks_a_deny() {
     put(&root, "sys/policies/acl/author", json!({"policy": rules})).await;
     let author = server.client(Some(&token(&root, "author").await));
     assert_eq!(policy(&author, "shop", "kv/shop/*").await, "");
+
+    policy(&root, "author", "sys/policies/acl/*").await;
+    assert_has(&policy(&author, "no-db", "!kv/+/db").await, &["could not finish"]);
 
     put(&root, "sys/namespaces/app", json!({})).await;
     assert_eq!(policy(&root, "no-db", "!kv/+/db !kv/shop/db !sys/*").await, "");

@@ -28,9 +28,20 @@ pub(super) fn is_in_storage(schedule: &SnapshotSchedule, storage: &Stanza) -> bo
     // The S3 backend marks its own directories, and ignores all others.
     let is_below =
         storage.label != "s3" && (root.is_empty() || folder.starts_with(&format!("{root}/")));
-    has_name
-        && service(endpoint.as_deref().unwrap_or_default()) == service(setting("endpoint"))
-        && (folder == root || is_below)
+    if !has_name || (folder != root && !is_below) {
+        return false;
+    }
+
+    // One service can have several names, and variables can set the backend's endpoint.
+    let is_same = service(endpoint.as_deref().unwrap_or_default()) == service(setting("endpoint"));
+    if !is_same {
+        tracing::warn!(
+            path_prefix = folder,
+            "cannot check whether automatic snapshots are among the storage backend's entries, \
+             because only the endpoints differ; if both lead to one service, change path_prefix"
+        );
+    }
+    is_same
 }
 
 /// Returns the host and port of an endpoint, or an empty text for the cloud's own service.

@@ -131,7 +131,13 @@ impl Hold {
         }
         let answered = self.until(|reasons| reasons.succession != Some(Succession::JustPromoted));
         // A silent former primary counts as lost.
-        let _ = timeout(ANSWER_WAIT_MAX, answered).await.is_ok();
+        if timeout(ANSWER_WAIT_MAX, answered).await.is_err() {
+            tracing::warn!(
+                mount = mount.path(),
+                "cannot check whether the former primary still uses a credential; changing it anyway"
+            );
+        }
+
         let succession = self.0.borrow().succession.clone();
         let Some(Succession::NotDemoted(id)) = succession else { return Ok(()) };
         Err(Error::invalid(format!(

@@ -28,6 +28,8 @@ const ROLLBACK_MARKER: &str = "core/check-rollback";
 const PERIOD: Duration = Duration::from_secs(1);
 /// Time between two reads of a missing marker on a standby, while the storage is idle.
 const IDLE_MARKER_PERIOD: Duration = Duration::from_secs(10);
+/// Minimum time between two warnings about a check that fails.
+const WARNING_PERIOD: Duration = Duration::from_secs(60);
 
 /// Compares the storage with the commits that this node has seen.
 pub(crate) struct RollbackDetector {
@@ -39,11 +41,18 @@ pub(crate) struct RollbackDetector {
 /// Checks the storage of an unsealed node regularly.
 pub(crate) async fn watch(detector: Weak<RollbackDetector>, barrier: &Barrier) {
     let mut marker_read = None;
+    let mut warned: Option<Instant> = None;
     while let Some(detector) = detector.upgrade().filter(|it| it.facts.watches_for_rollback()) {
-        // Other log lines report a storage that fails.
-        if let Err(error) = detector.check_for_rollback(barrier, &mut marker_read).await {
-            tracing::debug!(error = error.with_cause(), "cannot check for a rollback, retrying");
+        if let Err(error) = detector.check_for_rollback(barrier, &mut marker_read).await
+            && warned.is_none_or(|at| at.elapsed() >= WARNING_PERIOD)
+        {
+            tracing::warn!(
+                error = error.with_cause(),
+                "cannot check for a storage rollback, retrying"
+            );
+            warned = Some(Instant::now());
         }
+
         drop(detector);
         sleep(PERIOD).await;
     }
@@ -61,13 +70,14 @@ impl RollbackDetector {
     ) -> Result<()> {
         let active = self.facts.state.load().active().cloned();
         let claim = active.as_ref().and_then(|active| Some((active, active.claim.as_ref()?)));
+        let mut confirmed = Ok(());
         match claim {
             None => self.look_for_rollback(barrier).await?,
             Some((active, claim)) => match barrier.confirm_claim(claim).await {
                 Ok(()) => {}
                 // The next activation finds out why.
                 Err(barrier::Error::Deposed) => active.gate.invalidate(Invalidation::TakenOver),
-                Err(error) => tracing::debug!(%error, "cannot renew the claim, retrying"),
+                Err(error) => confirmed = Err(translate(error)),
             },
         }
 
@@ -82,7 +92,7 @@ impl RollbackDetector {
         let start = Instant::now();
         self.report_rollback(is_new).await?;
         *marker_read = Some(start);
-        Ok(())
+        confirmed
     }
 
     /// Compares the storage with the memory of this node. An activation calls this before its claim
@@ -125,9 +135,12 @@ impl RollbackDetector {
         }
         if let Some(time) = *unstored {
             self.show_rollback(Some(time));
-            if self.facts.storage.put(op(), ROLLBACK_MARKER, time.to_string().into()).await.is_ok()
-            {
-                *unstored = None;
+            match self.facts.storage.put(op(), ROLLBACK_MARKER, time.to_string().into()).await {
+                Ok(_) => *unstored = None,
+                Err(error) if is_new => {
+                    tracing::warn!(%error, "cannot store the report of a rollback, so a restart would lose it; retrying")
+                }
+                Err(_) => {}
             }
             return Ok(());
         }

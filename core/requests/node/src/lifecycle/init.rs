@@ -28,6 +28,7 @@ use crate::{
 
 /// Time limit of the request that asks whether another node is initialized.
 pub(super) const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
+const UNCHECKED: &str = "the initialization cannot check whether a cluster already exists there";
 
 const DELETING: &str = "deleting the data of an unfinished initialization";
 pub(super) const SHARED: &str = "another server is initializing the same storage backend, and this \
@@ -109,7 +110,11 @@ impl Node {
     }
 
     async fn check_nodes(&self, contact: &dyn ClusterContact) -> Result<()> {
-        let Ok(Ok(nodes)) = timeout(STATUS_TIMEOUT, contact.nodes()).await else { return Ok(()) };
+        let Ok(Ok(nodes)) = timeout(STATUS_TIMEOUT, contact.nodes()).await else {
+            tracing::warn!("cannot find the retry_join nodes; {UNCHECKED}");
+            return Ok(());
+        };
+
         let tries = self.facts.settings.join.tries().max(nodes.len());
         let checks = nodes.iter().cycle().take(tries).map(|node| self.check_node(contact, node));
         join_all(checks).await.into_iter().collect()
@@ -117,8 +122,12 @@ impl Node {
 
     async fn check_node(&self, contact: &dyn ClusterContact, node: &str) -> Result<()> {
         let response = timeout(STATUS_TIMEOUT, contact.send(node, "sys/init", None)).await;
-        let Ok(Ok(response)) = response else { return Ok(()) };
-        let Ok(status) = serde_json::from_value::<InitStatus>(response) else { return Ok(()) };
+        let response = response.ok().and_then(Result::ok);
+        let Some(Ok(status)) = response.map(serde_json::from_value::<InitStatus>) else {
+            tracing::warn!(node, "a retry_join node does not report its status; {UNCHECKED}");
+            return Ok(());
+        };
+
         if status.initialized {
             return Err(Error::invalid(format!(
                 "{node} belongs to a cluster, which this node joins by itself; to create another \

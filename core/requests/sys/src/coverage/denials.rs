@@ -30,6 +30,8 @@ const EXAMPLES_MAX: usize = 128;
 const PAIRS_MAX: usize = 16;
 /// The paths that each namespace has.
 const BUILT_IN: [&str; 3] = ["sys/", "auth/", "identity/"];
+const INCOMPLETE: &str = "The server could not finish its search for paths that escape a deny rule. \
+    Check important paths with \"strongroom policy explain -who PATH\".";
 
 /// A policy and its own access control list.
 type Compiled = (Arc<Policy>, Acl);
@@ -44,27 +46,47 @@ struct EscapeSearch {
     /// The denials that are known to miss a namespace. One remedy covers all granting policies.
     reported: BTreeSet<String>,
     warnings: Vec<String>,
+    /// Whether a limit or a missing permission has hidden rules, policies or namespaces.
+    is_partial: bool,
 }
 
 /// Returns the warnings for a policy that the request has just written.
-pub(crate) async fn warnings(sys: &Services, cx: &Context<'_>, name: &str) -> Result<Vec<String>> {
+pub(crate) async fn warnings(sys: &Services, cx: &Context<'_>, name: &str) -> Vec<String> {
     let mut search = EscapeSearch {
         start: Instant::now(),
         written: name.to_owned(),
         namespaces: None,
         reported: BTreeSet::new(),
         warnings: Vec::new(),
+        is_partial: false,
     };
-    let record = sys.policies.get(cx.view, name, cx.now).await?;
-    let Some(own) = record.and_then(|it| compile(&it, cx.now)) else { return Ok(Vec::new()) };
-    search.compare(sys, cx, &own, None).await?;
+
     // An error leaves the warnings that were found before it.
-    let _ = search.compare_with_others(sys, cx, &own).await;
-    let _ = search.check_kv(sys, cx, &own).await;
-    Ok(search.warnings)
+    if !search.run(sys, cx).await.unwrap_or(false) {
+        search.warnings.push(INCOMPLETE.to_owned());
+    }
+    search.warnings
 }
 
 impl EscapeSearch {
+    /// Collects the warnings, and reports whether the search was complete.
+    async fn run(&mut self, sys: &Services, cx: &Context<'_>) -> Result<bool> {
+        let Some(record) = sys.policies.get(cx.view, &self.written, cx.now).await? else {
+            return Ok(true);
+        };
+        let Some(own) = compile(&record, cx.now) else { return Ok(false) };
+        self.is_partial = own.0.rules.iter().any(|it| it.path.len() > PATTERN_BYTES_MAX);
+
+        self.compare(sys, cx, &own, None).await?;
+        let compared = self.compare_with_others(sys, cx, &own).await;
+        self.check_kv(sys, cx, &own).await?;
+        compared?;
+
+        // Without such a denial, each policy write in a large namespace would get the warning.
+        let has_unchecked_denial = self.is_partial && own.0.rules.iter().any(is_escapable);
+        Ok(!has_unchecked_denial && self.start.elapsed() <= TIME_MAX)
+    }
+
     fn is_finished(&self) -> bool {
         self.warnings.len() == WARNINGS_MAX || self.start.elapsed() > TIME_MAX
     }
@@ -97,10 +119,19 @@ impl EscapeSearch {
         own: &Compiled,
     ) -> Result<()> {
         let permissions = Permissions::of_caller(sys, cx).await?;
-        let shows = permissions.require_list(&policy_path(""))?;
+        let Ok(shows) = permissions.require_list(&policy_path("")) else {
+            self.is_partial = true;
+            return Ok(());
+        };
+
         let (view, deadline, mut pairs) = (PeekView(cx.view), self.start + TIME_MAX / 2, 0);
-        for sampled in sys.policies.sample(&view, &own.0.name, cx.now, deadline, parse).await? {
+        let (sample, is_complete) =
+            sys.policies.sample(&view, &own.0.name, cx.now, deadline, parse).await?;
+        self.is_partial |= !is_complete;
+
+        for sampled in sample {
             if self.is_finished() || pairs == PAIRS_MAX {
+                self.is_partial |= pairs == PAIRS_MAX;
                 break;
             }
             let name = &sampled.name;
@@ -170,7 +201,9 @@ impl EscapeSearch {
         let reaches_down =
             grants.iter().any(|it| is_unanchored(it)) && denials.iter().any(|it| is_built_in(it));
         if reaches_down && self.namespaces.is_none() {
-            self.namespaces = Some(descendants(sys, cx).await?);
+            let found = descendants(sys, cx).await?;
+            self.is_partial |= found.len() >= NAMESPACES_MAX;
+            self.namespaces = Some(found);
         }
         for denial in denials {
             if self.is_finished() {

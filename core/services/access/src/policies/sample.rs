@@ -48,7 +48,7 @@ impl Sample {
 
 impl Policies {
     /// Returns up to 256 policies other than `written`, which may have expired since `parse` read
-    /// them. Reads no further policy after the `deadline`.
+    /// them. Reads no further policy after the `deadline`. Also reports whether these are all policies.
     pub async fn sample(
         &self,
         view: &dyn View,
@@ -56,17 +56,23 @@ impl Policies {
         now: Timestamp,
         deadline: Instant,
         parse: fn(&PolicyRecord, Timestamp) -> Option<Arc<Policy>>,
-    ) -> Result<Vec<Arc<Policy>>> {
+    ) -> Result<(Vec<Arc<Policy>>, bool)> {
         let (mut policies, mut bytes) = (Vec::new(), 0);
-        for (name, slot) in self.sample_slots(view).await? {
+        let slots = self.sample_slots(view).await?;
+        let mut is_complete = slots.len() < POLICIES_MAX;
+        for (name, slot) in slots {
             if bytes > BYTES_MAX {
+                is_complete = false;
                 // This frees the memory of the policy.
                 self.cache.sample.lock().outdate(&name);
             } else if name != written && name != RESPONSE_WRAPPING {
                 if slot.get().is_none() && Instant::now() < deadline {
                     budget::spend(1).await;
                     match Error::unless_damaged(self.get(view, &name, now).await)? {
-                        Some(None) => self.cache.sample.lock().remove(&name, &slot),
+                        Some(None) => {
+                            self.cache.sample.lock().remove(&name, &slot);
+                            continue;
+                        }
                         found => {
                             let sized = |it: PolicyRecord| Some((parse(&it, now)?, it.text.len()));
                             drop(slot.set(found.flatten().and_then(sized)));
@@ -76,10 +82,12 @@ impl Policies {
                 if let Some(Some((policy, length))) = slot.get() {
                     bytes += *length;
                     policies.push(Arc::clone(policy));
+                } else {
+                    is_complete = false;
                 }
             }
         }
-        Ok(policies)
+        Ok((policies, is_complete))
     }
 
     async fn sample_slots(&self, view: &dyn View) -> Result<BTreeMap<String, Slot>> {

@@ -10,6 +10,8 @@ use crate::{
     token::{IDS, children_marker, paths::TokenBackend, sample::is_exhausted},
 };
 
+const UNCHECKED: &str = "The server could not check which tokens remain without this root token.";
+
 impl TokenBackend {
     /// Returns the warning for the revocation of a root token. It describes other tokens, so the
     /// caller must be allowed to list them. A failed search must not prevent the revocation.
@@ -27,20 +29,27 @@ impl TokenBackend {
         let (mut sentences, keeps_children) = (Vec::new(), children == Children::Orphan);
         // The parent of a root token is a root token too.
         if entry.parent.is_empty() {
-            sentences.extend(self.last_root_warning(call, id, keeps_children).await.ok().flatten());
+            let warning = self.last_root_warning(call, id, keeps_children).await;
+            sentences.extend(warning.unwrap_or_else(|_| Some(UNCHECKED.to_owned())));
         }
         let folder = format!("{}/", children_marker(id));
-        if !keeps_children
-            && let Ok(found) = self.tokens.sample(call.view, &folder, call.now).await
-            && !found.tokens.is_empty()
-        {
-            let periodic = found.tokens.iter().filter(|(_, it)| !it.period.is_zero()).count();
-            sentences.push(format!(
-                "Child tokens that end with this root token: {} ({periodic} periodic). Only \
-                 \"strongroom token revoke -mode=orphan TOKEN\" keeps them.",
-                found.count()
-            ));
+        if !keeps_children {
+            match self.tokens.sample(call.view, &folder, call.now).await {
+                Ok(found) if !found.tokens.is_empty() => {
+                    let periodic =
+                        found.tokens.iter().filter(|(_, it)| !it.period.is_zero()).count();
+                    sentences.push(format!(
+                        "Child tokens that end with this root token: {} ({periodic} periodic). Only \
+                         \"strongroom token revoke -mode=orphan TOKEN\" keeps them.",
+                        found.count()
+                    ));
+                }
+                Ok(found) if found.is_complete => {}
+                _ => sentences.push(UNCHECKED.to_owned()),
+            }
         }
+
+        sentences.dedup();
         (!sentences.is_empty()).then(|| sentences.join(" "))
     }
 

@@ -13,8 +13,10 @@ use crate::{EntityAlias, IdentityBackend, Profile, entity::ENTITIES, store};
 
 /// Maximum number of the named entities that a check reads, and of the other entities.
 const CHECKED_MAX: usize = 256;
+pub(super) const UNCHECKED: &str = "The server could not check whether all affected users have an MFA \
+    key. Logins without a key are rejected.";
 
-/// Returns a warning if these enforcements lock users out. A failed read gives no warning. Asks for
+/// Returns a warning if these enforcements lock users out, or if the check is incomplete. Asks for
 /// a confirmation if the caller is one of these users.
 pub(super) async fn warning(
     backend: &IdentityBackend,
@@ -28,10 +30,12 @@ pub(super) async fn warning(
     let Some(method) = enforcements.first().and_then(|it| it.mfa_method_ids.first()) else {
         return Ok(None);
     };
-    let Ok(Some((finding, blocks_caller))) = Box::pin(find(backend, cx, &enforcements)).await
-    else {
-        return Ok(None);
+    let (finding, blocks_caller) = match Box::pin(find(backend, cx, &enforcements)).await {
+        Ok(Some(found)) => found,
+        Ok(None) => return Ok(None),
+        Err(_) => (UNCHECKED.to_owned(), false),
     };
+
     let flag = crate::backend::namespace_flag(&cx);
     let text = format!(
         "{finding} Run \"strongroom write{flag} identity/mfa/method/totp/admin-generate \
@@ -76,6 +80,10 @@ async fn find(
         return Ok(Some((text.to_owned(), false)));
     }
     let blocked = BTreeSet::from_iter(covered.into_iter().filter(|it| !it.1).map(|it| it.0));
+    if blocked.is_empty() && page.more {
+        return Ok(Some((UNCHECKED.to_owned(), false)));
+    }
+
     let own = own.filter(|id| blocked.contains(id));
     let blocks_caller = own.is_some();
     let own = own.map(|id| format!(" This includes your own entity {id}, so keep your token."));

@@ -175,7 +175,9 @@ async fn lockout(
     rules: Rules,
     id: &str,
 ) -> Result<Option<String>> {
-    let Ok(mut lineage) = backend.identities.lineage(cx.view).await else { return Ok(None) };
+    let Ok(mut lineage) = backend.identities.lineage(cx.view).await else {
+        return Ok(Some(coverage::UNCHECKED.to_owned()));
+    };
     let Some(own) = lineage.0.first_mut() else { return Ok(None) };
     *own = rules.into();
     let Some(own) = lineage.0.first() else { return Ok(None) };
