@@ -2,6 +2,7 @@
 
 pub(crate) mod buckets;
 mod recover;
+mod undo;
 
 use std::{path::Path, process::Command};
 

@@ -166,18 +166,20 @@ async fn wrapping_help_and_the_openapi_document_work() {
 
 #[tokio::test]
 async fn no_plugin_runs_in_a_test_copy_until_its_release() {
-    let (server, root, keys) = TestServer::unsealed(&format!("{FILE}{}", probes(""))).await;
+    let config = format!("{FILE}{}", probes(""));
+    let (original, root, keys) = TestServer::unsealed(&config).await;
     mount(&root, "probe").await;
-    let process = process_of(&root, "probe").await;
-    let snapshot = server.folder().join("a.snap");
-    for words in [&["save"][..], &["restore", "-force", "-test-copy"]] {
-        let mut command = Command::new(binary());
-        command.env_clear().env("HOME", server.folder());
-        command.env("VAULT_ADDR", server.url()).env("VAULT_TOKEN", &keys.root_token);
-        let output =
-            command.args(["operator", "snapshot"]).args(words).arg(&snapshot).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-    }
+    let snapshot = original.folder().join("a.snap");
+    crate::snapshots::run(&original, &keys.root_token, &["save"], &snapshot);
+
+    let (server, own, own_keys) = TestServer::unsealed(&config).await;
+    mount(&own, "probe").await;
+    let process = process_of(&own, "probe").await;
+    let restore = ["restore", "-force", "-test-copy"];
+    crate::snapshots::run(&server, &own_keys.root_token, &restore, &snapshot);
+    server.unseal(&keys).await;
+
+    let root = server.client(Some(&keys.root_token));
     ended(process).await;
     server
         .until("refuse the request", async |_| {

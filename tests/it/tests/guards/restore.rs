@@ -204,7 +204,7 @@ async fn restore(server: &TestServer, token: &str, flags: &str) -> (bool, String
 
 /// Returns the snapshot that the server has saved before a restore with this output.
 fn saved_before(output: &str) -> Option<&Path> {
-    output.split_once("before the restore as \"")?.1.split('"').next().map(Path::new)
+    output.split_once("the previous data as \"")?.1.split('"').next().map(Path::new)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -233,7 +233,6 @@ async fn a_restore_warns_of_replaced_recovery_keys() {
 
     let (is_done, text) = restore(&server, token, "").await;
     assert!(is_done && text.contains("recovery keys have changed"), "{text}");
-    fs::remove_file(saved_before(&text).unwrap()).unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -256,7 +255,7 @@ async fn a_restore_warns_when_it_discards_credentials_and_leases() {
     change().await;
     run(&server, &keys.root_token, &["save"], &server.folder().join("a.snap"));
     let (is_done, text) = restore(&server, &keys.root_token, "").await;
-    assert!(is_done && !text.contains("lacks") && saved_before(&text).is_none(), "{text}");
+    assert!(is_done && !text.contains("lacks") && saved_before(&text).is_some(), "{text}");
     root.read("team/db/creds/new").await.unwrap().unwrap();
     let (is_done, text) = restore(&server, &keys.root_token, "-force").await;
     assert!(is_done && text.contains("lacks leases") && text.contains("-test-copy"), "{text}");

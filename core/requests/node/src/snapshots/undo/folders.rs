@@ -214,3 +214,34 @@ impl Target<'_> {
         Failure::OfFolder(folder::failure(&self.names, error))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{File, Result, SafetyFolders, Timestamp};
+
+    async fn archive(file: File) -> Result<File> {
+        Ok(snapshot::Writer::new(file, 0, 0).unwrap().end().unwrap().finish(b"sealed").unwrap())
+    }
+
+    #[tokio::test]
+    async fn only_a_complete_file_that_leaves_room_counts() {
+        let top = tempfile::tempdir().unwrap();
+        let folders = SafetyFolders {
+            durable: vec![top.path().join("missing")],
+            temporary: vec![top.path().to_owned()],
+            storage: Some(top.path().to_owned()),
+        };
+        let files = || top.path().read_dir().unwrap().count();
+
+        let full = folders.save("a", Timestamp::now(), u64::MAX, archive).await.unwrap_err();
+        assert!(full.public.contains("missing") && full.public.contains("too little free space"));
+        let cut = |file| async { archive(file).await.inspect(|it| it.set_len(1600).unwrap()) };
+        folders.save("a", Timestamp::now(), 0, cut).await.unwrap_err();
+        assert_eq!(files(), 0);
+
+        for _ in 0..15 {
+            assert!(folders.save("a", Timestamp::now(), 0, archive).await.unwrap().is_temporary);
+        }
+        assert_eq!(files(), 11);
+    }
+}

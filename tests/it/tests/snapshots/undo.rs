@@ -1,0 +1,182 @@
+//! Tests of the safety snapshot of a restore, and of the undo that the command prints.
+
+use std::{
+    fs,
+    os::unix::fs::PermissionsExt,
+    path::{Path, PathBuf},
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::SeqCst},
+    },
+};
+
+use client::{ApiRequest, Client, Method, Transfer};
+use serde_json::{Value, json};
+
+use super::{FILE, RAFT, command, get, put, run};
+use crate::support::{TestServer, cluster_listener, free_address, mount_kv, one_recovery_key};
+
+/// Restores a file, and returns standard error, as an error if the command fails.
+fn restore(server: &TestServer, token: &str, flags: &str, file: &Path) -> Result<String, String> {
+    let words = Vec::from_iter(["restore"].into_iter().chain(flags.split_whitespace()));
+    let output = command(server, token, &words, file).output().unwrap();
+    assert_eq!(output.stdout, b"");
+
+    let text = String::from_utf8(output.stderr).unwrap();
+    if output.status.success() { Ok(text) } else { Err(text) }
+}
+
+/// Runs the first printed command, and returns its file.
+fn undo(server: &TestServer, token: &str, printed: &str) -> PathBuf {
+    let start = "    strongroom operator snapshot restore ";
+    let line = printed.lines().find_map(|line| line.strip_prefix(start)).expect(printed);
+    let (flags, file) = line.rsplit_once(' ').unwrap();
+
+    restore(server, token, flags, file.as_ref()).unwrap();
+    file.into()
+}
+
+fn save(server: &TestServer, token: &str) -> PathBuf {
+    let file = server.folder().join("a.snap");
+    run(server, token, &["save"], &file);
+    file
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_undo_brings_back_every_acknowledged_write() {
+    for (storage, listener) in [(FILE, String::new()), (RAFT, cluster_listener())] {
+        let stanza = format!("api_addr = \"http://127.0.0.1:1\"\n{storage}");
+        let (server, root, keys) = TestServer::unsealed_with_listener(&stanza, &listener).await;
+        let file = save(&server, &keys.root_token);
+        mount_kv(&root).await;
+
+        // The snapshot lacks the mount, so the restore ends this writer.
+        let written = Arc::new(AtomicUsize::new(0));
+        let write = async |client: Client, count: Arc<AtomicUsize>| {
+            let secret = json!({"data": {"k": "new"}});
+            while client.write(&format!("kv/data/{}", count.load(SeqCst)), &secret).await.is_ok() {
+                count.fetch_add(1, SeqCst);
+            }
+        };
+        let writer = tokio::spawn(write(root.without_retries(), Arc::clone(&written)));
+        server.until("the writer runs", async |_| written.load(SeqCst) > 5).await;
+        let printed = restore(&server, &keys.root_token, "", &file).unwrap();
+        writer.await.unwrap();
+        assert!(printed.starts_with("Saving the present data first."), "{printed}");
+
+        let saved = undo(&server, &keys.root_token, &printed);
+        assert_eq!(fs::metadata(saved).unwrap().permissions().mode() & 0o777, 0o600);
+        for number in 0..written.load(SeqCst) {
+            assert_eq!(get(&root, &number.to_string()).await, "new", "{number} in {storage}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_a_cluster_without_user_data_saves_nothing() {
+    let (server, root, keys) = TestServer::unsealed(FILE).await;
+    let file = fs::File::open(save(&server, &keys.root_token)).unwrap();
+    let saves = async || {
+        let request = ApiRequest::new(Method::POST, "sys/storage/raft/snapshot");
+        let reply = root.transfer(&request, Transfer::Upload(&file)).await.unwrap();
+        assert_eq!(reply.status, 204);
+        reply.notice().unwrap().contains("before-restore-")
+    };
+    assert!(!saves().await);
+
+    for (path, body) in [
+        ("cubbyhole/a", json!({"a": "b"})),
+        ("sys/policies/acl/default", json!({"policy": "path \"a\" {}"})),
+        ("auth/token/create-orphan", json!({})),
+        ("sys/namespaces/team", json!({})),
+    ] {
+        root.write(path, &body).await.unwrap();
+        assert!(saves().await, "{path}");
+    }
+}
+
+#[tokio::test]
+async fn a_corrupt_store_is_restored_with_a_warning_unless_losses_are_rejected() {
+    let (server, root, keys) = TestServer::unsealed(&format!("disable_cache = true\n{FILE}")).await;
+    mount_kv(&root).await;
+    let file = save(&server, &keys.root_token);
+    put(&root, "a", "later").await;
+    fs::write(server.folder().join("data/core/_keyring"), r#"{"Value":"AAAA"}"#).unwrap();
+
+    let refusal = restore(&server, &keys.root_token, "-reject-losses", &file).unwrap_err();
+    assert!(refusal.contains("could not be saved") && refusal.contains("400"), "{refusal}");
+    assert_eq!(get(&root, "a").await, "later");
+
+    let printed = restore(&server, &keys.root_token, "", &file).unwrap();
+    assert!(printed.contains("cannot be undone: the present data could not be saved"), "{printed}");
+    assert_eq!(get(&root, "a").await, Value::Null);
+}
+
+#[tokio::test]
+async fn a_restore_names_each_seal_whose_keys_change() {
+    let key = "ab".repeat(32);
+    let seal = format!("seal \"static\" {{\n current_key_id = \"a\"\n current_key = \"{key}\"\n}}");
+    let variables = vec![("STATE_DIRECTORY", String::new())];
+    let mut server =
+        TestServer::launch_at(free_address(), &format!("{FILE}{seal}\n"), "", variables);
+    server.ready().await;
+    let token = &server.client(None).init(&one_recovery_key()).await.unwrap().root_token;
+    server.active().await;
+    let root = server.client(Some(token));
+    mount_kv(&root).await;
+
+    let split = json!({"secret_shares": 1, "secret_threshold": 1});
+    let refusal = |file: &Path| restore(&server, token, "-reject-losses", file).unwrap_err();
+    let file = save(&server, token);
+    root.write("sys/seals/spare", &split).await.unwrap();
+    assert!(refusal(&file).contains("lacks the seal \"spare\""));
+
+    let file = save(&server, token);
+    restore(&server, token, "-reject-losses", &file).unwrap();
+    root.send(&ApiRequest::new(Method::DELETE, "sys/seals/spare")).await.unwrap().check().unwrap();
+    assert!(refusal(&file).contains("the removed seal \"spare\""));
+
+    root.write("sys/seals/spare", &split).await.unwrap();
+    let records = server.folder().join("data/core/_seals");
+    let current = fs::read(&records).unwrap();
+    let printed = restore(&server, token, "", &file).unwrap();
+    assert!(printed.contains("The emergency keys have changed"), "{printed}");
+    assert_ne!(fs::read(&records).unwrap(), current);
+
+    server.restart().await;
+    server.active().await;
+    assert!(undo(&server, token, &printed).starts_with(server.folder().join("data/_")));
+    assert_eq!(fs::read(&records).unwrap(), current);
+}
+
+#[tokio::test]
+async fn a_test_copy_refuses_its_original_and_refreshes_a_copy() {
+    const FLAGS: &str = "-force -test-copy";
+    let (original, root, keys) = TestServer::unsealed(FILE).await;
+    let token = &keys.root_token;
+    mount_kv(&root).await;
+    let file = save(&original, token);
+    put(&root, "a", "later").await;
+
+    let refusal = restore(&original, token, FLAGS, &file).unwrap_err();
+    assert!(refusal.contains("comes from this cluster"), "{refusal}");
+    assert_eq!(get(&root, "a").await, "later");
+
+    let (other, own, own_keys) = TestServer::unsealed(FILE).await;
+    mount_kv(&own).await;
+    put(&own, "a", "own").await;
+    let printed = restore(&other, &own_keys.root_token, FLAGS, &file).unwrap();
+    assert!(printed.contains("other encryption keys") && printed.contains("hold release"));
+    other.unseal(&keys).await;
+
+    let copy = other.client(Some(token));
+    restore(&other, token, FLAGS, &save(&original, token)).unwrap();
+    assert_eq!(get(&copy, "a").await, "later");
+    copy.write("sys/hold/release", &json!({})).await.unwrap();
+    restore(&other, token, FLAGS, &save(&other, token)).unwrap_err();
+    restore(&other, token, FLAGS, &file).unwrap();
+
+    undo(&other, token, &printed);
+    other.unseal(&own_keys).await;
+    assert_eq!(get(&own, "a").await, "own");
+}
