@@ -18,6 +18,7 @@ pub(crate) mod performance;
 pub(crate) mod plugin_host;
 pub(crate) mod read_state;
 pub(crate) mod versions;
+mod write_pause;
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -90,6 +91,7 @@ pub(crate) struct Active {
     pub(crate) gate: Gate,
     pub(crate) contention: Contention,
     pub(crate) detached: detached::DetachedCalls,
+    pub(crate) write_pause: write_pause::WritePause,
     pub(crate) admissions: Admissions,
     /// Members of a clustered storage with their health, as of the last check.
     pub(crate) member_health: Mutex<MemberHealth>,
@@ -153,6 +155,7 @@ impl Active {
             intents: Arc::new(IntentQueue::new()),
             contention: Contention::default(),
             detached: detached::DetachedCalls::default(),
+            write_pause: write_pause::WritePause::default(),
             admissions: Admissions::default(),
             member_health: Mutex::default(),
             health: ActiveHealth::default(),
@@ -187,11 +190,13 @@ impl Active {
     /// Commits a transaction. After a conflict ([`Error::is_conflict`]) the caller must retry with
     /// a new transaction, up to [`ATTEMPTS_MAX`] times.
     pub(crate) async fn commit(&self, transaction: Transaction) -> Result<()> {
+        self.admit_writes(&transaction, None).await?;
         self.commit_awaiting(transaction, "").await
     }
 
     /// Commits a transaction. `awaited` is the key of an intent that the caller carries out itself.
-    /// The background worker skips this intent for the duration of one attempt.
+    /// The background worker skips this intent for the duration of one attempt. The caller must have
+    /// called [`admit_writes`](Self::admit_writes).
     pub(crate) async fn commit_awaiting(
         &self,
         transaction: Transaction,

@@ -106,7 +106,7 @@ pub use crate::{
     peers::{ClusterState, PeerAccess},
     public::{PublicEndpoint, PublicHandler, is_public_path},
     readiness::{Difference, Readiness, ReadinessState},
-    recover::resume_recovery,
+    recover::{Overwrite, Replaced, resume_recovery},
     recovery::{RecoveryToken, recovery_backend},
     replication::{
         Replication, ReplicationCommand,

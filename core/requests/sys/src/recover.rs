@@ -3,19 +3,23 @@
 //! The keyring of the running cluster decrypts the snapshot (`source`). The data goes into a staging
 //! mount in many commits (`stage`), and the commit of the request decides that the recovery takes
 //! place. It turns the staging mount into the recovered mount (`mounts`), or stores the task that
-//! copies the secrets (`secrets`). A policy needs only that commit (`policies`).
+//! copies the secrets (`secrets`). A policy needs only that commit (`policies`). An overwrite first
+//! saves a safety snapshot (`undo`).
 //!
 //! Besides `sudo`, the caller needs the permissions of the requests that would do the same by hand.
 
 use std::sync::Arc;
 
 use audit::Effect;
-use logical::Operation;
+use logical::{Memo, Operation};
 use sdk::{Code, Context, Error, Flag, JsonSchema, PathAuth, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
 
-pub use self::secrets::resume_recovery;
 use self::source::Source;
+pub use self::{
+    secrets::resume_recovery,
+    undo::{Overwrite, Replaced},
+};
 use crate::{RecoveryHost, Services, permissions::Permissions};
 
 mod mounts;
@@ -23,8 +27,10 @@ mod policies;
 mod secrets;
 mod source;
 mod stage;
+mod undo;
 
-const PARAMETERS: [&str; 6] = ["mount", "kv", "policy", "dry_run", "overwrite", "force"];
+const PARAMETERS: [&str; 7] =
+    ["mount", "kv", "policy", "dry_run", "overwrite", "force", "reject_losses"];
 
 /// Maximum number of recovered secrets that get audit entries of their own.
 const AUDITED_MAX: usize = 10_000;
@@ -42,10 +48,12 @@ struct Input {
     policy: String,
     /// Whether to validate the request without changing anything.
     dry_run: bool,
-    /// Whether an existing mount, secret or policy is replaced. Its current content is lost.
+    /// Whether an existing mount, secret or policy is replaced. The server saves a snapshot first.
     overwrite: bool,
     /// Whether to accept a snapshot whose completeness cannot be verified.
     force: bool,
+    /// Whether to refuse an overwrite if the current data cannot be saved first.
+    reject_losses: bool,
 }
 
 #[derive(Clone, Default, JsonSchema, Serialize)]
@@ -139,8 +147,8 @@ impl Recovery<'_> {
         }
     }
 
-    /// Keeps the result of reading the snapshot, and returns the conflict that repeats the handler.
-    /// Reading has no time limit, so the token, its policies and the time must be checked again.
+    /// Keeps the result of a slow step, and returns the conflict that repeats the handler.
+    /// The step has no time limit, so the token, its policies and the time must be checked again.
     fn repeat_with<T: Send + 'static>(&self, prepared: T) -> Error {
         self.cx.memo.insert((), prepared);
         mount::conflict()
@@ -171,13 +179,13 @@ impl Output {
         Self { recovered: 1, replaced: replaces.into(), skipped: 0, names, warnings }
     }
 
-    fn reply(&self) -> Result<Reply<Self>> {
+    fn reply(&self, memo: &Memo) -> Result<Reply<Self>> {
         let mut reply = Reply::new(self)?.audited(&["names"], &[]);
         if self.replaced > 0 {
             reply = reply.with_warning(
                 "Overwriting discards the versions and changes that came after the snapshot.",
             );
         }
-        Ok(self.warnings.iter().fold(reply, Reply::with_warning))
+        Ok(self.warnings.iter().chain(&undo::warnings(memo)).fold(reply, Reply::with_warning))
     }
 }

@@ -5,10 +5,10 @@ use std::{fs::File, sync::Arc};
 use async_trait::async_trait;
 use barrier::Transaction;
 use jiff::Timestamp;
-use logical::{Error, Namespace, Result};
+use logical::{Error, Memo, Namespace, Result};
 use plugin_api::EntryStream;
 
-use crate::{SavedSnapshot, SnapshotSchedule};
+use crate::{Overwrite, SavedSnapshot, SnapshotSchedule};
 
 /// Operations of the node on snapshots. They work with every storage.
 #[async_trait]
@@ -74,7 +74,12 @@ pub trait RecoveryHost: Send + Sync {
     fn begin(&self) -> Transaction;
 
     /// Commits a transaction, unless the activation has ended or the namespace was deleted.
-    async fn commit(&self, transaction: Transaction) -> Result<()>;
+    /// The `memo` of a request lets it pass that request's write pause.
+    async fn commit(&self, transaction: Transaction, memo: Option<&Memo>) -> Result<()>;
+
+    /// Pauses other writers until the request with this memo ends, and saves a safety snapshot. Returns
+    /// texts for the operator: the undo command, or what could not be saved. Call it once per request.
+    async fn save_first(&self, overwrite: Overwrite<'_>, memo: &Memo) -> Result<Vec<String>>;
 
     /// Pauses or resumes the tasks of the mount with this data prefix. A pause ends with the
     /// activation.

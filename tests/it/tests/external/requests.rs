@@ -5,6 +5,7 @@ use std::process::Command;
 use client::ApiRequest;
 use futures_util::future::join_all;
 use serde_json::json;
+use testkit::poll::until;
 
 use super::{assert_error, data, ended, get, mount, probes, process_of, put, start};
 use crate::{
@@ -206,4 +207,32 @@ async fn the_plugin_of_a_recovered_mount_runs_after_its_release() {
     assert!(get(&root, "probe/keys/a").await.text.contains("was recovered"));
     root.write("sys/hold/release", &json!({})).await.unwrap();
     assert_eq!(data(&root, "probe/keys/a").await["value"], "saved");
+}
+
+#[tokio::test]
+async fn a_recovery_waits_for_the_running_requests_of_a_plugin() {
+    let (server, root, keys) = TestServer::unsealed(&format!("{FILE}{}", probes(""))).await;
+    let root = root.without_retries();
+    mount(&root, "probe").await;
+    root.write("probe/keys/count", &json!({"value": "0"})).await.unwrap();
+    let file = server.folder().join("a.snap");
+    crate::snapshots::run(&server, &keys.root_token, &["save"], &file);
+
+    let signal = server.folder().join("continue");
+    let slow = put(&root, "probe/fault/await-file", json!({"value": signal}));
+    let recovery = async {
+        let count = async || get(&root, "probe/keys/count").await;
+        until("the request runs", async || text(&count().await, "/data/value") == "1").await;
+        let arguments = ["recover", "-mount=probe", "-overwrite", "-reject-losses"];
+        let mut command = crate::snapshots::command(&server, &keys.root_token, &arguments, &file);
+        let output = tokio::task::spawn_blocking(move || command.output());
+
+        until("the mount pauses", async || count().await.text.contains("is replacing")).await;
+        assert!(!output.is_finished());
+        std::fs::write(&signal, "").unwrap();
+        output.await.unwrap().unwrap()
+    };
+
+    let (reply, output) = tokio::join!(slow, recovery);
+    assert!(reply.status.is_success() && output.status.success(), "{}: {output:?}", reply.text);
 }

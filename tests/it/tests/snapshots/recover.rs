@@ -1,5 +1,7 @@
 //! Tests of `operator snapshot recover` with real servers.
 
+mod undo;
+
 use serde_json::{Value, json};
 
 use super::{FILE, command, data, put, run};

@@ -68,6 +68,11 @@ async fn run_some(active: &Arc<Active>, is_chosen: fn(&Mount) -> bool) {
 }
 
 async fn run_mount(active: Arc<Active>, namespace: Arc<NamespaceState>, mount: Arc<Mount>) {
+    // A paused commit would delay the next round of all mounts.
+    if active.write_pause.check_mount(&mount).is_err() {
+        return;
+    }
+
     let maintenance = Work::Periodic(&mount).run(&active, &namespace, active.clock.now());
     if let Err(error) = run_in_time(&active, maintenance).await
         && error.code != Code::Standby

@@ -153,6 +153,7 @@ async fn revoke_stored(
 async fn call(active: &Active, request: &Authorized<'_>, memo: &Memo) -> Result<Response> {
     let transaction = active.begin();
     let view = request.identified.namespace().view(&transaction);
+    active.write_pause.check_mount(&request.target.mount)?;
     // The call counts already, so the mount keeps its data if it is disabled after this check.
     if !request.target.mount.is_enabled(&view).await? {
         return Err(Error::invalid("the mount was disabled during the request"));

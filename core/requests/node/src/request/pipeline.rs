@@ -183,6 +183,7 @@ async fn attempt<'r>(
             Box::pin(end_token(decided, &transaction)).await?;
         }
         turn.admit(&active.contention, &transaction)?;
+        admit_writes(active, decided, &transaction, memo).await?;
         let (has_writes, awaited) = (transaction.has_writes(), decided.awaited_intent(&result));
         effects::commit(active, decided, transaction, awaited, memo, effects).await?;
         *committed = has_writes;
@@ -197,6 +198,27 @@ async fn attempt<'r>(
         active.metrics.logged_in(start);
     }
     result.and_then(|response| for_client(decided, response))
+}
+
+/// Returns a conflict if a request writes to what a recovery replaces or has replaced.
+async fn admit_writes(
+    active: &Active,
+    decided: &Decided<'_>,
+    transaction: &Transaction,
+    memo: &Memo,
+) -> Result<()> {
+    let Decided::Allowed(request) = decided else { return Ok(()) };
+    if !transaction.has_writes() {
+        return Ok(());
+    }
+    active.admit_writes(transaction, Some(memo)).await?;
+
+    // A slow handler can outlast a whole recovery.
+    let routed = &request.target.mount;
+    match request.identified.namespace().mounts.at(routed.path()) {
+        Some(current) if current.record.uuid != routed.record.uuid => Err(mount::conflict()),
+        Some(_) | None => Ok(()),
+    }
 }
 
 /// Returns why a request is refused, whoever has sent it.

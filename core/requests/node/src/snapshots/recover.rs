@@ -5,11 +5,11 @@ use std::{fs::File, sync::Arc};
 use async_trait::async_trait;
 use barrier::Transaction;
 use bytes::Bytes;
-use logical::{Error, Result};
+use logical::{Error, Memo, Result};
 use plugin_api::EntryStream;
-use sys::RecoveryHost;
+use sys::{Overwrite, RecoveryHost};
 
-use super::{archive::ArchiveEntries, blocking, checksums};
+use super::{archive::ArchiveEntries, blocking, checksums, undo::not_saved};
 use crate::{
     active::{Active, cluster_record::CLUSTER, namespaces::NamespaceState},
     errors::seal_error,
@@ -24,6 +24,20 @@ pub(crate) struct Host {
 }
 
 impl Host {
+    /// Returns the command that recovers the same object again, without the program and the file.
+    fn undo_command(&self, flag: &str, name: &str) -> Result<String> {
+        let argument = |flag: &str, value: &str| match shlex::try_quote(value) {
+            Ok(value) => Ok(format!(" -{flag}={value}")),
+            Err(error) => Err(Error::invalid(format!("{flag} is invalid: {error}"))),
+        };
+
+        let namespace = match &*self.namespace.namespace.path {
+            "" => String::new(),
+            path => argument("namespace", path)?,
+        };
+        Ok(format!("operator snapshot recover{namespace}{} -overwrite", argument(flag, name)?))
+    }
+
     /// Compares the checksums that a seal has encrypted. Returns `None` if no seal decrypts them.
     async fn matches_seal(&self, summary: &snapshot::Summary) -> Result<Option<bool>> {
         let archives = &self.archives;
@@ -94,9 +108,28 @@ impl RecoveryHost for Host {
         self.active.begin()
     }
 
-    async fn commit(&self, transaction: Transaction) -> Result<()> {
+    async fn commit(&self, transaction: Transaction, memo: Option<&Memo>) -> Result<()> {
         self.namespace.admit(&transaction, true).await?;
-        self.active.commit(transaction).await
+        self.active.admit_writes(&transaction, memo).await?;
+        self.active.commit_awaiting(transaction, "").await
+    }
+
+    async fn save_first(&self, overwrite: Overwrite<'_>, memo: &Memo) -> Result<Vec<String>> {
+        let Overwrite { paused, flag, name, rejects_losses } = overwrite;
+        let command = self.undo_command(flag, name)?;
+
+        let mut texts = Vec::new();
+        if let Some(replaced) = paused
+            && let Err(error) = self.active.pause_writes(replaced, memo).await
+        {
+            texts.push(not_saved(&error, rejects_losses)?);
+        }
+
+        match self.archives.save_first(&self.active).await {
+            Ok(saved) => texts.extend(saved.map(|saved| saved.undo_by(&command))),
+            Err(error) => texts.push(not_saved(&error, rejects_losses)?),
+        }
+        Ok(texts)
     }
 
     fn pause_tasks(&self, prefix: &str, is_paused: bool) {

@@ -11,7 +11,7 @@ use policy::Capability;
 use sdk::{Code, Error, Reply, Result};
 use serde_json::{Value, json};
 
-use super::{AUDITED_MAX, Output, Recovery, source::Source, stage::Stage};
+use super::{AUDITED_MAX, Output, Recovery, Replaced, source::Source, stage::Stage};
 use crate::kv::location::data_path;
 
 /// A mount whose data is staged. All attempts of the request share it.
@@ -42,7 +42,9 @@ pub(super) async fn recover(recovery: &Recovery<'_>) -> Result<Reply<Output>> {
     // The policies and the mount table may have changed while the data was staged.
     require(recovery, &staged.record, replaced.as_deref())?;
     if !input.dry_run {
-        if replaced.is_some() {
+        if let Some(replaced) = &replaced {
+            let paused = Replaced::Mount(replaced.record.uuid.clone());
+            recovery.save_first("mount", &input.mount, Some(paused)).await?;
             sys.leases.revoke_prefix(cx.view, &path, RevokeMode::Queued, cx.now).await?;
         }
         recovery.audit(path.clone(), &staged.paths);
@@ -52,7 +54,7 @@ pub(super) async fn recover(recovery: &Recovery<'_>) -> Result<Reply<Output>> {
     if replaced.is_some() {
         warnings.push("Overwriting a mount revokes its leases.".to_owned());
     }
-    Output::of_one(&path, replaced.is_some(), warnings).reply()
+    Output::of_one(&path, replaced.is_some(), warnings).reply(cx.memo)
 }
 
 /// Checks the recovery, and copies the data into a staging mount.

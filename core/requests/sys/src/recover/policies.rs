@@ -5,7 +5,7 @@ use logical::{Data, Operation, View};
 use mount::NamespaceView;
 use sdk::{Error, Reply, Result};
 
-use super::{Output, Recovery, source::not_found};
+use super::{Output, Recovery, Replaced, source::not_found};
 use crate::permissions::parameter;
 
 pub(super) async fn recover(recovery: &Recovery<'_>) -> Result<Reply<Output>> {
@@ -42,10 +42,15 @@ pub(super) async fn recover(recovery: &Recovery<'_>) -> Result<Reply<Output>> {
     let version = saved.version.max(cas.unwrap_or(0) + 1);
     Policies::import(view, &PolicyRecord { version, ..saved })?;
     if !input.dry_run {
+        if replaces {
+            let namespace_prefix = sys.namespace.storage_prefix();
+            let paused = Replaced::Policy { namespace_prefix, name: name.clone() };
+            recovery.save_first("policy", &name, Some(paused)).await?;
+        }
         recovery.audit(api, &[]);
         recovery.log(format!("policy {name}"));
     }
-    Output::of_one(&name, replaces, Vec::new()).reply()
+    Output::of_one(&name, replaces, Vec::new()).reply(cx.memo)
 }
 
 async fn read(recovery: &Recovery<'_>, name: &str) -> Result<PolicyRecord> {

@@ -17,7 +17,10 @@ use sdk::{Error, Reply, Result};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{AUDITED_MAX, Output, Recovery, mounts::check_moved, source::not_found, stage::Stage};
+use super::{
+    AUDITED_MAX, Output, Recovery, Replaced, mounts::check_moved, source::not_found, stage::Stage,
+    undo,
+};
 use crate::{kv::location::Location, permissions::parameter};
 
 /// Maximum number of paths in a response.
@@ -79,8 +82,19 @@ pub(super) async fn recover(recovery: &Recovery<'_>) -> Result<Reply<Output>> {
         ));
     }
     if input.dry_run {
-        return staged.output.reply();
+        return staged.output.reply(cx.memo);
     }
+
+    if staged.output.replaced > 0 {
+        // The task skips a secret that has changed since it was staged. Only a secret without versions
+        // can change before the safety snapshot, and change back unnoticed.
+        let paused = (!staged.target.is_versioned).then(|| Replaced::Secrets {
+            data_prefix: staged.target.mount.data_prefix().to_owned(),
+            path: staged.target.path.clone(),
+        });
+        recovery.save_first("kv", &input.kv, paused).await?;
+    }
+
     let key = staging::task_key(&staged.stage.uuid);
     cx.view
         .put(&key, sdk::encode(&key, &Task { mount, progress: RecoveryProgress::default() })?)?;
@@ -245,7 +259,7 @@ pub(super) async fn finish(memo: &Memo) -> Result<Reply<Output>> {
         let attempt = async {
             let transaction = stage.host.begin();
             let state = step(&stage.view(&transaction), &stage.uuid).await?;
-            stage.host.commit(transaction).await.map(|()| state)
+            stage.host.commit(transaction, Some(memo)).await.map(|()| state)
         };
         match attempt.await {
             Ok(Step::Continues) => conflicts = 0,
@@ -255,7 +269,9 @@ pub(super) async fn finish(memo: &Memo) -> Result<Reply<Output>> {
             Err(error) => {
                 let text = "the recovery was interrupted, and the active node finishes it in the \
                             background; check the secrets before you repeat the request";
-                return Err(Error::unconfirmed(text, error.with_cause()));
+                let mut lines = vec![text.to_owned()];
+                lines.extend(undo::warnings(memo));
+                return Err(Error::unconfirmed(lines.join("\n"), error.with_cause()));
             }
         }
     };
@@ -269,7 +285,7 @@ pub(super) async fn finish(memo: &Memo) -> Result<Reply<Output>> {
              new content."
         ));
     }
-    output.reply()
+    output.reply(memo)
 }
 
 /// Does one step of the task at `key` if it belongs to a staging mount, and reports whether it does.

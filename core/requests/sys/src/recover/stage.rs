@@ -85,7 +85,7 @@ impl Stage {
         let batch = std::mem::replace(batch, self.host.begin());
         (self.writes, self.bytes, self.is_stored) = (0, 0, true);
         let text = "nothing was recovered";
-        self.host.commit(batch).await.map_err(|error| match error.code {
+        self.host.commit(batch, None).await.map_err(|error| match error.code {
             // Only the fate of staged data is unknown. A conflict must not repeat the handler,
             // because the snapshot is still being read.
             Code::Unconfirmed | Code::Conflict => {

@@ -25,13 +25,15 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["overwrite"],
         FlagType::Bool,
-        "Replace an existing mount, secret or policy. Its current content is lost.",
+        "Replace an existing mount, secret or policy. The server saves a snapshot first, and the \
+         command prints how to undo the change.",
     ),
     Flag::new(
         &["force"],
         FlagType::Bool,
         "Accept a snapshot of this cluster even if no current key can decrypt its checksums.",
     ),
+    super::REJECT_LOSSES,
 ];
 
 pub(super) const COMMAND: Command = Command {
@@ -65,11 +67,16 @@ fn run(args: &Args) -> Outcome {
     };
     let mut request =
         ApiRequest::new(Method::POST, "sys/storage/raft/snapshot-recover").query(kind, name);
-    for flag in ["dry-run", "overwrite", "force"].into_iter().filter(|flag| args.flags.is(flag)) {
+    for flag in ["dry-run", "overwrite", "force", "reject-losses"]
+        .into_iter()
+        .filter(|flag| args.flags.is(flag))
+    {
         request = request.query(flag.replace('-', "_"), "true");
     }
-    let (file, session) = (super::open(args)?, Session::open(args)?.without_wrapping());
+    let file = super::open(args)?;
+    let session = Session::open(args)?.without_wrapping();
     let progress = Progress::reading("Recovering from the snapshot", &file);
+    let session = session.reporting(&progress);
     let context = "Error recovering from the snapshot";
     let reply = session.transfer(context, &request, Transfer::Upload(&file)).map_err(explain)?;
     drop(progress);

@@ -16,6 +16,7 @@ use crate::tests::{
 
 mod faults;
 mod guards;
+mod undo;
 
 const RECOVER: &str = "sys/storage/raft/snapshot-recover";
 

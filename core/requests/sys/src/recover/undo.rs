@@ -1,0 +1,102 @@
+//! Saves a safety snapshot before a recovery overwrites an object.
+
+use access::Policies;
+use engine_kv::kv::SecretEntry;
+use logical::{Error, Memo, Namespace, Result, warn_early};
+use mount::keys;
+
+use super::Recovery;
+
+/// An object whose writes pause while a recovery replaces it.
+#[derive(Clone, Eq, PartialEq)]
+pub enum Replaced {
+    /// The record, data and tasks of the mount with this UUID.
+    Mount(String),
+    /// A KV secret or folder.
+    Secrets {
+        /// Folder of the mount's data.
+        data_prefix: String,
+        /// Path below the mount. The path of a folder is empty or ends in a slash.
+        path: String,
+    },
+    /// An ACL policy.
+    Policy {
+        /// Storage prefix of the namespace.
+        namespace_prefix: String,
+        /// Name of the policy.
+        name: String,
+    },
+}
+
+/// A recovery that is about to overwrite an object.
+pub struct Overwrite<'a> {
+    /// `None` if writes can continue, because the recovery skips what they change.
+    pub paused: Option<&'a Replaced>,
+    /// The flag that names the object in the undo command, such as `mount`.
+    pub flag: &'static str,
+    /// The value of that flag.
+    pub name: &'a str,
+    /// Whether a failed save refuses the recovery.
+    pub rejects_losses: bool,
+}
+
+/// The outcome of the save, which all later attempts of the request share.
+#[derive(Clone)]
+struct Saved {
+    paused: Option<Replaced>,
+    /// The texts that the client has not received yet.
+    warnings: Vec<String>,
+}
+
+impl Replaced {
+    /// Reports whether a storage key belongs to the object.
+    pub fn contains(&self, key: &str) -> bool {
+        match self {
+            Self::Mount(uuid) => keys::owner(key, None).mount == Some(uuid.as_str()),
+            Self::Secrets { data_prefix, path } => Namespace::split_key(key)
+                .1
+                .strip_prefix(data_prefix)
+                .and_then(SecretEntry::parse)
+                .and_then(|entry| entry.path.strip_prefix(path))
+                .is_some_and(|rest| rest.is_empty() || path.is_empty() || path.ends_with('/')),
+            Self::Policy { namespace_prefix, name } => {
+                key.strip_prefix(namespace_prefix).and_then(Policies::name_in_key)
+                    == Some(name.as_str())
+            }
+        }
+    }
+}
+
+impl Recovery<'_> {
+    /// Saves the safety snapshot and repeats the handler, unless an earlier attempt has done so. The
+    /// handler calls this after its last check.
+    pub(super) async fn save_first(
+        &self,
+        flag: &'static str,
+        name: &str,
+        paused: Option<Replaced>,
+    ) -> Result<()> {
+        match self.cx.memo.get::<_, Saved>(&()) {
+            Some(saved) if saved.paused == paused => return Ok(()),
+            Some(_) => {
+                return Err(Error::invalid(
+                    "another mount has taken the path meanwhile, so nothing was recovered; run the \
+                     command again",
+                ));
+            }
+            None => {}
+        }
+
+        let rejects_losses = self.input.reject_losses;
+        let overwrite = Overwrite { paused: paused.as_ref(), flag, name, rejects_losses };
+        let texts = self.host(true)?.save_first(overwrite, self.cx.memo).await?;
+
+        let warnings = texts.into_iter().filter_map(warn_early).collect();
+        Err(self.repeat_with(Saved { paused, warnings }))
+    }
+}
+
+/// Returns the texts about the safety snapshot that belong in the response.
+pub(super) fn warnings(memo: &Memo) -> Vec<String> {
+    memo.get::<_, Saved>(&()).map(|saved| saved.warnings).unwrap_or_default()
+}
