@@ -22,3 +22,4 @@ pub(crate) mod site;
 mod storages;
 mod tokens;
 mod transfer;
+mod undo;

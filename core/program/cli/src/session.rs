@@ -219,7 +219,12 @@ impl Session {
         self.send_with(&client.with_wrap_ttl("").without_retries(), request)
     }
 
-    fn send_with(&self, client: &Client, request: &ApiRequest) -> Result<Reply, client::Error> {
+    /// Sends a request with a changed [`client`](Self::client).
+    pub(crate) fn send_with(
+        &self,
+        client: &Client,
+        request: &ApiRequest,
+    ) -> Result<Reply, client::Error> {
         let invalid = |failure: Failure| {
             client::Error::Settings(failure.text().unwrap_or_default().to_owned())
         };

@@ -109,7 +109,7 @@ pub use crate::{
     recover::{Overwrite, Replaced, resume_recovery},
     recovery::{RecoveryToken, recovery_backend},
     replication::{
-        Replication, ReplicationCommand,
+        FollowCommand, Replication, ReplicationCommand,
         handover::Handover,
         status::{
             ComparisonStatus, CopyStatus, Following, RemoteCluster, ReplicationDetails,

@@ -11,7 +11,7 @@ pub(crate) mod surface;
 
 use async_trait::async_trait;
 use barrier::Transaction;
-use logical::{Call, View};
+use logical::{Call, Memo, View};
 use replication::{
     Kind,
     link::{IssuedToken, TokenRequest},
@@ -39,6 +39,17 @@ pub trait Replication: Send + Sync {
         kind: Kind,
         command: ReplicationCommand<'_>,
     ) -> Result<()>;
+
+    /// Saves a safety snapshot, and then carries out a command. Returns the warning about the
+    /// snapshot, unless the client has received it already.
+    async fn follow(
+        &self,
+        transaction: &Transaction,
+        kind: Kind,
+        command: FollowCommand<'_>,
+        rejects_losses: bool,
+        memo: &Memo,
+    ) -> Result<Option<String>>;
 
     /// Creates the activation token of a new secondary.
     async fn issue_token(
@@ -75,12 +86,6 @@ pub enum ReplicationCommand<'a> {
     DisablePrimary,
     /// Ends the link to the secondary with this ID.
     Revoke(&'a str),
-    /// Makes the cluster a secondary, with this activation token.
-    EnableSecondary(&'a str),
-    /// Makes a secondary follow the primary of this activation token.
-    UpdateToken(&'a str),
-    /// Makes a secondary look for its primary at these addresses, or at the known ones.
-    UpdateAddresses(&'a [String]),
     /// Makes a secondary a primary.
     Promote {
         /// Address that the new primary gives to its secondaries.
@@ -90,10 +95,21 @@ pub enum ReplicationCommand<'a> {
     },
     /// Ends the replication of a secondary, which keeps its data.
     DisableSecondary,
-    /// Makes a secondary request a full copy.
-    Reindex,
     /// Makes a secondary connect again.
     Recover,
+}
+
+/// A command that lets a primary replace the data of this cluster.
+#[derive(Clone, Copy)]
+pub enum FollowCommand<'a> {
+    /// Makes the cluster a secondary, with this activation token.
+    Enable(&'a str),
+    /// Makes a secondary follow the primary of this activation token.
+    UpdateToken(&'a str),
+    /// Makes a secondary look for its primary at these addresses, or at the known ones.
+    UpdateAddresses(&'a [String]),
+    /// Makes a secondary request a full copy.
+    Reindex,
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {

@@ -35,7 +35,8 @@ pub use crate::{
     sender::Sender,
     source::{Filter, Source},
     state::{
-        Consent, has_marked_stage, permit_copy, reset, set_position, stored_filter, stored_position,
+        Consent, has_marked_stage, permit_copy, reset, set_position, stored_filter,
+        stored_position, withdraw_consent,
     },
     target::Target,
 };

@@ -67,6 +67,11 @@ pub async fn has_marked_stage(barrier: &Barrier, kind: Kind) -> Result<bool> {
 /// [`Receiver::recover`](crate::Receiver::recover) must have finished its stage.
 pub fn reset(transaction: &Transaction, kind: Kind) {
     transaction.delete(&state_key(kind));
+    withdraw_consent(transaction, kind);
+}
+
+/// Deletes the operator's consent to a full copy. A running connection keeps its consent.
+pub fn withdraw_consent(transaction: &Transaction, kind: Kind) {
     transaction.delete(&consent_key(kind));
 }
 

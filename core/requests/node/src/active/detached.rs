@@ -30,6 +30,10 @@ impl DetachedCalls {
         DetachedCall { counts: Arc::clone(&self.counts), mount: mount.to_owned() }
     }
 
+    pub(crate) fn has_any(&self) -> bool {
+        !self.counts.lock().is_empty()
+    }
+
     pub(crate) fn has_any_of(&self, mount: &str) -> bool {
         self.counts.lock().contains_key(mount)
     }

@@ -1,4 +1,4 @@
-//! Pauses the writes to the object that a recovery replaces, so that the safety snapshot has them all.
+//! Pauses the writes to what a recovery or a join replaces, so that the safety snapshot has them all.
 //!
 //! A paused commit waits, and then fails with a conflict, so its request runs again on the recovered
 //! object. Reads and all other commits continue.
@@ -15,7 +15,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::active::Active;
+use crate::active::{Active, gate::Invalidation};
 
 /// Maximum time for which a commit waits for a recovery. Clients wait 60 s by default.
 const WAIT_MAX: Duration = Duration::from_secs(30);
@@ -58,6 +58,7 @@ impl WritePause {
     pub(crate) fn check_mount(&self, mount: &Mount) -> Result<()> {
         match &self.state.lock().replaced {
             Some(Replaced::Mount(uuid)) if *uuid == mount.record.uuid => Err(being_replaced()),
+            Some(Replaced::All) => Err(being_replaced()),
             _ => Ok(()),
         }
     }
@@ -92,7 +93,11 @@ impl Active {
         state.lock().replaced = Some(replaced.clone());
 
         // A plugin may have changed a password, and must still be able to store it.
-        let is_busy = || matches!(replaced, Replaced::Mount(it) if self.detached.has_any_of(it));
+        let is_busy = || match replaced {
+            Replaced::All => self.detached.has_any(),
+            Replaced::Mount(uuid) => self.detached.has_any_of(uuid),
+            Replaced::Secrets { .. } | Replaced::Policy { .. } => false,
+        };
         let idle = timeout(PLUGIN_WAIT_MAX, async {
             while is_busy() {
                 sleep(PLUGIN_POLL_PERIOD).await;
@@ -107,7 +112,7 @@ impl Active {
         };
         earlier.closed().await;
 
-        let text = "the changes of a running request to the mount could not be saved";
+        let text = "the changes of a running request to a plugin could not be saved";
         idle.map_err(|late| Error::unavailable(text, late))
     }
 
@@ -118,7 +123,12 @@ impl Active {
         transaction: &Transaction,
         memo: Option<&Memo>,
     ) -> Result<()> {
-        let Some(mut pause) = self.write_pause.enter(transaction, memo) else { return Ok(()) };
+        let Some(mut pause) = self.write_pause.enter(transaction, memo) else {
+            // A slow handler can outlast the pause of a join.
+            let is_late = self.gate.invalidation() == Some(Invalidation::NewRole)
+                && transaction.changes_any(|key| Replaced::All.contains(key));
+            return if is_late { Err(being_replaced()) } else { Ok(()) };
+        };
         let has_ended = Box::pin(timeout(WAIT_MAX, pause.changed())).await.is_ok();
 
         // After a commit with an unknown outcome, the mount table may still have the replaced mount.
@@ -130,6 +140,7 @@ impl Active {
 }
 
 fn being_replaced() -> Error {
-    let text = "a recovery from a snapshot is replacing this data; retry the request";
+    let text =
+        "replication or a recovery from a snapshot is replacing this data; retry the request";
     Error::unavailable(text, "writes are paused for the safety snapshot")
 }

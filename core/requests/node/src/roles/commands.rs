@@ -1,5 +1,7 @@
 //! The commands of `sys/replication/`: which role permits them, and what they write.
 
+mod follow;
+
 use std::{
     sync::{Arc, Weak},
     time::Duration,
@@ -8,13 +10,15 @@ use std::{
 use async_trait::async_trait;
 use barrier::Transaction;
 use jiff::Timestamp;
-use logical::{Error, Result, View};
+use logical::{Error, Memo, Result, View};
 use mount::{MountClass, TransactionView};
 use replication::{
-    Consent, Kind, Mode, Phase, Role, Unfinished,
+    Kind, Mode, Phase, Role, Unfinished,
     link::{IssuedToken, Links, TokenRequest, parse_address},
 };
-use sys::{Handover, PathFilters, Replication, ReplicationCommand, ReplicationStatus};
+use sys::{
+    FollowCommand, Handover, PathFilters, Replication, ReplicationCommand, ReplicationStatus,
+};
 use tokio::time::timeout;
 
 use super::{begin::failed, status, transfers::log_of};
@@ -74,6 +78,17 @@ impl Replication for NodeControl {
         self.command(transaction, kind).await?.run(command).await
     }
 
+    async fn follow(
+        &self,
+        transaction: &Transaction,
+        kind: Kind,
+        command: FollowCommand<'_>,
+        rejects_losses: bool,
+        memo: &Memo,
+    ) -> Result<Option<String>> {
+        self.command(transaction, kind).await?.follow(command, rejects_losses, memo).await
+    }
+
     async fn issue_token(
         &self,
         transaction: &Transaction,
@@ -115,10 +130,7 @@ impl<'a> Command<'a> {
         kind: Kind,
     ) -> Result<Self> {
         let role = Role::read(transaction, kind).await?;
-        if active.gate.invalidation().is_some() {
-            let text = "the server is loading its state again; retry the request";
-            return Err(Error::unavailable(text, "the activation has ended"));
-        }
+        check_activation(active)?;
         let (links, requests) = (node.replication.links(active), node.replication.requests.clone());
         let node = node.weak_self.clone();
         Ok(Self { node, active: Arc::clone(active), links, requests, transaction, kind, role })
@@ -144,13 +156,6 @@ impl<'a> Command<'a> {
                 self.change_to(&Role::default()).await
             }
             ReplicationCommand::Revoke(id) => self.revoke(id).await,
-            ReplicationCommand::EnableSecondary(token) => self.enable_secondary(token).await,
-            ReplicationCommand::UpdateToken(token) => self.update_token(token).await,
-            ReplicationCommand::UpdateAddresses(addresses) => {
-                self.require(Mode::Secondary)?;
-                replication::permit_copy(self.transaction, kind, Consent::IfDiverged);
-                self.links.update_addresses(view, kind, addresses).await
-            }
             ReplicationCommand::Promote { primary_cluster_addr, force } => {
                 self.promote(primary_cluster_addr, force).await
             }
@@ -158,30 +163,10 @@ impl<'a> Command<'a> {
                 self.require_data("disabled").await?;
                 self.change_to(&Role::new(Mode::Disabled, Some(Unfinished::Departure))).await
             }
-            ReplicationCommand::Reindex => {
-                self.require(Mode::Secondary)?;
-                replication::permit_copy(self.transaction, kind, Consent::Always);
-                self.reconnect_on_commit();
-                Ok(())
-            }
             ReplicationCommand::Recover => {
                 self.reconnect_on_commit();
                 Ok(())
             }
-        }
-    }
-
-    async fn update_token(&self, token: &str) -> Result<()> {
-        self.require(Mode::Secondary)?;
-        let filter = replication::stored_filter(&self.active.barrier, self.kind).await;
-        let is_filtered = filter.map_err(failed)? != 0;
-        let registration = self.links.register(self.kind, token, is_filtered).await?;
-        let relays = registration.relays;
-        self.links.become_secondary(&TransactionView(self.transaction), registration).await?;
-        replication::permit_copy(self.transaction, self.kind, Consent::IfDiverged);
-        match relays == self.role.relays {
-            true => Ok(()),
-            false => self.change_to(&Role { relays, ..self.role.clone() }).await,
         }
     }
 
@@ -299,24 +284,6 @@ impl<'a> Command<'a> {
         Ok(())
     }
 
-    async fn enable_secondary(&self, token: &str) -> Result<()> {
-        self.require(Mode::Disabled)?;
-        if self.kind == Kind::Dr
-            && Role::read(self.transaction, Kind::Performance).await?.mode != Mode::Disabled
-        {
-            return Err(Error::invalid(
-                "a DR secondary gets the performance role of its primary; disable performance \
-                 replication on this cluster first",
-            ));
-        }
-        // This spends the token, so it comes after all checks.
-        let registration = self.links.register(self.kind, token, false).await?;
-        let role = Role { relays: registration.relays, ..Role::new(Mode::Secondary, None) };
-        self.links.become_secondary(&TransactionView(self.transaction), registration).await?;
-        replication::reset(self.transaction, self.kind);
-        self.change_to(&role).await
-    }
-
     async fn promote(&self, address: Option<&str>, force: bool) -> Result<()> {
         self.require_data("promoted").await?;
         let parsed = address.map(|text| parse_address("primary_cluster_addr", text)).transpose()?;
@@ -406,6 +373,14 @@ impl<'a> Command<'a> {
         let (links, kind) = (self.links.clone(), self.kind);
         self.transaction.on_commit(Box::new(move || links.reconnect(kind)));
     }
+}
+
+fn check_activation(active: &Active) -> Result<()> {
+    if active.gate.invalidation().is_some() {
+        let text = "the server is loading its state again; retry the request";
+        return Err(Error::unavailable(text, "the activation has ended"));
+    }
+    Ok(())
 }
 
 fn refusal(successor: &str, why: &str) -> Error {

@@ -1,15 +1,18 @@
 //! Saves a safety snapshot before a recovery overwrites an object.
 
 use access::Policies;
+use barrier::Class;
 use engine_kv::kv::SecretEntry;
 use logical::{Error, Memo, Namespace, Result, warn_early};
 use mount::keys;
 
 use super::Recovery;
 
-/// An object whose writes pause while a recovery replaces it.
+/// An object whose writes pause while a recovery or a join replaces it.
 #[derive(Clone, Eq, PartialEq)]
 pub enum Replaced {
+    /// All entries that a primary can send.
+    All,
     /// The record, data and tasks of the mount with this UUID.
     Mount(String),
     /// A KV secret or folder.
@@ -52,6 +55,7 @@ impl Replaced {
     /// Reports whether a storage key belongs to the object.
     pub fn contains(&self, key: &str) -> bool {
         match self {
+            Self::All => keys::known_rule(key).is_none_or(|rule| rule.class != Class::Private),
             Self::Mount(uuid) => keys::owner(key, None).mount == Some(uuid.as_str()),
             Self::Secrets { data_prefix, path } => Namespace::split_key(key)
                 .1

@@ -8,7 +8,7 @@ use sdk::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    DR_COMMAND, PERFORMANCE_COMMAND, ReplicationCommand, control, given, kind, run,
+    DR_COMMAND, FollowCommand, PERFORMANCE_COMMAND, ReplicationCommand, control, given, kind, run,
     with_differences,
 };
 use crate::{Services, events::log_on_commit, rotate::transaction};
@@ -27,6 +27,8 @@ struct Authorization {
 struct Enable {
     /// Activation token from the primary.
     token: Sensitive,
+    /// Whether the request fails if the present data cannot be saved first.
+    reject_losses: bool,
     /// Accepted, but has no effect: the secondary connects only to the cluster port.
     #[serde(rename = "primary_api_addr")]
     _primary_api_addr: String,
@@ -45,6 +47,15 @@ struct Update {
     activation: Enable,
     /// Cluster addresses of the primary, instead of a token.
     update_primary_addrs: Vec<String>,
+    #[serde(flatten)]
+    _authorization: Authorization,
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct Reindex {
+    /// Whether the request fails if the present data cannot be saved first.
+    reject_losses: bool,
     #[serde(flatten)]
     _authorization: Authorization,
 }
@@ -155,13 +166,28 @@ async fn enable(sys: &Services, cx: Context<'_>, input: Enable) -> Result<Reply>
         Error::invalid("'token' is missing; create one on the primary, at primary/secondary-token")
     })?;
     let event = "this cluster is a secondary now, and the data of the primary replaces its data";
-    Ok(without_api(cx, run(sys, &cx, ReplicationCommand::EnableSecondary(token), event).await?))
+    follow(sys, cx, FollowCommand::Enable(token), &input, event).await
 }
 
-/// Adds warnings of the parameters with which Vault reaches the API of the primary.
-fn without_api(cx: Context<'_>, reply: Reply) -> Reply {
+/// Lets this cluster follow a primary. `event` describes the command in the log.
+async fn follow(
+    sys: &Services,
+    cx: Context<'_>,
+    command: FollowCommand<'_>,
+    input: &Enable,
+    event: &str,
+) -> Result<Reply> {
+    let kind = kind(&cx);
+    let undo = control(sys)?
+        .follow(transaction(&cx)?, kind, command, input.reject_losses, cx.memo)
+        .await?;
+    log_on_commit(&cx, format!("{} replication: {event}", kind.as_str()));
+
+    // With these parameters, Vault reaches the API of the primary.
+    let ignored = &["primary_api_addr", "ca_file", "ca_path"];
     let why = "the token names and authenticates the cluster port of the primary";
-    reply.ignoring(&cx.request.data, &["primary_api_addr", "ca_file", "ca_path"], why)
+    let reply = Reply::none().ignoring(&cx.request.data, ignored, why);
+    Ok(undo.as_deref().into_iter().fold(reply, Reply::with_notice))
 }
 
 async fn generate_public_key(
@@ -176,15 +202,15 @@ async fn generate_public_key(
 async fn update_primary(sys: &Services, cx: Context<'_>, input: Update) -> Result<Reply> {
     let addresses = &input.update_primary_addrs;
     let command = match given(input.activation.token.expose()) {
-        None => ReplicationCommand::UpdateAddresses(addresses),
-        Some(token) if addresses.is_empty() => ReplicationCommand::UpdateToken(token),
+        None => FollowCommand::UpdateAddresses(addresses),
+        Some(token) if addresses.is_empty() => FollowCommand::UpdateToken(token),
         Some(_) => {
             return Err(Error::invalid(
                 "'token' contains the addresses of the primary; leave out 'update_primary_addrs'",
             ));
         }
     };
-    Ok(without_api(cx, run(sys, &cx, command, "the primary of this secondary was updated").await?))
+    follow(sys, cx, command, &input.activation, "the primary of this secondary was updated").await
 }
 
 async fn promote(sys: &Services, cx: Context<'_>, input: Promote) -> Result<Reply> {
@@ -199,12 +225,15 @@ async fn disable(sys: &Services, cx: Context<'_>, _: Authorization) -> Result<Re
     run(sys, &cx, ReplicationCommand::DisableSecondary, event).await
 }
 
-async fn reindex(sys: &Services, cx: Context<'_>, _: Authorization) -> Result<Reply> {
+async fn reindex(sys: &Services, cx: Context<'_>, input: Reindex) -> Result<Reply> {
     let control = control(sys)?;
     let kind = if control.is_dr_secondary()? { Kind::Dr } else { kind(&cx) };
-    control.run(transaction(&cx)?, kind, ReplicationCommand::Reindex).await?;
+
+    let command = FollowCommand::Reindex;
+    let undo =
+        control.follow(transaction(&cx)?, kind, command, input.reject_losses, cx.memo).await?;
     log_on_commit(&cx, format!("{} replication: a full copy was requested", kind.as_str()));
-    Ok(Reply::none())
+    Ok(undo.as_deref().into_iter().fold(Reply::none(), Reply::with_notice))
 }
 
 async fn recover(sys: &Services, cx: Context<'_>, _: Authorization) -> Result<Reply> {

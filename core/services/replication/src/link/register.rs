@@ -42,6 +42,21 @@ struct Pending {
 }
 
 impl Links {
+    /// Runs the checks of [`register`](Self::register) without using the token. Returns whether the
+    /// link is meant for relaying requests.
+    pub async fn check_token(&self, kind: Kind, token: &str, is_filtered: bool) -> Result<bool> {
+        let token = self.parse_token(kind, token).await?;
+        let deadline = Instant::now() + REGISTER_MAX;
+
+        match self.find(&token, &token.secret, deadline).await? {
+            Ok(found) => {
+                check_filter(&token.id, &found.primary, is_filtered)?;
+                Ok(found.primary.may_relay)
+            }
+            Err(miss) => Ok(self.resume(&token, &miss, deadline).await?.relays),
+        }
+    }
+
     /// Uses an activation token, and changes nothing else on this cluster. Until the result is stored,
     /// this cluster can use the same token again, but no other cluster can.
     ///
@@ -52,16 +67,7 @@ impl Links {
         token: &str,
         is_filtered: bool,
     ) -> Result<Registration> {
-        let key =
-            records::read(&TransactionView(&self.host.begin()), &records::token_key(kind)).await?;
-        let token = Token::parse(token, key.as_ref())?;
-        if token.kind != kind {
-            return Err(Error::invalid(format!(
-                "token: this activation token is for {} replication, not for {kind} replication; \
-                 use it at sys/replication/{}/secondary/",
-                token.kind, token.kind
-            )));
-        }
+        let token = self.parse_token(kind, token).await?;
         let deadline = Instant::now() + REGISTER_MAX;
         let replaces = self.read(kind).await?.map(|records| records.own.secret.digest());
         loop {
@@ -69,9 +75,7 @@ impl Links {
                 Ok(found) => found,
                 Err(miss) => return self.resume(&token, &miss, deadline).await,
             };
-            if is_filtered && found.primary.has_filter == Some(false) {
-                return Err(lacks_filter(&token.id));
-            }
+            check_filter(&token.id, &found.primary, is_filtered)?;
             let secret = self.pending(&token).await?;
             let request = NewSecret { secret: secret.clone(), replaces: replaces.clone() };
             let call = async move {
@@ -92,6 +96,20 @@ impl Links {
             }
             sleep(PAUSE).await;
         }
+    }
+
+    async fn parse_token(&self, kind: Kind, token: &str) -> Result<Token> {
+        let key =
+            records::read(&TransactionView(&self.host.begin()), &records::token_key(kind)).await?;
+        let token = Token::parse(token, key.as_ref())?;
+        if token.kind != kind {
+            return Err(Error::invalid(format!(
+                "token: this activation token is for {} replication, not for {kind} replication; \
+                 use it at sys/replication/{}/secondary/",
+                token.kind, token.kind
+            )));
+        }
+        Ok(token)
     }
 
     /// Continues after the primary has not accepted the secret of the token.
@@ -150,12 +168,16 @@ impl Links {
     }
 }
 
-fn lacks_filter(id: &str) -> Error {
-    Error::invalid(format!(
+fn check_filter(id: &str, primary: &Primary, is_filtered: bool) -> Result<()> {
+    if !is_filtered || primary.has_filter != Some(false) {
+        return Ok(());
+    }
+
+    Err(Error::invalid(format!(
         "token: this secondary has a path filter, but that primary has none for {id} and would send \
          all data; write sys/replication/performance/primary/paths-filter/{id} there, and use the \
          same token again. To end the filter, delete it afterwards"
-    ))
+    )))
 }
 
 fn registration(token: &Token, secret: LinkSecret, primary: Primary) -> Registration {

@@ -20,7 +20,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use client::{ApiRequest, Reply, StatusCode, Token};
+use client::{ApiRequest, Client, Reply, StatusCode, Token};
 use serde_json::Value;
 use terminal::{
     args::Args,
@@ -54,6 +54,11 @@ const KIND: Flag = Flag::new(
     "The replication type: dr (disaster recovery) or performance. Required only if ambiguous.",
 );
 const YES: Flag = Flag::new(&["yes"], FlagType::Bool, "Do not prompt for confirmation.");
+const REJECT_LOSSES: Flag = Flag::new(
+    &["reject-losses"],
+    FlagType::Bool,
+    "Fail if the data that the command replaces cannot be saved first.",
+);
 pub(in crate::commands) const DR_TOKEN: Flag = Flag::new(
     &["dr-token"],
     FlagType::Text,
@@ -119,6 +124,16 @@ impl Cluster {
     fn change(&self, context: &str, kind: Kind, path: &str, body: Value) -> Outcome<Reply> {
         let request = ApiRequest::put(format!("sys/replication/{}/{path}", kind.name()), body);
         let reply = self.session.send_quietly(&request, std::future::pending())?;
+        self.check_reply(context, reply)
+    }
+
+    /// Works like [`change`](Self::change) for a request that saves the data first.
+    fn follow(&self, context: &str, request: &ApiRequest) -> Outcome<Reply> {
+        self.session.print_all(std::slice::from_ref(request))?;
+        self.check_reply(context, send_reporting(&self.session, self.session.client(), request))
+    }
+
+    fn check_reply(&self, context: &str, reply: client::Result<Reply>) -> Outcome<Reply> {
         let reply = reply.and_then(Reply::check).map_err(|error| {
             let is_denied = error.status() == Some(StatusCode::FORBIDDEN);
             if is_denied && self.before.is_dr_secondary() {
@@ -149,6 +164,27 @@ impl Cluster {
         })?;
         Ok(status.of(kind).clone())
     }
+}
+
+/// Returns a request that lets a primary replace the data of the cluster.
+fn follow_request(args: &Args, kind: Kind, endpoint: &str, mut body: Value) -> ApiRequest {
+    if args.flags.is("reject-losses")
+        && let Some(members) = body.as_object_mut()
+    {
+        members.insert("reject_losses".to_owned(), true.into());
+    }
+
+    ApiRequest::put(format!("sys/replication/{}/secondary/{endpoint}", kind.name()), body)
+}
+
+/// Sends a request without the usual time limit, and prints the progress of its save and its undo.
+fn send_reporting(
+    session: &Session,
+    client: &Client,
+    request: &ApiRequest,
+) -> client::Result<Reply> {
+    let progress = Progress::spinner("Waiting for the server");
+    session.send_with(&client.with_reports(progress.printer()), request)
 }
 
 /// Opens the session of a command. `-dr-token` replaces the user's token.

@@ -20,7 +20,7 @@ use terminal::{
 };
 
 use self::pair::{Pair, Stage};
-use super::{YES, confirm, state::Kind};
+use super::{REJECT_LOSSES, YES, confirm, state::Kind};
 
 pub(super) const COMMAND: Command = Command {
     name: "operator move",
@@ -64,6 +64,7 @@ pub(super) const COMMAND: Command = Command {
             FlagType::Text,
             "How long to wait for an unavailable cluster or replication link. The default is 1m.",
         ),
+        REJECT_LOSSES,
         YES,
     ]],
     globals: Globals::Format,
@@ -91,7 +92,7 @@ fn run(args: &Args) -> Outcome {
             join::check_limits(&pair, &limits)?;
             // The last two steps may have taken minutes.
             join::check_new_cluster(args, &pair)?;
-            join::join(&pair)?
+            join::join(args, &pair)?
         }
     };
     steps::copy(&pair, &id)?;

@@ -14,7 +14,8 @@ use terminal::{
 };
 
 use super::{
-    Cluster, DR_TOKEN, KIND, YES, chosen_kind, confirm, leases, print_result, report,
+    Cluster, DR_TOKEN, KIND, REJECT_LOSSES, YES, chosen_kind, confirm, follow_request, leases,
+    print_result, report,
     state::{Kind, Mode, State},
     wait_time,
 };
@@ -37,7 +38,8 @@ pub(super) const JOIN: Command = Command {
     usage: "[options] [TOKEN]",
     about: "Makes an initialized and unsealed cluster a secondary of the primary that issued the \
             activation token. This deletes all its secrets, policies and tokens. The cluster keeps \
-            its seal and its unseal or recovery keys.\n\n\
+            its seal and its unseal or recovery keys. It saves its data first, and the command \
+            prints how to undo the join.\n\n\
             Without TOKEN, the command prompts for it. @FILE reads it from a file, and - reads it \
             from standard input. All three keep the token out of the process list.\n\n\
             The command waits for the initial sync. If the sync does not finish in time, it \
@@ -48,6 +50,7 @@ pub(super) const JOIN: Command = Command {
     ],
     flags: &[&[
         Flag::new(&["kind"], FlagType::Text, "dr or performance. The default is the token's kind."),
+        REJECT_LOSSES,
         WAIT_FLAG,
         YES,
     ]],
@@ -62,7 +65,8 @@ pub(super) const UPDATE_PRIMARY: Command = Command {
     usage: "[options] [TOKEN]",
     about: "Reconnects a secondary, and permits it to discard the commits that its primary does \
             not have. Use it after an unplanned promotion, after a drill, and after a restore of \
-            the primary.\n\n\
+            the primary. The secondary saves its data first, and the command prints how to bring \
+            that data back.\n\n\
             A secondary that the primary does not know needs a new activation token as TOKEN. \
             @FILE reads it from a file, and - reads it from standard input.",
     examples: &[
@@ -83,6 +87,7 @@ pub(super) const UPDATE_PRIMARY: Command = Command {
             "The cluster addresses of the new primary. By default, the known addresses are kept.",
         ),
         DR_TOKEN,
+        REJECT_LOSSES,
         WAIT_FLAG,
         YES,
     ]],
@@ -106,7 +111,10 @@ fn join(args: &Args) -> Outcome {
              This deletes all its secrets, policies and tokens, including yours.{leases}"
         ),
     )?;
-    cluster.change("Error joining", kind, "secondary/enable", json!({ "token": token }))?;
+
+    let request = follow_request(args, kind, "enable", json!({ "token": token }));
+    cluster.follow("Error joining", &request)?;
+
     let next = match kind {
         Kind::Dr => {
             "It serves no clients until it is promoted. A promotion needs an operation token: create\n\
@@ -138,7 +146,9 @@ fn update_primary(args: &Args) -> Outcome {
         args,
         &format!("The cluster at {address} discards all commits that its primary does not have."),
     )?;
-    cluster.change("Error updating the primary", kind, "secondary/update-primary", body)?;
+
+    let request = follow_request(args, kind, "update-primary", body);
+    cluster.follow("Error updating the primary", &request)?;
     finish(args, &cluster, kind, time, "")
 }
 

@@ -12,7 +12,10 @@ use terminal::{
 };
 
 use super::{
-    super::state::{Kind, Mode},
+    super::{
+        follow_request, send_reporting,
+        state::{Kind, Mode},
+    },
     note,
     pair::{Pair, Side, Stage},
 };
@@ -94,7 +97,7 @@ pub(super) fn check_limits(pair: &Pair, limits: &Limits) -> Outcome {
 }
 
 /// Makes the new cluster a DR secondary of the old one. Returns its ID.
-pub(super) fn join(pair: &Pair) -> Outcome<String> {
+pub(super) fn join(args: &Args, pair: &Pair) -> Outcome<String> {
     let (old, id) = (&pair.old, pair.new.secondary_id());
     let status = old.status().map_err(Failure::Remote)?;
     let state = status.of(Kind::Dr);
@@ -112,7 +115,12 @@ pub(super) fn join(pair: &Pair) -> Outcome<String> {
     let reply = change(old, context, "primary/secondary-token", json!({ "id": id }))?;
     let token = reply.member("wrap_info").and_then(|info| info.get("token"));
     let token = token.ok_or_else(|| Failure::remote("The response has no activation token"))?;
-    change(&pair.new, "Error joining", "secondary/enable", json!({ "token": token }))?;
+
+    let request = follow_request(args, Kind::Dr, "enable", json!({ "token": token }));
+    let once = pair.new.session.client().with_wrap_ttl("").without_retries();
+    let reply = send_reporting(&pair.new.session, &once, &request);
+    reply.and_then(Reply::check).map_err(|error| Failure::request("Error joining", &error))?;
+
     note("Link", &format!("the new cluster is the DR secondary {id:?}"));
     Ok(id)
 }
