@@ -21,7 +21,7 @@ pub use self::{
     backup::{VerifiedSnapshot, verify_snapshot},
     keys::{KeyLines, Unseal, UnsealKeys},
 };
-use crate::migration::{Reporter, ShowProgress, imported};
+use crate::migration::{Reporter, ShowProgress, imported, open};
 use server::{
     ServerOptions,
     error::{Error, Result},
@@ -105,11 +105,7 @@ impl Import {
         process::prepare_command(&config);
         let (source, old_config) = source(from)?;
         destination::check_stanzas(&options.providers, &config, old_config.as_ref())?;
-        let mut specs = plugins::specs(&config)?;
-        // The cache of compiled plugins may be in the folder of the destination.
-        specs.iter_mut().for_each(|spec| spec.code_cache = None);
-        let mut catalog = plugins::catalog(&options.providers, &config)?;
-        catalog.load(&specs).map_err(|error| Error::new(error.to_string()))?;
+        let catalog = open::catalog(&options.providers, &config)?;
         Ok(Self { source, old_config, config, catalog, _log: log })
     }
 

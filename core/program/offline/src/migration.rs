@@ -6,7 +6,7 @@
 //!
 //! Start with [`Migration`]. `open` opens both storages, `source` only reads, and `destination` has all
 //! writes. `transfer` copies and compares. `imported` does the same with the result of an import.
-//! `mark` closes the source to servers afterwards.
+//! `mark` closes the source to servers afterwards, if it finds the `receipt` of the copy.
 
 use std::{fmt::Display, path::PathBuf, sync::Arc, time::Duration};
 
@@ -30,7 +30,8 @@ mod destination;
 pub(crate) mod imported;
 mod mark;
 pub(crate) mod open;
-mod source;
+mod receipt;
+pub(crate) mod source;
 #[cfg(test)]
 mod tests;
 mod transfer;
@@ -113,6 +114,9 @@ impl Migration {
                     Ok(()) => transfer::run(&source, destination, start, &reporter).await,
                     Err(error) => Err(error),
                 };
+                if moved.is_ok() {
+                    self.write_receipt(&source, storage.as_ref()).await;
+                }
                 open::close(storage.as_ref(), "storage_destination").await;
                 moved
             };
@@ -177,7 +181,7 @@ impl<'a> Reporter<'a> {
     }
 }
 
-fn op() -> Op {
+pub(crate) fn op() -> Op {
     Op::within(CALL_TIME_MAX)
 }
 
@@ -188,6 +192,6 @@ fn shown(key: &str) -> String {
 }
 
 /// Returns the error for a failed call of a storage. `action` completes "cannot …".
-fn failed(action: &str, error: impl Display) -> Error {
+pub(crate) fn failed(action: &str, error: impl Display) -> Error {
     Error::new(format!("cannot {action}: {error}; when this is fixed, run the command again"))
 }

@@ -83,7 +83,7 @@ pub fn print_fatal(text: &str) {
 }
 
 /// Blocks until the queued lines are written, but at most for [`FLUSH_MAX`] for each output.
-pub(crate) fn flush() {
+pub fn flush() {
     flush_file();
     standard_error::flush(FLUSH_MAX);
 }

@@ -97,6 +97,7 @@ pub use crate::{
         checksums::match_keyring as snapshot_matches_keyring,
         copy::{HOLD_MARKER, TEST_COPY},
         stage::RESTORE_MARKER,
+        stopped::StoppedStorage,
         undo::folders::{SafetyFile, SafetyFolders},
     },
     standby::ActiveLink,

@@ -8,7 +8,7 @@
 //!
 //! `schedules` saves automatic snapshots, in a `folder` or in a `bucket`. `control` serves the
 //! endpoints. `lifecycle::restore` stops the requests for a restore, and loads the new state.
-//! `recover` supports the recovery of single objects.
+//! `recover` supports the recovery of single objects, and `stopped` the offline restore.
 
 pub(crate) mod archive;
 pub(crate) mod bucket;
@@ -23,6 +23,7 @@ pub(crate) mod replace;
 mod save;
 pub(crate) mod schedules;
 pub(crate) mod stage;
+pub(crate) mod stopped;
 pub(crate) mod undo;
 
 use std::{sync::Arc, time::Duration};

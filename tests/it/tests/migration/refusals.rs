@@ -35,7 +35,9 @@ async fn folders_that_are_in_use_or_have_data_are_refused() {
         assert!(server.stop().success());
         let migration = Migration::new(&source, &other);
         migration.is_refused("cannot open the destination");
+        assert!(migration.ends_with(2, &["-mark-source"]).contains("needs a verified copy"));
         assert!(second.stop().success());
+        assert!(migration.ends_with(2, &["-mark-source"]).contains("has other data"));
         migration.is_refused("the destination has data (found \"core/");
         assert!(migration.ends_with(0, &["-reset"]).contains("has no incomplete copy"));
         second.start_again().await;
@@ -59,7 +61,10 @@ async fn no_server_starts_on_a_marked_source() {
         assert!(migration.ends_with(2, &["-mark-source"]).contains("the destination is empty"));
         migration.ends_with(1, &["-mark-source", "-reset"]);
         migration.succeeds();
+        let running_copy = TestServer::with_config(&copy).await;
+        running_copy.unseal(&keys).await;
         migration.ends_with(0, &["-mark-source"]);
+        drop(running_copy);
         server.launch();
         assert_eq!(server.ended().code(), Some(1));
         assert!(server.log().contains("was migrated to another one"), "{}", server.log_tail());
@@ -72,7 +77,26 @@ async fn no_server_starts_on_a_marked_source() {
         server.unseal(&keys).await;
         root.write("cubbyhole/a", &json!({"k": "v"})).await.unwrap();
         assert!(migration.ends_with(2, &["-mark-source"]).contains("the source is in use"));
+        assert!(server.stop().success());
+        assert!(migration.ends_with(2, &["-mark-source"]).contains("has used the source since"));
     }
+}
+
+#[tokio::test]
+async fn a_source_is_marked_while_its_copy_runs_on_a_shared_storage() {
+    let store = Store::start(StoreKind::Etcd).await;
+    let folder = TempDir::new().unwrap();
+    let source = local("file", folder.path());
+    let (mut server, _, keys) = TestServer::unsealed(&source).await;
+    assert!(server.stop().success());
+
+    let migration = Migration::new(&source, &without_lock(&store));
+    assert!(migration.ends_with(2, &["-mark-source"]).contains("the destination is empty"));
+    migration.succeeds();
+
+    let copy = TestServer::with_config(&without_lock(&store)).await;
+    copy.unseal(&keys).await;
+    migration.ends_with(0, &["-mark-source"]);
 }
 
 #[tokio::test]
@@ -110,6 +134,7 @@ async fn a_server_on_a_storage_without_a_lock_is_noticed() {
     assert!(data.unsealed(&source).await.stop().success());
     assert!(held.fails().contains("a server has started on the source during the migration"));
     assert_closed(&destination);
+    assert!(migration.ends_with(2, &["-mark-source"]).contains("the destination is incomplete"));
     migration.is_refused("the source has changed since then");
 
     assert!(migration.ends_with(0, &["-reset"]).contains("The incomplete copy was deleted"));

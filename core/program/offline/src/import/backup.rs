@@ -16,12 +16,12 @@ use server::{
     error::{Error, Result},
     lifecycle::block_on,
     logging::Log,
-    plugins, process, reload, seals, setup,
+    process, reload, seals, setup,
 };
 use snapshot::Summary;
 
 use super::{UnsealKeys, default_work_folder, keys};
-use crate::migration::Reporter;
+use crate::migration::{Reporter, open};
 
 /// The result of checking a snapshot whose archive and keys are intact.
 pub struct VerifiedSnapshot {
@@ -59,11 +59,7 @@ pub fn verify_snapshot(
         LogSettings { level: LogLevel::Error, file: LogFileSettings::default(), ..config.log };
     let _log = Log::start(options, &log)?;
     process::prepare_command(&config);
-    let mut specs = plugins::specs(&config)?;
-    // The cache of compiled plugins belongs to the server too.
-    specs.iter_mut().for_each(|spec| spec.code_cache = None);
-    let mut catalog = plugins::catalog(&options.providers, &config)?;
-    catalog.load(&specs).map_err(|error| Error::new(error.to_string()))?;
+    let catalog = open::catalog(&options.providers, &config)?;
     let scratch = Scratch::new(&default_work_folder()).map_err(Error::of)?;
     let summary = copy(file, path, &scratch)?;
     let mut verified = Err(Error::new("the check has not run"));

@@ -31,18 +31,15 @@ pub(super) fn check_stanzas(
     old: Option<&SourceConfig>,
 ) -> Result {
     let stanza = &config.storage;
-    open::check_durable(catalog, stanza)?;
-    let problem = if config.witness {
-        "a witness cannot be unsealed; import with the configuration of another node"
-    } else if config.raft.is_some() && config.cluster_addr.is_none() {
-        "a clustered storage needs the address of this node: set cluster_addr"
-    } else if old.is_some_and(|old| prefixes_overlap(&old.storage, stanza)) {
-        "the paths of the source and of the destination overlap; set path to a separate prefix, or \
-         use another bucket"
-    } else {
-        return old.map_or(Ok(()), |old| open::check_folders(catalog, &old.storage, stanza));
-    };
-    Err(Error::at(&stanza.location, problem))
+    open::check_server(catalog, config)?;
+
+    let Some(old) = old else { return Ok(()) };
+    if prefixes_overlap(&old.storage, stanza) {
+        let problem = "the paths of the source and of the destination overlap; set path to a \
+                       separate prefix, or use another bucket";
+        return Err(Error::at(&stanza.location, problem));
+    }
+    open::check_folders(catalog, &old.storage, stanza)
 }
 
 /// Reports whether both stanzas may name the same service, and the keys of one contain those of the

@@ -7,10 +7,7 @@ use std::sync::Arc;
 use barrier::{MIGRATED, MIGRATION_MARKER};
 use bytes::Bytes;
 use plugin_api::{Storage, Write};
-use server::{
-    error::{Error, Result},
-    lifecycle::block_on,
-};
+use server::{error::Result, lifecycle::block_on};
 
 use super::{
     Migration, Reporter, ShowProgress, destination, failed, open,
@@ -20,16 +17,10 @@ use super::{
 impl Migration {
     /// Adds or removes the marker of the source, and copies nothing. Blocks like [`run`](Self::run).
     pub fn mark_source(self, is_migrated: bool, show: ShowProgress<'_>) -> Result {
-        // Other destinations are not checked, because their servers may already run.
-        if is_migrated && open::is_unused_folder(&self.catalog, &self.config.destination) {
-            return Err(Error::new(
-                "the destination is empty; run the command without -mark-source first",
-            ));
-        }
         block_on(async {
             // A mistake in the stanza must not create a storage, so the first access only reads.
             let storage = open::source(&self.catalog, &self.config).await?;
-            let needed = needed_write(&storage, is_migrated, &Reporter::new(show)).await;
+            let needed = self.needed_write(&storage, is_migrated, &Reporter::new(show)).await;
             open::close(storage.as_ref(), "storage_source").await;
             drop(storage);
             let Some(write) = needed? else { return Ok(()) };
@@ -39,19 +30,26 @@ impl Migration {
             written.map(drop).map_err(|error| failed("write to the source", error))
         })
     }
-}
 
-/// Returns the write that gives the source the wanted state. Fails if a source without the marker is
-/// in use, incomplete or empty.
-async fn needed_write(
-    storage: &Arc<dyn Storage>,
-    is_migrated: bool,
-    reporter: &Reporter<'_>,
-) -> Result<Option<Write>> {
-    let key = MIGRATION_MARKER.to_owned();
-    if source::read(storage.as_ref(), &key).await?.is_some_and(|value| value == MIGRATED) {
-        return Ok((!is_migrated).then_some(Write::Delete(key)));
+    /// Returns the write that gives the source the wanted state. Fails if a source without the marker is
+    /// in use, incomplete or empty, or has no verified copy.
+    async fn needed_write(
+        &self,
+        storage: &Arc<dyn Storage>,
+        is_migrated: bool,
+        reporter: &Reporter<'_>,
+    ) -> Result<Option<Write>> {
+        let key = MIGRATION_MARKER.to_owned();
+        if source::read(storage.as_ref(), &key).await?.is_some_and(|value| value == MIGRATED) {
+            return Ok((!is_migrated).then_some(Write::Delete(key)));
+        }
+
+        let source = Source::new(Arc::clone(storage), 1, reporter).await?;
+        if !is_migrated {
+            return Ok(None);
+        }
+
+        self.check_receipt(&source).await?;
+        Ok(Some(Write::Put(key, Bytes::from_static(MIGRATED))))
     }
-    Source::new(Arc::clone(storage), 1, reporter).await?;
-    Ok(is_migrated.then(|| Write::Put(key, Bytes::from_static(MIGRATED))))
 }

@@ -13,6 +13,7 @@ use plugin_host::{Catalog, ProviderKind};
 use server::{
     criteria::local_folder,
     error::{Error, Result},
+    plugins,
     providers::{properties, provider_name, remedy},
 };
 use storage::{Limits, Retry};
@@ -41,8 +42,30 @@ pub(super) fn check_stanzas(catalog: &Catalog, config: &MigrationConfig) -> Resu
     check_folders(catalog, source, destination)
 }
 
+/// Fails unless a command can give data to the server of this configuration.
+pub(crate) fn check_server(catalog: &Catalog, config: &Config) -> Result {
+    let problem = if config.witness {
+        "a witness cannot be unsealed; use the configuration of another node"
+    } else if config.raft.is_some() && config.cluster_addr.is_none() {
+        "a clustered storage needs the address of this node: set cluster_addr"
+    } else {
+        return check_durable(catalog, &config.storage);
+    };
+    Err(Error::at(&config.storage.location, problem))
+}
+
+/// Loads the plugins of a server's configuration. The cache of compiled plugins is left to the server.
+pub(crate) fn catalog(providers: &Catalog, config: &Config) -> Result<Catalog> {
+    let mut specs = plugins::specs(config)?;
+    specs.iter_mut().for_each(|spec| spec.code_cache = None);
+
+    let mut catalog = plugins::catalog(providers, config)?;
+    catalog.load(&specs).map_err(Error::of)?;
+    Ok(catalog)
+}
+
 /// Fails if a storage keeps its data only in memory.
-pub(crate) fn check_durable(catalog: &Catalog, stanza: &Stanza) -> Result {
+fn check_durable(catalog: &Catalog, stanza: &Stanza) -> Result {
     if properties(catalog, stanza).placement != Placement::Memory {
         return Ok(());
     }
@@ -139,7 +162,8 @@ pub(super) async fn destination(
     writable(catalog, stanza, config.cluster_addr.as_deref(), "destination").await
 }
 
-async fn writable(
+/// Opens a storage for writing. Errors call it `role`.
+pub(crate) async fn writable(
     catalog: &Catalog,
     stanza: &Stanza,
     cluster_addr: Option<&str>,
@@ -152,7 +176,9 @@ async fn writable(
     let opened = catalog.storage(&stanza.label, Settings::new(stanza.flat()), transport).await;
     let (storage, _lock) = opened.map_err(|error| match &error {
         plugin_host::Error::Open { source, .. } => {
-            Error::at(&stanza.location, format!("cannot open the {role}: {source}"))
+            let remedy =
+                if source.kind == ErrorKind::Conflict { "; stop its server first" } else { "" };
+            Error::at(&stanza.location, format!("cannot open the {role}: {source}{remedy}"))
         }
         _ => no_provider(stanza, &error),
     })?;

@@ -16,8 +16,10 @@ use tokio::{
 
 use super::{KEYRING, Reporter, failed, op};
 
-/// Entries that show the work of a server. Each activation replaces the first one.
-const WATCHED: [&str; 3] = ["core/activation", HEARTBEAT_KEY, KEYRING];
+/// Entry that each activation replaces.
+pub(super) const CLAIM: &str = "core/activation";
+/// Entries that show the work of a server.
+const WATCHED: [&str; 3] = [CLAIM, HEARTBEAT_KEY, KEYRING];
 /// Entries about the nodes that have used the source. The nodes of the destination write their own.
 const LEFT_OUT: [&str; 3] = [HEARTBEAT_KEY, LEADER, "core/cluster/local/nodes"];
 /// Entry with the address of the active node. Only nodes with an HA lock write it.
@@ -61,9 +63,7 @@ impl Source {
         let fingerprint = fingerprint(storage.as_ref()).await?;
         let source = Self { storage, parallel, fingerprint };
         source.check_data().await?;
-        if source.get(HEARTBEAT_KEY).await?.is_some() {
-            source.wait_for_silence(reporter).await?;
-        }
+        wait_for_silence(source.storage.as_ref(), "source", reporter).await?;
         Ok(source)
     }
 
@@ -97,31 +97,6 @@ impl Source {
         Err(Error::new(problem))
     }
 
-    /// Returns when a running server would have written two heartbeats, and a standby would have
-    /// taken over from a crashed node.
-    async fn wait_for_silence(&self, reporter: &Reporter<'_>) -> Result {
-        let silence = match self.get(LEADER).await? {
-            Some(_) => HA_LOCK_TTL_MAX + HEARTBEAT_PERIOD,
-            None => HEARTBEAT_PERIOD * 5 / 2,
-        };
-        reporter.step(&format!(
-            "a server is running on the source or was not stopped cleanly; waiting up to {} s for \
-             its next heartbeat",
-            silence.as_secs()
-        ));
-        let end = Instant::now() + silence;
-        while Instant::now() < end {
-            sleep(POLL_INTERVAL).await;
-            if fingerprint(self.storage.as_ref()).await? != self.fingerprint {
-                return Err(Error::new(
-                    "the source is in use by a running server; stop all its servers, and run the \
-                     command again",
-                ));
-            }
-        }
-        Ok(())
-    }
-
     /// Fails if a server has been active on the source since the migration began.
     pub(super) async fn check_unchanged(&self) -> Result {
         // An object storage reports in its health that another process has written to it.
@@ -150,6 +125,41 @@ impl Source {
         let scan = EntryScan::after(self.storage.clone(), self.parallel, after);
         Chunks::new(scan, is_left_out, "read the source")
     }
+}
+
+/// Fails if a server is active on a storage, which the messages call `role`. If there is a heartbeat,
+/// waits until a server would have written two more, and a standby would have taken over.
+pub(crate) async fn wait_for_silence(
+    storage: &dyn Storage,
+    role: &str,
+    reporter: &Reporter<'_>,
+) -> Result {
+    if read(storage, HEARTBEAT_KEY).await?.is_none() {
+        return Ok(());
+    }
+
+    let before = fingerprint(storage).await?;
+    let silence = match read(storage, LEADER).await? {
+        Some(_) => HA_LOCK_TTL_MAX + HEARTBEAT_PERIOD,
+        None => HEARTBEAT_PERIOD * 5 / 2,
+    };
+    reporter.step(&format!(
+        "a server is running on the {role} or was not stopped cleanly; waiting up to {} s for its \
+         next heartbeat",
+        silence.as_secs()
+    ));
+
+    let end = Instant::now() + silence;
+    while Instant::now() < end {
+        sleep(POLL_INTERVAL).await;
+        if fingerprint(storage).await? != before {
+            return Err(Error::new(format!(
+                "the {role} is in use by a running server; stop all its servers, and run the \
+                 command again"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Reports whether a migration leaves out this entry of the source.

@@ -41,17 +41,7 @@ impl Archives {
         archive: Arc<File>,
         force: bool,
     ) -> Result<()> {
-        // The import of a clustered storage has its own limits, and a failed import changes nothing.
-        let limits = self.storage.clustered().is_none().then(|| self.storage.capabilities());
-        let file = Arc::clone(&archive);
-        let summary = blocking(move || Ok(check(&file, limits.as_ref()))).await??;
-        if limits.is_some() {
-            check_unusual_keys(self.storage.as_ref(), Arc::clone(&archive)).await?;
-        }
-
-        for warning in foreign::before_restore(&self.storage, archive, force).await? {
-            drop(logical::warn_early(warning));
-        }
+        let summary = check_for(&self.storage, archive, force).await?;
         if force {
             return Ok(());
         }
@@ -73,6 +63,26 @@ impl Archives {
             }
         }
     }
+}
+
+/// Checks that a storage can take an archive, and warns of the foreign entries of both.
+pub(super) async fn check_for(
+    storage: &Arc<dyn Storage>,
+    archive: Arc<File>,
+    force: bool,
+) -> Result<Summary> {
+    // The import of a clustered storage has its own limits, and a failed import changes nothing.
+    let limits = storage.clustered().is_none().then(|| storage.capabilities());
+    let file = Arc::clone(&archive);
+    let summary = blocking(move || Ok(check(&file, limits.as_ref()))).await??;
+    if limits.is_some() {
+        check_unusual_keys(storage.as_ref(), Arc::clone(&archive)).await?;
+    }
+
+    for warning in foreign::before_restore(storage, archive, force).await? {
+        drop(logical::warn_early(warning));
+    }
+    Ok(summary)
 }
 
 /// Reads a snapshot archive completely, and checks that this server can use its entries.

@@ -24,7 +24,7 @@ use storage::KeyScan;
 
 use super::{KEYRING, archive, blocking};
 use crate::{
-    active::Active,
+    active::{ACTIVATION, Active},
     background::workers::StepResult,
     snapshots::Archives,
     storage_calls::{op, storage_error},
@@ -47,6 +47,9 @@ pub(crate) struct Stage {
     /// Random ID. It also gives each marker its own version, if versions are digests.
     id: String,
     parts: u64,
+    /// Number of bytes that an upload has read.
+    #[serde(skip)]
+    offset: u64,
 }
 
 /// Reports whether a storage key is the marker or a part.
@@ -63,31 +66,82 @@ impl Stage {
         archive: &Arc<File>,
         is_retired: bool,
     ) -> Result<Self> {
-        let limits = storage.capabilities();
-        let part_bytes = PART_BYTES_MAX.min(limits.max_value_bytes).min(limits.max_batch_bytes / 2);
-        let mut stage = Self { id: crypto::random::uuid(), parts: 0 };
-        let mut offset = 0;
-        loop {
-            let archive = Arc::clone(archive);
-            let part = blocking(move || {
-                let mut part = vec![0; part_bytes];
-                let length = archive.read_at(&mut part, offset)?;
-                part.truncate(length);
-                Ok(part)
-            })
-            .await?;
-            if part.is_empty() {
-                return Ok(stage);
-            }
-            offset += part.len() as u64;
-            let (transaction, key) = (active.begin(), stage.part(stage.parts));
-            transaction.write_plain(Check::Absent(key.clone()), Write::Put(key, part.into()));
+        let mut stage = Self::new();
+        while let Some(part) = stage.next_part(storage, archive).await? {
+            let transaction = active.begin();
+            transaction.write_plain(Check::Absent(part.key().to_owned()), part);
             match is_retired {
                 true => transaction.commit().await.map_err(translate)?,
                 false => active.commit(transaction).await?,
             }
-            stage.parts += 1;
         }
+        Ok(stage)
+    }
+
+    /// Copies an archive into the storage of stopped servers. The next activation deletes the parts.
+    pub(super) async fn upload_stopped(storage: &dyn Storage, archive: &Arc<File>) -> Result<Self> {
+        let mut stage = Self::new();
+        while let Some(part) = stage.next_part(storage, archive).await? {
+            let Err(error) = storage.apply(op(), &[], &[part]).await else { continue };
+
+            // The parts may have filled the storage.
+            for number in 0..stage.parts {
+                if storage.delete(op(), &stage.part(number)).await.is_err() {
+                    break;
+                }
+            }
+            return Err(storage_error(error));
+        }
+        Ok(stage)
+    }
+
+    fn new() -> Self {
+        Self { id: crypto::random::uuid(), parts: 0, offset: 0 }
+    }
+
+    /// Counts the next part of an archive, and returns its write.
+    async fn next_part(
+        &mut self,
+        storage: &dyn Storage,
+        archive: &Arc<File>,
+    ) -> Result<Option<Write>> {
+        let limits = storage.capabilities();
+        let part_bytes = PART_BYTES_MAX.min(limits.max_value_bytes).min(limits.max_batch_bytes / 2);
+        let archive = Arc::clone(archive);
+        let offset = self.offset;
+        let part = blocking(move || {
+            let mut part = vec![0; part_bytes];
+            let length = archive.read_at(&mut part, offset)?;
+            part.truncate(length);
+            Ok(part)
+        })
+        .await?;
+        if part.is_empty() {
+            return Ok(None);
+        }
+
+        let key = self.part(self.parts);
+        self.parts += 1;
+        self.offset += part.len() as u64;
+        Ok(Some(Write::Put(key, part.into())))
+    }
+
+    /// Stores the marker without a claim, if the checks hold or the storage has none.
+    pub(super) async fn mark_stopped(
+        &self,
+        storage: &dyn Storage,
+        checks: &[Check],
+    ) -> plugin_api::Result<()> {
+        let limits = storage.capabilities();
+        let mut writes = vec![Write::Put(RESTORE_MARKER.to_owned(), self.marker())];
+        if limits.atomic_batch() {
+            writes.push(Write::Put(KEYRING.to_owned(), Bytes::from(NO_KEYRING)));
+            // A server that was only paused or cut off can commit nothing without its claim.
+            writes.push(Write::Delete(ACTIVATION.to_owned()));
+        }
+
+        let checks = if limits.checks { checks } else { &[] };
+        storage.apply(op(), checks, &writes).await.map(drop)
     }
 
     /// Stores the marker under the claim, which decides that the restore takes place. The caller

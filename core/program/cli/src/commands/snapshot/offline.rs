@@ -1,17 +1,117 @@
 //! `operator snapshot restore -config`: restores a snapshot into the storage of stopped servers.
 
+use std::{
+    env,
+    fs::File,
+    io,
+    os::{fd::AsFd, unix::process::CommandExt},
+    path::PathBuf,
+    process::Command,
+};
+
+use offline::restore::{Restore, RestoreOptions, SafetyFile};
+use server::{ServerOptions, error::Error};
 use terminal::{
     args::Args,
     failure::{Failure, Outcome},
     flags::{Flag, FlagType},
+    out, pairs,
 };
+
+use crate::commands::server::log_flags;
 
 pub(super) const CONFIG: Flag = Flag::new(
     &["config"],
-    FlagType::Text,
-    "Restore offline, into the storage backend of this server configuration.",
+    FlagType::List,
+    "Restore offline, into the storage backend of this server configuration. This needs no token \
+     and no keys. Stop all servers first.",
 );
 
-pub(super) fn restore(_args: &Args) -> Outcome {
-    Err(Failure::local("-config is not supported yet"))
+/// Variable that tells the process of the storage's owner to read the snapshot from standard input.
+const ON_STDIN: &str = "STRONGROOM_SNAPSHOT_ON_STDIN";
+
+const RESTORED: &str = "Success! The snapshot is restored. Unsealing needs the keys that were valid \
+    when it was saved.";
+const CLUSTER_STEPS: &str = "This node is now the only member of its cluster. If there were others, \
+    do not repeat the command there:\n  \
+    1. On each of them, move the directory \"raft\" out of the storage path BEFORE it starts.\n     \
+    With their old data, they can form a second cluster.\n  \
+    2. Start and unseal this node.\n  \
+    3. Let the others join again, through retry_join or \"operator setup -join\".";
+
+pub(super) fn restore(args: &Args) -> Outcome {
+    let online_only = ["test-copy", "output-curl-string", "output-policy"];
+    if let Some(flag) = online_only.into_iter().find(|flag| args.flags.is(flag)) {
+        let problem = format!("-{flag} works only with a running server; remove it or -config");
+        return Err(Failure::Local(problem));
+    }
+
+    let config = args.flags.list("config").into_iter().map(PathBuf::from).collect();
+    let server = ServerOptions { config, ..log_flags(args)? };
+    let restore = Restore::load(&server)?;
+    let archive = match env::var_os(ON_STDIN) {
+        Some(_) => io::stdin().as_fd().try_clone_to_owned().map_err(Failure::of)?.into(),
+        None => super::open(args)?,
+    };
+    if let Some((user, group)) = restore.owner().filter(|_| rustix::process::geteuid().is_root()) {
+        return Err(repeat_as(user, group, archive));
+    }
+
+    let on_saved = |saved| report_saved(args, saved);
+    let options = RestoreOptions { force: args.flags.is("force"), on_saved: &on_saved };
+    let restored = restore.run(archive, &server, &options);
+    restored.map_err(|error| Failure::Remote(format!("Error installing the snapshot: {error}")))?;
+
+    out::line(RESTORED);
+    if restore.is_clustered() {
+        out::warning(CLUSTER_STEPS);
+    }
+    Ok(())
+}
+
+/// Replaces the process, because the server could not open files that root creates. Returns only
+/// if that fails. The user may have no access to the path of `archive`.
+fn repeat_as(user: u32, group: u32, archive: File) -> Failure {
+    let error = match env::current_exe() {
+        Ok(program) => {
+            let mut command = Command::new(program);
+            command.args(env::args_os().skip(1)).uid(user).gid(group);
+            command.env_remove("STRONGROOM_TOKEN").env_remove("VAULT_TOKEN");
+            command.env(ON_STDIN, "1").stdin(archive).exec()
+        }
+        Err(error) => error,
+    };
+
+    Failure::Local(format!(
+        "Cannot run this binary as the owner of the storage (user ID {user}): {}; run the command \
+         as the server's user",
+        pairs::cause(&error)
+    ))
+}
+
+/// Prints the undo command, or decides whether to continue without one.
+fn report_saved(args: &Args, saved: Result<SafetyFile, Error>) -> Result<(), Error> {
+    let file = match saved {
+        Ok(file) => file,
+        Err(error) => {
+            let problem = format!("the present data could not be saved ({error})");
+            if args.flags.is("reject-losses") {
+                let refusal = format!("-reject-losses is set: {problem}; nothing was changed");
+                return Err(Error::new(refusal));
+            }
+
+            out::warning(&format!("WARNING! This operation cannot be undone: {problem}."));
+            return Ok(());
+        }
+    };
+
+    let path = file.path.to_string_lossy();
+    // Quoting fails only for a zero byte, which no path has.
+    let path = shlex::try_quote(&path).unwrap_or_default();
+    let advice = if file.is_temporary { " Its folder is temporary, so copy the file." } else { "" };
+    out::warning(&format!(
+        "The previous data is saved.{advice} To undo, stop all nodes, and run here:\n    \
+         strongroom operator snapshot restore -config=SERVER_CONFIG {path}"
+    ));
+    Ok(())
 }

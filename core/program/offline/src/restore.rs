@@ -1,0 +1,234 @@
+//! `operator snapshot restore -config`: restores a snapshot into the storage of stopped servers.
+//!
+//! The entries stay encrypted, so this needs no keys. The node of a clustered storage has no
+//! majority, and therefore continues as the only member.
+
+use std::{
+    fs::File,
+    os::unix::fs::MetadataExt,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use barrier::Store;
+use config::{Config, LogFileSettings, LogLevel, LogSettings};
+use jiff::Timestamp;
+pub use node::SafetyFile;
+use node::StoppedStorage;
+use plugin_api::{ClusteredStorage, ErrorKind, Membership, Storage, digest::sha256};
+use plugin_host::Catalog;
+use server::{
+    ServerOptions,
+    error::{Error, Result},
+    lifecycle::block_on,
+    logging::{self, Log},
+    providers::properties,
+    reload, safety_folders,
+};
+use tokio::time::sleep;
+
+use crate::migration::{Reporter, failed, op, open, source::wait_for_silence};
+
+/// Maximum time for which the tasks of a closed storage keep its files locked.
+const REOPEN_TIME_MAX: Duration = Duration::from_secs(30);
+const REOPEN_PAUSE: Duration = Duration::from_millis(100);
+const READ: &str = "read the storage";
+const NO_DATA: &str = "the storage has no data of a cluster; check -config and the working \
+                       directory, or initialize a server and restore the snapshot through it";
+
+/// An offline restore whose configuration is loaded. Nothing is open yet.
+pub struct Restore {
+    config: Config,
+    catalog: Catalog,
+}
+
+/// Options of an offline restore.
+pub struct RestoreOptions<'a> {
+    /// Whether to replace entries that may belong to another cluster.
+    pub force: bool,
+    /// Callback that gets the result of saving the present data. Its error cancels the restore.
+    pub on_saved: &'a dyn Fn(Result<SafetyFile>) -> Result,
+}
+
+enum Prepared {
+    Ready(StoppedStorage),
+    /// The node accepts writes only after a restart, as the only member of its cluster.
+    NeedsRestart,
+}
+
+impl Restore {
+    /// Loads the configuration of a server. Creates no file.
+    pub fn load(options: &ServerOptions) -> Result<Self> {
+        let env = |name: &str| std::env::var(name).ok();
+        let config = reload::load_files(&options.providers, &options.config, &env)?.config;
+        open::check_server(&options.providers, &config)?;
+
+        let catalog = open::catalog(&options.providers, &config)?;
+        if open::is_unused_folder(&catalog, &config.storage) {
+            return Err(Error::at(&config.storage.location, NO_DATA));
+        }
+        Ok(Self { config, catalog })
+    }
+
+    /// Returns the user and group IDs of the files of a local storage, unless root owns them all.
+    pub fn owner(&self) -> Option<(u32, u32)> {
+        let files = open::folder(&self.catalog, &self.config.storage)?.read_dir().ok()?;
+        let file = files.filter_map(|file| file.ok()?.metadata().ok()).find(|it| it.uid() != 0)?;
+        Some((file.uid(), file.gid()))
+    }
+
+    /// Reports whether each node has its own copy of the data, as with Raft.
+    pub fn is_clustered(&self) -> bool {
+        self.config.raft.is_some()
+    }
+
+    /// Saves the present data, and replaces it. `server` has the log settings.
+    ///
+    /// Blocks the calling thread, and must not be called from an async runtime.
+    pub fn run(
+        &self,
+        archive: File,
+        server: &ServerOptions,
+        options: &RestoreOptions<'_>,
+    ) -> Result {
+        // The log file belongs to the server.
+        let file = LogFileSettings::default();
+        let log =
+            Log::start(server, &LogSettings { level: LogLevel::Info, file, ..self.config.log })?;
+        log.ignore_raft_library();
+
+        let archive = Arc::new(archive);
+        let reporter = Reporter::new(&|_| ());
+        block_on(async {
+            let mut storage = self.open().await?;
+            let target = match self.prepare(&storage, &archive, options, &reporter).await {
+                Ok(Prepared::Ready(target)) => Ok(target),
+                Ok(Prepared::NeedsRestart) => {
+                    storage = self.reopen(storage).await?;
+                    stopped(&storage).await
+                }
+                Err(error) => Err(error),
+            };
+
+            let restored = async {
+                let target = target?;
+                reporter.step("replacing the data");
+                let restored = target.restore(archive).await;
+                restored.map_err(|error| failed("replace the data", error.with_cause()))
+            };
+            let restored = restored.await;
+            open::close(storage.as_ref(), "the storage").await;
+            restored
+        })
+    }
+
+    /// Runs all checks, and saves the present data.
+    async fn prepare(
+        &self,
+        storage: &Arc<dyn Storage>,
+        archive: &Arc<File>,
+        options: &RestoreOptions<'_>,
+        reporter: &Reporter<'_>,
+    ) -> Result<Prepared> {
+        let mut data = Arc::clone(storage);
+        let mut left_cluster = None;
+        if let Some(cluster) = storage.clustered()
+            && count_stopped_peers(cluster, reporter).await? > 0
+        {
+            let preview = cluster.preview_take_over(op()).await;
+            data = preview.map_err(|error| failed(READ, error))?.unwrap_or(data);
+            left_cluster = Some(cluster);
+        }
+
+        check_data(&data).await?;
+        reporter.step("checking the snapshot");
+        let checked = StoppedStorage::check(storage, Arc::clone(archive), options.force).await;
+        checked.map_err(|error| Error::new(error.with_cause()))?;
+
+        let present = stopped(&data).await?;
+        wait_for_silence(data.as_ref(), "storage", reporter).await?;
+
+        reporter.step("saving the present data");
+        let saved = self.save(&present, archive).await;
+        logging::flush();
+        (options.on_saved)(saved)?;
+
+        let Some(cluster) = left_cluster else { return Ok(Prepared::Ready(present)) };
+        cluster.restart_alone().map_err(|error| failed("leave the other nodes", error))?;
+        Ok(Prepared::NeedsRestart)
+    }
+
+    async fn save(&self, present: &StoppedStorage, archive: &File) -> Result<SafetyFile> {
+        let stanza = &self.config.storage;
+        let folders = safety_folders(&self.config, properties(&self.catalog, stanza));
+        // The storage holds both the archive and its entries for a while.
+        let room = archive.metadata().map_or(0, |file| file.len().saturating_mul(2));
+
+        // The ID of the cluster is encrypted. Clusters that share a folder have separate configurations.
+        let digest = sha256(stanza.location.to_string().as_bytes());
+        let prefix = format!("before-restore-offline{:.4}", hex::encode(digest));
+
+        let saved = folders.save(&prefix, Timestamp::now(), room, |file| present.save(file)).await;
+        saved.map_err(|error| Error::new(error.with_cause()))
+    }
+
+    async fn open(&self) -> Result<Arc<dyn Storage>> {
+        let Self { config, catalog } = self;
+        open::writable(catalog, &config.storage, config.cluster_addr.as_deref(), "storage").await
+    }
+
+    async fn reopen(&self, storage: Arc<dyn Storage>) -> Result<Arc<dyn Storage>> {
+        open::close(storage.as_ref(), "the storage").await;
+        drop(storage);
+
+        let start = Instant::now();
+        loop {
+            sleep(REOPEN_PAUSE).await;
+            match self.open().await {
+                Err(_) if start.elapsed() < REOPEN_TIME_MAX => {}
+                opened => return opened,
+            }
+        }
+    }
+}
+
+async fn stopped(storage: &Arc<dyn Storage>) -> Result<StoppedStorage> {
+    let stopped = StoppedStorage::new(Arc::clone(storage)).await;
+    stopped.map_err(|error| failed(READ, error.with_cause()))
+}
+
+/// Fails for a storage that is empty, belongs to Vault, or has the marker of a migration.
+async fn check_data(storage: &Arc<dyn Storage>) -> Result {
+    let found = storage.list(op(), "core/", "", 1).await.map_err(|error| failed(READ, error))?;
+    if found.keys.is_empty() {
+        return Err(Error::new(NO_DATA));
+    }
+
+    Store::new(Arc::clone(storage)).check_origin().await.map_err(Error::of)
+}
+
+/// Returns the number of the other members. Fails if one of them responds.
+async fn count_stopped_peers(
+    cluster: &dyn ClusteredStorage,
+    reporter: &Reporter<'_>,
+) -> Result<usize> {
+    if cluster.membership() != Membership::Member {
+        return Err(Error::new("this node is no member of a cluster; run the command on a member"));
+    }
+
+    let mut peers = cluster.members(op()).await.map_err(|error| failed(READ, error))?;
+    peers.retain(|member| member.node.id != cluster.this_node().id);
+    for id in peers.iter().map(|member| &member.node.id) {
+        match cluster.probe(op(), id).await {
+            Err(error) if error.kind != ErrorKind::Conflict => {
+                reporter.step(&format!("the node {id:?} counts as stopped: {error}"));
+            }
+            _ => {
+                return Err(Error::new(format!(
+                    "the node {id:?} is running; stop all nodes, and run the command again"
+                )));
+            }
+        }
+    }
+    Ok(peers.len())
+}
