@@ -124,8 +124,9 @@ impl Active {
         memo: Option<&Memo>,
     ) -> Result<()> {
         let Some(mut pause) = self.write_pause.enter(transaction, memo) else {
-            // A slow handler can outlast the pause of a join.
+            // A slow handler can outlast the pause of a join. No commit log refuses its writes yet.
             let is_late = self.gate.invalidation() == Some(Invalidation::NewRole)
+                && !self.roles.is_enabled()
                 && transaction.changes_any(|key| Replaced::All.contains(key));
             return if is_late { Err(being_replaced()) } else { Ok(()) };
         };
