@@ -16,6 +16,11 @@ pub trait Snapshots: Send + Sync {
     /// Returns a file with an archive of all storage entries.
     async fn create(&self) -> Result<Arc<File>>;
 
+    /// Returns the warnings about the entries that `create` leaves out.
+    async fn foreign_entries(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Returns when `create` has last succeeded since this node became active. The time is not
     /// stored, so that a backup never depends on a write.
     fn last_download(&self) -> Option<Timestamp>;

@@ -48,7 +48,11 @@ enum Mode {
 
 async fn save(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
     let archive = sys.control.snapshots().create().await?;
-    let reply = Reply::none().with_header("content-disposition", "attachment");
+
+    let mut reply = Reply::none().with_header("content-disposition", "attachment");
+    for warning in sys.control.snapshots().foreign_entries().await {
+        reply = reply.with_notice(&warning);
+    }
     Ok(reply.edit(|response| response.archive = Some(archive)))
 }
 

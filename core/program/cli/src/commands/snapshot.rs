@@ -145,8 +145,16 @@ fn save(args: &Args) -> Outcome {
     let request = ApiRequest::get("sys/storage/raft/snapshot");
     let session = Session::open(args)?;
     let progress = Progress::writing("Saving the snapshot", output.draft());
-    session.transfer("Error taking the snapshot", &request, Transfer::Download(output.draft()))?;
+    let reply = session.transfer(
+        "Error taking the snapshot",
+        &request,
+        Transfer::Download(output.draft()),
+    )?;
     drop(progress);
+    if let Some(notice) = reply.notice() {
+        out::warning(&format!("WARNING! {notice}"));
+    }
+
     read(output.draft(), |_, _| ()).map_err(|error| failed(error.to_string()))?;
     output.finish().map_err(|error| failed(pairs::cause(&error)))
 }

@@ -10,7 +10,7 @@ use logical::{Error, Result};
 use plugin_api::Storage;
 use storage::{Foreign, KeyScan, has_own_prefix};
 
-use super::{PARALLEL, blocking};
+use super::{Archives, PARALLEL, blocking};
 
 /// Recognizes the foreign entries of an archive while the caller reads it.
 pub(super) struct ArchiveFilter<'a> {
@@ -35,6 +35,16 @@ impl<'a> ArchiveFilter<'a> {
     }
 }
 
+impl Archives {
+    /// Returns the warnings about the foreign entries beside the cluster's own prefixes.
+    pub(crate) async fn foreign_entries(&self) -> Vec<String> {
+        match self.storage.clustered() {
+            Some(_) => Vec::new(),
+            None => warnings_of(Foreign::find(&self.storage).await),
+        }
+    }
+}
+
 /// Logs and returns the warnings about the foreign entries of an archive and of the storage. Unless
 /// `force` is set, fails if the restore would replace the entries of another cluster.
 pub(crate) async fn before_restore(
@@ -46,22 +56,24 @@ pub(crate) async fn before_restore(
 
     // No other program writes to a clustered storage.
     if storage.clustered().is_none() {
-        match scan_all(storage).await {
-            Ok(foreign) => {
-                if let Some(overlap) = foreign.overlap().filter(|_| !force) {
-                    return Err(Error::invalid(format!("{overlap}; nothing was changed")));
-                }
-                warnings.extend(foreign.warnings("the storage backend"));
-            }
-            Err(error) => warnings
-                .push(format!("cannot check the storage backend for other clusters: {error}")),
+        let found = scan_all(storage).await;
+        if !force && let Ok(Some(overlap)) = found.as_ref().map(Foreign::overlap) {
+            return Err(Error::invalid(format!("{overlap}; nothing was changed")));
         }
+        warnings.extend(warnings_of(found));
     }
 
     for warning in &warnings {
         tracing::warn!("{warning}");
     }
     Ok(warnings)
+}
+
+fn warnings_of(found: plugin_api::Result<Foreign>) -> Vec<String> {
+    match found {
+        Ok(foreign) => foreign.warnings("the storage backend"),
+        Err(error) => vec![format!("cannot check the storage backend for other clusters: {error}")],
+    }
 }
 
 async fn scan_all(storage: &Arc<dyn Storage>) -> plugin_api::Result<Foreign> {

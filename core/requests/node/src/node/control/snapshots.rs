@@ -21,6 +21,11 @@ impl Snapshots for NodeControl {
         Ok(Arc::new(archive))
     }
 
+    async fn foreign_entries(&self) -> Vec<String> {
+        let Ok(node) = self.node() else { return Vec::new() };
+        node.archives.foreign_entries().await
+    }
+
     fn last_download(&self) -> Option<Timestamp> {
         let (_node, active) = self.active().ok()?;
         *active.schedules.last_download.lock()

@@ -95,6 +95,10 @@ impl Command<'_> {
         let gap = paused.err().map(|error| not_saved(&error, rejects_losses)).transpose()?;
 
         let node = self.node.upgrade().ok_or_else(no_longer_active)?;
+        for warning in node.archives.foreign_entries().await {
+            drop(logical::warn_early(warning));
+        }
+
         let saved = node.archives.save_first(&self.active).await;
         check_activation(&self.active)?;
 
