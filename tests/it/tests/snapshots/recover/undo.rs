@@ -10,6 +10,10 @@ use tokio::task::spawn_blocking;
 
 use crate::{
     cluster::nodes::{Cluster, NODES},
+    replication::{
+        link::PERFORMANCE,
+        site::{Site, Storage},
+    },
     snapshots::{FILE, command, data, get, put, run},
     support::{TestServer, binary},
 };
@@ -149,4 +153,24 @@ async fn the_undo_brings_back_a_root_password_that_is_rotated_during_the_recover
     root.read("db/creds/app").await.unwrap().unwrap();
     write(&root, "sys/hold/release", json!({})).await;
     write(&root, "db/rotate-root/a", json!({})).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_performance_secondary_undoes_the_recovery_of_a_local_mount() {
+    let (west, mut south) =
+        tokio::join!(Site::start("west", Storage::File), Site::start("south", Storage::File));
+    south.join(PERFORMANCE, &west).await;
+    south.write("sys/mounts/own", json!({"type": "kv", "local": true})).await;
+    south.write("own/a", json!({"k": "old"})).await;
+    let operator = Operator::save(&south[0].server, &south.token);
+    south.write("own/a", json!({"k": "new"})).await;
+
+    let root = south.client().await;
+    for flag in ["-mount=own", "-kv=own/a"] {
+        let undo = operator.overwrite(&[flag]).await;
+        assert_eq!(data(&root, "own/a").await["k"], "old");
+
+        operator.paste(&undo).await;
+        assert_eq!(data(&root, "own/a").await["k"], "new");
+    }
 }
