@@ -22,8 +22,7 @@ use sdk::{BackgroundCall, PathAuth, Result, Routes, Writes};
 
 pub use self::{
     login::{Codes, PendingLogin, user_of_request},
-    rules::FEATURES,
-    rules::{ReadRules, Rules},
+    rules::{FEATURES, ReadRules, Rules},
 };
 use crate::IdentityBackend;
 

@@ -11,7 +11,7 @@ use std::{
 
 use barrier::Barrier;
 use bytes::Bytes;
-use logical::{Error, Parse, Result, keys_below};
+use logical::{CredentialKind, Error, Parse, Result, RotatedCredential, keys_below};
 use mount::{MountClass, MountRecord, TransactionView, mount::data_prefix, translate};
 use seal::StoredKeys;
 use serde_json::Value;
@@ -28,18 +28,6 @@ const KEYS_MAX: usize = 100_000;
 const NAMES_MAX: usize = 3;
 const OTHER_KEYS: &str = "The snapshot has other encryption keys than this cluster. After the \
     restore, only the unseal, recovery, emergency and KMS keys from the time of the snapshot work.";
-
-/// The credentials that the server rotates in other systems: the type of the mount, the storage key
-/// or folder, the API path, and the JSON pointer to a field that each rotation changes.
-const CREDENTIALS: [(&str, &str, &str, &str, Loss); 7] = [
-    ("database", "config/", "config/", "/sent_passwords/0", Loss::Root),
-    ("database", "config/", "config/", "/next_password", Loss::Root),
-    ("database", "static-role/", "static-roles/", "/password", Loss::StaticRole),
-    ("aws", "config/root", "config/root", "/access_key", Loss::Root),
-    ("aws", "static-role/", "static-roles/", "/key/id", Loss::StaticRole),
-    ("ldap", "config", "config", "/bindpass", Loss::Root),
-    ("ldap", "next-bindpass", "config", "", Loss::Root),
-];
 
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
 enum Loss {
@@ -131,18 +119,17 @@ async fn read_present(active: &Active, entries: &mut Entries) -> Result<()> {
         let (prefix, routes) = (state.namespace.storage_prefix(), state.mounts.routes());
         for mount in routes.all() {
             let path = format!("{}{}", state.namespace.path, mount.path());
-            for (kind, stored, shown, field, loss) in CREDENTIALS {
-                if mount.record.kind != kind {
-                    continue;
-                }
-                let start = format!("{prefix}{}{stored}", mount.data_prefix());
+            for rotated in mount.backend.rotated_credentials() {
+                let start = format!("{prefix}{}{}", mount.data_prefix(), rotated.prefix);
                 for key in keys_at(barrier, &start).await? {
-                    let path = format!("{path}{shown}{}", key.trim_start_matches(start.as_str()));
-                    entries.extend(read_entry(barrier, key, loss, path, field).await?);
+                    let name = key.trim_start_matches(start.as_str());
+                    let path = format!("{path}{}{name}", rotated.path);
+                    entries.extend(read_entry(barrier, key, path, rotated).await?);
                 }
             }
-            let creates_users = matches!(mount.record.kind.as_str(), "aws" | "database");
-            if mount.class == MountClass::Secret && (creates_users || mount.record.is_external) {
+
+            let changes_other_systems = !mount.backend.has_internal_intents();
+            if mount.class == MountClass::Secret && changes_other_systems {
                 lease_folders.push((format!("{prefix}{}{}", access::LEASES, mount.path()), path));
             }
         }
@@ -160,10 +147,15 @@ async fn read_present(active: &Active, entries: &mut Entries) -> Result<()> {
 async fn read_entry(
     barrier: &Barrier,
     key: String,
-    loss: Loss,
     path: String,
-    field: &'static str,
+    rotated: &RotatedCredential,
 ) -> Result<Option<(String, Entry)>> {
+    let field = rotated.field;
+    let loss = match rotated.kind {
+        CredentialKind::Root => Loss::Root,
+        CredentialKind::StaticRole => Loss::StaticRole,
+    };
+
     let value = Error::unless_damaged(barrier.begin().peek(&key).await.map_err(translate))?;
     let digest = value.flatten().and_then(|value| digest(&value, field));
     Ok(digest.is_some().then_some((key, Entry { loss, path, field, digest })))
