@@ -8,6 +8,8 @@ mod keys;
 #[cfg(target_os = "linux")]
 mod memory;
 pub(crate) mod mount;
+#[cfg(target_os = "linux")]
+mod output;
 mod raft;
 mod requests;
 mod reserve;

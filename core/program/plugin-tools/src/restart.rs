@@ -109,7 +109,8 @@ pub(crate) async fn write_sample(subject: &Subject, file: &Path) -> Report {
         let opened = subject.open(&[]).await.map_err(|error| error.to_string())?;
         let seal = opened.seal.ok_or_else(|| "the provider has no seal".to_owned())?;
         let sample = Sample::of(&*seal).await.map_err(|error| error.to_string())?;
-        fs::write(file, sample.encode()).map_err(|error| error.to_string())
+        fs::write(file, sample.encode())
+            .map_err(|error| format!("cannot write the sample {}: {error}", file.display()))
     };
     conformance::run_case(&Options::of(Class::Quick), "K19", "a new process wraps", body).await
 }

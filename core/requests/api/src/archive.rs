@@ -2,7 +2,6 @@
 //! the memory.
 
 use std::{
-    fmt::Display,
     fs::File,
     io,
     pin::Pin,
@@ -16,7 +15,7 @@ use bytes::Bytes;
 use http::{HeaderValue, StatusCode};
 use http_body_util::BodyExt;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
-use logical::{Code, Error, Result, Upload};
+use logical::{Error, Result, Upload};
 use parking_lot::Mutex;
 use tokio::{
     io::{AsyncRead, AsyncWriteExt, ReadBuf},
@@ -43,7 +42,10 @@ pub(crate) fn response(archive: &File) -> HttpResponse {
             large_body: Some(body.boxed_unsync()),
             ..HttpResponse::json(StatusCode::OK, Bytes::new())
         },
-        Err(error) => logged(Error::internal(error)).into(),
+        Err(error) => {
+            logged(Error::io("the snapshot cannot be read", node::file_error(archive, error)))
+                .into()
+        }
     }
 }
 
@@ -111,10 +113,12 @@ impl ArchiveUpload {
         {
             let frame = frame.map_err(|_disconnected| incomplete())?;
             if let Ok(part) = frame.into_data() {
-                file.write_all(&part).await.map_err(not_stored)?;
+                file.write_all(&part)
+                    .await
+                    .map_err(|error| not_stored(node::file_error(&file, error)))?;
             }
         }
-        file.flush().await.map_err(not_stored)?;
+        file.flush().await.map_err(|error| not_stored(node::file_error(&file, error)))?;
         Ok(Arc::new(file.into_std().await))
     }
 }
@@ -126,10 +130,7 @@ impl Upload for ArchiveUpload {
     }
 }
 
-fn not_stored(error: impl Display) -> Error {
-    let text = format!(
-        "cannot store the request body in a temporary file: {error}; free disk space, or set \
-         TMPDIR for the server"
-    );
-    Error::new(Code::Internal, text)
+fn not_stored(error: io::Error) -> Error {
+    let text = format!("the server cannot store the uploaded snapshot: {error}");
+    Error { public: text.into(), ..Error::internal(error) }
 }

@@ -68,7 +68,7 @@ pub use ha::Lock;
 pub use mount::{LockoutDefaults, SystemTtls};
 pub use plugin_api::Progress;
 pub use replication::{Kind as ReplicationKind, Mode as ReplicationMode, Roles, link::Profile};
-pub use snapshot::temporary_file;
+pub use snapshot::{file_error, temporary_file};
 pub use sys::{
     CloudSettings, Condition, DamagedEntry, Fault, HaNode, LogControl, LogQuery, LogStream,
     MetricsFormat, PublicEndpoint, PublicHandler, Severity, SnapshotSchedule, StorageType,

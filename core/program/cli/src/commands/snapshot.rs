@@ -2,7 +2,12 @@
 //!
 //! `operator raft snapshot …` are the names of the same commands in Vault.
 
-use std::{collections::BTreeMap, fs::File, io, path::Path};
+use std::{
+    collections::BTreeMap,
+    fs::File,
+    io::{self, Write as _},
+    path::Path,
+};
 
 use client::{ApiRequest, Method, Transfer};
 use serde_json::json;
@@ -145,18 +150,23 @@ fn save(args: &Args) -> Outcome {
     let request = ApiRequest::get("sys/storage/raft/snapshot");
     let session = Session::open(args)?;
     let progress = Progress::writing("Saving the snapshot", output.draft());
-    let reply = session.transfer(
-        "Error taking the snapshot",
-        &request,
-        Transfer::Download(output.draft()),
-    )?;
+    let reply =
+        session.transfer("Error taking the snapshot", &request, Transfer::Download(output.draft()));
     drop(progress);
-    if let Some(notice) = reply.notice() {
+
+    let unwritten =
+        |error| failed(format!("cannot write {}: {}", path.display(), pairs::cause(&error)));
+    if let Err(Failure::Remote(_)) = reply {
+        // The client reports a full disk like a network error. Another write tells them apart.
+        snapshot::NamedFile(output.draft()).write_all(&[0]).map_err(unwritten)?;
+    }
+
+    if let Some(notice) = reply?.notice() {
         out::warning(&format!("WARNING! {notice}"));
     }
 
     read(output.draft(), |_, _| ()).map_err(|error| failed(error.to_string()))?;
-    output.finish().map_err(|error| failed(pairs::cause(&error)))
+    output.finish().map_err(unwritten)
 }
 
 fn restore(args: &Args) -> Outcome {
@@ -277,8 +287,8 @@ pub(super) fn open(args: &Args) -> Outcome<File> {
         if file.metadata()?.is_file() {
             return Ok(file);
         }
-        let mut copy = snapshot::temporary_file()?;
-        io::copy(&mut file, &mut copy).map(|_| copy)
+        let copy = snapshot::temporary_file()?;
+        io::copy(&mut file, &mut snapshot::NamedFile(&copy)).map(|_| copy)
     };
     File::open(path).and_then(seekable).map_err(|error| {
         let reason = pairs::cause(&error);

@@ -103,13 +103,7 @@ impl Kept {
         if edits.entries.is_empty() {
             return Ok(archive);
         }
-        blocking(move || edits.apply(&archive)).await.map(Arc::new).map_err(|error| {
-            let text = format!(
-                "cannot copy the snapshot to a temporary file: {error}; free disk space, or set \
-                 TMPDIR for the server"
-            );
-            Error::new(error.code, text)
-        })
+        blocking(move || edits.apply(&archive)).await.map(Arc::new)
     }
 
     /// Replaces the roles in `present` by those that fit the data of the snapshot.

@@ -171,7 +171,9 @@ impl Stage {
             let part = storage.get(op(), &stage.part(number)).await?;
             let part = part.ok_or_else(|| damaged(format!("part {number} is missing")))?;
             let file = Arc::clone(&file);
-            blocking(move || Ok((&*file).write_all(&part.value)?)).await.map_err(not_stored)?;
+            blocking(move || Ok(snapshot::NamedFile(&*file).write_all(&part.value)?))
+                .await
+                .map_err(not_stored)?;
         }
         let copy = Arc::clone(&file);
         let checked = blocking(move || Ok(archive::check(&copy, None))).await;
@@ -228,11 +230,8 @@ fn damaged(cause: impl ToString) -> plugin_api::Error {
 }
 
 fn not_stored(cause: impl ToString) -> plugin_api::Error {
-    let message = format!(
-        "cannot store the snapshot in a temporary file: {}; free disk space, or set TMPDIR for the \
-         server",
-        cause.to_string()
-    );
+    let message =
+        format!("cannot copy the snapshot out of the storage backend: {}", cause.to_string());
     plugin_api::Error::new(ErrorKind::Internal, message)
 }
 
