@@ -3,7 +3,15 @@
 //! The TLS of the gRPC library refuses certificates that the rest of the server accepts, so this
 //! file makes the TLS connection itself.
 
-use std::{io, path::Path, sync::Arc, time::Duration};
+use std::{
+    io,
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use hyper_util::rt::TokioIo;
 use plugin_api::{Error, ErrorKind, Result};
@@ -32,9 +40,11 @@ pub(crate) async fn open(
     files: &Tls,
     shared: &OnceCell<TlsConnector>,
 ) -> Result<Channel> {
+    let is_used = Arc::new(AtomicBool::new(false));
     let Some(authority) = url.strip_prefix("https://") else {
-        let service = tower::service_fn(|uri: Uri| async move {
-            connect_tcp(&uri, HTTP_PORT).await.map(TokioIo::new)
+        let service = tower::service_fn(move |uri: Uri| {
+            let connecting = async move { connect_tcp(&uri, HTTP_PORT).await.map(TokioIo::new) };
+            only_once(is_used.clone(), connecting)
         });
         return Ok(endpoint(url)?.connect_with_connector_lazy(service));
     };
@@ -48,8 +58,21 @@ pub(crate) async fn open(
     let origin = endpoint(url)?.uri().clone();
     // With the scheme `https`, the library would add its own TLS to the connection.
     let endpoint = endpoint(&format!("http://{authority}"))?.origin(origin);
-    let service = tower::service_fn(move |uri: Uri| connect(uri, connector.clone()));
+    let service = tower::service_fn(move |uri: Uri| {
+        only_once(is_used.clone(), connect(uri, connector.clone()))
+    });
     Ok(endpoint.connect_with_connector_lazy(service))
+}
+
+/// Keeps the gRPC library from reconnecting by itself, which would skip the check of the cluster ID.
+async fn only_once<T>(
+    is_used: Arc<AtomicBool>,
+    connecting: impl Future<Output = io::Result<T>>,
+) -> io::Result<T> {
+    if is_used.load(Ordering::Relaxed) {
+        return Err(io::Error::other("the connection was closed"));
+    }
+    connecting.await.inspect(|_| is_used.store(true, Ordering::Relaxed))
 }
 
 fn endpoint(url: &str) -> Result<Endpoint> {

@@ -5,17 +5,18 @@
 //! certainly did not carry it out. During an election all members refuse requests, so a request
 //! waits for the new leader.
 
+mod connect;
+mod identity;
+
 use std::{
     sync::{
-        Arc, OnceLock,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
 
-use etcd_client::{
-    Channel, Client, ConnectOptions, Error as ClientError, KvClient, MemberListResponse,
-};
+use etcd_client::{Client, Error as ClientError, KvClient, MemberListResponse};
 use parking_lot::Mutex;
 use plugin_api::{ErrorKind, Op, Result};
 use tokio::{
@@ -23,13 +24,10 @@ use tokio::{
     time::{Instant, sleep, timeout_at},
 };
 
+pub(crate) use self::identity::Generation;
 use crate::{
-    channel,
     config::Config,
-    error::{Failure, Retry, is_authentication_off},
-    keys::Keys,
-    status::identify,
-    version::has_stale_reads,
+    error::{Failure, Retry},
 };
 
 /// Maximum size of an etcd response, which contains a page of keys or a value.
@@ -47,9 +45,6 @@ const PARALLEL_MAX: usize = 3;
 /// Maximum number of hedges of a [`Cluster`]: attempts that duplicate a running one. Large responses
 /// on a narrow link are slow too, and copies slow them further. A renewal of the HA lock needs four.
 const HEDGES_MAX: usize = 4;
-/// Time limit for a new connection, as a multiple of `request_timeout`. The handshakes, the login
-/// and the check of the member follow each other.
-const CONNECT_FACTOR: u32 = 3;
 
 /// Connections to the members of an etcd cluster. Clones share them.
 #[derive(Clone)]
@@ -70,8 +65,7 @@ struct Members {
 struct Shared {
     config: Config,
     tls: tokio::sync::OnceCell<tokio_rustls::TlsConnector>,
-    /// ID of the etcd cluster, once it is known.
-    id: OnceLock<u64>,
+    identity: Mutex<identity::Identity>,
     /// Whether the warning about stale etcd reads was already logged.
     warned: AtomicBool,
     /// Whether the warning about an etcd without authentication was already logged.
@@ -83,7 +77,7 @@ struct Shared {
 struct Member {
     url: String,
     /// Client that has connected to the etcd member.
-    client: Mutex<Option<Arc<Client>>>,
+    client: Mutex<Option<(Generation, Arc<Client>)>>,
     /// Lock that lets only one task at a time connect to the etcd member.
     connecting: Arc<tokio::sync::Mutex<()>>,
     /// Start of the first request that has missed its deadline since the member's last response.
@@ -101,6 +95,7 @@ pub(crate) enum Repeat {
 
 /// A request and the state that its attempts on all members share.
 struct Exchange<R> {
+    generation: Generation,
     op: Op,
     repeat: Repeat,
     request: R,
@@ -118,7 +113,7 @@ impl Cluster {
         Self::with_shared(Arc::new(Shared {
             config,
             tls: Default::default(),
-            id: OnceLock::new(),
+            identity: Mutex::default(),
             warned: AtomicBool::new(false),
             warned_of_authentication: AtomicBool::new(false),
             has_proxy: AtomicBool::new(false),
@@ -182,9 +177,29 @@ impl Cluster {
     where
         F: Future<Output = Result<T, ClientError>> + Send,
     {
+        self.call_in(self.generation(), op, repeat, request).await
+    }
+
+    /// Sends a request like [`call`](Self::call), but only to this generation of the cluster.
+    pub(crate) async fn call_in<T, F>(
+        &self,
+        generation: Generation,
+        op: Op,
+        repeat: Repeat,
+        request: impl Fn(Arc<Client>) -> F + Sync,
+    ) -> Result<T>
+    where
+        F: Future<Output = Result<T, ClientError>> + Send,
+    {
         let main_attempt = Semaphore::new(1);
-        let exchange =
-            Exchange { op, repeat, request, main_attempt, maybe_applied: Default::default() };
+        let exchange = Exchange {
+            generation,
+            op,
+            repeat,
+            request,
+            main_attempt,
+            maybe_applied: Default::default(),
+        };
         let failures = match self.first_success(|member| self.ask(member, &exchange)).await {
             Ok(result) => return result,
             Err(failures) => failures,
@@ -223,6 +238,10 @@ impl Cluster {
             let client = timeout_at(exchange.op.deadline.into(), self.client(&member)).await;
             let client = client.map_err(|_elapsed| Failure::connect_timeout(&member.url))?;
             let client = client.map_err(Failure::after_opening)?;
+            if self.generation() != exchange.generation {
+                let message = "etcd was restored during the request; retry it";
+                return Err(Failure::not_applied(ErrorKind::Unavailable, message, Retry::Never));
+            }
 
             let failure = match self.send_if_safe(&member, client, exchange).await {
                 Ok(response) => return Ok(Ok(response)),
@@ -323,11 +342,11 @@ impl Cluster {
 
     /// Returns the client of an etcd member. Connects it if necessary.
     async fn client(&self, member: &Arc<Member>) -> Result<Arc<Client>, Failure> {
-        if let Some(client) = member.connected() {
+        if let Some(client) = member.connected(self.generation()) {
             return Ok(client);
         }
         let connecting = member.connecting.clone().lock_owned().await;
-        if let Some(client) = member.connected() {
+        if let Some(client) = member.connected(self.generation()) {
             return Ok(client);
         }
 
@@ -335,8 +354,9 @@ impl Cluster {
         let cluster = self.clone();
         let member = member.clone();
         let task = tokio::spawn(async move {
-            let client = Arc::new(cluster.connect_in_time(&member.url).await?);
-            *member.client.lock() = Some(client.clone());
+            let (generation, client) = cluster.connect_in_time(&member.url).await?;
+            let client = Arc::new(client);
+            *member.client.lock() = Some((generation, client.clone()));
             *member.silent_since.lock() = None;
             drop(connecting);
             Ok(client)
@@ -345,92 +365,6 @@ impl Cluster {
             let message = format!("cannot connect to etcd: {error}");
             Err(Failure::not_applied(ErrorKind::Panicked, message, Retry::Never))
         })
-    }
-
-    async fn connect_in_time(&self, url: &str) -> Result<Client, Failure> {
-        let limit = self.shared.config.request_timeout.saturating_mul(CONNECT_FACTOR);
-        let connected = dial::timeout(limit, self.connect(url)).await;
-        connected.map_err(|_elapsed| Failure::connect_timeout(url))?.map_err(|mut failure| {
-            failure.error.message = format!("{url}: {}", failure.error.message);
-            failure.without_effect()
-        })
-    }
-
-    async fn connect(&self, url: &str) -> Result<Client, Failure> {
-        let config = &self.shared.config;
-        let channel = channel::open(url, &config.tls, &self.shared.tls)
-            .await
-            .map_err(|error| Failure { error, retry: Retry::Never })?;
-        let client = self.log_in(Channel::Tonic(channel)).await?;
-
-        let keys = Keys::new(&config.path);
-        let (identity, reported) =
-            tokio::join!(identify(&client, keys.root()), Self::list_members(url, &client));
-        let (id, version) = identity?;
-        self.check(url, id, version.as_deref())?;
-
-        // The gRPC proxy reports itself as a member without an ID. In doubt, the lock uses the
-        // renewals for a proxy, which are slower but safe everywhere.
-        let is_proxy = reported.iter().flat_map(|it| it.members()).all(|member| member.id() == 0);
-        self.shared.has_proxy.fetch_or(is_proxy, Ordering::Relaxed);
-
-        if let Some(reported) = reported.filter(|_| config.sync) {
-            self.members.lock().add(url, &reported);
-        }
-        Ok(client)
-    }
-
-    /// Returns a client with the configured user, or without a user if etcd has no authentication.
-    async fn log_in(&self, channel: Channel) -> Result<Client, ClientError> {
-        let options = ConnectOptions::new().with_require_leader(true);
-        if let Some((user, password)) = &self.shared.config.credentials {
-            let options =
-                options.clone().with_user(user, password.expose()).with_auto_token_refresh(true);
-            match Client::from_channel(channel.clone(), Some(options)).await {
-                Err(error) if is_authentication_off(&error) => (),
-                result => return result,
-            }
-            if !self.shared.warned_of_authentication.swap(true, Ordering::Relaxed) {
-                tracing::warn!(
-                    "storage \"etcd\": \"username\" is set, but etcd lets every client use all \
-                     keys; run `etcdctl auth enable`"
-                );
-            }
-        }
-        Client::from_channel(channel, Some(options)).await
-    }
-
-    /// Checks that an etcd member belongs to the same cluster as the others. Warns about versions
-    /// of etcd with stale reads.
-    fn check(&self, url: &str, id: u64, version: Option<&str>) -> Result<(), Failure> {
-        if *self.shared.id.get_or_init(|| id) != id {
-            let message = "this member belongs to another cluster than before; correct \
-                           \"address\", or restart the server if etcd was restored from a backup";
-            return Err(Failure::not_applied(ErrorKind::Unavailable, message, Retry::OtherMember));
-        }
-        let is_first = || !self.shared.warned.swap(true, Ordering::Relaxed);
-        match version {
-            Some(version) if has_stale_reads(version) && is_first() => tracing::warn!(
-                "etcd {version} at {url} can return old values after a pause or a change of its \
-                 leader (etcd issue 20418), and release the HA lock too early; update etcd to \
-                 3.4.42, 3.5.28, 3.6.9 or later"
-            ),
-            None if is_first() => tracing::warn!(
-                "etcd at {url} tells its version only to the role root; check that it is not 3.6.0 \
-                 to 3.6.8, which can return old values after a pause or a change of the leader"
-            ),
-            _ => (),
-        }
-        Ok(())
-    }
-
-    /// Returns the members that the etcd cluster reports.
-    async fn list_members(url: &str, client: &Client) -> Option<MemberListResponse> {
-        let reported = client.cluster_client().member_list().await;
-        if let Err(error) = &reported {
-            tracing::debug!("{url} does not report the members of its cluster: {error}");
-        }
-        reported.ok()
     }
 }
 
@@ -466,13 +400,14 @@ impl Member {
         }
     }
 
-    fn connected(&self) -> Option<Arc<Client>> {
-        self.client.lock().clone()
+    fn connected(&self, current: Generation) -> Option<Arc<Client>> {
+        let (generation, client) = self.client.lock().clone()?;
+        (generation == current).then_some(client)
     }
 
     /// Drops the cached client of an etcd member, so that the next request reconnects.
     fn disconnect(&self, client: &Arc<Client>) {
-        self.client.lock().take_if(|present| Arc::ptr_eq(present, client));
+        self.client.lock().take_if(|(_, present)| Arc::ptr_eq(present, client));
     }
 }
 

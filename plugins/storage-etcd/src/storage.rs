@@ -49,9 +49,10 @@ impl EtcdStorage {
         let key = &self.keys.entry(key);
         let request =
             |client: Arc<Client>| async move { kv(&client).get(key.as_str(), None).await };
-        let mut response = self.cluster.call(op, Repeat::Allowed, request).await?;
+        let generation = self.cluster.generation();
+        let mut response = self.cluster.call_in(generation, op, Repeat::Allowed, request).await?;
         Ok(response.take_kvs().pop().map(|found| Entry {
-            version: version(found.mod_revision()),
+            version: version(generation, found.mod_revision()),
             value: Bytes::from(found.into_key_value().1),
         }))
     }
@@ -102,11 +103,13 @@ impl Storage for EtcdStorage {
         if checks.is_empty() && writes.is_empty() {
             return Ok(Vec::new());
         }
+
+        let generation = self.cluster.generation();
         let request = |client: Arc<Client>| async move {
-            kv(&client).txn(transaction(&self.keys, checks, writes)).await
+            kv(&client).txn(transaction(generation, &self.keys, checks, writes)).await
         };
-        match self.cluster.call(op, Repeat::Forbidden, request).await {
-            Ok(response) => outcome(checks, writes, &response),
+        match self.cluster.call_in(generation, op, Repeat::Forbidden, request).await {
+            Ok(response) => outcome(generation, checks, writes, &response),
             Err(error) if error.kind == ErrorKind::Full => {
                 match self.written_when_full(op, checks, writes).await {
                     Ok(written) => written.ok_or(error),
@@ -123,7 +126,9 @@ impl Storage for EtcdStorage {
 
     async fn health(&self, op: Op) -> Result<()> {
         // A read needs a majority of the members.
-        self.read(op, "core").await?;
+        let read = |client: Arc<Client>| async move { self.cluster.read_marks(&client).await };
+        self.cluster.call(op, Repeat::Allowed, read).await?;
+
         let request = |client: Arc<Client>| async move { status::alarm(&client).await };
         match self.cluster.call(op, Repeat::Allowed, request).await? {
             None => Ok(()),

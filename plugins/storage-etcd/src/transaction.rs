@@ -8,18 +8,23 @@ use std::collections::HashSet;
 use etcd_client::{Compare, CompareOp, GetOptions, Txn, TxnOp, TxnOpResponse, TxnResponse};
 use plugin_api::{Check, Error, ErrorKind, Result, Version, Write};
 
-use crate::keys::Keys;
+use crate::{cluster::Generation, keys::Keys};
 
 /// An etcd revision that no key has, so a version check against it always fails.
 const NEVER: i64 = -1;
 
 /// Builds the etcd transaction for the checks and writes of a storage batch.
-pub(crate) fn transaction(keys: &Keys, checks: &[Check], writes: &[Write]) -> Txn {
+pub(crate) fn transaction(
+    generation: Generation,
+    keys: &Keys,
+    checks: &[Check],
+    writes: &[Write],
+) -> Txn {
     let compares = checks.iter().map(|check| {
         let revision = match check {
             // A missing key has the revision 0.
             Check::Absent(_) => 0,
-            Check::VersionIs(_, version) => revision_of(version).unwrap_or(NEVER),
+            Check::VersionIs(_, version) => revision_of(generation, version).unwrap_or(NEVER),
         };
         Compare::mod_revision(keys.entry(check.key()), CompareOp::Equal, revision)
     });
@@ -39,16 +44,19 @@ pub(crate) fn transaction(keys: &Keys, checks: &[Check], writes: &[Write]) -> Tx
 /// Converts the response to an etcd transaction into the versions of the written keys, or an error
 /// that names the failed check.
 pub(crate) fn outcome(
+    generation: Generation,
     checks: &[Check],
     writes: &[Write],
     response: &TxnResponse,
 ) -> Result<Vec<Version>> {
     if response.succeeded() {
         let revision = response.header().map_or(0, |header| header.revision());
-        return Ok(versions(writes, version(revision)));
+        return Ok(versions(writes, version(generation, revision)));
     }
     let present = response.op_responses().into_iter().map(|response| match response {
-        TxnOpResponse::Get(found) => found.kvs().first().map(|kv| version(kv.mod_revision())),
+        TxnOpResponse::Get(found) => {
+            found.kvs().first().map(|kv| version(generation, kv.mod_revision()))
+        }
         _ => None,
     });
     let failed = checks.iter().zip(present).position(|(check, found)| !check.holds(found.as_ref()));
@@ -68,15 +76,21 @@ pub(crate) fn versions(writes: &[Write], version: Version) -> Vec<Version> {
 }
 
 /// Returns the storage version of an entry that was last written at this etcd revision.
-pub(crate) fn version(revision: i64) -> Version {
-    Version::from(revision.cast_unsigned())
+pub(crate) fn version(generation: Generation, revision: i64) -> Version {
+    match generation {
+        Generation(0) => Version::from(revision.cast_unsigned()),
+        Generation(restores) => {
+            let bytes = [revision.to_be_bytes().as_slice(), &restores.to_be_bytes()].concat();
+            Version::new(&bytes).unwrap_or(Version::NONE)
+        }
+    }
 }
 
 /// Converts a storage version to an etcd revision. Returns `None` if no etcd entry can have this
 /// version.
-fn revision_of(version: &Version) -> Option<i64> {
-    let revision = u64::from_be_bytes(version.as_bytes().try_into().ok()?);
-    i64::try_from(revision).ok().filter(|revision| *revision > 0)
+fn revision_of(generation: Generation, given: &Version) -> Option<i64> {
+    let revision = i64::from_be_bytes(*given.as_bytes().first_chunk()?);
+    (revision > 0 && version(generation, revision) == *given).then_some(revision)
 }
 
 /// Returns the last write of each key. A transaction of etcd may write a key only once.
@@ -89,7 +103,7 @@ pub(crate) fn last_writes(writes: &[Write]) -> Vec<&Write> {
 mod tests {
     use plugin_api::{Bytes, Version, Write};
 
-    use super::{last_writes, revision_of, version};
+    use super::{Generation, last_writes, revision_of, version};
 
     #[test]
     fn a_key_is_written_once() {
@@ -101,10 +115,17 @@ mod tests {
 
     #[test]
     fn versions_are_revisions() {
-        assert_eq!(revision_of(&version(7)), Some(7));
-        let foreign = [version(0), version(-1), Version::NONE, Version::of_value(b"v")];
+        let first = Generation(0);
+        assert_eq!(revision_of(first, &version(first, 7)), Some(7));
+        let foreign = [
+            version(first, 0),
+            version(first, -1),
+            version(Generation(1), 7),
+            Version::NONE,
+            Version::of_value(b"v"),
+        ];
         for version in foreign {
-            assert_eq!(revision_of(&version), None, "{version:?}");
+            assert_eq!(revision_of(first, &version), None, "{version:?}");
         }
     }
 }

@@ -31,6 +31,7 @@ mod plugins;
 pub(crate) mod raft;
 mod reachability;
 mod record_locks;
+mod restored_etcd;
 mod revocations;
 mod slow;
 mod slow_network;

@@ -103,6 +103,15 @@ impl Cluster {
         }
     }
 
+    /// Replaces a single member with an empty cluster that has the same address and another ID.
+    pub(crate) async fn replace(&mut self) {
+        self.kill(0);
+        self.folder = tempfile::tempdir().unwrap();
+        self.options.push("--initial-cluster-token=restored".to_owned());
+        self.run(0);
+        self.ready(ConnectOptions::new()).await;
+    }
+
     /// Stops the process of an etcd member, which keeps its connections open.
     pub(crate) fn pause(&self, n: usize) {
         let id = self.signal(n, "-STOP");

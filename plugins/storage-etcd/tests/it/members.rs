@@ -15,6 +15,7 @@ use crate::cluster::{Cluster, op, open};
 
 /// Maximum time until writes succeed after the loss of a member: an election and some attempts.
 const FAILOVER: Duration = Duration::from_secs(15);
+const MARK: &str = "core/check-series-1";
 
 /// Writes a value to the storage, and repeats the write after retryable errors for up to
 /// `FAILOVER`.
@@ -137,10 +138,40 @@ async fn another_cluster_is_refused() {
     let (one, two) = (Cluster::start(1, &[]).await, Cluster::start(1, &[]).await);
     let address = format!("{},{}", one.address(0), two.address(0));
     let storage = open(&[("address", &address)]).await.unwrap().storage.unwrap();
-    storage.put(op(), "k", Bytes::from("v")).await.unwrap();
+    // The second cluster has a copy of the data.
+    write(&storage, MARK, "1").await;
+    write(&two.open().await.storage.unwrap(), MARK, "1").await;
+    storage.health(op()).await.unwrap();
+
     one.kill(0);
     let error = storage.get(op(), "k").await.unwrap_err();
     assert!(error.message.contains("another cluster"), "{error}");
+}
+
+#[tokio::test]
+async fn a_new_cluster_needs_the_same_data_and_repeats_no_version() {
+    let mut cluster = Cluster::start(1, &[]).await;
+    let storage = cluster.open().await.storage.unwrap();
+    let lost = storage.put(op(), "k", Bytes::from("lost")).await.unwrap();
+    write(&storage, MARK, "1").await;
+    storage.health(op()).await.unwrap();
+
+    cluster.replace().await;
+    let refusal = async || storage.get(op(), "k").await.unwrap_err().message;
+    assert!(refusal().await.contains("does not recognize"));
+
+    let other = cluster.open().await.storage.unwrap();
+    assert_eq!(other.put(op(), "k", Bytes::from("older")).await.unwrap(), lost);
+    write(&other, "core/check-series-2", "1").await;
+    assert!(refusal().await.contains("does not recognize"));
+
+    write(&other, MARK, "1").await;
+    write(&storage, "after", "1").await;
+    let check = async |version| {
+        storage.apply(op(), &[Check::VersionIs("k".to_owned(), version)], &[]).await
+    };
+    assert_eq!(check(lost).await.unwrap_err().failed_check, Some(0));
+    check(storage.get(op(), "k").await.unwrap().unwrap().version).await.unwrap();
 }
 
 #[tokio::test]

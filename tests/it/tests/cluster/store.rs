@@ -127,6 +127,14 @@ impl Store {
         self.ready().await;
     }
 
+    /// Replaces a single etcd with an empty one. Its new peer port gives it another cluster ID.
+    pub(crate) async fn replace_etcd(&mut self) {
+        self.crash();
+        self.folder = TempDir::new().unwrap();
+        self.members[0].peer = free_port().unwrap();
+        self.start_again().await;
+    }
+
     /// Waits until the storage server accepts connections.
     async fn ready(&self) {
         let log = || fs::read_to_string(self.folder.path().join("log")).unwrap_or_default();

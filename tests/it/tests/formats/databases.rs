@@ -24,7 +24,7 @@ pub(crate) fn etcd_dump(etcd: &Store) -> Value {
     json!([all["kvs"], all["header"]["revision"]])
 }
 
-fn etcd_call(etcd: &Store, method: &str, body: &Value) -> Value {
+pub(crate) fn etcd_call(etcd: &Store, method: &str, body: &Value) -> Value {
     let (mut connection, body) = (TcpStream::connect(address(etcd)).unwrap(), body.to_string());
     let head = format!("POST /v3/kv/{method} HTTP/1.0\r\nContent-Length: {}", body.len());
     connection.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).unwrap();

@@ -1,0 +1,104 @@
+//! Opens and checks the connection to one etcd member.
+
+use std::sync::atomic::Ordering;
+
+use etcd_client::{Channel, Client, ConnectOptions, Error as ClientError, MemberListResponse};
+
+use super::{Cluster, Generation};
+use crate::{
+    channel,
+    error::{Failure, Retry, is_authentication_off},
+    keys::Keys,
+    status::identify,
+    version::has_stale_reads,
+};
+
+/// Time limit for a new connection, as a multiple of `request_timeout`. The handshakes, the login
+/// and the check of the member follow each other.
+const CONNECT_FACTOR: u32 = 3;
+
+impl Cluster {
+    pub(super) async fn connect_in_time(&self, url: &str) -> Result<(Generation, Client), Failure> {
+        let limit = self.shared.config.request_timeout.saturating_mul(CONNECT_FACTOR);
+        let connected = dial::timeout(limit, self.connect(url)).await;
+        connected.map_err(|_elapsed| Failure::connect_timeout(url))?.map_err(|mut failure| {
+            failure.error.message = format!("{url}: {}", failure.error.message);
+            failure.without_effect()
+        })
+    }
+
+    async fn connect(&self, url: &str) -> Result<(Generation, Client), Failure> {
+        let config = &self.shared.config;
+        let client = self.open_client(url).await?;
+
+        let keys = Keys::new(&config.path);
+        let (identity, reported) =
+            tokio::join!(identify(&client, keys.root()), Self::list_members(url, &client));
+        let (id, version) = identity?;
+        let generation = self.admit(&client, id).await?;
+        self.warn_of_stale_reads(url, version.as_deref());
+
+        // The gRPC proxy reports itself as a member without an ID. In doubt, the lock uses the
+        // renewals for a proxy, which are slower but safe everywhere.
+        let is_proxy = reported.iter().flat_map(|it| it.members()).all(|member| member.id() == 0);
+        self.shared.has_proxy.fetch_or(is_proxy, Ordering::Relaxed);
+
+        if let Some(reported) = reported.filter(|_| config.sync) {
+            self.members.lock().add(url, &reported);
+        }
+        Ok((generation, client))
+    }
+
+    /// Returns a client whose member may belong to any cluster.
+    pub(super) async fn open_client(&self, url: &str) -> Result<Client, Failure> {
+        let channel = channel::open(url, &self.shared.config.tls, &self.shared.tls)
+            .await
+            .map_err(|error| Failure { error, retry: Retry::Never })?;
+        Ok(self.log_in(Channel::Tonic(channel)).await?)
+    }
+
+    /// Returns a client with the configured user, or without a user if etcd has no authentication.
+    async fn log_in(&self, channel: Channel) -> Result<Client, ClientError> {
+        let options = ConnectOptions::new().with_require_leader(true);
+        if let Some((user, password)) = &self.shared.config.credentials {
+            let options =
+                options.clone().with_user(user, password.expose()).with_auto_token_refresh(true);
+            match Client::from_channel(channel.clone(), Some(options)).await {
+                Err(error) if is_authentication_off(&error) => (),
+                result => return result,
+            }
+            if !self.shared.warned_of_authentication.swap(true, Ordering::Relaxed) {
+                tracing::warn!(
+                    "storage \"etcd\": \"username\" is set, but etcd lets every client use all \
+                     keys; run `etcdctl auth enable`"
+                );
+            }
+        }
+        Client::from_channel(channel, Some(options)).await
+    }
+
+    fn warn_of_stale_reads(&self, url: &str, version: Option<&str>) {
+        let is_first = || !self.shared.warned.swap(true, Ordering::Relaxed);
+        match version {
+            Some(version) if has_stale_reads(version) && is_first() => tracing::warn!(
+                "etcd {version} at {url} can return old values after a pause or a change of its \
+                 leader (etcd issue 20418), and release the HA lock too early; update etcd to \
+                 3.4.42, 3.5.28, 3.6.9 or later"
+            ),
+            None if is_first() => tracing::warn!(
+                "etcd at {url} tells its version only to the role root; check that it is not 3.6.0 \
+                 to 3.6.8, which can return old values after a pause or a change of the leader"
+            ),
+            _ => (),
+        }
+    }
+
+    /// Returns the members that the etcd cluster reports.
+    async fn list_members(url: &str, client: &Client) -> Option<MemberListResponse> {
+        let reported = client.cluster_client().member_list().await;
+        if let Err(error) = &reported {
+            tracing::debug!("{url} does not report the members of its cluster: {error}");
+        }
+        reported.ok()
+    }
+}

@@ -1,0 +1,130 @@
+//! Keeps all connections on one etcd cluster, and follows that cluster through a restore.
+//!
+//! A restore usually changes the cluster ID. The new cluster replaces the previous one only if it has
+//! this server's data, most configured addresses lead to it, and no previous member responds.
+
+use std::collections::BTreeSet;
+
+use etcd_client::{Client, Error as ClientError, GetOptions, GetResponse};
+use plugin_api::{ErrorKind, key::SERIES_PREFIX};
+use tokio::task::JoinSet;
+
+use super::{Cluster, kv};
+use crate::{
+    error::{Failure, Retry},
+    keys::Keys,
+    status::identify,
+};
+
+/// Maximum number of keys by which the data is recognized. A cluster usually has one.
+const MARKS_MAX: u8 = 64;
+
+/// The number of restores that this provider has followed. Each can repeat earlier revisions.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) struct Generation(pub(crate) usize);
+
+/// What this provider knows about its etcd cluster.
+#[derive(Default)]
+pub(super) struct Identity {
+    id: Option<u64>,
+    replaced_ids: Vec<u64>,
+    /// Keys that only this server's data has.
+    marks: BTreeSet<Vec<u8>>,
+}
+
+impl Identity {
+    /// Returns the generation if `id` is that of the current cluster, or the first known ID.
+    fn generation_of(&mut self, id: u64) -> Option<Generation> {
+        (*self.id.get_or_insert(id) == id).then_some(Generation(self.replaced_ids.len()))
+    }
+}
+
+impl Cluster {
+    pub(crate) fn generation(&self) -> Generation {
+        Generation(self.shared.identity.lock().replaced_ids.len())
+    }
+
+    /// Reads the keys that identify the data. Remembers those of the current cluster.
+    pub(crate) async fn read_marks(&self, client: &Client) -> Result<GetResponse, ClientError> {
+        let prefix = Keys::new(&self.shared.config.path).entry(SERIES_PREFIX);
+        let options = GetOptions::new().with_prefix().with_keys_only().with_limit(MARKS_MAX.into());
+        let response = kv(client).get(prefix, Some(options)).await?;
+
+        let mut identity = self.shared.identity.lock();
+        if response.header().map(|header| header.cluster_id()) == identity.id {
+            let room = usize::from(MARKS_MAX).saturating_sub(identity.marks.len());
+            identity.marks.extend(response.kvs().iter().take(room).map(|it| it.key().to_vec()));
+        }
+        Ok(response)
+    }
+
+    /// Fails unless a member belongs to the current cluster, or to its restored successor.
+    pub(super) async fn admit(&self, client: &Client, id: u64) -> Result<Generation, Failure> {
+        if let Some(generation) = self.shared.identity.lock().generation_of(id) {
+            return Ok(generation);
+        }
+
+        let marks = self.read_marks(client).await?;
+        if !marks.kvs().iter().any(|it| self.shared.identity.lock().marks.contains(it.key())) {
+            return Err(other_cluster(
+                "the server does not recognize its data there; correct \"address\", or restore a \
+                 backup of etcd. A restarted server accepts any cluster",
+            ));
+        }
+
+        let reported = self.ask_for_ids().await;
+        let configured = &self.shared.config.endpoints;
+        let moved = reported.iter().filter(|(url, found)| *found == id && configured.contains(url));
+
+        let mut identity = self.shared.identity.lock();
+        if let Some(previous) = identity.id
+            && moved.count() > configured.len() / 2
+            && reported.iter().all(|(_, found)| *found != previous)
+            && !identity.replaced_ids.contains(&id)
+        {
+            tracing::warn!(
+                "etcd was restored: the cluster {id:x} has replaced {previous:x}, and has this \
+                 server's data; using the new cluster"
+            );
+            identity.replaced_ids.push(previous);
+            identity.id = Some(id);
+        }
+
+        identity.generation_of(id).ok_or_else(|| {
+            other_cluster(
+                "has a copy of the data; correct \"address\". To finish a restore, stop all previous \
+                 members, and start most addresses with a new --initial-cluster-token",
+            )
+        })
+    }
+
+    /// Returns the URL and the cluster ID of each known member that responds.
+    async fn ask_for_ids(&self) -> Vec<(String, u64)> {
+        let urls: Vec<String> =
+            self.members.lock().ordered.iter().map(|it| it.url.clone()).collect();
+        let mut tasks = JoinSet::new();
+        for url in urls {
+            let cluster = self.clone();
+            tasks.spawn(async move {
+                let config = &cluster.shared.config;
+                let asking = async {
+                    let client = cluster.open_client(&url).await.ok()?;
+                    identify(&client, Keys::new(&config.path).root()).await.ok()
+                };
+                let (id, _version) = dial::timeout(config.request_timeout, asking).await.ok()??;
+                Some((url, id))
+            });
+        }
+
+        let mut reported = Vec::new();
+        while let Some(joined) = tasks.join_next().await {
+            reported.extend(joined.ok().flatten());
+        }
+        reported
+    }
+}
+
+fn other_cluster(detail: &str) -> Failure {
+    let message = format!("this member belongs to another cluster than before, and {detail}");
+    Failure::not_applied(ErrorKind::Unavailable, message, Retry::OtherMember)
+}
