@@ -48,7 +48,7 @@ struct UploadGuard(Option<Box<dyn MultipartUpload>>);
 
 #[async_trait]
 impl SnapshotBuckets for CloudBuckets {
-    fn is_in_storage(&self, schedule: &SnapshotSchedule) -> bool {
+    fn is_in_storage(&self, schedule: &SnapshotSchedule) -> Option<bool> {
         overlap::is_in_storage(schedule, &self.storage)
     }
 

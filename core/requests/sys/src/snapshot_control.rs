@@ -46,7 +46,8 @@ pub trait Snapshots: Send + Sync {
     }
 
     /// Checks that the node can create a client for the bucket of a schedule. Sends no request.
-    async fn check_bucket(&self, schedule: &SnapshotSchedule) -> Result<()>;
+    /// Returns a warning if the storage backend may use the same place.
+    async fn check_bucket(&self, schedule: &SnapshotSchedule) -> Result<Option<&'static str>>;
 
     /// Checks that this node can write a file into the folder of a schedule.
     async fn check_folder(&self, schedule: &SnapshotSchedule) -> Result<()>;

@@ -100,7 +100,9 @@ async fn write(sys: &Services, cx: Context<'_>, input: ScheduleWrite) -> Result<
     schedule.update(input.changes)?;
     let mut reply = Reply::none();
     if !schedule.is_local() {
-        sys.control.snapshots().check_bucket(&schedule).await?;
+        if let Some(warning) = sys.control.snapshots().check_bucket(&schedule).await? {
+            reply = reply.with_notice(warning);
+        }
     } else if let Err(error) = sys.control.snapshots().check_folder(&schedule).await {
         // A script may create the folder next, so this is no error.
         reply = reply.with_notice(&format!("the schedule saves no snapshots: {}", error.public));

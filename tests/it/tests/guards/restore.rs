@@ -186,6 +186,11 @@ async fn no_schedule_saves_among_the_entries_of_the_storage_backend() {
         assert_protects_storage(&root, path, at(BUCKET, rejected)).await;
         assert_eq!(notice(&root, path, at(BUCKET, accepted)).await, "");
         assert_eq!(notice(&root, path, at("other", rejected)).await, "");
+
+        let other = Service::start(cloud);
+        let mut elsewhere = schedule(cloud, &other.address(), BUCKET);
+        elsewhere["path_prefix"] = json!(rejected);
+        assert!(notice(&root, path, elsewhere).await.contains("could not check"));
     }
 }
 

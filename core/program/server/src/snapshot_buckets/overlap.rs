@@ -7,7 +7,7 @@ use plugin_api::settings::with_default_host;
 /// Domains in which a bucket's name means the same bucket at every endpoint, besides those of AWS.
 const CLOUD_DOMAINS: [&str; 2] = ["core.windows.net", "googleapis.com"];
 
-pub(super) fn is_in_storage(schedule: &SnapshotSchedule, storage: &Stanza) -> bool {
+pub(super) fn is_in_storage(schedule: &SnapshotSchedule, storage: &Stanza) -> Option<bool> {
     let setting = |name: &str| storage.settings.get(name).map_or("", String::as_str);
     let has = |name: &str, value: &Option<String>| value.as_deref() == Some(setting(name));
     let cloud = &schedule.cloud;
@@ -21,7 +21,7 @@ pub(super) fn is_in_storage(schedule: &SnapshotSchedule, storage: &Stanza) -> bo
                 && has("accountName", &cloud.azure_account_name),
             &cloud.azure_endpoint,
         ),
-        _ => return false,
+        _ => return Some(false),
     };
     let (root, folder) =
         (setting("path").trim_matches('/'), schedule.path_prefix.trim_matches('/'));
@@ -29,19 +29,12 @@ pub(super) fn is_in_storage(schedule: &SnapshotSchedule, storage: &Stanza) -> bo
     let is_below =
         storage.label != "s3" && (root.is_empty() || folder.starts_with(&format!("{root}/")));
     if !has_name || (folder != root && !is_below) {
-        return false;
+        return Some(false);
     }
 
     // One service can have several names, and variables can set the backend's endpoint.
     let is_same = service(endpoint.as_deref().unwrap_or_default()) == service(setting("endpoint"));
-    if !is_same {
-        tracing::warn!(
-            path_prefix = folder,
-            "cannot check whether automatic snapshots are among the storage backend's entries, \
-             because only the endpoints differ; if both lead to one service, change path_prefix"
-        );
-    }
-    is_same
+    is_same.then_some(true)
 }
 
 /// Returns the host and port of an endpoint, or an empty text for the cloud's own service.

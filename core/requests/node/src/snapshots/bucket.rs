@@ -13,12 +13,15 @@ use crate::active::Active;
 const IN_STORAGE: &str = "the storage backend keeps its data at this place in the bucket, so a \
     restore would delete the snapshots; choose another bucket, or a path_prefix outside the path of \
     the storage backend";
+const MAYBE_IN_STORAGE: &str = "The server could not check whether the storage backend keeps its data \
+    at this place, because only the endpoints differ. If both lead to one service, change path_prefix.";
 
 /// Creates the clients for the buckets of automatic snapshots.
 #[async_trait]
 pub trait SnapshotBuckets: Send + Sync {
     /// Reports whether the storage backend would take the snapshots of a schedule for its entries.
-    fn is_in_storage(&self, schedule: &SnapshotSchedule) -> bool;
+    /// Returns `None` if the settings do not show this.
+    fn is_in_storage(&self, schedule: &SnapshotSchedule) -> Option<bool>;
 
     /// Returns a client for the bucket of a schedule, or an error if its settings are invalid. Sends
     /// no request.
@@ -39,16 +42,23 @@ pub trait SnapshotBucket: Send + Sync {
 }
 
 impl Archives {
-    fn is_in_storage(&self, schedule: &SnapshotSchedule) -> bool {
-        self.buckets.as_ref().is_some_and(|buckets| buckets.is_in_storage(schedule))
+    fn is_in_storage(&self, schedule: &SnapshotSchedule) -> Option<bool> {
+        self.buckets.as_ref().map_or(Some(false), |buckets| buckets.is_in_storage(schedule))
     }
 
-    /// Checks a schedule that a client writes.
-    pub(crate) async fn check_bucket(&self, schedule: &SnapshotSchedule) -> Result<()> {
-        if self.is_in_storage(schedule) {
-            return Err(Error::invalid(IN_STORAGE));
-        }
-        self.open_bucket(schedule).await.map(drop)
+    /// Checks a schedule that a client writes. Returns a warning if the check is incomplete.
+    pub(crate) async fn check_bucket(
+        &self,
+        schedule: &SnapshotSchedule,
+    ) -> Result<Option<&'static str>> {
+        let warning = match self.is_in_storage(schedule) {
+            Some(true) => return Err(Error::invalid(IN_STORAGE)),
+            Some(false) => None,
+            None => Some(MAYBE_IN_STORAGE),
+        };
+
+        self.open_bucket(schedule).await?;
+        Ok(warning)
     }
 
     pub(super) async fn open_bucket(
@@ -69,7 +79,7 @@ impl Archives {
         bucket: &dyn SnapshotBucket,
     ) -> Result<SavedSnapshot> {
         // A stored schedule keeps running, because it may be the only backup.
-        if self.is_in_storage(schedule) {
+        if self.is_in_storage(schedule) == Some(true) {
             tracing::warn!(path_prefix = %schedule.path_prefix, "automatic snapshot: {IN_STORAGE}");
         }
         let time = active.clock.now();

@@ -59,7 +59,7 @@ impl Snapshots for NodeControl {
         Ok(Arc::new(Host { archives: Arc::clone(&node.archives), active, namespace }))
     }
 
-    async fn check_bucket(&self, schedule: &SnapshotSchedule) -> Result<()> {
+    async fn check_bucket(&self, schedule: &SnapshotSchedule) -> Result<Option<&'static str>> {
         self.node()?.archives.check_bucket(schedule).await
     }
 
