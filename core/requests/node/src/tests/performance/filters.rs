@@ -102,7 +102,7 @@ async fn filtered_keys_never_appear_on_the_link() {
     scratch.stop_workers();
     let store = scratch.active();
     let log = store.stream().unwrap().log().unwrap();
-    let receiver = Receiver::new(target(&store.barrier, log, None), Performance);
+    let receiver = Receiver::new(target(&store.barrier, log, [].into(), None), Performance);
     let uuids = Mutex::new(Vec::new());
     let fill = async |round: &str| {
         west.write("sys/namespaces/hidden2", json!({})).await;
