@@ -122,8 +122,7 @@ impl Active {
         let cluster = cluster_record::open(&view, settings, !roles.owns_shared_data()).await?;
         let history = versions::open(&view, settings, claim.is_some(), now).await?;
         let view = served_view(&transaction, roles);
-        let audit = Arc::new(Broker::new(clock.clone(), settings.audit_restrictions.clone()));
-        load_audit(&audit, &view, declared_audit, claim.as_ref()).await?;
+        let audit = load_audit(settings, &clock, &view, declared_audit, claim.as_ref()).await?;
         let shared = SharedServices {
             barrier: barrier.clone(),
             audit: Arc::clone(&audit),
@@ -267,17 +266,19 @@ impl Active {
 }
 
 async fn load_audit(
-    audit: &Broker,
+    settings: &NodeSettings,
+    clock: &Clock,
     view: &NamespaceView<'_>,
     declared: &[DeclaredDevice],
     claim: Option<&Claim>,
-) -> Result<()> {
+) -> Result<Arc<Broker>> {
+    let audit = Arc::new(Broker::new(clock.clone(), settings.audit_restrictions.clone()));
     audit.load(view, declared).await?;
     // Without a claim, the storage accepts no writes.
     if claim.is_some() {
         audit.store_declared(view, declared).await?;
     }
-    Ok(())
+    Ok(audit)
 }
 
 /// Returns the view from which an activation loads its root namespace and its audit devices. A DR

@@ -182,8 +182,7 @@ async fn attempt<'r>(
         if used == Use::Last {
             Box::pin(end_token(decided, &transaction)).await?;
         }
-        turn.admit(&active.contention, &transaction)?;
-        admit_writes(active, decided, &transaction, memo).await?;
+        admit_writes(active, decided, &transaction, memo, turn).await?;
         let (has_writes, awaited) = (transaction.has_writes(), decided.awaited_intent(&result));
         effects::commit(active, decided, transaction, awaited, memo, effects).await?;
         *committed = has_writes;
@@ -200,20 +199,22 @@ async fn attempt<'r>(
     result.and_then(|response| for_client(decided, response))
 }
 
-/// Returns a conflict if a request writes to what a recovery replaces or has replaced.
+/// Returns a conflict if a request must wait for its turn, or writes to what a recovery replaces.
 async fn admit_writes(
     active: &Active,
     decided: &Decided<'_>,
     transaction: &Transaction,
     memo: &Memo,
+    turn: &Turn,
 ) -> Result<()> {
-    let Decided::Allowed(request) = decided else { return Ok(()) };
+    turn.admit(&active.contention, transaction)?;
     if !transaction.has_writes() {
         return Ok(());
     }
     active.admit_writes(transaction, Some(memo)).await?;
 
     // A slow handler can outlast a whole recovery.
+    let Decided::Allowed(request) = decided else { return Ok(()) };
     let routed = &request.target.mount;
     match request.identified.namespace().mounts.at(routed.path()) {
         Some(current) if current.record.uuid != routed.record.uuid => Err(mount::conflict()),
