@@ -241,6 +241,7 @@ async fn replication_neither_sends_nor_deletes_neighbors() {
 
     east.join(DR, &west).await;
     east.promote(DR).await;
+    east.token.clone_from(&west.token);
     assert_decoys(&east.client().await, "saved").await;
     assert_unchanged(&neighbors, &before);
 }
