@@ -19,6 +19,7 @@ mod classes;
 mod cluster;
 mod conflicts;
 mod connection;
+mod consequences;
 mod damage;
 mod data_format;
 pub(crate) mod database;

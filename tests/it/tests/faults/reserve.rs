@@ -1,4 +1,4 @@
-//! Tests that revocations and deletions use the reserve of a full disk.
+//! Tests that revocations, deletions and tidy operations use the reserve of a full disk.
 
 use client::{ApiRequest, Client};
 use serde_json::{Value, json};
@@ -94,4 +94,47 @@ async fn populate(server: &TestServer, root: &Client) -> Value {
     }
     let issue = ApiRequest::put("pki/issue/any", json!({"common_name": "a"}));
     root.send(&issue).await.unwrap().data().unwrap()["serial_number"].clone()
+}
+
+#[tokio::test]
+async fn a_full_file_storage_tidies_and_trims() {
+    let Some(disk) = Disk::mount("size=8m") else { return };
+    let config = format!("storage \"file\" {{ path = \"{}/data\" }}\n", disk.path().display());
+    let (server, root, _) = TestServer::unsealed_with_listener(&config, &cluster_listener()).await;
+    let issuer = |ttl| json!({"common_name": ttl, "key_type": "ec", "ttl": ttl});
+    for (path, body) in [
+        ("sys/mounts/pki", json!({"type": "pki"})),
+        ("pki/root/generate/internal", issuer("1h")),
+        ("pki/root/generate/internal", issuer("2s")),
+        ("sys/mounts/transit", json!({"type": "transit"})),
+        ("transit/keys/a", json!({})),
+        ("transit/keys/a/rotate", json!({})),
+        (
+            "transit/keys/a/config",
+            json!({"min_encryption_version": 2, "min_decryption_version": 2}),
+        ),
+    ] {
+        root.write(path, &body).await.unwrap();
+    }
+    // The second issuer and its safety buffer must have expired.
+    tokio::time::sleep(std::time::Duration::from_secs(4)).await;
+
+    let tidy = json!({"tidy_expired_issuers": true, "issuer_safety_buffer": 1});
+    for (path, body) in
+        [("transit/keys/a/trim", json!({"min_available_version": 2})), ("pki/tidy", tidy)]
+    {
+        let is_full = async |_: &Client| {
+            disk.leave_bytes(0);
+            // A write that also grants access gets no reserve.
+            let entity = json!({"disabled": true, "policies": ["a"]});
+            let reply = root.send(&ApiRequest::put("identity/entity", entity)).await.unwrap();
+            reply.text.contains("must free or add space")
+        };
+        server.until("refuse other writes", is_full).await;
+        root.write(path, &body).await.unwrap();
+    }
+
+    let is_tidy = async |_: &Client| read(&root, "pki/tidy-status").await.1["state"] == "Finished";
+    server.until("finish the tidy operation", is_tidy).await;
+    assert_eq!(root.list("pki/issuers").await.unwrap().len(), 1);
 }

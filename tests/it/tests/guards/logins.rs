@@ -101,8 +101,14 @@ async fn a_change_of_a_user_counts_the_tokens_that_stay_valid() {
     assert_eq!(set(&root, user, json!({"token_ttl": "1h"})).await, "");
     let counted =
         r#"valid: 1. Revoke them with "strongroom lease revoke -prefix auth/userpass/login/ada""#;
-    let notice = set(&root, &format!("{user}/password"), password()).await;
-    assert!(notice.contains(counted), "{notice}");
+    for (part, field) in
+        [("password", "password"), ("policies", "policies"), ("policies", "token_policies")]
+    {
+        for path in [user, &format!("{user}/{part}")] {
+            let notice = set(&root, path, json!({field: "other"})).await;
+            assert!(notice.contains(counted), "{path} {field}: {notice}");
+        }
+    }
     let restricted = server.client(Some(&operator(&root, "auth/userpass/*").await));
     assert!(set(&restricted, user, password()).await.starts_with("Existing tokens stay valid."));
     assert!(delete(&root, user).await.notice().unwrap().contains(counted));
@@ -135,6 +141,7 @@ async fn the_deletion_of_a_role_counts_only_its_own_tokens() {
     let reply = delete(&server.client(Some("no-sudo")), "team/auth/approle/role/other").await;
     assert_eq!(reply.status, 204);
     assert!(!reply.notice().unwrap_or_default().contains("lease revoke"), "{reply:?}");
+    assert!(reply.notice().unwrap().contains("you may not list their leases"), "{reply:?}");
 
     set(&root, "auth/token/roles/jobs", json!({"allowed_policies": "default"})).await;
     set(&root, "auth/token/create/jobs", json!({})).await;
