@@ -55,9 +55,10 @@ impl Node {
             _ => Space::Enough,
         };
         let problem = if self.space() < needed {
-            "the disk of the storage is almost full; free some space"
+            let path = self.settings.path.display();
+            format!("the disk of the storage is almost full; free some space in {path}")
         } else if self.blocks_majority(&self.followers.with_less_space(needed)) {
-            "the disks of other voters are almost full; free some space there"
+            "the disks of other voters are almost full; free some space there".to_owned()
         } else {
             return Ok(());
         };

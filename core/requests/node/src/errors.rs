@@ -62,9 +62,9 @@ pub(crate) fn is_deposed(error: &Error) -> bool {
     error.chain::<barrier::Error>().any(|cause| matches!(cause, barrier::Error::Deposed))
 }
 
-/// Returns an internal error whose text is shown to clients. The text names a storage entry or a
-/// file, and contains no secret.
-pub(crate) fn public_internal(error: impl std::error::Error + Send + Sync + 'static) -> Error {
+/// Returns an internal error whose text is shown to clients. The text names a storage entry and
+/// contains no secret.
+fn public_internal(error: impl std::error::Error + Send + Sync + 'static) -> Error {
     let public = Error::new(Code::Internal, error.to_string());
     Error { source: Some(Box::new(error)), ..public }
 }

@@ -107,6 +107,6 @@ async fn blocking<T: Send + 'static>(
 pub(crate) fn archive_error(error: impl Into<snapshot::Error>) -> Error {
     match error.into() {
         error @ snapshot::Error::Invalid(_) => Error::invalid(error.to_string()),
-        error @ snapshot::Error::Io(_) => crate::errors::public_internal(error),
+        error @ snapshot::Error::Io(_) => Error::new(logical::Code::Internal, error.to_string()),
     }
 }
