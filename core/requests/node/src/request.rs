@@ -19,6 +19,7 @@
 //! `headers` applies the header settings of a mount, and `help` answers requests for help.
 //! On a performance secondary, `placement` finds shared writes, and `forward` sends them to `remote`.
 
+mod admission;
 mod damage;
 mod dr_secondary;
 mod effects;

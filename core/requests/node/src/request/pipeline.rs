@@ -22,6 +22,7 @@ use policy::{AccessRequest, Decision, PathAuth, Verbatim};
 use crate::{
     active::{ATTEMPTS_MAX, Active, back_off, contention::Turn},
     request::{
+        admission::admit_writes,
         effects,
         execute::execute,
         external, headers, help,
@@ -197,29 +198,6 @@ async fn attempt<'r>(
         active.metrics.logged_in(start);
     }
     result.and_then(|response| for_client(decided, response))
-}
-
-/// Returns a conflict if a request must wait for its turn, or writes to what a recovery replaces.
-async fn admit_writes(
-    active: &Active,
-    decided: &Decided<'_>,
-    transaction: &Transaction,
-    memo: &Memo,
-    turn: &Turn,
-) -> Result<()> {
-    turn.admit(&active.contention, transaction)?;
-    if !transaction.has_writes() {
-        return Ok(());
-    }
-    active.admit_writes(transaction, Some(memo)).await?;
-
-    // A slow handler can outlast a whole recovery.
-    let Decided::Allowed(request) = decided else { return Ok(()) };
-    let routed = &request.target.mount;
-    match request.identified.namespace().mounts.at(routed.path()) {
-        Some(current) if current.record.uuid != routed.record.uuid => Err(mount::conflict()),
-        Some(_) | None => Ok(()),
-    }
 }
 
 /// Returns why a request is refused, whoever has sent it.
