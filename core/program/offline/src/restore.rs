@@ -133,7 +133,7 @@ impl Restore {
         let mut data = Arc::clone(storage);
         let mut left_cluster = None;
         if let Some(cluster) = storage.clustered()
-            && count_stopped_peers(cluster, reporter).await? > 0
+            && count_stopped_peers(cluster).await? > 0
         {
             let preview = cluster.preview_take_over(op()).await;
             data = preview.map_err(|error| failed(READ, error))?.unwrap_or(data);
@@ -208,10 +208,7 @@ async fn check_data(storage: &Arc<dyn Storage>) -> Result {
 }
 
 /// Returns the number of the other members. Fails if one of them responds.
-async fn count_stopped_peers(
-    cluster: &dyn ClusteredStorage,
-    reporter: &Reporter<'_>,
-) -> Result<usize> {
+async fn count_stopped_peers(cluster: &dyn ClusteredStorage) -> Result<usize> {
     if cluster.membership() != Membership::Member {
         return Err(Error::new("this node is no member of a cluster; run the command on a member"));
     }
@@ -221,7 +218,7 @@ async fn count_stopped_peers(
     for id in peers.iter().map(|member| &member.node.id) {
         match cluster.probe(op(), id).await {
             Err(error) if error.kind != ErrorKind::Conflict => {
-                reporter.step(&format!("the node {id:?} counts as stopped: {error}"));
+                tracing::warn!(%error, "cannot reach the node {id:?}; make sure that it is stopped");
             }
             _ => {
                 return Err(Error::new(format!(

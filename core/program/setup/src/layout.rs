@@ -139,7 +139,10 @@ impl Layout {
     /// Returns the folder of a local storage. It is another one than the wizard's after a migration.
     pub(super) fn storage_folder(&self, storage: &Selection) -> PathBuf {
         let edited = storage.directory_setting().and_then(|name| storage.settings.get(name));
-        edited.map_or_else(|| self.data_folder(), |path| self.state_folder.join(path))
+        let mut folder = edited.map_or_else(|| self.data_folder(), |it| self.state_folder.join(it));
+        // Safety snapshots beside this subdirectory are no data of the node.
+        folder.extend(storage.properties.subdirectory);
+        folder
     }
 
     /// Returns the folder with the node's certificate, which the server renews.

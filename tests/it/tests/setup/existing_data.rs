@@ -185,3 +185,34 @@ fn a_node_with_a_new_disk_joins_again() {
     assert_eq!(cluster.voters(), 3);
     cluster.expect_secret(&second);
 }
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn an_offline_restore_undoes_a_join_and_the_other_node_enrolls_again() {
+    let primary = Cluster::found(&[]);
+    let cluster = Cluster::found(&[]);
+    let first = &cluster.first;
+    let second = Machine::new();
+    let keys = cluster.unseal_flag();
+    let joined = second.json(&[&cluster.join_flag(), &keys]);
+    cluster.write_secret();
+    cluster.run(first, &["operator", "snapshot", "save", "own.snap"]);
+
+    let add = ["operator", "replication", "add", "-field=token", "east"];
+    let activation = primary.run(&primary.first, &add);
+    cluster.run(first, &["operator", "replication", "join", "-yes", &activation]);
+    first.kill_server();
+    second.kill_server();
+
+    let config = format!("-config={}", first.dir.join("strongroom.hcl").display());
+    cluster.run(first, &["operator", "snapshot", "restore", &config, "own.snap"]);
+    fs::remove_dir_all(second.dir.join("data/raft")).unwrap();
+    fs::write(second.dir.join("data/before-restore-0-0.snap"), "").unwrap();
+    first.json(&[&keys]);
+    cluster.expect_secret(first);
+
+    let id = format!("-node-id={}", joined["node_id"].as_str().unwrap());
+    let token = cluster.run(first, &["operator", "peer", "create", "-field=peer_credential", &id]);
+    assert_eq!(second.json(&[&format!("-join={token}"), &keys])["state"], "standby");
+    cluster.expect_secret(&second);
+}

@@ -123,7 +123,7 @@ async fn the_undo_works_on_the_other_storages() {
     undo_twice(&[&Dynamodb::start().stanza()]).await;
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn one_of_three_raft_nodes_restores_and_the_others_join_again() {
     let mut cluster = Cluster::start_raft(NODES).await;
     let file = cluster[0].server.folder().join("a.snap");
