@@ -3,7 +3,8 @@
 //!
 //! `node.rs`, `site.rs`, `kms.rs` and `store.rs` run the servers, `clients.rs` the load, and `checks.rs`
 //! compares the health reports with what clients see. `verdict.rs` asks whether a failover is safe, and
-//! `answers.rs` checks that it was. The other files contain the steps.
+//! `answers.rs` checks that it was. `neighbor.rs` runs a cluster that no step may touch. The other
+//! files contain the steps.
 //! `docs/internals/testing.md` lists the environment variables.
 
 mod answers;
@@ -15,11 +16,13 @@ mod faults;
 mod keys;
 mod kms;
 mod members;
+mod neighbor;
 mod node;
 mod providers;
 mod roles;
 mod rollback;
 mod site;
+mod slips;
 mod store;
 mod verdict;
 
@@ -41,6 +44,7 @@ use self::{
     clients::Clients,
     kms::Kms,
     site::{EAST, Site, WEST},
+    slips::Slips,
 };
 use crate::support::binary;
 
@@ -55,7 +59,8 @@ const LONG_WAIT: Duration = Duration::from_secs(4);
 /// A procedure or a fault, with its name.
 type Step = (&'static str, fn(&mut Drill));
 
-const STEPS: [Step; 22] = [
+const SLIP: Step = ("slip", Drill::slip);
+const STEPS: [Step; 23] = [
     ("backup", Drill::back_up),
     ("restore", Drill::restore),
     ("replace", Drill::replace_node),
@@ -78,9 +83,11 @@ const STEPS: [Step; 22] = [
     ("rollback", Drill::roll_back),
     ("pair-rollback", Drill::roll_back_pair),
     ("recover", Drill::recover_mounts),
+    SLIP,
 ];
-/// The steps that only the long drill has.
-const LONG_STEPS: [Step; 2] = [("drift", Drill::drift), ("move", Drill::move_and_return)];
+/// The steps that only the long drill has. With these slips, 100 steps include each kind of slip.
+const LONG_STEPS: [Step; 5] =
+    [("drift", Drill::drift), ("move", Drill::move_and_return), SLIP, SLIP, SLIP];
 /// The steps that need a file system of their own.
 const STEPS_WITH_MOUNTS: [&str; 2] = ["full-disk", "power"];
 /// The steps that run before the upgrade. The earlier release fails in most of the others.
@@ -103,6 +110,11 @@ fn variable(name: &str) -> Option<u64> {
     env::var(name).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{name} is no number")))
 }
 
+/// Reports whether a variable with comma-separated names has this name, or is not set.
+fn is_wanted(variable: &str, name: &str) -> bool {
+    env::var(variable).ok().is_none_or(|names| names.split(',').any(|it| it == name))
+}
+
 /// Runs a drill. With an `earlier` program, the clusters begin with that one and are upgraded.
 /// Only a drill that `is_long` runs an external plugin.
 fn run(seed: u64, steps: u64, earlier: Option<PathBuf>, is_long: bool) {
@@ -119,6 +131,7 @@ fn run(seed: u64, steps: u64, earlier: Option<PathBuf>, is_long: bool) {
         step(&mut drill);
         drill.provision();
         drill.check();
+        drill.check_neighbor();
         drill.check_next_failure(number == steps);
         println!("step {number}: {name} passed in {:.1?}", start.elapsed());
     }
@@ -129,6 +142,7 @@ fn run(seed: u64, steps: u64, earlier: Option<PathBuf>, is_long: bool) {
 struct Drill {
     clients: Clients,
     sites: [Site; 2],
+    slips: Slips,
     /// Index of the primary in `sites`.
     primary: usize,
     /// The last backup that each site has saved as the primary.
@@ -152,10 +166,22 @@ impl Drill {
         let clients = Clients::start(west.clients(&[]), seed);
         let (sites, backups, kms) = ([west, east], [None, None], Kms::start());
         let (primary, answers) = (WEST, Answers::of(&sites[WEST]));
-        let mut drill =
-            Self { clients, sites, primary, backups, database, kms, random, answers, is_long };
+        let slips = Slips::default();
+        let mut drill = Self {
+            clients,
+            sites,
+            slips,
+            primary,
+            backups,
+            database,
+            kms,
+            random,
+            answers,
+            is_long,
+        };
         drill.provision();
         drill.check();
+        drill.check_neighbor();
         drill
     }
 
@@ -167,12 +193,10 @@ impl Drill {
             return if random.percent(50) { step } else { ("upgrade", Self::upgrade) };
         }
         if deck.is_empty() {
-            let wanted = env::var("DRILL_ONLY").ok();
             let has_mounts = self.sites[WEST].nodes[0].disk.is_some();
             let steps = STEPS.iter().chain(LONG_STEPS.iter().filter(|_| self.is_long));
             deck.extend(steps.filter(|(name, _)| {
-                wanted.as_ref().is_none_or(|wanted| wanted.split(',').any(|it| it == *name))
-                    && (has_mounts || !STEPS_WITH_MOUNTS.contains(name))
+                is_wanted("DRILL_ONLY", name) && (has_mounts || !STEPS_WITH_MOUNTS.contains(name))
             }));
             assert!(!deck.is_empty(), "DRILL_ONLY names no step that can run here");
         }
@@ -239,7 +263,8 @@ impl Drop for Record {
             let (seed, count, steps) = (self.seed, self.steps.len(), self.steps.join(", "));
             eprintln!("the drill has failed after these steps: {steps}");
             let given = |name| Some(format!(" {name}={}", env::var(name).ok()?));
-            let others = ["DRILL_ONLY", "STRONGROOM_OLD_BIN"].map(given);
+            let others =
+                ["DRILL_ONLY", "DRILL_SLIPS", "DRILL_VICTIMS", "STRONGROOM_OLD_BIN"].map(given);
             let others: String = others.into_iter().flatten().collect();
             eprintln!("repeat it with DRILL_SEED={seed} DRILL_STEPS={count}{others}");
             eprintln!("the logs of the nodes are in {}", self.folder.display());

@@ -26,7 +26,7 @@ pub(super) struct Backup {
 
 impl Backup {
     /// Saves a snapshot to a file or to standard output, and verifies it.
-    fn save(site: &Site, to_output: bool) -> Self {
+    pub(super) fn save(site: &Site, to_output: bool) -> Self {
         let (folder, key, seal) = (TempDir::new().unwrap(), site.key.clone(), site.seal.clone());
         let backup = Self { folder, begun: Instant::now(), key, seal };
         let (node, file) = (&site.nodes[site.active()], backup.file());
@@ -47,7 +47,7 @@ impl Backup {
         backup
     }
 
-    fn file(&self) -> String {
+    pub(super) fn file(&self) -> String {
         self.folder.path().join("backup.snap").display().to_string()
     }
 }

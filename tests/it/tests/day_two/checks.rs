@@ -18,9 +18,10 @@ use super::{
     answers::Answers,
     clients::can_log_in,
     in_parallel,
+    neighbor::Neighbor,
     node::{Node, call, outcome, string},
     require,
-    site::{SCHEDULE, Site, WEST},
+    site::{EAST, SCHEDULE, Site, WEST},
     until,
     verdict::{Probes, is_about_auto_unseal},
 };
@@ -57,6 +58,15 @@ impl Drill {
         self.clients.verify(&primary.clients(&[]), &self.database);
         until(|| self.static_password());
         self.check_answers();
+    }
+
+    /// Checks the neighbor of `east`. It starts after the upgrade, as earlier releases would harm it.
+    pub(super) fn check_neighbor(&mut self) {
+        let east = &mut self.sites[EAST];
+        east.check_neighbor();
+        if east.neighbor.is_none() && !east.needs_upgrade() {
+            east.neighbor = Some(Neighbor::in_directory(&east.nodes[0].data()));
+        }
     }
 
     /// Checks that the active node of the primary answers as all its predecessors did.
@@ -139,6 +149,10 @@ impl Drill {
 }
 
 impl Site {
+    pub(super) fn check_neighbor(&mut self) {
+        self.neighbor.iter_mut().for_each(Neighbor::check);
+    }
+
     /// Reports whether the site must work without these nodes.
     fn survives(&self, stalled: &[usize]) -> bool {
         stalled.len() * 2 < self.nodes.len()
@@ -178,7 +192,10 @@ impl Site {
         let mut files = fs::read_dir(self.snapshots.path()).unwrap().flatten();
         let is_saved = files.any(|file| {
             let path = file.path();
-            path.extension().is_some_and(|it| it == "snap") && is_newer(&path, SNAPSHOT_AGE_MAX)
+            let is_scheduled = !file.file_name().to_string_lossy().starts_with("before-restore");
+            is_scheduled
+                && path.extension().is_some_and(|it| it == "snap")
+                && is_newer(&path, SNAPSHOT_AGE_MAX)
         });
         require(is_saved, || format!("{} has no recent snapshot", self.name))?;
         let report = self.connectivity()?;

@@ -88,23 +88,14 @@ pub(super) struct Clients {
 pub(super) fn prepare(site: &Site, database: &postgresql::Server) {
     let users = "CREATE ROLE admin SUPERUSER LOGIN PASSWORD 'first'; CREATE ROLE billing LOGIN";
     database.sql(users).unwrap();
-    let address = database.address();
-    let url = format!("postgresql://{{{{username}}}}:{{{{password}}}}@{address}/postgres");
-    let connection = json!({
-        "plugin_name": "postgresql-database-plugin", "connection_url": url,
-        "username": "admin", "password": "first", "allowed_roles": "*",
-    });
-    let create =
-        r#"CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'"#;
-    let role = json!({"db_name": "shop", "default_ttl": TTL, "creation_statements": create});
     let client = site.nodes[site.active()].client(&site.token);
     for (path, body) in [
         ("sys/mounts/kv", json!({"type": "kv", "options": {"version": "2"}})),
         ("sys/mounts/probe", json!({"type": "kv"})),
         ("sys/mounts/database", json!({"type": "database", "config": {"max_lease_ttl": TTL}})),
         ("sys/auth/token/tune", json!({"max_lease_ttl": TTL})),
-        ("database/config/shop", connection),
-        ("database/roles/app", role),
+        ("database/config/shop", connection(database, "admin")),
+        ("database/roles/app", dynamic_role()),
         ("kv/data/kept", json!({"data": {"is": "kept"}})),
         ("probe/kept", json!({"is": "kept"})),
         ("cubbyhole/kept", json!({"is": "kept"})),
@@ -112,6 +103,23 @@ pub(super) fn prepare(site: &Site, database: &postgresql::Server) {
         until(|| call(&client, &ApiRequest::put(path, body.clone())));
     }
     site.insist(&["write", STATIC_ROLE, "db_name=shop", "username=billing", OFTEN]);
+}
+
+/// Returns the settings of a database connection for a user that has its first password.
+pub(super) fn connection(database: &postgresql::Server, user: &str) -> Value {
+    let address = database.address();
+    let url = format!("postgresql://{{{{username}}}}:{{{{password}}}}@{address}/postgres");
+    json!({
+        "plugin_name": "postgresql-database-plugin", "connection_url": url,
+        "username": user, "password": "first", "allowed_roles": "*",
+    })
+}
+
+/// Returns the settings of a role that creates database users.
+pub(super) fn dynamic_role() -> Value {
+    let create =
+        r#"CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'"#;
+    json!({"db_name": "shop", "default_ttl": TTL, "creation_statements": create})
 }
 
 impl Clients {
@@ -143,6 +151,12 @@ impl Clients {
     /// Sends all later requests to these nodes.
     pub(super) fn direct(&self, targets: Vec<Client>) {
         *self.shared.targets.lock().unwrap() = targets;
+    }
+
+    /// Waits for the running requests, and sends no more until [`Self::direct`].
+    pub(super) fn pause(&self) {
+        self.direct(Vec::new());
+        self.shared.books.iter().for_each(|book| drop(book.lock().unwrap()));
     }
 
     /// Waits until each client has got another acknowledgement.

@@ -14,6 +14,7 @@ use super::{
     Drill,
     checks::conditions,
     clients::TTL,
+    neighbor::Neighbor,
     node::{Node, outcome, send},
     require,
     site::{EAST, WEST},
@@ -67,8 +68,10 @@ impl Drill {
     pub(super) fn cut_power(&mut self) {
         let index = self.site_with_disks();
         let victims = self.victims(index);
-        let site = &self.sites[index];
+        let site = &mut self.sites[index];
         site.end("KILL", &victims);
+        // A clean stop of the neighbor could sync the writes of the site, too.
+        site.neighbor.iter_mut().for_each(Neighbor::kill);
         victims.iter().for_each(|node| site.nodes[*node].disk.as_ref().unwrap().cut_power());
         site.start(&victims, &[]);
     }

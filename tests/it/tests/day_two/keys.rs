@@ -92,13 +92,7 @@ impl Drill {
         let index = self.any_site();
         let node = self.any_node(index);
         let site = &mut self.sites[index];
-        let target = if site.seal.is_some() { "-target=recovery" } else { "-target=barrier" };
-        let rekey = |flags: &[&str]| site.json(&[&["operator", "rekey", target], flags].concat());
-        let begun = rekey(&["-init", "-verify", "-key-shares=1", "-key-threshold=1"]);
-        let done = rekey(&[&format!("-nonce={}", string(&begun["nonce"])), &site.key]);
-        let (key, nonce) = (string(&done["keys_base64"][0]), string(&done["verification_nonce"]));
-        site.run(&["operator", "rekey", target, "-verify", &format!("-nonce={nonce}"), &key]);
-        site.key = key;
+        site.rekey();
         site.restart(&[node]);
     }
 
@@ -153,6 +147,21 @@ impl Drill {
 }
 
 impl Site {
+    /// Replaces the unseal key or recovery key.
+    pub(super) fn rekey(&mut self) {
+        let target = self.rekey_target();
+        let rekey = |flags: &[&str]| self.json(&[&["operator", "rekey", target], flags].concat());
+        let begun = rekey(&["-init", "-verify", "-key-shares=1", "-key-threshold=1"]);
+        let done = rekey(&[&format!("-nonce={}", string(&begun["nonce"])), &self.key]);
+        let (key, nonce) = (string(&done["keys_base64"][0]), string(&done["verification_nonce"]));
+        self.run(&["operator", "rekey", target, "-verify", &format!("-nonce={nonce}"), &key]);
+        self.key = key;
+    }
+
+    pub(super) fn rekey_target(&self) -> &'static str {
+        if self.seal.is_some() { "-target=recovery" } else { "-target=barrier" }
+    }
+
     pub(super) fn seal_kind(&self) -> &'static str {
         self.seal.as_ref().map_or("shamir", |seal| seal.kind)
     }

@@ -2,7 +2,22 @@
 
 use std::fs;
 
-use super::{Drill, faults::IMAGE, require, site::WEST, until};
+use super::{
+    Drill,
+    faults::IMAGE,
+    require,
+    site::{Site, WEST},
+    until,
+};
+
+impl Site {
+    /// Deletes the disk images, because the manual forbids one from before the other nodes joined.
+    pub(super) fn discard_images(&self) {
+        for node in &self.nodes {
+            let _ = fs::remove_dir_all(node.machine.home().join(IMAGE));
+        }
+    }
+}
 
 impl Drill {
     /// Loses a Raft node, and replaces its disk or the whole machine.
@@ -24,10 +39,7 @@ impl Drill {
             site.nodes.remove(node);
             site.add_node();
         }
-        // The manual forbids an image from before the other nodes joined.
-        for node in &site.nodes {
-            let _ = fs::remove_dir_all(node.machine.home().join(IMAGE));
-        }
+        site.discard_images();
     }
 
     /// Restarts a node with other ports for clients and for the cluster, and enrolls it again.

@@ -15,7 +15,7 @@ use client::{ApiRequest, Client, ClientSettings, Token};
 use serde_json::Value;
 use tokio::runtime::{Builder, Runtime};
 
-use super::{require, until};
+use super::{neighbor, require, until};
 use crate::{
     faults::mount::Disk,
     setup::machine::{Machine, text},
@@ -101,11 +101,15 @@ impl Node {
         self.machine.dir.join("data")
     }
 
-    /// Deletes the content of the storage's folder.
+    /// Deletes the content of the storage's folder, except for a neighbor.
     pub(super) fn erase(&self) {
-        let Ok(folder) = self.data().canonicalize() else { return };
-        fs::remove_dir_all(&folder).unwrap();
-        fs::create_dir(folder).unwrap();
+        let Ok(entries) = fs::read_dir(self.data()) else { return };
+        let paths = entries.map(|entry| entry.unwrap().path());
+        for path in paths.filter(|path| !path.ends_with(neighbor::FOLDER)) {
+            let removed =
+                if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
+            removed.unwrap();
+        }
     }
 
     /// Writes a file into the working directory of the commands, and returns its path.

@@ -21,11 +21,16 @@ const WAIT: &str = "-wait=60s";
 /// Makes `secondary` a DR secondary of `primary`, and gives its operator an operation token.
 pub(super) fn link(primary: &Site, secondary: &mut Site) {
     let token = primary.run(&["operator", "replication", "add", "-field=token", secondary.name]);
-    primary.run(&["policy", "write", "operator", &primary.nodes[0].file("policy", POLICY)]);
-    let create = ["token", "create", "-type=batch", "-orphan", "-policy=operator", "-field=token"];
-    let operation = primary.run(&[&create[..], &[&format!("-ttl={TTL}")]].concat());
+    let operation = create_operation_token(primary);
     secondary.run(&["operator", "replication", "join", "-yes", WAIT, &token]);
     secondary.token = operation;
+}
+
+/// Creates a token with all rights that also works on the secondaries of a site.
+pub(super) fn create_operation_token(primary: &Site) -> String {
+    primary.run(&["policy", "write", "operator", &primary.nodes[0].file("policy", POLICY)]);
+    let create = ["token", "create", "-type=batch", "-orphan", "-policy=operator", "-field=token"];
+    primary.run(&[&create[..], &[&format!("-ttl={TTL}")]].concat())
 }
 
 impl Drill {

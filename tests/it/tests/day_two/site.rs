@@ -11,6 +11,7 @@ use testkit::postgresql;
 use super::{
     in_parallel,
     keys::AutoSeal,
+    neighbor::Neighbor,
     node::{Node, outcome, string},
     store::Store,
     until,
@@ -27,6 +28,8 @@ const STEADY: &str = "-storage-setting=performance_multiplier=3";
 
 pub(super) struct Site {
     pub(super) name: &'static str,
+    /// It is dropped before the nodes, because it can use the disk of one.
+    pub(super) neighbor: Option<Neighbor>,
     pub(super) nodes: Vec<Node>,
     /// The root token on the primary, and an operation token on the secondary.
     pub(super) token: String,
@@ -78,9 +81,25 @@ impl Site {
         site
     }
 
+    /// Sets up two nodes that share the default path of an etcd server.
+    pub(super) fn north(logs: &Path, random: &mut Random, url: &str) -> Self {
+        let mut site = Self::new("north", &binary(), logs, random);
+        site.found(&["-storage=etcd", &format!("-storage-setting=address={url}")]);
+        site.add_node();
+        site
+    }
+
+    /// Sets up a single node with this seal.
+    pub(super) fn lab(logs: &Path, random: &mut Random, seal: Option<AutoSeal>) -> Self {
+        let mut site = Self { seal, ..Self::new("lab", &binary(), logs, random) };
+        site.found(&["-nodes=1", "-storage=file"]);
+        site
+    }
+
     fn new(name: &'static str, program: &Path, logs: &Path, random: &mut Random) -> Self {
         Self {
             name,
+            neighbor: None,
             nodes: Vec::new(),
             token: String::new(),
             key: String::new(),
@@ -243,6 +262,17 @@ impl Site {
     pub(super) fn end(&self, signal: &str, nodes: &[usize]) {
         nodes.iter().for_each(|node| self.nodes[*node].signal(signal));
         nodes.iter().for_each(|node| self.nodes[*node].ended());
+    }
+
+    pub(super) fn has_raft(&self) -> bool {
+        self.nodes[0].data().join("raft").exists()
+    }
+
+    /// Stops all nodes, without a failover.
+    pub(super) fn stop(&self) {
+        // After SIGTERM, the last Raft node would wait for the writes that have lost their quorum.
+        let signal = if self.has_raft() { "KILL" } else { "TERM" };
+        self.standbys_first().into_iter().for_each(|node| self.end(signal, &[node]));
     }
 
     /// Starts nodes with further flags, and unseals them.
