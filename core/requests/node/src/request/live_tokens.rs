@@ -94,8 +94,16 @@ async fn find(
     }
 
     let mut sample = access.tokens.sample(view, &format!("{LEASES}{prefix}"), now).await?;
-    // A policy may hide a folder below the prefix.
-    sample.tokens.retain(|(_, it)| includes(tokens, it) && may_list(&format!("{}/", it.path)));
+    // A policy may hide a folder below the prefix. The result must not reveal the roles in there.
+    let found = sample.tokens.len();
+    sample.tokens.retain(|(_, entry)| may_list(&format!("{}/", entry.path)));
+    let has_hidden = sample.tokens.len() < found;
+    sample.is_complete &= !has_hidden;
+
+    sample.tokens.retain(|(_, entry)| includes(tokens, entry));
+    if has_hidden && sample.tokens.is_empty() {
+        return Ok(None);
+    }
     Ok(Some(sample))
 }
 
