@@ -20,7 +20,7 @@ const EXCEPTIONS: [(&str, &[&str]); 6] = [
     ("data_format.rs", &["cluster"]),
     ("data_format/search.rs", &["background"]),
     // The settings hold implementations of the traits of these modules.
-    ("settings.rs", &["request", "snapshots"]),
+    ("settings.rs", &["snapshots"]),
 ];
 
 /// Returns the modules without tests and comment lines. Their paths are relative to [`SOURCES`].
