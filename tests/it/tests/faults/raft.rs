@@ -39,8 +39,13 @@ async fn a_full_disk_refuses_writes_and_serves_reads() {
         assert!(health.status == 200 && health.text.contains(r#""problems":["storage"]"#));
         assert_value(&root, "kv/before", "1").await;
         assert_eq!(read(&root, "kv/during").await.0, 404);
-        let snapshot = root.send(&ApiRequest::get("sys/storage/raft/snapshot")).await.unwrap();
-        assert_eq!(snapshot.status.as_u16(), 200);
+
+        let file = server.folder().join("a.snap");
+        crate::snapshots::run(&server, &keys.root_token, &["save"], &file);
+        let mut restore = crate::snapshots::command(&server, &keys.root_token, &["restore"], &file);
+        assert!(!restore.output().unwrap().status.success());
+        assert_value(&root, "kv/before", "1").await;
+
         filler.remove();
         let after = format!("kv/after-{round}");
         server

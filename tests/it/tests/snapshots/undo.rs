@@ -4,6 +4,7 @@ use std::{
     fs,
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
+    process::Stdio,
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering::SeqCst},
@@ -12,8 +13,9 @@ use std::{
 
 use client::{ApiRequest, Client, Method, Transfer};
 use serde_json::{Value, json};
+use testkit::objects::{BUCKET, Cloud, Service};
 
-use super::{FILE, RAFT, command, get, put, run};
+use super::{FILE, RAFT, buckets::schedule, command, get, put, run};
 use crate::support::{TestServer, cluster_listener, free_address, mount_kv, one_recovery_key};
 
 /// Restores a file, and returns standard error, as an error if the command fails.
@@ -108,7 +110,10 @@ async fn a_corrupt_store_is_restored_with_a_warning_unless_losses_are_rejected()
     assert_eq!(get(&root, "a").await, "later");
 
     let printed = restore(&server, &keys.root_token, "", &file).unwrap();
-    assert!(printed.contains("cannot be undone: the present data could not be saved"), "{printed}");
+    assert!(
+        printed.contains("may be impossible: the present data could not be saved"),
+        "{printed}"
+    );
     assert_eq!(get(&root, "a").await, Value::Null);
 }
 
@@ -179,4 +184,99 @@ async fn a_test_copy_refuses_its_original_and_refreshes_a_copy() {
     undo(&other, token, &printed);
     other.unseal(&own_keys).await;
     assert_eq!(get(&own, "a").await, "own");
+}
+
+/// Returns the file that the warning about a failed save names.
+fn unverified_copy(printed: &str) -> &Path {
+    printed
+        .split_once("readable entries at \"")
+        .expect(printed)
+        .1
+        .split('"')
+        .next()
+        .unwrap()
+        .as_ref()
+}
+
+#[tokio::test]
+async fn an_unreadable_entry_costs_no_other_data() {
+    let (server, root, keys) = TestServer::unsealed(FILE).await;
+    mount_kv(&root).await;
+    let file = save(&server, &keys.root_token);
+    put(&root, "a", "later").await;
+    fs::write(server.folder().join("data/logical/_broken"), "corrupt").unwrap();
+
+    let printed = restore(&server, &keys.root_token, "", &file).unwrap();
+    assert_eq!(get(&root, "a").await, Value::Null);
+    restore(&server, &keys.root_token, "-force", unverified_copy(&printed)).unwrap();
+    assert_eq!(get(&root, "a").await, "later");
+}
+
+#[tokio::test]
+async fn neither_a_seal_nor_a_kms_outage_during_the_save_loses_data() {
+    let (mut kms, admin, keys) = TestServer::unsealed(FILE).await;
+    admin.write("sys/mounts/transit", &json!({"type": "transit"})).await.unwrap();
+    admin.write("transit/keys/a", &json!({})).await.unwrap();
+    let config = format!(
+        "api_addr = \"http://127.0.0.1:1\"\n{RAFT}seal \"transit\" {{\n address = \"{}\"\n \
+         token = \"{}\"\n mount_path = \"transit/\"\n key_name = \"a\"\n}}\n",
+        kms.url(),
+        keys.root_token
+    );
+    let mut server = TestServer::with_listener(&config, &cluster_listener()).await;
+    let token = &server.client(None).init(&one_recovery_key()).await.unwrap().root_token;
+    server.active().await;
+    let root = server.client(Some(token));
+    mount_kv(&root).await;
+    let file = save(&server, token);
+    put(&root, "a", "later").await;
+
+    // The save waits for the KMS.
+    kms.suspend().await;
+    let mut running = command(&server, token, &["restore", "-force"], &file);
+    let mut running = running.stderr(Stdio::null()).spawn().unwrap();
+    server.logged("Saving the present data first").await;
+    root.write("sys/seal", &json!({})).await.unwrap();
+    kms.signal("CONT");
+    running.wait().unwrap();
+    server.restart().await;
+    server.active().await;
+    assert_eq!(get(&root, "a").await, "later");
+
+    kms.stop();
+    let printed = restore(&server, token, "-force", &file).unwrap();
+    assert_eq!(get(&root, "a").await, Value::Null);
+    restore(&server, token, "-force", unverified_copy(&printed)).unwrap();
+    assert_eq!(get(&root, "a").await, "later");
+}
+
+#[tokio::test]
+async fn a_node_without_a_durable_folder_also_saves_in_a_bucket() {
+    let service = Service::start(Cloud::Gcs);
+    let temporary = tempfile::tempdir_in("/var/tmp").unwrap();
+    let variables = vec![
+        ("STATE_DIRECTORY", String::new()),
+        ("TMPDIR", temporary.path().display().to_string()),
+    ];
+    let key = "ab".repeat(32);
+    let config = format!(
+        "storage \"inmem\" {{}}\nseal \"static\" {{\n current_key_id = \"a\"\n \
+         current_key = \"{key}\"\n}}\n"
+    );
+    let server = TestServer::launch_at(free_address(), &config, "", variables);
+    server.ready().await;
+    let token = &server.client(None).init(&one_recovery_key()).await.unwrap().root_token;
+    server.active().await;
+    let root = server.client(Some(token));
+    mount_kv(&root).await;
+    let file = save(&server, token);
+    put(&root, "a", "later").await;
+    let hourly = schedule(Cloud::Gcs, &service.address(), BUCKET);
+    root.write("sys/storage/raft/snapshot-auto/config/hourly", &hourly).await.unwrap();
+
+    let printed = restore(&server, token, "", &file).unwrap();
+    let name = service.names(BUCKET).into_iter().find(|it| printed.contains(it)).expect(&printed);
+    fs::write(&file, service.get(BUCKET, &name).unwrap()).unwrap();
+    restore(&server, token, "", &file).unwrap();
+    assert_eq!(get(&root, "a").await, "later");
 }

@@ -4,7 +4,7 @@ use std::{fs::File, sync::Arc};
 
 use logical::{Error, Response, Result, WARNING_HEADER};
 use mount::translate;
-use plugin_api::ClusteredStorage;
+use plugin_api::{ClusteredStorage, ErrorKind};
 
 use crate::{
     Node,
@@ -20,7 +20,7 @@ use crate::{
         stage::{self, Stage, not_restored},
         transfer_op, undo,
     },
-    storage_calls::storage_error,
+    storage_calls::{op, storage_error},
 };
 
 /// Disk space that a restore needs, as a multiple of its archive: for the log or the staged copy, for
@@ -68,7 +68,13 @@ impl Node {
         let losses = archives.losses(active, Arc::clone(archive), restore.rejects_losses).await?;
 
         let room = archive.metadata().map_or(0, |file| file.len()).saturating_mul(ROOM_FACTOR);
-        let undo = match archives.save_leaving(active, room).await {
+        let saved = archives.save_leaving(active, room).await;
+        // A seal or a shutdown fails the save, but a clustered storage would still accept the import.
+        if !self.facts.state.load().active().is_some_and(|it| std::ptr::eq(&**it, active)) {
+            return Err(interrupted());
+        }
+
+        let undo = match saved {
             Ok(None) => None,
             Ok(Some(saved)) if archives.begins_hold(Arc::clone(archive)).await? => {
                 Some(saved.undo_by_restore() + RELEASE_HOLD)
@@ -111,6 +117,13 @@ impl Node {
         clustered: &dyn ClusteredStorage,
         restore: &mut Restore,
     ) -> Result<Result<bool>> {
+        // A full storage rejects the import and then the reload, which would end all reads too.
+        if let Err(error) = self.facts.storage.health(op()).await
+            && error.kind == ErrorKind::Full
+        {
+            return Err(not_restored(storage_error(error)));
+        }
+
         let transition = self.transition.lock().await;
         let state = self.facts.state.load_full();
         let State::Active(activation) = &*state else { return Err(no_longer_active()) };
@@ -254,7 +267,7 @@ async fn import_into(
 }
 
 fn interrupted() -> Error {
-    let text = "a failover or a storage failure has interrupted it; retry the request";
+    let text = "a seal, a failover or a storage failure has interrupted it; retry the request";
     not_restored(Error::unavailable(text, "the activation has ended"))
 }
 

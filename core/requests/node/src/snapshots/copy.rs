@@ -78,8 +78,9 @@ impl Archives {
             && !is_released_copy(active, &traits).await?
         {
             return Err(Error::invalid(
-                "the snapshot comes from this cluster, which is no test copy, so nothing was \
-                 changed; check VAULT_ADDR, and send the snapshot to a new cluster or a test copy",
+                "the snapshot comes from this cluster, or this cluster was restored without \
+                 -test-copy and acts as its original; nothing was changed; check VAULT_ADDR, and \
+                 send the snapshot to a new cluster or a test copy",
             ));
         }
 

@@ -52,21 +52,7 @@ impl StoppedStorage {
         // An interrupted restore has left a mixture, which no key opens.
         replace::finish(&self.storage, None, None).await.map_err(storage_error)?;
 
-        let mut writer = blocking(move || Writer::new(file, 0, 0)).await?;
-        let mut scan = EntryScan::new(Arc::clone(&self.storage), PARALLEL);
-        loop {
-            let batch = scan.next().await.map_err(storage_error)?;
-            if batch.is_empty() {
-                return blocking(move || writer.end()?.finish(&[])).await;
-            }
-
-            let mut entries = batch.into_iter().filter(|(key, _)| !is_skipped(key));
-            let add = move || {
-                entries.try_for_each(|(key, value)| writer.add(key, value))?;
-                Ok(writer)
-            };
-            writer = blocking(add).await?;
-        }
+        save_scan(EntryScan::new(Arc::clone(&self.storage), PARALLEL), file).await
     }
 
     /// Replaces all data by that of a checked archive. After a crash, the data is unchanged or the
@@ -87,5 +73,23 @@ impl StoppedStorage {
 
         let known = Some((stage.marker(), archive));
         replace::finish(&self.storage, None, known).await.map_err(storage_error)
+    }
+}
+
+/// Writes the entries of a scan to an empty file, without any keys.
+pub(super) async fn save_scan(mut scan: EntryScan, file: File) -> Result<File> {
+    let mut writer = blocking(move || Writer::new(file, 0, 0)).await?;
+    loop {
+        let batch = scan.next().await.map_err(storage_error)?;
+        if batch.is_empty() {
+            return blocking(move || writer.end()?.finish(&[])).await;
+        }
+
+        let mut entries = batch.into_iter().filter(|(key, _)| !is_skipped(key));
+        let add = move || {
+            entries.try_for_each(|(key, value)| writer.add(key, value))?;
+            Ok(writer)
+        };
+        writer = blocking(add).await?;
     }
 }

@@ -4,17 +4,18 @@
 pub(crate) mod folders;
 mod retention;
 
-use std::{fs::File, path::Path};
+use std::{fs::File, path::Path, sync::Arc};
 
 use jiff::Timestamp;
 use logical::{Error, Result, View, keys_below};
 use mount::{TransactionView, keys::known_rule};
 use serde_json::Value;
+use storage::EntryScan;
 use sys::SnapshotSchedule;
 
 use self::folders::SafetyFile;
-use super::{Archives, blocking, folder};
-use crate::active::Active;
+use super::{Archives, PARALLEL, blocking, folder, stopped::save_scan};
+use crate::{active::Active, errors::no_longer_active};
 
 const DEFAULT_POLICY: &str = "sys/policy/default";
 /// What an initialization stores besides private keys: prefixes with their numbers of entries.
@@ -29,6 +30,15 @@ const INITIAL: [(&str, usize); 7] = [
 ];
 /// Number of keys that no new cluster reaches.
 const INITIAL_KEYS_MAX: usize = 100;
+
+/// What a saved file is known to hold.
+#[derive(Clone, Copy)]
+enum Content {
+    /// All entries of one moment, which a seal opens.
+    Verified,
+    /// The entries that the storage can still read.
+    Readable,
+}
 
 /// A snapshot of the data that an operation is about to replace.
 pub(crate) struct SafetySnapshot {
@@ -84,7 +94,7 @@ impl SafetySnapshot {
 pub(crate) fn not_saved(error: &Error, rejects_losses: bool) -> Result<String> {
     match rejects_losses {
         true => Err(Error::invalid(format!("reject_losses is set: {error}; nothing was changed"))),
-        false => Ok(format!("This operation cannot be undone: {error}.")),
+        false => Ok(format!("An undo may be impossible: {error}.")),
     }
 }
 
@@ -106,20 +116,55 @@ impl Archives {
         }
 
         report("Saving the present data first.".to_owned());
-        match Box::pin(self.save_anywhere(active, room)).await {
+        let error = match Box::pin(self.save_anywhere(active, room, Content::Verified)).await {
             Ok(saved) => {
                 tracing::warn!("{}", saved.place());
-                Ok(Some(saved))
+                return Ok(Some(saved));
             }
-            Err(error) => {
-                let public = format!("the present data could not be saved ({error})");
-                tracing::warn!(cause = ?error.source, "{public}");
-                Err(Error { public: public.into(), ..error })
+            Err(error) => error,
+        };
+
+        // One corrupt entry or a KMS outage must not cost all other data.
+        let mut public = format!("the present data could not be saved ({error})");
+        if let Ok(rest) = Box::pin(self.save_anywhere(active, room, Content::Readable)).await {
+            let path = rest.file.path;
+            let node = format!("the active node {}", rest.node);
+            public += &format!(
+                "; {} has an unverified copy of the readable entries at {path:?}, which you can \
+                 restore or recover with -force",
+                node.trim_end()
+            );
+        }
+
+        tracing::warn!(cause = ?error.source, "{public}");
+        Err(Error { public: public.into(), ..error })
+    }
+
+    /// Writes a snapshot to an empty file. Stops as soon as the node is sealed or steps down.
+    async fn write(&self, active: &Active, file: File, content: Content) -> Result<File> {
+        let writing = async {
+            match content {
+                Content::Verified => self.create_snapshot(active, file).await,
+                Content::Readable => {
+                    let scan = EntryScan::new(Arc::clone(&self.storage), PARALLEL);
+                    save_scan(scan.listing_corrupt(), file).await
+                }
             }
+        };
+
+        tokio::select! {
+            biased;
+            () = active.leader_lease.ended() => Err(no_longer_active()),
+            written = writing => written,
         }
     }
 
-    async fn save_anywhere(&self, active: &Active, room: u64) -> Result<SafetySnapshot> {
+    async fn save_anywhere(
+        &self,
+        active: &Active,
+        room: u64,
+        content: Content,
+    ) -> Result<SafetySnapshot> {
         let mut folders = self.safety_folders.clone();
         let mut bucket = None;
         for schedule in schedules(active).await.into_iter().rev() {
@@ -138,7 +183,7 @@ impl Archives {
         let next = last.checked_add(jiff::SignedDuration::from_nanos(1)).unwrap_or(*last);
         let now = active.clock.now().max(next);
         *last = now;
-        let write = |file| self.create_snapshot(active, file);
+        let write = |file| self.write(active, file, content);
         let file = folders.save(&file_prefix, now, room, write).await?;
 
         let mut url = None;

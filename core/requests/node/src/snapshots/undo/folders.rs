@@ -22,7 +22,8 @@ use super::retention;
 use crate::snapshots::{blocking, folder};
 
 /// Free space that a safety snapshot leaves on the disk of the storage, besides the requested room.
-const STORAGE_MARGIN_BYTES: u64 = 64 << 20;
+/// Raft rejects writes below 128 MiB, and needs more for its next log segments.
+const STORAGE_MARGIN_BYTES: u64 = 192 << 20;
 /// Free space below which any other disk counts as full.
 const MARGIN_BYTES: u64 = 1 << 20;
 /// Time between two looks at the file and the free space.
@@ -148,7 +149,8 @@ impl Target<'_> {
         writing: impl Future<Output = Result<File>>,
     ) -> Result<(), Failure> {
         let mut writing = pin!(writing);
-        let mut reported = Instant::now();
+        let start = Instant::now();
+        let mut reported = start;
         loop {
             let written = timeout(WATCH_INTERVAL, &mut writing).await;
             if self.spare_bytes().await.map_err(|error| self.failed(&error))? == 0 {
@@ -161,7 +163,8 @@ impl Target<'_> {
             if reported.elapsed() >= REPORT_INTERVAL {
                 reported = Instant::now();
                 let kib = fs::metadata(path).await.map_or(0, |file| file.len() >> 10);
-                super::report(format!("Saving the present data: {kib} KiB written."));
+                let seconds = start.elapsed().as_secs();
+                super::report(format!("Saving the present data: {kib} KiB after {seconds} s."));
             }
         }
     }
