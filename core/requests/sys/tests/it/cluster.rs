@@ -72,8 +72,8 @@ impl Snapshots for TestNode {
         Ok(())
     }
 
-    async fn check_bucket(&self, _: &SnapshotSchedule) -> Result<()> {
-        Ok(())
+    async fn check_bucket(&self, _: &SnapshotSchedule) -> Result<Option<&'static str>> {
+        Ok(None)
     }
 
     fn schedules_changed(&self) {}

@@ -66,6 +66,22 @@ impl Node {
 }
 
 #[tokio::test]
+async fn a_new_version_of_the_same_claim_hides_no_lost_commit() {
+    let node = Node::new().await;
+    node.lose("put a").await;
+
+    // The version is a digest of the ciphertext, which a second encryption changes.
+    let other = Barrier::open(Store::from(node.storage.clone()), &root()).await.unwrap();
+    let rewrite = other.begin();
+    let claim = rewrite.get(CLAIM).await.unwrap().unwrap();
+    rewrite.put(CLAIM, claim);
+    rewrite.commit().await.unwrap();
+
+    assert_eq!(node.confirm().await, Err(Error::Deposed));
+    assert!(node.finds_rollback().await);
+}
+
+#[tokio::test]
 async fn nothing_is_written_after_the_loss_of_a_mount_or_a_key() {
     for lost in ["put mounts/a", "rotate", "fill mounts/"] {
         let node = Node::new().await;
