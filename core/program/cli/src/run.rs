@@ -28,11 +28,13 @@ pub(crate) enum Lookup<'a> {
 
 /// Runs a command line and returns the exit code, which is 0 only if the output was written.
 pub(crate) fn to_end(words: &[String], providers: &Catalog) -> u8 {
-    survive_file_size_limit();
-    let code = run(words, providers);
+    // A handler would keep the program of `run` from inheriting an ignored signal.
+    if words.first().is_none_or(|word| word != "run") {
+        survive_file_size_limit();
+    }
 
-    let has_lost_output = stdout::finish().is_err() || out::has_lost_note();
-    code.max(has_lost_output.into())
+    let code = run(words, providers);
+    code.max(stdout::finish().is_err().into())
 }
 
 /// Makes a write beyond `ulimit -f` return an error. By default, SIGXFSZ kills the process.

@@ -1,18 +1,14 @@
 //! Prints to standard output and standard error. Only `progress.rs` does so, too.
 //!
-//! Write errors decide the exit code when the command ends: see [`stdout`].
+//! Only the write errors of [`stdout`] decide the exit code. A script must not repeat a successful
+//! command because a warning was lost.
 
 use std::{
     env,
-    io::{self, IsTerminal, stderr},
-    sync::atomic::{AtomicBool, Ordering},
+    io::{self, IsTerminal, Write as _, stderr},
 };
 
-use rustix::io::Errno;
-
-use crate::stdout::{self, descriptor};
-
-static HAS_LOST_NOTE: AtomicBool = AtomicBool::new(false);
+use crate::stdout;
 
 const RED: &str = "\u{1b}[31m";
 const YELLOW: &str = "\u{1b}[33m";
@@ -36,16 +32,7 @@ pub fn question(text: &str) {
 
 /// Prints a note to standard error.
 pub fn note(text: &str) {
-    if let Err(error) = descriptor::write_all(&stderr().lock(), format!("{text}\n").as_bytes())
-        && !matches!(Errno::from_io_error(&error), Some(Errno::PIPE | Errno::BADF))
-    {
-        HAS_LOST_NOTE.store(true, Ordering::Relaxed);
-    }
-}
-
-/// Reports whether a write to standard error has failed. Whoever closes that stream wants no notes.
-pub fn has_lost_note() -> bool {
-    HAS_LOST_NOTE.load(Ordering::Relaxed)
+    drop(writeln!(stderr().lock(), "{text}"));
 }
 
 /// Prints a warning to standard error.

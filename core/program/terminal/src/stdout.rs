@@ -4,17 +4,17 @@
 //! reports it when the command ends. A command whose output cannot be requested again calls
 //! [`check`] before its request.
 
-pub(crate) mod descriptor;
+mod descriptor;
 mod offer;
 
 use std::{
-    io::{self, ErrorKind, stdout},
+    io::{self, ErrorKind},
     mem,
     sync::{LazyLock, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
-pub use self::descriptor::is_closed;
+pub use self::descriptor::{is_closed, is_null};
 use crate::{
     args::Args,
     failure::{Failure, Outcome},
@@ -29,21 +29,23 @@ pub enum Content {
     /// Output that can be requested again. The reader of a pipe may end early, as `head` does.
     #[default]
     Repeatable,
-    /// A secret that the reader needs whole, such as a new token. A closed pipe is a failure.
+    /// A secret that can be issued again, such as a token. A pipe that takes none of it is a failure.
     Secret,
     /// A secret that nobody can issue again. After a failure, the terminal offers it.
     OnlyCopy,
-    /// The only copy of unseal keys or recovery keys. Even `/dev/null` is a failure.
+    /// The only copy of unseal keys or recovery keys.
     Keys,
 }
 
 #[derive(Default)]
 struct State {
     content: Content,
-    /// All printed text that is not repeatable.
+    /// All printed text that is an only copy.
     kept: String,
     error: Option<io::Error>,
     is_non_interactive: bool,
+    /// Whether [`finish`] has reported an error.
+    has_failed: bool,
 }
 
 impl Content {
@@ -72,11 +74,11 @@ impl State {
     fn confirm(&mut self) -> Result<(), String> {
         let written = self.error.take().map_or(Ok(()), Err);
         if self.kept.is_empty() {
-            return Content::Repeatable.judge(written);
+            return self.content.judge(written);
         }
 
         let settle = |()| descriptor::settle(self.kept.len() as u64, self.content.reader_time());
-        self.content.judge(written.and_then(settle).and_then(|()| reject_null(self.content)))
+        self.content.judge(written.and_then(settle))
     }
 }
 
@@ -87,18 +89,28 @@ fn state() -> MutexGuard<'static, State> {
 /// Writes text to standard output. After an error it writes nothing, so the output has no gaps.
 pub(crate) fn write(text: &str) {
     let mut state = state();
-    if state.content > Content::Repeatable {
+    if state.content >= Content::OnlyCopy {
         state.kept.push_str(text);
     }
 
+    let mut rest = text.as_bytes();
     if state.error.is_none() {
-        state.error = descriptor::write_all(&stdout().lock(), text.as_bytes()).err();
+        state.error = descriptor::write_all(&mut rest).err();
+    }
+
+    // From here on, the reader decides how much it needs, as `grep -q` does.
+    if state.content == Content::Secret && rest.len() < text.len() {
+        state.content = Content::Repeatable;
     }
 }
 
 /// Declares what the command prints next. An earlier declaration of greater harm remains.
 pub fn declare(content: Content) {
     let mut state = state();
+    if content >= Content::OnlyCopy && state.content < Content::OnlyCopy && is_null() {
+        out::warning("WARNING! Standard output is closed or /dev/null, so the result is lost.");
+    }
+
     if content > state.content {
         state.content = content;
     }
@@ -113,27 +125,14 @@ pub fn check(args: &Args, content: Content) -> Outcome {
 
     let earlier = state().error.take();
     let tested = earlier.map_or_else(|| descriptor::probe(content.space()), Err);
-    content.judge(tested.and_then(|()| reject_null(content))).map_err(|problem| {
+    content.judge(tested).map_err(|problem| {
         Failure::Local(format!(
             "{problem}. Nothing was changed. Send the output elsewhere, and run the command again."
         ))
     })?;
 
-    if content == Content::OnlyCopy && descriptor::is_null() {
-        out::warning(
-            "WARNING! Standard output is closed or /dev/null, so the result is discarded.",
-        );
-    }
-
     declare(content);
     state().is_non_interactive = args.flags.is("non-interactive");
-    Ok(())
-}
-
-fn reject_null(content: Content) -> io::Result<()> {
-    if content == Content::Keys && descriptor::is_null() {
-        return Err(io::Error::other("it is closed, or discards the only copy of the keys"));
-    }
     Ok(())
 }
 
@@ -142,15 +141,23 @@ pub fn confirm() -> Result<(), String> {
     mem::take(&mut *state()).confirm()
 }
 
-/// Works like [`confirm`], but prints the error, and offers the only copy of a secret.
+/// Works like [`confirm`], but prints the error, and offers the only copy of a secret. After a
+/// failure, all later calls fail too.
 pub fn finish() -> Outcome {
-    let mut state = mem::take(&mut *state());
-    let Err(problem) = state.confirm() else { return Ok(()) };
-    out::error(&format!("{problem}. The output is incomplete, but any change has taken effect."));
+    let mut ended = mem::take(&mut *state());
+    if let Err(problem) = ended.confirm() {
+        out::error(&format!(
+            "{problem}. The output is incomplete, but any change has taken effect."
+        ));
 
-    let is_only_copy = state.content >= Content::OnlyCopy && !state.kept.is_empty();
-    if is_only_copy && (state.is_non_interactive || !offer::on_terminal(&state.kept)) {
-        out::error("The output contains keys or secrets, which nobody has received.");
+        if !ended.kept.is_empty() && (ended.is_non_interactive || !offer::on_terminal(&ended.kept))
+        {
+            out::error("The output contains keys or secrets, which nobody has received.");
+        }
+    } else if !ended.has_failed {
+        return Ok(());
     }
+
+    state().has_failed = true;
     Err(Failure::Exit(1))
 }

@@ -343,7 +343,7 @@ impl Launch {
         };
         let command = &self.program.command;
         let unreadable = |error: std::io::Error| {
-            Error::invalid(format!("cannot read {command:?} in plugin_directory: {error}"))
+            Error::invalid(format!("cannot read the plugin file {}: {error}", self.path.display()))
         };
         let file = tokio::fs::canonicalize(&self.path).await.map_err(unreadable)?;
         if file.starts_with(tokio::fs::canonicalize(folder).await.map_err(unreadable)?) {

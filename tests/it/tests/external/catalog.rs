@@ -103,6 +103,7 @@ async fn a_registered_link_must_stay_in_the_plugin_directory() {
     for command in ["outside", "indirect"] {
         assert_error(&register(command).await, 400, "leaves plugin_directory");
     }
+    assert_error(&register("missing").await, 400, "/linked/missing: No such file");
     assert_eq!(register("inside").await.status, 204);
     mount(&root, "declared").await;
 }

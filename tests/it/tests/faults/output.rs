@@ -10,7 +10,7 @@ use crate::support::{FILE, TestServer, binary, free_address};
 /// Opens descriptor 3 as a pipe without a reader. `fails CODE TEXT ARGS` expects an error.
 const PRELUDE: &str = r#"
     exec 3> >(:)
-    wait $!
+    wait $! || true # Bash may have reaped the reader already.
     s() { "$PROGRAM" "$@"; }
     fails() {
         local code=0
@@ -38,11 +38,10 @@ async fn initialization_needs_an_output_that_works() {
         fails 1 '/dev/full): no space*Nothing was changed' operator init > /dev/full
         fails 1 'Nothing was changed' write sys/init secret_shares=1 secret_threshold=1 > /dev/full
         fails 1 'broken pipe' operator init >&3
-        fails 1 'discards' operator init > /dev/null
         (ulimit -f 0; fails 1 '/keys): file too large' operator init > keys)
         fails 1 'bad file descriptor' operator init 1< keys
-        if s operator init >&-; then exit 1; fi
-        fails 1 'Nothing was changed' server -dev -dev-listen-address="$FREE_ADDRESS" >&3
+        echo 'storage "file" { path = "dev" }' > dev.hcl
+        fails 1 'Nothing was changed' server -dev -config=dev.hcl -dev-listen-address="$FREE_ADDRESS" >&3
 
         echo first > keys
         s operator init >> keys
@@ -74,9 +73,30 @@ async fn a_closed_pipe_fails_only_if_a_secret_is_lost() {
         for line in 'write -f auth/token/create' 'kv get -wrap-ttl=1h secret/a' 'kv export secret/a'; do
             fails 1 'broken pipe. The output is incomplete' $line >&3
         done
-        s token create > /dev/null
-        s token create | head -1
-        if s token create -ttl= 2> /dev/full; then exit 1; fi
+    "#;
+    run(&server, "root", server.folder(), script);
+}
+
+#[tokio::test]
+async fn harmless_redirections_succeed() {
+    let empty = TestServer::with_config(FILE).await;
+    run(&empty, "", empty.folder(), "fails 0 'WARNING*/dev/null' operator init > /dev/null");
+
+    let (server, _) = TestServer::dev().await;
+    let script = r#"
+        fails 0 'WARNING*/dev/null' operator seals create spare > /dev/null
+        "$PROGRAM" token create -ttl= > /dev/null 2> /dev/full
+        "$PROGRAM" token create -ttl= 2>&-
+        "$PROGRAM" token create -ttl= 2>&3
+        s login -no-store root | grep -q .
+
+        s secrets enable transit
+        s write transit/encrypt/a plaintext="$(printf %0100000d 0)" | head -1
+
+        s kv put secret/a n=1
+        ulimit -f 100000
+        trap '' XFSZ
+        s run -path=secret/a -- sh -c 'kill -XFSZ $$'
     "#;
     run(&server, "root", server.folder(), script);
 }

@@ -3,7 +3,6 @@
 mod cluster;
 
 use std::{
-    cell::Cell,
     io::{ErrorKind, IsTerminal, stderr},
     net::TcpListener,
     path::{Path, PathBuf},
@@ -180,11 +179,11 @@ fn run(args: &Args) -> Outcome {
         return cluster::run(args, nodes);
     }
     let options = options(args)?;
-    if let Some(dev) = &options.dev {
-        stdout::check(args, welcome_content(args, dev))?;
+    if options.dev.is_some() && args.flags.has("config") {
+        // The configuration can make the data durable, and then the keys matter.
+        stdout::check(args, Content::Secret)?;
     }
 
-    let printed = Cell::new(Ok(()));
     let should_store_token = !args.flags.is("dev-no-store-token");
     let on_dev_ready = |server: &DevServer| {
         if should_store_token {
@@ -195,16 +194,9 @@ fn run(args: &Args) -> Outcome {
         }
 
         out::line(&welcome(server));
-        printed.set(stdout::finish());
+        drop(stdout::finish());
     };
-    serve(&options, &on_dev_ready).and(printed.into_inner())
-}
-
-/// Returns what a dev server prints. Its keys matter unless the user has chosen the token, and no
-/// configuration can make the data durable.
-fn welcome_content(args: &Args, dev: &DevOptions) -> Content {
-    let is_known = dev.root_token.is_some() && !args.flags.has("config");
-    if is_known { Content::Repeatable } else { Content::Secret }
+    serve(&options, &on_dev_ready)
 }
 
 /// Runs a server. After a failure, the process must end even if nobody reads its log.

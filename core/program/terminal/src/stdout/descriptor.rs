@@ -3,7 +3,6 @@
 use std::{
     fs,
     io::{self, ErrorKind, stdout},
-    os::fd::AsFd,
     thread,
     time::{Duration, Instant},
 };
@@ -18,12 +17,14 @@ use rustix::{
 /// Pause between two checks of a pipe that is full or unread.
 const PAUSE: Duration = Duration::from_millis(1);
 
-/// Writes all bytes, even if another program has made the descriptor non-blocking.
-pub(crate) fn write_all(stream: &impl AsFd, mut bytes: &[u8]) -> io::Result<()> {
+/// Writes all bytes, even if another program has made the descriptor non-blocking. After an error,
+/// `bytes` is the unwritten rest.
+pub(super) fn write_all(bytes: &mut &[u8]) -> io::Result<()> {
+    let stream = stdout().lock();
     while !bytes.is_empty() {
-        match retry_on_intr(|| write(stream, bytes)) {
+        match retry_on_intr(|| write(&stream, bytes)) {
             Ok(0) => return Err(ErrorKind::WriteZero.into()),
-            Ok(count) => bytes = bytes.get(count..).unwrap_or_default(),
+            Ok(count) => *bytes = bytes.get(count..).unwrap_or_default(),
             Err(Errno::AGAIN) => thread::sleep(PAUSE),
             // Some shells and runtimes connect programs with a socket instead of a pipe.
             Err(Errno::CONNRESET) => return Err(Errno::PIPE.into()),
@@ -46,7 +47,7 @@ fn file_type() -> FileType {
 }
 
 /// Reports whether standard output is `/dev/null`. Rust's runtime opens it for a closed descriptor.
-pub(super) fn is_null() -> bool {
+pub fn is_null() -> bool {
     let both = fstat(stdout()).ok().zip(stat("/dev/null").ok());
     file_type() == FileType::CharacterDevice
         && both.is_some_and(|(own, null)| own.st_rdev == null.st_rdev)

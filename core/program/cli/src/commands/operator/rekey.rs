@@ -193,7 +193,14 @@ fn enter_key(args: &Args, session: &Session, folder: &str) -> Outcome {
     let state = key_holder::in_progress(args, session, &format!("{folder}/{stage}"))?;
     let body = key_holder::enter_key(args, &state, name)?;
     let content = if is_new_key { Content::Repeatable } else { final_content(&state) };
+    let discards_keys = content == Content::Keys && is(&state, "started") && stdout::is_null();
     if key_holder::is_last_key(&state) {
+        if discards_keys {
+            return Err(Failure::local(
+                "Standard output is closed or /dev/null, so lost keys would replace the current \
+                 ones. Nothing was changed. Send the output elsewhere, and run the command again.",
+            ));
+        }
         stdout::check(args, content)?;
     }
 
@@ -206,13 +213,13 @@ fn enter_key(args: &Args, session: &Session, folder: &str) -> Outcome {
             stdout::declare(content);
             show::new_keys(args, &state);
 
-            stdout::finish().inspect_err(|_| {
+            if stdout::finish().is_err() || discards_keys {
                 let nonce = text::of_member(&state, "nonce");
-                out::error(&format!(
+                return Err(Failure::Local(format!(
                     "To print the new keys again, enter the same key with -nonce={nonce} within \
                      10 minutes. Until then, do not seal or restart the server."
-                ));
-            })?;
+                )));
+            }
         }
         (true, true) => out::line("Success! The new keys are in effect. The old ones are invalid."),
     }

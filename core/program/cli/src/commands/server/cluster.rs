@@ -1,8 +1,6 @@
 //! `server -dev-nodes`: starts a development cluster, and prints how to try a takeover.
 
-use std::{
-    cell::Cell, env, ffi::OsString, os::unix::process::CommandExt, path::Path, process::Command,
-};
+use std::{env, ffi::OsString, os::unix::process::CommandExt, path::Path, process::Command};
 
 use server::{DevCluster, DevClusterEvent, DevClusterOptions, DevNode, DevNodeState};
 use terminal::{
@@ -11,7 +9,7 @@ use terminal::{
     out, stdout,
 };
 
-use super::{dev_options, export_hint, log_flags, store_token, ui_paragraph, welcome_content};
+use super::{dev_options, export_hint, log_flags, store_token, ui_paragraph};
 
 /// Environment variables from which the HTTP library takes a proxy.
 const PROXY_VARIABLES: [&str; 6] =
@@ -42,9 +40,6 @@ pub(super) fn run(args: &Args, nodes: i64) -> Outcome {
         start.into_iter().chain(log.iter().cloned()).collect()
     });
     let options = DevClusterOptions { nodes, dev: dev_options(args), program, arguments };
-    stdout::check(args, welcome_content(args, &options.dev))?;
-
-    let printed = Cell::new(Ok(()));
     let report = |event: DevClusterEvent<'_>| match event {
         DevClusterEvent::Starting => out::line(&format!("Starting {nodes} nodes...")),
         DevClusterEvent::Ready(cluster) => {
@@ -54,12 +49,11 @@ pub(super) fn run(args: &Args, nodes: i64) -> Outcome {
                 store_token(&node.url, cluster.root_token.expose());
             }
             out::line(&welcome(cluster, &options.program).unwrap_or_default());
-            printed.set(stdout::finish());
+            drop(stdout::finish());
         }
         DevClusterEvent::Changed(node, state) => out::line(&change(node, state)),
     };
-    server::run_dev_cluster(&options, &report)?;
-    printed.into_inner()
+    Ok(server::run_dev_cluster(&options, &report)?)
 }
 
 /// Replaces this process with one without proxy variables, if any is set. A proxy cannot reach the
