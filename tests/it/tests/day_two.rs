@@ -92,10 +92,13 @@ const LONG_STEPS: [Step; 5] =
 const STEPS_WITH_MOUNTS: [&str; 2] = ["full-disk", "power"];
 /// The steps that run before the upgrade. The earlier release fails in most of the others.
 const STEPS_BEFORE_UPGRADE: [&str; 4] = ["rekey", "rotate", "switch", "kill"];
+/// A seed whose first steps are quick and include a slip with an undo, with or without mounts.
+const SHORT_SEED: u64 = 753_395;
 
 #[test]
 fn a_short_drill() {
-    run(variable("DRILL_SEED").unwrap_or(1), variable("DRILL_STEPS").unwrap_or(4), None, false);
+    let seed = variable("DRILL_SEED").unwrap_or(SHORT_SEED);
+    run(seed, variable("DRILL_STEPS").unwrap_or(4), None, false);
 }
 
 #[test]
