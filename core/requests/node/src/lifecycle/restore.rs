@@ -68,7 +68,7 @@ impl Node {
         let losses = archives.losses(active, Arc::clone(archive), restore.rejects_losses).await?;
 
         let room = archive.metadata().map_or(0, |file| file.len()).saturating_mul(ROOM_FACTOR);
-        let saved = archives.save_leaving(active, room).await;
+        let saved = archives.save_first(active, undo::Purpose::Replacement { room }).await;
         // A seal or a shutdown fails the save, but a clustered storage would still accept the import.
         if !self.facts.state.load().active().is_some_and(|it| std::ptr::eq(&**it, active)) {
             return Err(interrupted());

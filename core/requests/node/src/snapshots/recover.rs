@@ -9,7 +9,11 @@ use logical::{Error, Memo, Result};
 use plugin_api::EntryStream;
 use sys::{Overwrite, RecoveryHost};
 
-use super::{archive::ArchiveEntries, blocking, checksums, undo::not_saved};
+use super::{
+    archive::ArchiveEntries,
+    blocking, checksums,
+    undo::{Purpose, not_saved},
+};
 use crate::{
     active::{Active, cluster_record::CLUSTER, namespaces::NamespaceState},
     errors::seal_error,
@@ -125,7 +129,7 @@ impl RecoveryHost for Host {
             texts.push(not_saved(&error, rejects_losses)?);
         }
 
-        match self.archives.save_first(&self.active).await {
+        match self.archives.save_first(&self.active, Purpose::Recovery).await {
             Ok(saved) => texts.extend(saved.map(|saved| saved.undo_by(&command))),
             Err(error) => texts.push(not_saved(&error, rejects_losses)?),
         }

@@ -31,6 +31,15 @@ const INITIAL: [(&str, usize); 7] = [
 /// Number of keys that no new cluster reaches.
 const INITIAL_KEYS_MAX: usize = 100;
 
+/// The operation before which a safety snapshot is saved.
+#[derive(Clone, Copy)]
+pub(crate) enum Purpose {
+    /// All data is replaced, for which the storage needs `room` free bytes.
+    Replacement { room: u64 },
+    /// One object is overwritten. These files have their own retention, so they displace no others.
+    Recovery,
+}
+
 /// What a saved file is known to hold.
 #[derive(Clone, Copy)]
 enum Content {
@@ -101,22 +110,17 @@ pub(crate) fn not_saved(error: &Error, rejects_losses: bool) -> Result<String> {
 impl Archives {
     /// Saves and verifies a snapshot of all data, unless the cluster has no user data. The caller has
     /// stopped the writes to what it replaces.
-    pub(crate) async fn save_first(&self, active: &Active) -> Result<Option<SafetySnapshot>> {
-        self.save_leaving(active, 0).await
-    }
-
-    /// Works like [`save_first`](Self::save_first), and leaves the storage `room` free bytes.
-    pub(crate) async fn save_leaving(
+    pub(crate) async fn save_first(
         &self,
         active: &Active,
-        room: u64,
+        purpose: Purpose,
     ) -> Result<Option<SafetySnapshot>> {
         if !has_user_data(active).await {
             return Ok(None);
         }
 
         report("Saving the present data first.".to_owned());
-        let error = match Box::pin(self.save_anywhere(active, room, Content::Verified)).await {
+        let error = match Box::pin(self.save_anywhere(active, purpose, Content::Verified)).await {
             Ok(saved) => {
                 tracing::warn!("{}", saved.place());
                 return Ok(Some(saved));
@@ -126,7 +130,7 @@ impl Archives {
 
         // One corrupt entry or a KMS outage must not cost all other data.
         let mut public = format!("the present data could not be saved ({error})");
-        if let Ok(rest) = Box::pin(self.save_anywhere(active, room, Content::Readable)).await {
+        if let Ok(rest) = Box::pin(self.save_anywhere(active, purpose, Content::Readable)).await {
             let path = rest.file.path;
             let node = format!("the active node {}", rest.node);
             public += &format!(
@@ -162,7 +166,7 @@ impl Archives {
     async fn save_anywhere(
         &self,
         active: &Active,
-        room: u64,
+        purpose: Purpose,
         content: Content,
     ) -> Result<SafetySnapshot> {
         let mut folders = self.safety_folders.clone();
@@ -177,7 +181,10 @@ impl Archives {
 
         // With this prefix, neither a schedule nor an unrelated cluster deletes the file.
         let id: String = active.cluster.id.chars().filter(char::is_ascii_hexdigit).collect();
-        let file_prefix = format!("before-restore-{id:.8}");
+        let (file_prefix, room) = match purpose {
+            Purpose::Replacement { room } => (format!("before-restore-{id:.8}"), room),
+            Purpose::Recovery => (format!("before-restore-{id:.8}-recover"), 0),
+        };
 
         let mut last = self.last_safety_snapshot.lock().await;
         let next = last.checked_add(jiff::SignedDuration::from_nanos(1)).unwrap_or(*last);

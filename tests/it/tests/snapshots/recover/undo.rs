@@ -95,6 +95,26 @@ async fn the_undo_brings_back_key_versions_secrets_and_a_policy_in_a_namespace()
     assert_eq!(write(&root, "team/transit/decrypt/a", encrypted).await["plaintext"], "YQ==");
 }
 
+#[tokio::test]
+async fn recoveries_do_not_displace_the_undo_of_a_restore() {
+    let (server, root, keys) = TestServer::unsealed(FILE).await;
+    write(&root, "sys/mounts/kv", json!({"type": "kv-v2"})).await;
+    let operator = Operator::save(&server, &keys.root_token);
+    operator.overwrite(&["-policy=default"]).await;
+    put(&root, "a", "new").await;
+
+    let file = server.folder().join("a.snap");
+    let restored = command(&server, &keys.root_token, &["restore"], &file).output().unwrap();
+    let text = String::from_utf8(restored.stderr).unwrap();
+    let saved = text.split_whitespace().find(|it| it.contains("before-restore")).unwrap();
+    for _ in 0..10 {
+        operator.overwrite(&["-policy=default"]).await;
+    }
+
+    run(&server, &keys.root_token, &["restore"], saved.trim_matches(['"', '.']).as_ref());
+    assert_eq!(get(&root, "a").await, "new");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn each_concurrent_write_is_in_the_recovered_mount_or_returns_with_the_undo() {
     let cluster = Cluster::start_raft(NODES).await;

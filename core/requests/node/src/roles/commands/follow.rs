@@ -9,7 +9,11 @@ use replication::{Consent, Kind, Mode, Role};
 use sys::{FollowCommand, Replaced};
 
 use super::{Command, check_activation};
-use crate::{errors::no_longer_active, roles::begin::failed, snapshots::undo::not_saved};
+use crate::{
+    errors::no_longer_active,
+    roles::begin::failed,
+    snapshots::undo::{Purpose, not_saved},
+};
 
 /// Key in the memo of a request that has saved the data. Its value is the warning for the response.
 #[derive(PartialEq)]
@@ -99,7 +103,7 @@ impl Command<'_> {
             drop(logical::warn_early(warning));
         }
 
-        let saved = node.archives.save_first(&self.active).await;
+        let saved = node.archives.save_first(&self.active, Purpose::Replacement { room: 0 }).await;
         check_activation(&self.active)?;
 
         let undo = match saved {
