@@ -189,7 +189,9 @@ impl Active {
     /// Commits a transaction. After a conflict ([`Error::is_conflict`]) the caller must retry with
     /// a new transaction, up to [`ATTEMPTS_MAX`] times.
     pub(crate) async fn commit(&self, transaction: Transaction) -> Result<()> {
-        self.admit_writes(&transaction, None).await?;
+        if transaction.has_writes() {
+            self.admit_writes(&transaction, None).await?;
+        }
         self.commit_awaiting(transaction, "").await
     }
 

@@ -191,7 +191,7 @@ async fn attempt<'r>(
         // The writes of a failed handler are discarded. Only the use of the token is counted, and
         // another node must not count it again.
         drop(transaction);
-        Box::pin(count_failed_use(active, decided, turn)).await?;
+        Box::pin(count_failed_use(active, decided, memo, turn)).await?;
         *committed = true;
     }
     if result.as_ref().is_ok_and(|response| response.auth.is_some()) {

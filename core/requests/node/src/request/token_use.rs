@@ -2,11 +2,14 @@
 
 use access::Use;
 use barrier::Transaction;
-use logical::Result;
+use logical::{Memo, Result};
 
 use crate::{
     active::{Active, contention::Turn},
-    request::stages::{Decided, Identified},
+    request::{
+        admission::admit_writes,
+        stages::{Decided, Identified},
+    },
 };
 
 /// Counts one use of the token, unless the path requires no token.
@@ -35,6 +38,7 @@ pub(super) async fn end_token(decided: &Decided<'_>, transaction: &Transaction) 
 pub(super) async fn count_failed_use(
     active: &Active,
     decided: &Decided<'_>,
+    memo: &Memo,
     turn: &Turn,
 ) -> Result<()> {
     let Some(identity) = &decided.identified().identity else { return Ok(()) };
@@ -44,7 +48,8 @@ pub(super) async fn count_failed_use(
     if namespace.access.tokens.use_once(&view, identity).await? == Use::Last {
         end_token(decided, &transaction).await?;
     }
-    turn.admit(&active.contention, &transaction)?;
+
+    admit_writes(active, decided, &transaction, memo, turn).await?;
     namespace.admit(&transaction, true).await?;
-    active.commit(transaction).await
+    active.commit_awaiting(transaction, "").await
 }
