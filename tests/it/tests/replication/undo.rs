@@ -11,6 +11,7 @@ use super::{
     shell::Shell,
     site::{Site, SiteSettings, Storage},
 };
+use crate::support::release;
 
 const ENABLE: &str = "sys/replication/dr/secondary/enable";
 
@@ -168,7 +169,10 @@ async fn a_refused_join_keeps_the_data_and_the_activation_token() {
 
     // No seal opens a snapshot without this entry.
     fs::remove_file(east[0].server.folder().join("data/core/hsm/_barrier-unseal-keys")).unwrap();
-    let line = format!("replication join -yes -reject-losses {token}");
+    // The refusal counts a use of this token while the writes are still paused.
+    let limited = "VAULT_TOKEN=$(strongroom token create -use-limit=9 -field=token)";
+    let line =
+        format!("{limited} strongroom operator replication join -yes -reject-losses {token}");
     shell.check(&line, 2, &["could not be saved", "nothing was changed"]);
     Ledger::new(100).write(&east, 1).await;
     Site::start("north", Storage::File).await.write(ENABLE, json!({"token": token})).await;
@@ -201,4 +205,18 @@ async fn a_join_through_a_standby_outlasts_its_client() {
     let restore = format!("    strongroom operator snapshot restore -force {file}");
     undo_online(&shell, &east.operation_token().await, &restore);
     ledger.assert_complete(&east).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn reject_losses_refuses_a_release_that_saves_nothing() {
+    let (west, mut east) = pair(Storage::File).await;
+    east.end("TERM", &[0]);
+    east[0].server.program = release("493be298");
+    east.restart(0).await;
+
+    let token = west.activation_token(DR, "east").await;
+    let shell = Shell::new(&east, east[0].server.folder());
+    shell.check(&format!("replication join -yes -reject-losses {token}"), 2, &["too old"]);
+    shell.check(&format!("replication join -yes {token}"), 0, &[]);
 }

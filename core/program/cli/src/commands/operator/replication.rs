@@ -129,7 +129,6 @@ impl Cluster {
 
     /// Works like [`change`](Self::change) for a request that saves the data first.
     fn follow(&self, context: &str, request: &ApiRequest) -> Outcome<Reply> {
-        self.session.print_all(std::slice::from_ref(request))?;
         self.check_reply(context, send_reporting(&self.session, self.session.client(), request))
     }
 
@@ -167,14 +166,43 @@ impl Cluster {
 }
 
 /// Returns a request that lets a primary replace the data of the cluster.
-fn follow_request(args: &Args, kind: Kind, endpoint: &str, mut body: Value) -> ApiRequest {
-    if args.flags.is("reject-losses")
-        && let Some(members) = body.as_object_mut()
-    {
+fn follow_request(
+    args: &Args,
+    session: &Session,
+    kind: Kind,
+    endpoint: &str,
+    mut body: Value,
+) -> Outcome<ApiRequest> {
+    let rejects_losses = args.flags.is("reject-losses");
+    if rejects_losses && let Some(members) = body.as_object_mut() {
         members.insert("reject_losses".to_owned(), true.into());
     }
 
-    ApiRequest::put(format!("sys/replication/{}/secondary/{endpoint}", kind.name()), body)
+    let path = format!("sys/replication/{}/secondary/{endpoint}", kind.name());
+    let request = ApiRequest::put(path.clone(), body);
+    session.print_all(std::slice::from_ref(&request))?;
+
+    if rejects_losses {
+        check_saves_first(session, path)?;
+    }
+    Ok(request)
+}
+
+/// Fails unless an endpoint knows `reject_losses`. Older releases ignore it, and save nothing.
+fn check_saves_first(session: &Session, path: String) -> Outcome {
+    let request = ApiRequest::get(path).query("help", "1");
+    let help = session.request("Error checking that the server saves its data first", &request)?;
+
+    let schemas = help.member("openapi").and_then(|it| it.pointer("/components/schemas"));
+    let mut schemas = schemas.and_then(Value::as_object).into_iter().flatten();
+    if schemas.any(|(_, schema)| schema.pointer("/properties/reject_losses").is_some()) {
+        return Ok(());
+    }
+
+    Err(Failure::remote(
+        "The server is too old to save its data first, so its data was not replaced. Upgrade it, \
+         or run \"strongroom operator snapshot save\" and leave out -reject-losses.",
+    ))
 }
 
 /// Sends a request without the usual time limit, and prints the progress of its save and its undo.
