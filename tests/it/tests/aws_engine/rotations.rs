@@ -8,6 +8,7 @@ use super::{Caller, Moto, no_metadata};
 use crate::{
     cluster::clock::{adjustable_clock, jump},
     replication::site::{Site, Storage},
+    snapshots,
     support::TestServer,
 };
 
@@ -108,6 +109,31 @@ async fn a_new_key_survives_a_conflict(root: &Caller, moto: &Moto) {
     let rotated = overlap(root, moto, ("aws/config/rotate-root", json!({})), change).await;
     poll::until("the old key is deleted", async || moto.keys("server").len() == 1).await;
     assert_eq!(rotated["data"]["access_key"], moto.keys("server")[0].0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_recovery_names_the_key_that_the_overwritten_mount_has_not_deleted() {
+    let site = Site::start("west", Storage::File).await;
+    let moto = Moto::start();
+    let root = Caller(site.client().await);
+    root.mount(&moto).await;
+    let server = &site[0].server;
+    let file = server.folder().join("a.snap");
+    snapshots::run(server, &site.token, &["save"], &file);
+
+    let role = json!({"username": "billing", "rotation_period": "1h"});
+    root.write("aws/static-roles/billing", role).await;
+    let left = key(&root).await;
+    moto.control(json!({"fail": "DeleteAccessKey"}));
+    root.send("DELETE aws/static-roles/billing", Value::Null).await;
+
+    for flag in ["-dry-run", "-reject-losses"] {
+        let arguments = ["recover", "-mount=aws", "-overwrite", flag];
+        let output = snapshots::command(server, &site.token, &arguments, &file).output().unwrap();
+        let text = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.success(), "{text}");
+        assert!(text.contains(left["access_key"].as_str().unwrap()), "{text}");
+    }
 }
 
 #[tokio::test]

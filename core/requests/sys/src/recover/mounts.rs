@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use access::RevokeMode;
 use engine_kv::kv::SecretEntry;
-use logical::{Data, INTENTS, LOCAL, Operation, PeekView, RecoveryRules};
+use logical::{Data, INTENTS, LOCAL, Operation, PeekView, RecoveryRules, View, keys_below};
 use mount::{Mount, MountClass::Secret, MountRecord, mount::data_prefix, programs};
 use policy::Capability;
 use sdk::{Code, Error, Reply, Result};
@@ -13,6 +13,9 @@ use serde_json::{Value, json};
 
 use super::{AUDITED_MAX, Output, Recovery, Replaced, source::Source, stage::Stage};
 use crate::kv::location::data_path;
+
+/// Maximum number of dropped tasks that a warning names.
+const NAMED_TASKS_MAX: usize = 20;
 
 /// A mount whose data is staged. All attempts of the request share it.
 struct Staged {
@@ -51,10 +54,29 @@ pub(super) async fn recover(recovery: &Recovery<'_>) -> Result<Reply<Output>> {
         recovery.log(format!("mount {path}"));
     }
     let mut warnings = warnings(&staged);
-    if replaced.is_some() {
+    if let Some(replaced) = &replaced {
         warnings.push("Overwriting a mount revokes its leases.".to_owned());
+        warnings.extend(dropped_tasks(cx.view, replaced).await?);
     }
     Output::of_one(&path, replaced.is_some(), warnings).reply(cx.memo)
+}
+
+/// Returns a warning about the changes to other systems that a replaced mount leaves unfinished.
+/// They must not run, because even a deleted key may be the one that the recovered mount uses.
+async fn dropped_tasks(view: &dyn View, replaced: &Mount) -> Result<Option<String>> {
+    if replaced.record.is_external || replaced.backend.has_internal_intents() {
+        return Ok(None);
+    }
+
+    let folder = [INTENTS, replaced.data_prefix()].concat();
+    let names = keys_below(view, &folder, NAMED_TASKS_MAX).await?;
+    Ok((!names.is_empty()).then(|| {
+        format!(
+            "Overwriting this mount drops its unfinished rotations and key deletions, including \
+             {names:?}. Old credentials may stay valid; revoke those that the recovered mount does \
+             not use."
+        )
+    }))
 }
 
 /// Checks the recovery, and copies the data into a staging mount.
