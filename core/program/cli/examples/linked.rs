@@ -15,8 +15,8 @@ use server::ProviderKind;
 use strongroom::{
     Providers,
     plugin_api::{
-        Capabilities, Opened, Properties, Provider, Result, Settings, Transport, async_trait,
-        provider::Existing,
+        Account, Capabilities, Opened, Properties, Provider, Result, Settings, Transport,
+        async_trait, provider::Existing,
     },
 };
 
@@ -30,6 +30,10 @@ impl Provider for Renamed {
 
     fn properties(&self) -> Properties {
         self.1.properties()
+    }
+
+    fn account(&self, settings: Settings) -> Result<Option<Account>> {
+        self.1.account(settings)
     }
 
     fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {
