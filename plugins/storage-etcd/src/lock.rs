@@ -37,8 +37,8 @@ use crate::{
 const DEADLINE_MARGIN: Duration = Duration::from_millis(100);
 /// Minimum interval at which `acquire` reads the lock while it waits, in case its watch has failed.
 const POLL_INTERVAL_MIN: Duration = Duration::from_secs(3);
-/// Pause before the next attempt to acquire the HA lock if the etcd watch fails.
-const WATCH_RETRY_PAUSE: Duration = Duration::from_millis(200);
+/// Pause before the next attempt to acquire the HA lock if no etcd watch can end the wait.
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// An HA lock on an etcd cluster.
 pub(crate) struct EtcdLock {
@@ -320,7 +320,7 @@ impl EtcdLock {
                 Err(_unavailable) => false,
             };
             if !is_deleted {
-                sleep(WATCH_RETRY_PAUSE).await;
+                sleep(RETRY_PAUSE).await;
             }
         };
         // The caller reads the lock in any case.
@@ -350,11 +350,18 @@ impl HaLock for EtcdLock {
                 Err(_) if is_waiting && op.remaining().is_zero() => return Ok(None),
                 read => read?,
             };
+
+            let time = op.remaining().saturating_sub(DEADLINE_MARGIN).min(poll_interval);
             let granted = match held {
+                // The backup may lack a grant of the previous cluster on which a node still relies.
+                None if self.cluster.was_replaced_within(ttl) => {
+                    sleep(time.min(RETRY_PAUSE)).await;
+                    is_waiting = true;
+                    None
+                }
                 None => self.try_acquire(request).await?,
                 Some(held) if held.owner == owner.as_bytes() => self.try_renew(request).await?,
                 Some(held) => {
-                    let time = op.remaining().saturating_sub(DEADLINE_MARGIN).min(poll_interval);
                     self.wait_for_release(op, name, &held, time).await;
                     is_waiting = true;
                     None

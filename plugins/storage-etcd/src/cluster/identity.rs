@@ -3,11 +3,11 @@
 //! A restore usually changes the cluster ID. The new cluster replaces the previous one only if it has
 //! this server's data, most configured addresses lead to it, and no previous member responds.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use etcd_client::{Client, Error as ClientError, GetOptions, GetResponse};
 use plugin_api::{ErrorKind, key::SERIES_PREFIX};
-use tokio::task::JoinSet;
+use tokio::{task::JoinSet, time::Instant};
 
 use super::{Cluster, kv};
 use crate::{
@@ -28,6 +28,7 @@ pub(crate) struct Generation(pub(crate) usize);
 pub(super) struct Identity {
     id: Option<u64>,
     replaced_ids: Vec<u64>,
+    replaced_at: Option<Instant>,
     /// Keys that only this server's data has.
     marks: BTreeSet<Vec<u8>>,
 }
@@ -42,6 +43,10 @@ impl Identity {
 impl Cluster {
     pub(crate) fn generation(&self) -> Generation {
         Generation(self.shared.identity.lock().replaced_ids.len())
+    }
+
+    pub(crate) fn was_replaced_within(&self, time: Duration) -> bool {
+        self.shared.identity.lock().replaced_at.is_some_and(|at| at.elapsed() < time)
     }
 
     /// Reads the keys that identify the data. Remembers those of the current cluster.
@@ -87,6 +92,7 @@ impl Cluster {
                  server's data; using the new cluster"
             );
             identity.replaced_ids.push(previous);
+            identity.replaced_at = Some(Instant::now());
             identity.id = Some(id);
         }
 

@@ -175,6 +175,25 @@ async fn a_new_cluster_needs_the_same_data_and_repeats_no_version() {
 }
 
 #[tokio::test]
+async fn a_new_cluster_grants_no_lock_until_earlier_grants_have_expired() {
+    let mut cluster = Cluster::start(1, &[]).await;
+    let opened = cluster.open().await;
+    let storage = opened.storage.unwrap();
+    write(&storage, MARK, "1").await;
+    storage.health(op()).await.unwrap();
+
+    cluster.replace().await;
+    write(&cluster.open().await.storage.unwrap(), MARK, "1").await;
+    let replaced = Instant::now();
+    write(&storage, "after", "1").await;
+
+    let ttl = Duration::from_secs(3);
+    let granted = opened.ha_lock.unwrap().acquire(op(), "lock", "standby", ttl).await.unwrap();
+    assert!(granted.is_some());
+    assert!(replaced.elapsed() >= ttl);
+}
+
+#[tokio::test]
 async fn one_warning_reports_a_version_with_stale_reads() {
     let cluster = Cluster::start(1, &[]).await;
     let opened = cluster.open().await;
