@@ -87,6 +87,7 @@ async fn a_policy_write_shows_a_grant_of_another_policy_that_outranks_a_deny() {
     put(&root, "sys/policies/acl/author", json!({"policy": rules})).await;
     let author = server.client(Some(&token(&root, "author").await));
     assert_eq!(policy(&author, "shop", "kv/shop/*").await, "");
+    assert_has(&policy(&author, "no-db", "!kv/+/db").await, &["could not finish"]);
 
     policy(&root, "author", "sys/policies/acl/*").await;
     assert_has(&policy(&author, "no-db", "!kv/+/db").await, &["could not finish"]);

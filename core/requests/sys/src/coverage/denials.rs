@@ -134,11 +134,16 @@ impl EscapeSearch {
                 self.is_partial |= pairs == PAIRS_MAX;
                 break;
             }
+
+            // The warning must not depend on the rules of a hidden policy.
             let name = &sampled.name;
-            let is_paired = (self.may_escape(&own.0, &sampled).await
-                || self.may_escape(&sampled, &own.0).await)
-                && shows(name)
-                && permissions.may_read(&policy_path(name));
+            if !(shows(name) && permissions.may_read(&policy_path(name))) {
+                self.is_partial = true;
+                continue;
+            }
+
+            let is_paired =
+                self.may_escape(&own.0, &sampled).await || self.may_escape(&sampled, &own.0).await;
             if !is_paired {
                 continue;
             }
