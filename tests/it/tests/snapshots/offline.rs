@@ -75,6 +75,7 @@ fn ends_with(code: i32, mut command: Command) -> String {
 /// Runs a command, and returns the file of the offline undo that it prints.
 fn undo_of(command: Command) -> PathBuf {
     let text = ends_with(0, command);
+    assert!(!text.contains("next heartbeat"), "the undo waits after a clean stop: {text}");
     let file = PathBuf::from(text.lines().find_map(|line| line.strip_prefix(UNDO)).expect(&text));
     assert_eq!(file.metadata().unwrap().mode() & 0o777, 0o600);
     file

@@ -5,10 +5,12 @@ use std::{fs::File, sync::Arc};
 use logical::{Error, Response, Result, WARNING_HEADER};
 use mount::translate;
 use plugin_api::{ClusteredStorage, ErrorKind};
+use replication::Kind;
 
 use crate::{
-    Node,
+    HealthState, Node,
     active::{Active, gate::Invalidation},
+    background::presence,
     errors::no_longer_active,
     facts::{
         state::{Activation, State},
@@ -26,15 +28,18 @@ use crate::{
 /// Disk space that a restore needs, as a multiple of its archive: for the log or the staged copy, for
 /// the new entries, and for an edited archive.
 const ROOM_FACTOR: u64 = 3;
-const RELEASE_HOLD: &str = "\nAfter an undo with a token, the cluster is still a test copy. Log in as \
-    before, and run \"strongroom operator hold release\".";
+const RELEASE_HOLD: &str = "\nAfter an undo with a token, the cluster is on hold. Log in as before, \
+    and run \"strongroom operator hold release\".";
+const OF_PRIMARY: &str = "Secondaries may stop following, also after an undo. Check \"strongroom \
+    operator replication status\", and run update-primary on them once the data here is right.";
 
 /// A restore in progress.
-struct Restore {
-    archive: Arc<File>,
-    rejects_losses: bool,
+pub(crate) struct Restore {
+    pub(crate) archive: Arc<File>,
+    pub(crate) rejects_losses: bool,
+    pub(crate) is_forced: bool,
     /// The warnings that the client has not received yet, the undo first.
-    warnings: Vec<String>,
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Node {
@@ -43,11 +48,9 @@ impl Node {
     /// afterwards.
     pub(crate) async fn restore(
         &self,
-        archive: Arc<File>,
-        rejects_losses: bool,
+        mut restore: Restore,
         response: &mut Response,
     ) -> Result<()> {
-        let mut restore = Restore { archive, rejects_losses, warnings: Vec::new() };
         if let Err(error) = self.replace_all(&mut restore).await {
             // The data may have changed, so the client needs the undo.
             let Some(undo) = restore.warnings.first() else { return Err(error) };
@@ -76,8 +79,12 @@ impl Node {
 
         let undo = match saved {
             Ok(None) => None,
-            Ok(Some(saved)) if archives.begins_hold(Arc::clone(archive)).await? => {
+            Ok(Some(saved)) if archives.undo_leaves_hold(active, Arc::clone(archive)).await? => {
                 Some(saved.undo_by_restore() + RELEASE_HOLD)
+            }
+            // The operator's policy may not allow a forced restore.
+            Ok(Some(saved)) if losses.keeps_keys && !restore.is_forced => {
+                Some(saved.undo_or_offline("operator snapshot restore"))
             }
             Ok(Some(saved)) => Some(saved.undo_by_restore()),
             Err(error) => Some(undo::not_saved(&error, restore.rejects_losses)?),
@@ -90,7 +97,9 @@ impl Node {
             return Err(interrupted());
         }
 
-        for warning in undo.into_iter().chain(losses) {
+        let is_primary = Kind::ALL.into_iter().any(|kind| active.roles.is_primary(kind));
+        let of_primary = is_primary.then(|| OF_PRIMARY.to_owned());
+        for warning in undo.into_iter().chain(losses.warnings).chain(of_primary) {
             // Other clients do not print the warnings of a response without a body.
             tracing::warn!("restoring a snapshot: {}", warning.replace('\n', " "));
             restore.warnings.extend(logical::warn_early(warning));
@@ -230,6 +239,12 @@ impl Node {
         }
         // The new activation replaces the claim, and then finishes the restore if the marker exists.
         let reloaded = self.reload(transition, activation, active.claim.as_ref()).await;
+
+        // A remaining heartbeat would make the offline undo wait for a server that is sealed.
+        if marked.is_ok() && self.health_state() == HealthState::Sealed {
+            presence::remove(self.facts.storage.as_ref()).await;
+        }
+
         match marked {
             Err(barrier::Error::Storage(error)) if error.maybe_applied => Err(unconfirmed(error)),
             Err(error) => Err(not_restored(translate(error))),
