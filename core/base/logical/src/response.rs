@@ -112,6 +112,8 @@ pub enum NodeAction {
         archive: Arc<File>,
         /// Whether the restore fails if it discards keys or credentials, or cannot be undone.
         rejects_losses: bool,
+        /// Whether the client has used an endpoint that accepts snapshots with other keys.
+        is_forced: bool,
     },
 }
 

@@ -216,7 +216,14 @@ impl Client {
         let call = self.prepare(request, url, file).await.map_err(Failure::Final)?;
         let response = call.send().await.map_err(|error| {
             let nothing_arrived = error.is_connect();
-            let failure = failed(transport::reason(&error));
+            let mut reason = transport::reason(&error);
+            // A server that refuses an upload closes the connection, and its answer can get lost.
+            if matches!(file, Some(Transfer::Upload(_))) && !nothing_arrived {
+                reason +=
+                    "; check that the server is unsealed and accepts the token, and see its log";
+            }
+
+            let failure = failed(reason);
             if nothing_arrived || request.idempotent() {
                 Failure::Retryable(failure)
             } else {

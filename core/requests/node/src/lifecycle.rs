@@ -13,7 +13,7 @@ mod init;
 mod leadership;
 mod read_ahead;
 mod reopen;
-mod restore;
+pub(crate) mod restore;
 mod seals;
 pub(crate) mod self_init;
 mod unseal;

@@ -216,8 +216,14 @@ impl Node {
                 None => {}
                 Some(NodeAction::Seal) => self.seal().await?,
                 Some(NodeAction::StepDown) => self.step_down("a client has requested it"),
-                Some(NodeAction::Restore { archive, rejects_losses }) => {
-                    Box::pin(self.restore(archive, rejects_losses, &mut response)).await?;
+                Some(NodeAction::Restore { archive, rejects_losses, is_forced }) => {
+                    let restore = crate::lifecycle::restore::Restore {
+                        archive,
+                        rejects_losses,
+                        is_forced,
+                        warnings: Vec::new(),
+                    };
+                    Box::pin(self.restore(restore, &mut response)).await?;
                 }
             }
             Ok(*response)

@@ -85,6 +85,10 @@ async fn restore(sys: &Services, cx: Context<'_>, input: Restore, mode: Mode) ->
     // The original of a test copy still has the later leases.
     let warning = (mode != Mode::TestCopy).then_some(crate::survivors::OF_RESTORE);
     let reply = crate::survivors::warn(Reply::none(), warning);
-    let action = NodeAction::Restore { archive, rejects_losses: input.reject_losses };
+    let action = NodeAction::Restore {
+        archive,
+        rejects_losses: input.reject_losses,
+        is_forced: mode != Mode::Own,
+    };
     Ok(reply.edit(|response| response.then = Some(action)))
 }

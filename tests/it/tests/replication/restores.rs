@@ -53,7 +53,7 @@ async fn a_revoked_secondary_stays_out_and_a_newer_one_keeps_its_link() {
         // The keyring of the snapshot lacks the key of the later records.
         west.write("sys/rotate", json!({})).await;
         west.write(&format!("{primary}/revoke-secondary"), json!({"id": "east"})).await;
-        restore(&west, &snapshot).await;
+        assert!(restore(&west, &snapshot).await.contains("Secondaries may stop following"));
         assert_eq!(west.status(kind).await["known_secondaries"], json!(["north"]));
         east.reports(kind, &["it was revoked"]).await;
         follow_again(&north, kind, &west).await;

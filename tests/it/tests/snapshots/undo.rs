@@ -32,7 +32,7 @@ fn restore(server: &TestServer, token: &str, flags: &str, file: &Path) -> Result
 fn undo(server: &TestServer, token: &str, printed: &str) -> PathBuf {
     let start = "    strongroom operator snapshot restore ";
     let line = printed.lines().find_map(|line| line.strip_prefix(start)).expect(printed);
-    let (flags, file) = line.rsplit_once(' ').unwrap();
+    let (flags, file) = line.rsplit_once(' ').unwrap_or(("", line));
 
     restore(server, token, flags, file.as_ref()).unwrap();
     file.into()
@@ -49,6 +49,9 @@ async fn the_undo_brings_back_every_acknowledged_write() {
     for (storage, listener) in [(FILE, String::new()), (RAFT, cluster_listener())] {
         let stanza = format!("api_addr = \"http://127.0.0.1:1\"\n{storage}");
         let (server, root, keys) = TestServer::unsealed_with_listener(&stanza, &listener).await;
+        let rule = r#"path "sys/storage/raft/snapshot" { capabilities = ["read", "update"] }"#;
+        root.write("sys/policies/acl/backup", &json!({"policy": rule})).await.unwrap();
+        let token = crate::support::create_token(&root, json!({"policies": ["backup"]})).await;
         let file = save(&server, &keys.root_token);
         mount_kv(&root).await;
 
@@ -62,11 +65,11 @@ async fn the_undo_brings_back_every_acknowledged_write() {
         };
         let writer = tokio::spawn(write(root.without_retries(), Arc::clone(&written)));
         server.until("the writer runs", async |_| written.load(SeqCst) > 5).await;
-        let printed = restore(&server, &keys.root_token, "", &file).unwrap();
+        let printed = restore(&server, &token, "", &file).unwrap();
         writer.await.unwrap();
         assert!(printed.starts_with("Saving the present data first."), "{printed}");
 
-        let saved = undo(&server, &keys.root_token, &printed);
+        let saved = undo(&server, &token, &printed);
         assert_eq!(fs::metadata(saved).unwrap().permissions().mode() & 0o777, 0o600);
         for number in 0..written.load(SeqCst) {
             assert_eq!(get(&root, &number.to_string()).await, "new", "{number} in {storage}");

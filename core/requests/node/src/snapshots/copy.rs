@@ -8,6 +8,7 @@ use std::{collections::BTreeMap, fs::File, sync::Arc};
 use bytes::Bytes;
 use logical::{Error, Result};
 use mount::translate;
+use replication::Kind;
 use snapshot::Writer;
 
 use super::{Archives, blocking};
@@ -101,10 +102,21 @@ impl Archives {
         blocking(move || edits.apply(&archive)).await.map(Arc::new)
     }
 
-    /// Reports whether the restore of an archive turns this cluster into a test copy.
-    pub(crate) async fn begins_hold(&self, archive: Arc<File>) -> Result<bool> {
-        let marker = blocking(move || traits(&archive)).await?.marker;
-        Ok(marker == Some(Restored::TestCopy) && self.restored().await? != marker)
+    /// Reports whether this cluster has a new hold after the restore of an archive and its undo.
+    pub(crate) async fn undo_leaves_hold(
+        &self,
+        active: &Active,
+        archive: Arc<File>,
+    ) -> Result<bool> {
+        let traits = blocking(move || traits(&archive)).await?;
+        let is_own =
+            cluster_record::is_of(&active.barrier, &traits.cluster_record, &active.cluster);
+        let is_secondary = Kind::ALL.into_iter().any(|kind| active.roles.is_secondary(kind));
+
+        // After a foreign snapshot, a secondary takes its own for that of another secondary.
+        let of_undo = (is_secondary && !is_own).then_some(Restored::Secondary);
+        let lasting = traits.marker.filter(|marker| *marker == Restored::TestCopy);
+        Ok(lasting.max(of_undo) > self.restored().await?)
     }
 }
 

@@ -60,6 +60,13 @@ struct Comparison {
     lost: Entries,
 }
 
+/// What stops working with a restore.
+pub(crate) struct Losses {
+    pub(crate) warnings: Vec<String>,
+    /// Whether the same keys unseal before and after it.
+    pub(crate) keeps_keys: bool,
+}
+
 impl Archives {
     /// Returns a warning for each kind of loss, and for each check that could not run. With
     /// `rejects_losses`, returns them as an error.
@@ -68,7 +75,7 @@ impl Archives {
         active: &Active,
         archive: Arc<File>,
         rejects_losses: bool,
-    ) -> Result<Vec<String>> {
+    ) -> Result<Losses> {
         let mut entries = Entries::new();
         let searched = timeout(READ_TIME_MAX, read_present(active, &mut entries)).await;
 
@@ -78,8 +85,10 @@ impl Archives {
         let found = blocking(move || subtract(&file, &barrier, &prefixes, entries)).await?;
 
         let mut warnings = Vec::new();
+        let mut keeps_keys = false;
         if cluster_record::is_of(&active.barrier, &found.cluster_record, &active.cluster) {
             warnings.extend(self.changed_keys(active, &found.keys).await);
+            keeps_keys = warnings.is_empty();
             warnings.extend(Kept::find(active, &archive).await?.warnings);
             warnings.extend(describe_all(found.lost));
 
@@ -93,14 +102,14 @@ impl Archives {
             warnings.push(OTHER_KEYS.to_owned());
         } else {
             // The keys of a new cluster protect nothing, so they are no loss.
-            return Ok(vec![OTHER_KEYS.to_owned()]);
+            return Ok(Losses { warnings: vec![OTHER_KEYS.to_owned()], keeps_keys });
         }
 
         if rejects_losses && !warnings.is_empty() {
             // The CLI of release 0.3.0 recognizes the start of this text.
             return Err(Error::invalid(format!("reject_losses is set: {}", warnings.join(" "))));
         }
-        Ok(warnings)
+        Ok(Losses { warnings, keeps_keys })
     }
 
     async fn changed_keys(&self, active: &Active, saved: &StoredKeys) -> Vec<String> {

@@ -61,8 +61,13 @@ pub(crate) struct SafetySnapshot {
 impl SafetySnapshot {
     /// Returns the instructions for a restore of all data, online or else offline.
     pub(crate) fn undo_by_restore(&self) -> String {
-        let online = self.undo_by("operator snapshot restore -force -test-copy=false");
-        format!("{online}\nIf the cluster is sealed or no token works, {}", self.offline())
+        self.undo_or_offline("operator snapshot restore -force -test-copy=false")
+    }
+
+    /// Returns the instructions for a restore with `command`, or else offline.
+    pub(crate) fn undo_or_offline(&self, command: &str) -> String {
+        let online = self.undo_by(command);
+        format!("{online}\nIf the cluster is sealed or no token may do this, {}", self.offline())
     }
 
     /// Returns the instructions for a cluster that will accept no restore while it runs.
