@@ -28,9 +28,9 @@ pub use crate::{
     inmem_lock::InmemLock,
     large_values::LargeValues,
     limits::{Limits, PARALLEL_MAX},
-    ownership::{Foreign, OWN_PREFIXES, has_own_prefix},
+    ownership::{Foreign, OWN_PREFIXES, folders_of, has_own_prefix},
     retry::Retry,
-    scan::{EntryScan, KeyScan},
+    scan::{EntryScan, KeyScan, probe::is_cluster},
     stack::{Stack, StackOptions, stack},
     tenants::order_fairly,
 };

@@ -2,10 +2,11 @@
 //!
 //! Each valid key below [`OWN_PREFIXES`] belongs to the cluster. Elsewhere only `sys/raw` writes,
 //! and the barrier encrypts all that it writes. So an unencrypted entry there is *foreign*. If it is
-//! one of the records that accompany a keyring, its whole folder is another cluster.
+//! one of the text records that accompany a keyring, its whole folder is another cluster.
 //!
 //! No request can store an unencrypted entry, so no request can hide data. The rule needs no keys,
-//! which a migration and an interrupted restore do not have.
+//! which a migration and an interrupted restore do not have. Without keys, an encrypted keyring
+//! alone proves nothing. Its folder is copied, but [spared](Foreign::keyrings_missing_in) by a restore.
 
 use std::collections::BTreeSet;
 
@@ -29,6 +30,8 @@ const SHOWN_CHARS_MAX: usize = 200;
 pub struct Foreign {
     /// Folders of other clusters.
     pub(crate) clusters: BTreeSet<String>,
+    /// Folders with a keyring that `sys/raw` may have written.
+    keyrings: BTreeSet<String>,
     /// The first foreign paths outside these folders.
     strays: BTreeSet<String>,
     /// Folder of another cluster below [`OWN_PREFIXES`], whose entries count as this cluster's.
@@ -45,8 +48,13 @@ pub(crate) fn is_encrypted(value: &[u8]) -> bool {
     matches!(value, [0, _, _, _, 1 | 2, ..])
 }
 
+/// Reports whether a value is text, unlike a truncated, zeroed or otherwise corrupt barrier entry.
+pub(crate) fn is_text(value: &[u8]) -> bool {
+    !value.is_empty() && !value.contains(&0) && str::from_utf8(value).is_ok()
+}
+
 /// Returns the folders that contain a path, the outermost first. A folder contains itself.
-pub(crate) fn folders_of(path: &str) -> impl Iterator<Item = &str> {
+pub fn folders_of(path: &str) -> impl Iterator<Item = &str> {
     path.match_indices('/').filter_map(|(slash, _)| path.get(..=slash))
 }
 
@@ -60,11 +68,12 @@ pub(crate) fn cluster_folder(key: &str) -> Option<&str> {
 impl Foreign {
     /// Takes note of an entry of a snapshot. Add all entries before you call [`has`](Self::has).
     pub fn add(&mut self, key: &str, value: &[u8]) {
+        self.note_keyring(key);
         if !self.has(key, value) || self.has_cluster_at(key) {
             return;
         }
 
-        match cluster_folder(key) {
+        match cluster_folder(key).filter(|_| is_text(value)) {
             Some(folder) => {
                 self.strays.retain(|stray| !stray.starts_with(folder));
                 self.clusters.insert(folder.to_owned());
@@ -81,6 +90,17 @@ impl Foreign {
     /// Reports whether a key is in the folder of another cluster.
     pub fn has_cluster_at(&self, key: &str) -> bool {
         folders_of(key).any(|folder| self.clusters.contains(folder))
+    }
+
+    /// Returns the folders that have a keyring here, but not in a snapshot. Each may be a cluster
+    /// without its seal records, so a restore deletes nothing in it.
+    pub fn keyrings_missing_in(&self, snapshot: &Self) -> BTreeSet<String> {
+        &self.keyrings - &(&snapshot.keyrings - &snapshot.clusters)
+    }
+
+    /// Reports whether any folder has a keyring that `sys/raw` may have written.
+    pub fn has_keyrings(&self) -> bool {
+        !self.keyrings.is_empty()
     }
 
     /// Returns the sentences for the operator. `place` is a phrase such as "the snapshot".
@@ -103,7 +123,7 @@ impl Foreign {
     pub fn overlap(&self) -> Option<String> {
         Some(format!(
             "another cluster stores its data at {}, inside a directory of this cluster, so a \
-             restore of this cluster replaces that data; give the clusters separate storage paths",
+             restore or replication replaces that data; give the clusters separate storage paths",
             shown(self.overlap.as_ref()?)
         ))
     }
@@ -115,6 +135,12 @@ impl Foreign {
             tracing::warn!("{warning}");
         }
         warnings
+    }
+
+    pub(crate) fn note_keyring(&mut self, key: &str) {
+        if key.ends_with("/keyring") && !has_own_prefix(key) {
+            self.keyrings.extend(cluster_folder(key).map(str::to_owned));
+        }
     }
 
     pub(crate) fn add_stray(&mut self, path: String) {

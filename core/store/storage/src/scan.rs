@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 
 use crate::ownership::{Foreign, folders_of, has_own_prefix};
 
-mod probe;
+pub(crate) mod probe;
 #[cfg(test)]
 mod tests;
 
@@ -140,7 +140,10 @@ impl KeyScan {
             }
             Some(Waiting::Key(key)) => match probe::is_stray(storage, &key).await? {
                 true => self.foreign.add_stray(key),
-                false => return Ok(Some(key)),
+                false => {
+                    self.foreign.note_keyring(&key);
+                    return Ok(Some(key));
+                }
             },
             Some(Waiting::Stray(path)) => self.foreign.add_stray(path),
             Some(Waiting::Cluster(folder)) => {
@@ -188,17 +191,22 @@ async fn list_own(
     after: String,
     limit: usize,
 ) -> Result<Vec<Waiting>> {
-    let listed = list(storage.as_ref(), &prefix, &after, limit).await;
+    let mut listed = list(storage.as_ref(), &prefix, &after, limit).await;
     if prefix.is_empty() || has_own_prefix(&prefix) {
         return listed;
     }
 
     if listed.as_ref().is_err_and(|error| error.kind == ErrorKind::PermissionDenied) {
-        // A folder such as `lost+found` has another owner, unless the credentials have expired.
+        // A folder such as `lost+found` has another owner, unless the denial is general or temporary.
         list(storage.as_ref(), "", "", 1).await?;
-        return Ok(vec![Waiting::Stray(prefix)]);
+        listed = list(storage.as_ref(), &prefix, &after, limit).await;
     }
-    let children = listed?;
+    let children = match listed {
+        Err(error) if error.kind == ErrorKind::PermissionDenied && after.is_empty() => {
+            return Ok(vec![Waiting::Stray(prefix)]);
+        }
+        listed => listed?,
+    };
 
     // This follows the listing, so that it also notices a cluster that has just been initialized.
     // The scan has passed the outer folders, unless it has started inside them.

@@ -20,7 +20,8 @@ use crate::{
     cluster::store::{Store, StoreKind},
     migration::command::{Migration, local},
     replication::{
-        link::DR,
+        link::{DR, PERFORMANCE},
+        shell::Shell,
         site::{Site, Storage},
     },
     support::{FILE, RAFT, TestServer, binary, cluster_listener},
@@ -28,6 +29,8 @@ use crate::{
 
 const RAW: &str = "raw_storage_endpoint = true\n";
 const WARNING: &str = "contains foreign entries";
+/// An entry of a primary whose path belongs to a neighbor of the secondary.
+const TAKEN: &str = "sys/raw/a/b/taken/core/keyring";
 /// Paths of the cluster's own data that look like the entries of a neighbor, or lie beside them.
 const DECOYS: [&str; 7] = [
     "sys/raw/top",
@@ -75,6 +78,12 @@ fn add_neighbors(data: &Path) {
         copy(&Fixture::new(store).path("data"), &data.join("a/b").join(name));
     }
     fs::write(data.join("a/b/_notes.txt"), "no entry").unwrap();
+}
+
+/// Puts a store that has lost its seal configuration at `a/b/bare/`.
+fn add_bare_neighbor(data: &Path) {
+    copy(&Fixture::new("file-shamir").path("data"), &data.join("a/b/bare"));
+    fs::remove_file(data.join("a/b/bare/core/_seal-config")).unwrap();
 }
 
 /// Restores a cluster that has a running neighbor at `a/b/`. `stanza` takes a path.
@@ -199,8 +208,8 @@ async fn a_neighbor_in_an_older_snapshot_is_not_restored() {
     }
 }
 
-#[tokio::test]
-async fn a_neighbor_inside_an_own_prefix_stops_an_initialization_and_a_restore() {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_neighbor_inside_an_own_prefix_stops_what_would_replace_it() {
     let neighbor = Fixture::new("file-shamir");
     let server = TestServer::with_config(FILE).await;
     let data = server.folder().join("data");
@@ -209,11 +218,50 @@ async fn a_neighbor_inside_an_own_prefix_stops_an_initialization_and_a_restore()
     fs::rename(data.join("local"), data.join("other")).unwrap();
     assert!(operator(&server, "", "init", 0).contains(WARNING));
 
-    let (server, _, keys) = TestServer::unsealed(FILE).await;
-    operator(&server, &keys.root_token, "snapshot save a.snap", 0);
+    let west = Site::start("west", Storage::File).await;
+    let east = Site::start("east", Storage::File).await;
+    let server = &east[0].server;
+    operator(server, &east.token, "snapshot save a.snap", 0);
     copy(&neighbor.path("data"), &server.folder().join("data/sys/b"));
-    let error = operator(&server, &keys.root_token, "snapshot restore a.snap", 2);
-    assert!(error.contains("stores its data at \"sys/b/\""), "{error}");
+
+    let join = format!("replication join -yes {}", west.activation_token(DR, "east").await);
+    for command in ["snapshot restore a.snap", &join] {
+        let error = operator(server, &east.token, command, 2);
+        assert!(error.contains("stores its data at \"sys/b/\""), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn a_corrupt_entry_with_the_name_of_a_record_hides_nothing() {
+    let (server, root, keys) = TestServer::unsealed(&format!("{RAW}{FILE}")).await;
+    write_decoys(&root, "").await;
+    operator(&server, &keys.root_token, "snapshot save a.snap", 0);
+
+    write_decoys(&root, "later").await;
+    fs::write(server.folder().join("data/x/core/_keyring"), "").unwrap();
+    fs::write(server.folder().join("data/x/core/_seal-config"), r#"{"Value":"AAAAAAAA"}"#).unwrap();
+    operator(&server, &keys.root_token, "snapshot restore a.snap", 0);
+    assert_decoys(&root, "").await;
+    assert_intact(&root).await;
+}
+
+#[tokio::test]
+async fn online_and_offline_restores_spare_a_neighbor_without_seal_records() {
+    let (mut server, _, keys) = TestServer::unsealed(FILE).await;
+    operator(&server, &keys.root_token, "snapshot save a.snap", 0);
+    let data = server.folder().join("data");
+    add_neighbors(&data);
+    add_bare_neighbor(&data);
+    let before = tree(&data.join("a/b"));
+
+    let online = operator(&server, &keys.root_token, "snapshot restore a.snap", 0);
+    assert!(server.stop().success());
+    let offline = operator(&server, "", "snapshot restore -config=server.hcl a.snap", 0);
+
+    assert_unchanged(&data.join("a/b"), &before);
+    for error in [online, offline] {
+        assert!(error.contains(WARNING) && error.contains("such as \"a/b/bare/\""), "{error}");
+    }
 }
 
 #[tokio::test]
@@ -226,8 +274,8 @@ async fn a_restore_replaces_an_unreadable_file_of_the_cluster() {
     assert_intact(&root).await;
 }
 
-#[tokio::test]
-async fn replication_neither_sends_nor_deletes_neighbors() {
+/// Runs `replicate` on two sites with neighbors, and checks those of the second site.
+async fn replicate_beside_neighbors(replicate: impl AsyncFnOnce(&Site, &mut Site, &Path)) {
     let folder = TempDir::new().unwrap();
     let site = async |name| {
         let data = folder.path().join(name);
@@ -235,15 +283,56 @@ async fn replication_neither_sends_nor_deletes_neighbors() {
         Site::start(name, Storage::Stanza(format!("{}{RAW}", local("file", &data)))).await
     };
     let (west, mut east) = tokio::join!(site("west"), site("east"));
+    add_bare_neighbor(&folder.path().join("east"));
     let neighbors = folder.path().join("east/a/b");
+    fs::rename(neighbors.join("old"), neighbors.join("taken")).unwrap();
     let before = tree(&neighbors);
-    write_decoys(&west.client().await, "saved").await;
 
-    east.join(DR, &west).await;
-    east.promote(DR).await;
-    east.token.clone_from(&west.token);
-    assert_decoys(&east.client().await, "saved").await;
+    write_decoys(&west.client().await, "saved").await;
+    west.write(TAKEN, json!({"value": "ours"})).await;
+    replicate(&west, &mut east, &neighbors).await;
     assert_unchanged(&neighbors, &before);
+}
+
+#[tokio::test]
+async fn replication_neither_sends_nor_changes_neighbors() {
+    replicate_beside_neighbors(async |west, east, _| {
+        east.join(DR, west).await;
+        west.client().await.delete(TAKEN).await.unwrap();
+        east.catch_up(DR, west).await;
+
+        east.promote(DR).await;
+        east.token.clone_from(&west.token);
+        assert_decoys(&east.client().await, "saved").await;
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_performance_secondary_leaves_neighbors_alone() {
+    replicate_beside_neighbors(async |west, east, _| east.join(PERFORMANCE, west).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_move_leaves_neighbors_alone() {
+    replicate_beside_neighbors(async |west, east, neighbors| {
+        east.client().await.delete("sys/mounts/kv").await.unwrap();
+        let url = east[0].server.url();
+        let line = format!("strongroom operator move -yes -to={url} -to-token={}", east.token);
+        let shell = Shell::new(west, west[0].server.folder());
+        shell.check(&line, 2, &[WARNING, "The old cluster still serves"]);
+
+        // The move ends only after each entry has a clear owner.
+        let record = neighbors.join("bare/core/_seal-config");
+        fs::copy(neighbors.join("taken/core/_seal-config"), &record).unwrap();
+        west.client().await.delete(TAKEN).await.unwrap();
+        shell.check(&line, 0, &["The cluster has moved"]);
+        fs::remove_file(record).unwrap();
+
+        east.token.clone_from(&west.token);
+        assert_decoys(&east.client().await, "saved").await;
+    })
+    .await;
 }
 
 /// `assert_intact` checks the same for the stores in databases.

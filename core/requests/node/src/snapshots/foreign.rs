@@ -1,13 +1,14 @@
 //! Keeps [`Foreign`] entries out of a restore. The snapshots of earlier releases can contain them.
 
 use std::{
+    collections::BTreeSet,
     fs::File,
     io::{Seek, SeekFrom},
     sync::Arc,
 };
 
 use logical::{Error, Result};
-use plugin_api::Storage;
+use plugin_api::{ErrorKind, Storage};
 use storage::{Foreign, KeyScan, has_own_prefix};
 
 use super::{Archives, PARALLEL, blocking};
@@ -36,6 +37,12 @@ impl<'a> ArchiveFilter<'a> {
 }
 
 impl Archives {
+    /// Returns the warnings about foreign entries. Unless `force` is set, fails if the data of a
+    /// primary would replace the entries of another cluster.
+    pub(crate) async fn check_neighbors(&self, force: bool) -> Result<Vec<String>> {
+        check_overlap(&self.storage, force).await.map(warnings_of)
+    }
+
     /// Returns the warnings about the foreign entries beside the cluster's own prefixes.
     pub(crate) async fn foreign_entries(&self) -> Vec<String> {
         match self.storage.clustered() {
@@ -52,21 +59,57 @@ pub(crate) async fn before_restore(
     archive: Arc<File>,
     force: bool,
 ) -> Result<Vec<String>> {
-    let mut warnings = blocking(move || find_in(&archive)).await?.warnings("the snapshot");
+    let in_archive = blocking(move || find_in(&archive)).await?;
+    let mut warnings = in_archive.warnings("the snapshot");
 
-    // No other program writes to a clustered storage.
-    if storage.clustered().is_none() {
-        let found = scan_all(storage).await;
-        if !force && let Ok(Some(overlap)) = found.as_ref().map(Foreign::overlap) {
-            return Err(Error::invalid(format!("{overlap}; nothing was changed")));
-        }
-        warnings.extend(warnings_of(found));
+    let found = check_overlap(storage, force).await?;
+    if let Some(folder) =
+        found.iter().find_map(|it| it.keyrings_missing_in(&in_archive).pop_first())
+    {
+        warnings.push(format!(
+            "the restore deletes nothing in a directory such as {folder:?}, whose keyring may \
+             belong to another cluster"
+        ));
     }
+    warnings.extend(warnings_of(found));
 
     for warning in &warnings {
         tracing::warn!("{warning}");
     }
     Ok(warnings)
+}
+
+/// Returns the result of a whole scan, whose failure must not prevent an emergency restore. Unless
+/// `force` is set, fails if another cluster lies inside the cluster's own prefixes.
+async fn check_overlap(
+    storage: &Arc<dyn Storage>,
+    force: bool,
+) -> Result<plugin_api::Result<Foreign>> {
+    // No other program writes to a clustered storage.
+    if storage.clustered().is_some() {
+        return Ok(Ok(Foreign::default()));
+    }
+
+    let found = scan_all(storage).await;
+    if !force && let Ok(Some(overlap)) = found.as_ref().map(Foreign::overlap) {
+        return Err(Error::invalid(format!("{overlap}; nothing was changed")));
+    }
+    Ok(found)
+}
+
+/// Returns the folders in which the restore of an archive deletes nothing.
+pub(super) async fn spared_folders(
+    stored: &Foreign,
+    archive: Arc<File>,
+) -> plugin_api::Result<BTreeSet<String>> {
+    if !stored.has_keyrings() {
+        return Ok(BTreeSet::new());
+    }
+
+    match blocking(move || find_in(&archive)).await {
+        Ok(in_archive) => Ok(stored.keyrings_missing_in(&in_archive)),
+        Err(error) => Err(plugin_api::Error::new(ErrorKind::Internal, error.with_cause())),
+    }
 }
 
 fn warnings_of(found: plugin_api::Result<Foreign>) -> Vec<String> {

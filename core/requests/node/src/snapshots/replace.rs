@@ -12,11 +12,12 @@ use std::{fs::File, mem, sync::Arc};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use plugin_api::{Check, EntryStream, Error, Result, Storage, Write};
-use storage::{Cache, EntryScan, Foreign};
+use storage::{Cache, EntryScan, Foreign, folders_of};
 
 use super::{
     Archives, KEYRING, PARALLEL,
     archive::{ArchiveEntries, is_skipped},
+    foreign::spared_folders,
     stage::{PARTS, RESTORE_MARKER, Stage},
 };
 use crate::{active::LEADER, storage_calls::op};
@@ -107,6 +108,9 @@ async fn compare(
     output: &mut Output<'_>,
 ) -> Result<()> {
     let foreign = Foreign::find(storage).await?;
+    let spared = spared_folders(&foreign, Arc::clone(&archive)).await?;
+    let is_spared = |key: &str| folders_of(key).any(|folder| spared.contains(folder));
+
     let mut wanted = ArchiveEntries::read(archive);
     let mut scan = EntryScan::new(Arc::clone(storage), PARALLEL).listing_corrupt();
     let mut stored = next_stored(storage, &mut scan).await?;
@@ -120,6 +124,7 @@ async fn compare(
             while let Some((old_key, old_value)) = stored.take_if(|(old_key, _)| *old_key <= key) {
                 match old_key == key {
                     true => is_stored = old_value == value,
+                    false if is_spared(&old_key) => {}
                     false => output.add(Write::Delete(old_key)).await?,
                 }
                 stored = next_stored(storage, &mut scan).await?;
@@ -135,7 +140,9 @@ async fn compare(
         }
     }
     while let Some((key, _)) = stored {
-        output.add(Write::Delete(key)).await?;
+        if !is_spared(&key) {
+            output.add(Write::Delete(key)).await?;
+        }
         stored = next_stored(storage, &mut scan).await?;
     }
     Ok(())

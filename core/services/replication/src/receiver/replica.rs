@@ -1,7 +1,7 @@
 //! The data of a secondary: writes changes within the limits of its storage, and stores its position.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     mem,
     sync::{
         Arc,
@@ -12,6 +12,7 @@ use std::{
 use barrier::{CommitLimits, Position};
 use bytes::Bytes;
 use futures_util::future::join_all;
+use storage::{folders_of, has_own_prefix};
 
 use super::stage;
 use crate::{
@@ -193,7 +194,34 @@ impl Replica {
         join_all(commits).await.into_iter().collect()
     }
 
-    async fn commit(&self, changes: Vec<Change>) -> Result<()> {
+    /// Drops the changes that would harm another cluster in the storage. A refusal would stop the
+    /// replication of all secrets because of an entry from `sys/raw`.
+    async fn spare_neighbors(&self, changes: &mut Vec<Change>) -> Result<()> {
+        let outside = changes.iter().filter(|it| !has_own_prefix(&it.key));
+        let folders: BTreeSet<_> =
+            outside.flat_map(|it| folders_of(&it.key)).map(str::to_owned).collect();
+
+        let log = self.target.log();
+        for folder in folders {
+            let is_inside = |change: &Change| change.key.starts_with(&folder);
+            let is_deleted = |change: &Change| change.value.is_none() && is_inside(change);
+            if log.has_cluster_at(&folder).await? {
+                tracing::warn!(
+                    folder,
+                    "entries are not replicated: another cluster has their path"
+                );
+                changes.retain(|it| !is_inside(it));
+            } else if changes.iter().any(is_deleted) && log.has_unknown_keyring_at(&folder).await? {
+                tracing::warn!(folder, "entries beside an unknown keyring are not deleted");
+                changes.retain(|it| !is_deleted(it));
+            }
+        }
+        Ok(())
+    }
+
+    async fn commit(&self, mut changes: Vec<Change>) -> Result<()> {
+        self.spare_neighbors(&mut changes).await?;
+
         self.check_certain()?;
         let transaction = self.target.log().begin();
         let mut keys = Vec::with_capacity(changes.len());

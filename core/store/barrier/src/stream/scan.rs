@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use futures_util::future::try_join_all;
+use plugin_api::ErrorKind;
 use storage::KeyScan;
 
 use super::{owners::Owners, records};
@@ -109,6 +110,21 @@ impl CommitLog {
         let keys = KeyScan::after(store.storage.clone(), LISTINGS_MAX, after);
         let (owners, least) = (self.owners(), least.max(Class::Local));
         Ok(Scan { log: self.clone(), keys, owners, least, lists_damaged: false })
+    }
+
+    /// Reports whether a folder of the storage has the unencrypted records of another cluster.
+    pub async fn has_cluster_at(&self, folder: &str) -> Result<bool> {
+        let store = &self.0.context.barrier.inner.store;
+        Ok(storage::is_cluster(store.storage.as_ref(), folder).await?)
+    }
+
+    /// Reports whether a folder of the storage has a keyring that this cluster cannot decrypt.
+    pub async fn has_unknown_keyring_at(&self, folder: &str) -> Result<bool> {
+        match self.values(&[format!("{folder}core/keyring")]).await {
+            Err(error) if error.is_damage() => Ok(true),
+            Err(Error::Storage(error)) if error.kind == ErrorKind::TooLarge => Ok(false),
+            values => values.map(|_| false),
+        }
     }
 
     /// Reads and decrypts several entries at the same time.

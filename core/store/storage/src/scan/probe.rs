@@ -1,9 +1,9 @@
 //! The reads with which a scan applies the [definition](crate::ownership) of foreign entries.
 
-use plugin_api::{ErrorKind, Op, Result, Storage};
+use plugin_api::{Bytes, ErrorKind, Op, Result, Storage};
 
 use super::CALL_TIME_MAX;
-use crate::ownership::{CORE_FOLDERS, KEYRING_RECORDS, cluster_folder, is_encrypted};
+use crate::ownership::{CORE_FOLDERS, KEYRING_RECORDS, cluster_folder, is_encrypted, is_text};
 
 /// Reports whether the barrier cannot have written the entry at `key`.
 pub(super) async fn is_stray(storage: &dyn Storage, key: &str) -> Result<bool> {
@@ -16,7 +16,7 @@ pub(super) async fn is_stray(storage: &dyn Storage, key: &str) -> Result<bool> {
 }
 
 /// Reports whether a folder is the storage of another cluster.
-pub(super) async fn is_cluster(storage: &dyn Storage, folder: &str) -> Result<bool> {
+pub async fn is_cluster(storage: &dyn Storage, folder: &str) -> Result<bool> {
     for core in CORE_FOLDERS {
         let core = format!("{folder}{core}");
         if core.len() < storage.capabilities().max_key_bytes && has_record(storage, &core).await? {
@@ -32,7 +32,7 @@ async fn has_record(storage: &dyn Storage, core: &str) -> Result<bool> {
     loop {
         let mut page = storage.list(Op::within(CALL_TIME_MAX), core, &after, 0).await?;
         for name in page.keys.iter().filter(|name| KEYRING_RECORDS.contains(&name.as_str())) {
-            if is_stray(storage, &format!("{core}{name}")).await? {
+            if is_text(&record(storage, &format!("{core}{name}")).await?) {
                 return Ok(true);
             }
         }
@@ -46,9 +46,13 @@ async fn has_record(storage: &dyn Storage, core: &str) -> Result<bool> {
 /// name is encrypted, and a corrupt one is no JSON.
 pub(super) async fn overlap(storage: &dyn Storage, key: &str) -> Result<Option<String>> {
     let Some(folder) = cluster_folder(key) else { return Ok(None) };
-    let entry = match storage.get(Op::within(CALL_TIME_MAX), key).await {
-        Err(error) if error.kind == ErrorKind::Corrupt => None,
-        entry => entry?,
-    };
-    Ok(entry.filter(|entry| entry.value.starts_with(b"{\"")).map(|_| folder.to_owned()))
+    Ok(record(storage, key).await?.starts_with(b"{\"").then(|| folder.to_owned()))
+}
+
+/// Returns the value of a record, which is empty if the record is missing or corrupt.
+async fn record(storage: &dyn Storage, key: &str) -> Result<Bytes> {
+    match storage.get(Op::within(CALL_TIME_MAX), key).await {
+        Err(error) if error.kind == ErrorKind::Corrupt => Ok(Bytes::new()),
+        entry => Ok(entry?.map(|entry| entry.value).unwrap_or_default()),
+    }
 }

@@ -50,6 +50,7 @@ async fn scans_from_any_key_and_snapshots_skip_the_same_entries() {
     ];
     let storage = storage_with(&own.into_iter().chain(neighbors).map(String::from).collect()).await;
     let mut in_snapshot = Foreign::default();
+    in_snapshot.add("x/core/keyring", &encrypted(""));
     for key in plain {
         storage.put(Op::within(CALL_TIME_MAX), key, "{}".into()).await.unwrap();
         in_snapshot.add(key, b"{}");

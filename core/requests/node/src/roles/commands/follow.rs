@@ -80,6 +80,12 @@ impl Command<'_> {
         rejects_losses: bool,
         memo: &Memo,
     ) -> Result<Option<String>> {
+        let node = self.node.upgrade().ok_or_else(no_longer_active)?;
+        // A secondary only warns, because it must be able to follow a new primary after a failover.
+        for warning in node.archives.check_neighbors(self.role.mode == Mode::Secondary).await? {
+            drop(logical::warn_early(warning));
+        }
+
         let mut paused = Ok(());
         // A secondary needs no pause: what it receives meanwhile also stays on the sending primary.
         if self.role.mode == Mode::Secondary {
@@ -97,11 +103,6 @@ impl Command<'_> {
             check_activation(&self.active)?;
         }
         let gap = paused.err().map(|error| not_saved(&error, rejects_losses)).transpose()?;
-
-        let node = self.node.upgrade().ok_or_else(no_longer_active)?;
-        for warning in node.archives.foreign_entries().await {
-            drop(logical::warn_early(warning));
-        }
 
         let saved = node.archives.save_first(&self.active, Purpose::Replacement { room: 0 }).await;
         check_activation(&self.active)?;
