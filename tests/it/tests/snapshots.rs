@@ -1,6 +1,7 @@
 //! Tests of snapshots with real storages. `buckets.rs` tests automatic snapshots in the clouds.
 
 pub(crate) mod buckets;
+mod keyless;
 mod offline;
 mod recover;
 mod undo;

@@ -169,7 +169,18 @@ impl Restore {
         let prefix = format!("before-restore-offline{:.4}", hex::encode(digest));
 
         let saved = folders.save(&prefix, Timestamp::now(), room, |file| present.save(file)).await;
-        saved.map_err(|error| Error::new(error.with_cause()))
+        let mut problem = match saved {
+            Ok(file) => return Ok(file),
+            Err(error) => format!("the present data could not be saved ({})", error.with_cause()),
+        };
+
+        // One corrupt entry must not cost all other data.
+        let write = |file| present.save_readable(file);
+        if let Ok(rest) = folders.save(&prefix, Timestamp::now(), room, write).await {
+            problem +=
+                &format!("; an unverified copy of the readable entries is at {:?}", rest.path);
+        }
+        Err(Error::new(problem))
     }
 
     async fn open(&self) -> Result<Arc<dyn Storage>> {

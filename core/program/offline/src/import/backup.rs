@@ -36,7 +36,7 @@ pub struct VerifiedSnapshot {
 
 /// Checks a snapshot with the seals of the configuration in `options`. Without a configuration, the
 /// snapshot must have a Shamir seal or an emergency seal. `seal` names the seal to which the keys
-/// belong, and `path` names the file in errors.
+/// belong, and `path` names the file in errors. `force` accepts a file without sealed checksums.
 ///
 /// Blocks the calling thread, and must not be called from an async runtime.
 pub fn verify_snapshot(
@@ -45,6 +45,7 @@ pub fn verify_snapshot(
     options: &ServerOptions,
     keys: &UnsealKeys<'_>,
     seal: Option<&str>,
+    force: bool,
 ) -> Result<VerifiedSnapshot> {
     let config = match options.config.is_empty() {
         true => Config::from_texts("the defaults", &["storage \"inmem\" {}"], &|_| None)
@@ -65,7 +66,7 @@ pub fn verify_snapshot(
     let mut verified = Err(Error::new("the check has not run"));
     block_on(async {
         let plugins = Arc::new(Runtime::new(catalog));
-        verified = check(&scratch, &summary, &config, &plugins, keys, seal).await;
+        verified = check(&scratch, &summary, &config, &plugins, keys, seal, force).await;
         Ok(())
     })?;
     scratch.check().map_err(Error::of)?;
@@ -96,6 +97,7 @@ async fn check(
     plugins: &Arc<Runtime>,
     keys: &UnsealKeys<'_>,
     seal: Option<&str>,
+    force: bool,
 ) -> Result<VerifiedSnapshot> {
     let emergency = match seal.is_some() || config.seals.is_empty() {
         true => keys::open_emergency(scratch, seal, keys).await?,
@@ -103,11 +105,18 @@ async fn check(
     };
     let (seal, is_checked) = match emergency {
         Some(seal) => (seal, false),
+        None if summary.sealed.is_empty() && !force => {
+            return Err(Error::new(
+                "the snapshot is incomplete or was changed: it has no sealed checksums; add -force \
+                 for a safety snapshot that was saved offline or as an unverified copy",
+            ));
+        }
         None => {
             let seals = seals::open(plugins, config).await?;
             let seal = keys::open(scratch, seals, &[], keys, &Reporter::new(&|_| ())).await?;
-            seal.check_snapshot(Some(summary)).await?;
-            (seal, true)
+            let is_sealed = !summary.sealed.is_empty();
+            seal.check_snapshot(is_sealed.then_some(summary)).await?;
+            (seal, is_sealed)
         }
     };
     let storage: Arc<dyn Storage> = Arc::new(scratch.clone());

@@ -137,7 +137,7 @@ pub(super) async fn source(
             "the source has no tables; use the settings of the server's storage stanza".to_owned()
         }
         Err(plugin_host::Error::Open { source, .. }) if source.kind == ErrorKind::Conflict => {
-            format!("the source is in use, so stop its server first: {source}")
+            "the source is in use, so stop its server first".to_owned()
         }
         Err(plugin_host::Error::Open { source, .. }) => format!("cannot open the source: {source}"),
         Err(error) => return Err(no_provider(stanza, &error)),
@@ -175,10 +175,13 @@ pub(crate) async fn writable(
     });
     let opened = catalog.storage(&stanza.label, Settings::new(stanza.flat()), transport).await;
     let (storage, _lock) = opened.map_err(|error| match &error {
+        // The provider's own text advises a second server to use another path.
+        plugin_host::Error::Open { source, .. } if source.kind == ErrorKind::Conflict => {
+            let problem = format!("cannot open the {role}: it is in use; stop its server first");
+            Error::at(&stanza.location, problem)
+        }
         plugin_host::Error::Open { source, .. } => {
-            let remedy =
-                if source.kind == ErrorKind::Conflict { "; stop its server first" } else { "" };
-            Error::at(&stanza.location, format!("cannot open the {role}: {source}{remedy}"))
+            Error::at(&stanza.location, format!("cannot open the {role}: {source}"))
         }
         _ => no_provider(stanza, &error),
     })?;

@@ -68,8 +68,14 @@ impl Migration {
             Ok(_) => Err(not_verified(EMPTY)),
             // A server locks its bucket, and does not start on an incomplete copy.
             Err(plugin_host::Error::Open { source: error, .. })
-                if error.kind == ErrorKind::Conflict && file.is_none() =>
+                if error.kind == ErrorKind::Conflict =>
             {
+                if file.is_some() {
+                    return Err(not_verified(
+                        "the destination is in use, and has no matching receipt",
+                    ));
+                }
+
                 tracing::warn!(
                     "cannot check the copy, because a server has locked the destination; if that \
                      server lacks the data of the source, run the command with -unmark-source"
@@ -111,7 +117,8 @@ async fn check_entries(source: &Source, destination: &dyn Storage) -> Result {
 
 fn not_verified(problem: &str) -> Error {
     Error::new(format!(
-        "-mark-source needs a verified copy: {problem}; nothing was changed; run the command \
-         without -mark-source first, or remove the servers' access to the source instead"
+        "-mark-source needs a verified copy: {problem}; nothing was changed; first run the \
+         command without -mark-source, into an empty destination; if version 0.3.0 or earlier made \
+         the copy, run -mark-source with 0.3.0, or remove the servers' access to the source"
     ))
 }

@@ -55,6 +55,11 @@ impl StoppedStorage {
         save_scan(EntryScan::new(Arc::clone(&self.storage), PARALLEL), file).await
     }
 
+    /// Writes the entries that the storage can still read to an empty file.
+    pub async fn save_readable(&self, file: File) -> Result<File> {
+        save_scan(EntryScan::new(Arc::clone(&self.storage), PARALLEL).listing_corrupt(), file).await
+    }
+
     /// Replaces all data by that of a checked archive. After a crash, the data is unchanged or the
     /// next server finishes the restore. A clustered storage must have no other voters.
     pub async fn restore(&self, archive: Arc<File>) -> Result<()> {

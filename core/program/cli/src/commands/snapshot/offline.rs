@@ -37,7 +37,8 @@ const CLUSTER_STEPS: &str = "This node is now the only member of its cluster. If
     1. On each of them, move the directory \"raft\" out of the storage path BEFORE it starts.\n     \
     With their old data, they can form a second cluster.\n  \
     2. Start and unseal this node.\n  \
-    3. Let the others join again, through retry_join or \"operator setup -join\".";
+    3. Let the others join again through retry_join. For a node that \"operator setup\" created,\n     \
+    run \"operator peer create -node-id=ID\" here, and \"operator setup -join\" there.";
 
 pub(super) fn restore(args: &Args) -> Outcome {
     let online_only = ["test-copy", "output-curl-string", "output-policy"];
@@ -72,6 +73,8 @@ pub(super) fn restore(args: &Args) -> Outcome {
 /// Replaces the process, because the server could not open files that root creates. Returns only
 /// if that fails. The user may have no access to the path of `archive`.
 fn repeat_as(user: u32, group: u32, archive: File) -> Failure {
+    out::warning(&format!("Continuing as the owner of the storage's files (user ID {user})."));
+
     let error = match env::current_exe() {
         Ok(program) => {
             let mut command = Command::new(program);
@@ -93,14 +96,13 @@ fn repeat_as(user: u32, group: u32, archive: File) -> Failure {
 fn report_saved(args: &Args, saved: Result<SafetyFile, Error>) -> Result<(), Error> {
     let file = match saved {
         Ok(file) => file,
-        Err(error) => {
-            let problem = format!("the present data could not be saved ({error})");
+        Err(problem) => {
             if args.flags.is("reject-losses") {
                 let refusal = format!("-reject-losses is set: {problem}; nothing was changed");
                 return Err(Error::new(refusal));
             }
 
-            out::warning(&format!("WARNING! This operation cannot be undone: {problem}."));
+            out::warning(&format!("WARNING! An undo may be impossible: {problem}."));
             return Ok(());
         }
     };

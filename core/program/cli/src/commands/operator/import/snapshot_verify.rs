@@ -35,6 +35,11 @@ const FLAGS: &[Flag] = &[
         "The name of the emergency seal to which the keys belong. Without -config, the default for \
          a snapshot with auto-unseal is its first emergency seal.",
     ),
+    Flag::new(
+        &["force"],
+        FlagType::Bool,
+        "Accept a snapshot without sealed checksums, such as one saved by an offline restore.",
+    ),
 ];
 
 pub(in crate::commands::operator) const COMMAND: Command = Command {
@@ -70,7 +75,8 @@ fn run(args: &Args) -> Outcome {
         None => UnsealKeys::Asked(&ask_for_key),
     };
     let (path, seal) = (Path::new(args.argument(0)), args.flags.non_empty("seal"));
-    let verified = verify_snapshot(&snapshot::open(args)?, path, &options, &keys, seal)
+    let force = args.flags.is("force");
+    let verified = verify_snapshot(&snapshot::open(args)?, path, &options, &keys, seal, force)
         .map_err(|error| Failure::remote(format!("Error verifying the snapshot: {error}")))?;
     if !verified.is_complete {
         out::warning(
