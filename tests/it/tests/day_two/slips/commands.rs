@@ -114,7 +114,7 @@ fn run(mut command: Command, expected: Exit) -> String {
 
 fn restore_test_copy(scene: &mut Scene<'_>) -> String {
     let flags = ["-force", "-test-copy", &scene.old_snapshot];
-    run(scene.restore(scene.site.active(), &flags), Exit::Refusal("no test copy"))
+    run(scene.restore(scene.site.active(), &flags), Exit::Refusal("nothing was changed"))
 }
 
 fn join_lab(scene: &mut Scene<'_>) -> String {
