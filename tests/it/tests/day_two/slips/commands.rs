@@ -105,7 +105,7 @@ fn run(mut command: Command, expected: Exit) -> String {
     printed.lines().for_each(|line| println!("  | {line}"));
 
     let is_expected = match expected {
-        Exit::Success => output.status.success(),
+        Exit::Success => output.status.success() && printed.contains("To undo"),
         Exit::Refusal(cause) => !output.status.success() && printed.contains(cause),
     };
     assert!(is_expected, "expected {expected:?}, got {}: {printed}", output.status);
@@ -134,7 +134,16 @@ fn join_lab(scene: &mut Scene<'_>) -> String {
 }
 
 fn restore_old_snapshot(scene: &mut Scene<'_>) -> String {
-    run(scene.restore(scene.site.active(), &["-force", &scene.old_snapshot]), Exit::Success)
+    let node = scene.site.active();
+    let output = scene.restore(node, &[&scene.old_snapshot]).output().unwrap();
+    let printed = text(&output.stderr);
+    if output.status.success() {
+        return printed;
+    }
+
+    // After a rekey, the server asks for the flag.
+    assert!(printed.contains("snapshot-force"), "{printed}");
+    run(scene.restore(node, &["-force", &scene.old_snapshot]), Exit::Success)
 }
 
 fn restore_foreign_snapshot(scene: &mut Scene<'_>) -> String {

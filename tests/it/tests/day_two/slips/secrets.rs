@@ -62,15 +62,21 @@ impl Secrets {
         thread::scope(|scope| {
             // Dropping the sender ends the thread, also after a panic.
             let (_running, ended) = mpsc::channel::<()>();
+            let (progress, written) = mpsc::channel();
             scope.spawn(move || {
                 for (number, client) in clients.iter().cycle().enumerate() {
                     let put = ApiRequest::put(format!("{LATE}/{number}"), json!({"is": "late"}));
-                    self.acknowledged.extend(call(client, &put).map(|_| number));
+                    if call(client, &put).is_ok() {
+                        self.acknowledged.push(number);
+                        progress.send(()).ok();
+                    }
                     if ended.recv_timeout(WRITE_PAUSE) == Err(RecvTimeoutError::Disconnected) {
                         return;
                     }
                 }
             });
+
+            written.recv_timeout(Duration::from_secs(60)).expect("no write succeeds");
             slip()
         })
     }
