@@ -4,6 +4,7 @@
 //! majority, and therefore continues as the only member.
 
 use std::{
+    collections::BTreeMap,
     fs::File,
     os::unix::fs::MetadataExt,
     sync::Arc,
@@ -70,11 +71,16 @@ impl Restore {
         Ok(Self { config, catalog })
     }
 
-    /// Returns the user and group IDs of the files of a local storage, unless root owns them all.
+    /// Returns the user and group IDs of most files of a local storage, unless root owns them.
     pub fn owner(&self) -> Option<(u32, u32)> {
         let files = open::folder(&self.catalog, &self.config.storage)?.read_dir().ok()?;
-        let file = files.filter_map(|file| file.ok()?.metadata().ok()).find(|it| it.uid() != 0)?;
-        Some((file.uid(), file.gid()))
+        let mut counts = BTreeMap::<_, usize>::new();
+        for file in files.filter_map(|file| file.ok()?.metadata().ok()) {
+            *counts.entry((file.uid(), file.gid())).or_default() += 1;
+        }
+
+        let (owner @ (user, _), _) = counts.into_iter().max_by_key(|(_, count)| *count)?;
+        (user != 0).then_some(owner)
     }
 
     /// Reports whether each node has its own copy of the data, as with Raft.
@@ -175,10 +181,14 @@ impl Restore {
         };
 
         // One corrupt entry must not cost all other data.
+        let prefix = format!("{prefix}-unverified");
         let write = |file| present.save_readable(file);
         if let Ok(rest) = folders.save(&prefix, Timestamp::now(), room, write).await {
             problem +=
                 &format!("; an unverified copy of the readable entries is at {:?}", rest.path);
+            if rest.is_temporary {
+                problem += " (the folder is temporary, so copy the file)";
+            }
         }
         Err(Error::new(problem))
     }

@@ -218,5 +218,7 @@ async fn reject_losses_refuses_a_release_that_saves_nothing() {
     let token = west.activation_token(DR, "east").await;
     let shell = Shell::new(&east, east[0].server.folder());
     shell.check(&format!("replication join -yes -reject-losses {token}"), 2, &["too old"]);
+    shell.check("strongroom operator snapshot save a.snap", 0, &[]);
+    shell.check("strongroom operator snapshot restore -reject-losses a.snap", 2, &["too old"]);
     shell.check(&format!("replication join -yes {token}"), 0, &[]);
 }

@@ -65,7 +65,7 @@ async fn the_undo_brings_back_every_acknowledged_write() {
         };
         let writer = tokio::spawn(write(root.without_retries(), Arc::clone(&written)));
         server.until("the writer runs", async |_| written.load(SeqCst) > 5).await;
-        let printed = restore(&server, &token, "", &file).unwrap();
+        let printed = restore(&server, &token, "-reject-losses", &file).unwrap();
         writer.await.unwrap();
         assert!(printed.starts_with("Saving the present data first."), "{printed}");
 
@@ -249,6 +249,7 @@ async fn neither_a_seal_nor_a_kms_outage_during_the_save_loses_data() {
     kms.stop();
     let printed = restore(&server, token, "-force", &file).unwrap();
     assert_eq!(get(&root, "a").await, Value::Null);
+    assert!(printed.contains("-unverified-"), "{printed}");
     restore(&server, token, "-force", unverified_copy(&printed)).unwrap();
     assert_eq!(get(&root, "a").await, "later");
 }

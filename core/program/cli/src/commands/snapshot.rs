@@ -10,7 +10,7 @@ use std::{
 };
 
 use client::{ApiRequest, Method, Transfer};
-use serde_json::json;
+use serde_json::{Value, json};
 use terminal::{
     args::Args,
     command::{Arguments, Command},
@@ -197,6 +197,9 @@ fn restore(args: &Args) -> Outcome {
 
     let context = "Error installing the snapshot";
     let session = Session::open(args)?;
+    // The restore of 0.3.0 has the parameter, but saves only for some losses.
+    check_saves_first(args, &session, &request, "sys/replication/dr/secondary/update-primary")?;
+
     let progress = Progress::reading("Restoring the snapshot", &file);
     let reply =
         session.reporting(&progress).transfer(context, &request, Transfer::Upload(&file))?;
@@ -206,6 +209,34 @@ fn restore(args: &Args) -> Outcome {
         out::warning(&format!("WARNING! {notice}"));
     }
     Ok(())
+}
+
+/// Precedes a request that replaces data. With `-reject-losses`, fails unless the endpoint at `path`
+/// knows that parameter, because older releases ignore it and save nothing.
+pub(crate) fn check_saves_first(
+    args: &Args,
+    session: &Session,
+    request: &ApiRequest,
+    path: &str,
+) -> Outcome {
+    session.print_all(std::slice::from_ref(request))?;
+    if !args.flags.is("reject-losses") {
+        return Ok(());
+    }
+
+    let request = ApiRequest::get(path).query("help", "1");
+    let help = session.request("Error checking that the server saves its data first", &request)?;
+
+    let schemas = help.member("openapi").and_then(|it| it.pointer("/components/schemas"));
+    let mut schemas = schemas.and_then(Value::as_object).into_iter().flatten();
+    if schemas.any(|(_, schema)| schema.pointer("/properties/reject_losses").is_some()) {
+        return Ok(());
+    }
+
+    Err(Failure::remote(
+        "The server is too old to save its data first, so its data was not replaced. Upgrade it, \
+         or run \"strongroom operator snapshot save\" and leave out -reject-losses.",
+    ))
 }
 
 /// Warns that the restored cluster changes other systems.

@@ -91,7 +91,7 @@ pub(super) fn check(archive: &File, limits: Option<&Capabilities>) -> Result<Sum
     let mut filter = ArchiveFilter::new(archive);
     let read = snapshot::read(archive, |key, value| {
         origin.add(&key);
-        has_keyring |= key == KEYRING;
+        has_keyring |= key == KEYRING && !value.is_empty();
         if too_large.is_none() && !filter.is_foreign(&key, &value)? {
             too_large = limits.and_then(|limits| check_size(limits, &key, value.len()).err());
         }

@@ -92,15 +92,18 @@ impl SafetySnapshot {
         format!("\n    strongroom {command} {}", shlex::try_quote(&path).unwrap_or_default())
     }
 
-    fn place(&self) -> String {
-        let advice = match &self.url {
-            Some(url) => format!(" A copy is at {url}."),
-            None if self.file.is_temporary => " This folder is temporary, so copy the file.".into(),
+    fn advice(&self) -> String {
+        match &self.url {
+            Some(url) => format!(" (a copy is at {url})"),
+            None if self.file.is_temporary => " (the folder is temporary, so copy the file)".into(),
             None => String::new(),
-        };
+        }
+    }
 
+    fn place(&self) -> String {
+        let advice = self.advice();
         let node = format!("The active node {}", self.node);
-        format!("{} has saved the previous data as {:?}.{advice}", node.trim_end(), self.file.path)
+        format!("{} has saved the previous data as {:?}{advice}.", node.trim_end(), self.file.path)
     }
 }
 
@@ -136,11 +139,12 @@ impl Archives {
         // One corrupt entry or a KMS outage must not cost all other data.
         let mut public = format!("the present data could not be saved ({error})");
         if let Ok(rest) = Box::pin(self.save_anywhere(active, purpose, Content::Readable)).await {
+            let advice = rest.advice();
             let path = rest.file.path;
             let node = format!("the active node {}", rest.node);
             public += &format!(
-                "; {} has an unverified copy of the readable entries at {path:?}, which you can \
-                 restore or recover with -force",
+                "; {} has an unverified copy of the readable entries at {path:?}{advice}; \
+                 check it with \"operator snapshot verify -force\" before you restore it",
                 node.trim_end()
             );
         }
@@ -186,10 +190,14 @@ impl Archives {
 
         // With this prefix, neither a schedule nor an unrelated cluster deletes the file.
         let id: String = active.cluster.id.chars().filter(char::is_ascii_hexdigit).collect();
-        let (file_prefix, room) = match purpose {
+        let (mut file_prefix, room) = match purpose {
             Purpose::Replacement { room } => (format!("before-restore-{id:.8}"), room),
             Purpose::Recovery => (format!("before-restore-{id:.8}-recover"), 0),
         };
+        // These files must not displace verified ones.
+        if matches!(content, Content::Readable) {
+            file_prefix += "-unverified";
+        }
 
         let mut last = self.last_safety_snapshot.lock().await;
         let next = last.checked_add(jiff::SignedDuration::from_nanos(1)).unwrap_or(*last);

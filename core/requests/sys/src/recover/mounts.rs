@@ -73,8 +73,8 @@ async fn dropped_tasks(view: &dyn View, replaced: &Mount) -> Result<Option<Strin
     Ok((!names.is_empty()).then(|| {
         format!(
             "Overwriting this mount drops its unfinished rotations and key deletions, including \
-             {names:?}. Old credentials may stay valid; revoke those that the recovered mount does \
-             not use."
+             {names:?}. Old credentials may stay valid; once you need no undo, revoke those that \
+             the recovered mount does not use."
         )
     }))
 }

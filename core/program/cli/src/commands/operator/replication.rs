@@ -173,36 +173,16 @@ fn follow_request(
     endpoint: &str,
     mut body: Value,
 ) -> Outcome<ApiRequest> {
-    let rejects_losses = args.flags.is("reject-losses");
-    if rejects_losses && let Some(members) = body.as_object_mut() {
+    if args.flags.is("reject-losses")
+        && let Some(members) = body.as_object_mut()
+    {
         members.insert("reject_losses".to_owned(), true.into());
     }
 
     let path = format!("sys/replication/{}/secondary/{endpoint}", kind.name());
-    let request = ApiRequest::put(path.clone(), body);
-    session.print_all(std::slice::from_ref(&request))?;
-
-    if rejects_losses {
-        check_saves_first(session, path)?;
-    }
+    let request = ApiRequest::put(path, body);
+    crate::commands::snapshot::check_saves_first(args, session, &request, &request.path)?;
     Ok(request)
-}
-
-/// Fails unless an endpoint knows `reject_losses`. Older releases ignore it, and save nothing.
-fn check_saves_first(session: &Session, path: String) -> Outcome {
-    let request = ApiRequest::get(path).query("help", "1");
-    let help = session.request("Error checking that the server saves its data first", &request)?;
-
-    let schemas = help.member("openapi").and_then(|it| it.pointer("/components/schemas"));
-    let mut schemas = schemas.and_then(Value::as_object).into_iter().flatten();
-    if schemas.any(|(_, schema)| schema.pointer("/properties/reject_losses").is_some()) {
-        return Ok(());
-    }
-
-    Err(Failure::remote(
-        "The server is too old to save its data first, so its data was not replaced. Upgrade it, \
-         or run \"strongroom operator snapshot save\" and leave out -reject-losses.",
-    ))
 }
 
 /// Sends a request without the usual time limit, and prints the progress of its save and its undo.

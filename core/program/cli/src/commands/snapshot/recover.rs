@@ -75,6 +75,8 @@ fn run(args: &Args) -> Outcome {
     }
     let file = super::open(args)?;
     let session = Session::open(args)?.without_wrapping();
+    super::check_saves_first(args, &session, &request, &request.path)?;
+
     let progress = Progress::reading("Recovering from the snapshot", &file);
     let session = session.reporting(&progress);
     let context = "Error recovering from the snapshot";
