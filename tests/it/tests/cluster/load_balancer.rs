@@ -108,13 +108,17 @@ async fn check(mut cluster: Cluster) {
     // The active node is killed first, and then each of the others.
     let active = cluster.active().await;
     for number in (0..NODES).map(|number| (active + number) % NODES) {
-        let before = count.load(SeqCst);
         cluster.kill(number);
         cluster.active_except(number).await;
         cluster.restart(number).await;
         cluster.wait_until_serving().await;
         reach_active_node(&active_node).await;
-        assert!(count.load(SeqCst) > before || !using.is_finished());
+
+        // The next kill must not hit the only retry of a request that this one has failed.
+        let before = count.load(SeqCst);
+        while count.load(SeqCst) == before && !using.is_finished() {
+            sleep(PAUSE).await;
+        }
     }
     while count.load(SeqCst) <= 20 * NODES && !using.is_finished() {
         sleep(PAUSE).await;
