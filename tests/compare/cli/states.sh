@@ -54,6 +54,7 @@ prepare_server() {
     # The first needs TLS, and the second follows an example that revokes the root token.
     *'auth enable cert'* | *'revoke -accessor 9793c9b3e04a') on west ;;
     *'sys/rotate/recovery'* | *-target=recovery* | *'verify -config'* | *'seals rewrap'*) on new ;;
+    *'-test-copy backup.snap') once test_copy && use south ;;
     *'raft join'*) on node-1 && use node-2 && once start node-2 ;;
     *'replication join'*) once invitation && on east ;;
     *'replication promote'* | *'update-primary -dr'* | *'-dr-token -init') once secondary && on east ;;
@@ -69,6 +70,16 @@ prepare_setup() {
   [[ $EXAMPLE != *-dir=* ]] || return 0
   fill ' -address=10.0.0.1:8200' ''
   fill 'operator setup' 'operator setup -dir=own -address=127.0.0.10:8200'
+}
+
+# Makes `south` a test copy of `west`, because a cluster refuses a test copy of its own snapshot.
+test_copy() {
+  on west
+  strongroom operator snapshot save backup.snap
+  on south
+  strongroom operator snapshot restore -force -test-copy backup.snap
+  cp /tmp/west/{key,root,.vault-token} ~
+  unseal
 }
 
 invitation() {
