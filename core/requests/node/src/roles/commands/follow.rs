@@ -83,6 +83,7 @@ impl Command<'_> {
         let node = self.node.upgrade().ok_or_else(no_longer_active)?;
         // A secondary only warns, because it must be able to follow a new primary after a failover.
         for warning in node.archives.check_neighbors(self.role.mode == Mode::Secondary).await? {
+            tracing::warn!("{warning}");
             drop(logical::warn_early(warning));
         }
 
