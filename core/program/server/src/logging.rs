@@ -38,6 +38,8 @@ impl Log {
             .with(outputs)
             .try_init()
             .map_err(|error| Error::new(format!("cannot start the log: {error}")))?;
+        plugin_host::log_progress();
+
         let log = Self(());
         log.configure(options, config);
         Ok(log)

@@ -26,6 +26,7 @@ mod load;
 mod load_error;
 #[cfg(all(feature = "native", target_os = "linux"))]
 mod native;
+mod progress;
 mod report;
 mod runtime;
 mod spec;
@@ -48,6 +49,7 @@ pub use crate::{
     kind::ProviderKind,
     load::{check_file, load, load_for},
     load_error::LoadError,
+    progress::log_progress,
     report::ReportSummary,
     runtime::{Change, OpenedStorage, ReloadRequest, ReloadResult, Runtime},
     spec::{GrantTls, LoadedPlugin, Loader, PluginLimits, PluginSpec, SandboxGrant, TcpTls},

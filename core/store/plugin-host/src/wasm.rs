@@ -30,6 +30,7 @@ mod addresses;
 mod backtrace;
 mod bindings;
 mod code_cache;
+mod compiler;
 mod component;
 mod component_error;
 mod convert;

@@ -11,6 +11,7 @@ use crate::{
     telemetry::{PluginTelemetry, truncated},
     wasm::{
         code_cache::CacheEntry,
+        compiler,
         component_error::ComponentError,
         counters::Counters,
         engine::engine,
@@ -106,9 +107,10 @@ impl CompiledComponent {
 /// Compiles a component, or reads the code that an earlier start has kept on disk.
 fn compile(spec: &PluginSpec, bytes: &[u8]) -> Result<Component, ComponentError> {
     let broken = |why: wasmtime::Error| ComponentError::Malformed(one_line(&why));
+    let compile_on = |engine| compiler::compile(&spec.name, engine, bytes).map_err(broken);
     let plain = engine(None).map_err(no_engine)?;
     let Some(folder) = &spec.code_cache else {
-        return Component::new(&plain, bytes).map_err(broken);
+        return compile_on(&plain);
     };
     let not_kept = |why: &str| {
         tracing::warn!(
@@ -121,11 +123,11 @@ fn compile(spec: &PluginSpec, bytes: &[u8]) -> Result<Component, ComponentError>
         Ok(entry) => entry,
         Err(why) => {
             not_kept(&why);
-            return Component::new(&plain, bytes).map_err(broken);
+            return compile_on(&plain);
         }
     };
     let caching = engine(Some(entry.cache())).map_err(no_engine)?;
-    let component = Component::new(&caching, bytes).map_err(broken)?;
+    let component = compile_on(&caching)?;
     if let Err(why) = entry.record_use() {
         not_kept(&why.to_string());
     }
