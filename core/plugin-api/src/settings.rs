@@ -1,5 +1,6 @@
 //! The settings that a provider receives from its stanza.
 
+mod setting;
 mod spelling;
 #[cfg(test)]
 mod tests;
@@ -12,7 +13,10 @@ use std::{
     sync::Arc,
 };
 
-pub use self::spelling::nearest;
+pub use self::{
+    setting::{Setting, asked, optional, required},
+    spelling::nearest,
+};
 use crate::{Error, ErrorKind, Result, Secret, units};
 
 /// Function that returns an environment variable by its name.
@@ -25,6 +29,7 @@ pub type EnvironmentLookup = Arc<dyn Fn(&str) -> Option<String> + Send + Sync>;
 #[derive(Clone, Default)]
 pub struct Settings {
     values: BTreeMap<String, String>,
+    declared: &'static [Setting],
     /// Names that the provider knows, but that the stanza does not set.
     unset: BTreeSet<String>,
     /// Names that the stanza sets and the provider has read, and names that the server reads.
@@ -67,6 +72,12 @@ impl Settings {
         self.used.extend(server_keys.iter().map(|key| (*key).to_owned()));
         self.warn = Some(Arc::new(warn));
         self
+    }
+
+    /// Makes [`require`](Self::require) and its variants use the defaults and help texts of the
+    /// provider's declaration.
+    pub fn declare(&mut self, declared: &'static [Setting]) {
+        self.declared = declared;
     }
 
     /// Adds or replaces a setting.
@@ -113,9 +124,44 @@ impl Settings {
         Ok(Some(Secret::new(text.expose().trim_start_matches('\u{feff}').trim().to_owned())))
     }
 
-    /// Removes a mandatory provider setting and returns its value.
+    /// Removes a provider setting and returns its value, or else its declared default. Fails if it
+    /// has neither.
     pub fn require(&mut self, name: &str) -> Result<String> {
-        self.take(name).ok_or_else(|| invalid_setting(name, "is missing; set it"))
+        self.require_with(name, |settings, name| Ok(settings.take(name)))
+    }
+
+    /// Works like [`require`](Self::require), but an empty value means that the setting is missing.
+    pub fn require_filled(&mut self, name: &str) -> Result<String> {
+        self.require_with(name, |settings, name| Ok(settings.take_filled(name)))
+    }
+
+    /// Works like [`require`](Self::require) for a Boolean setting.
+    pub fn require_bool(&mut self, name: &str) -> Result<bool> {
+        self.require_with(name, Self::take_bool)
+    }
+
+    /// Works like [`require`](Self::require), but reads the value and the default with `take`, such
+    /// as [`take_size`](Self::take_size).
+    pub fn require_with<T>(
+        &mut self,
+        name: &str,
+        take: impl Fn(&mut Self, &str) -> Result<Option<T>>,
+    ) -> Result<T> {
+        if let Some(value) = take(self, name)? {
+            return Ok(value);
+        }
+
+        let declared = self.declared.iter().find(|setting| setting.name == name);
+        let mut defaults = Self::default();
+        if let Some(default) = declared.and_then(|setting| setting.default.as_deref()) {
+            defaults.set(name, default);
+        }
+
+        take(&mut defaults, name)?.ok_or_else(|| {
+            let meaning = declared.and_then(|setting| setting.help.strip_prefix("The "));
+            let hint = meaning.map(|it| format!(" to the {}", it.trim_end_matches('.')));
+            invalid_setting(name, &format!("is missing; set it{}", hint.unwrap_or_default()))
+        })
     }
 
     /// Removes a provider setting and parses its value. `expected` describes the valid values for
@@ -181,7 +227,16 @@ impl Settings {
     ///
     /// After [`tolerating_unknown`](Self::tolerating_unknown), fails only for a misspelled TLS
     /// setting. Without such a setting, a provider may send its password in plain text.
+    ///
+    /// # Panics
+    ///
+    /// Panics in a debug build if the provider has not read a setting that it has declared.
     pub fn finish(self) -> Result<()> {
+        for Setting { name, .. } in self.declared {
+            let is_read = self.used.contains(&**name) || self.unset.contains(&**name);
+            debug_assert!(is_read, "the provider declares \"{name}\", but does not read it");
+        }
+
         for name in self.values.keys() {
             // The settings of a block have names such as `block.0.key`.
             let key = name.split('.').next().unwrap_or(name);

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use super::{Settings, nearest, with_default_host};
+use super::{Setting, Settings, nearest, optional, required, with_default_host};
 
 const KNOWN: [&str; 5] = ["address", "path", "etcd_api", "ha_enabled", "tls_ca_file"];
 
@@ -120,4 +120,41 @@ fn empty_values_and_limits_below_1_select_the_default() {
     assert!(warnings.try_recv().unwrap().contains("is empty"));
     with("").take_limit("limit").unwrap_err();
     with("x").tolerating_unknown(&[], drop).take_limit("limit").unwrap_err();
+}
+
+const DECLARED: &[Setting] =
+    &[required("path", "The data directory."), optional("tls_depth", "A limit.").or("8")];
+
+fn declared(name: &str, value: &str) -> Settings {
+    let mut settings = Settings::default().tolerating_unknown(&[], drop);
+    settings.set(name, value);
+    settings.declare(DECLARED);
+    settings
+}
+
+#[test]
+fn the_declaration_supplies_defaults_and_remedies() {
+    for (value, want) in [("", 8), ("0", 8), ("3", 3)] {
+        let limit = declared("tls_depth", value).require_with("tls_depth", Settings::take_limit);
+        assert_eq!(limit.unwrap(), want);
+    }
+    assert_eq!(declared("tls_depth", "").require("tls_depth").unwrap(), "");
+
+    let error = declared("path", "").require_filled("path").unwrap_err();
+    assert_eq!(error.message, "the setting \"path\" is missing; set it to the data directory");
+}
+
+#[test]
+fn a_default_does_not_hide_a_misspelled_tls_setting() {
+    let mut settings = declared("tls_dept", "1");
+    settings.take("path");
+    assert_eq!(settings.require("tls_depth").unwrap(), "8");
+    settings.finish().unwrap_err();
+}
+
+#[cfg(debug_assertions)]
+#[test]
+#[should_panic = "declares \"path\""]
+fn a_declared_setting_must_be_read() {
+    declared("path", "a").finish().unwrap();
 }
