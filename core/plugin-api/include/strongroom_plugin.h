@@ -36,7 +36,7 @@
  *     SR_MANIFEST("{\"name\":\"x\",\"version\":\"1.0.0\",\"kinds\":[\"storage\"],\"abi\":\"" SR_ABI "\",\"sdk\":\"c\"}")
  *     The kinds are "storage", "ha-lock" and "seal". "license" and "description" are optional.
  * R9  Text is UTF-8 without a final NUL. Error messages begin in lower case, have no full stop, and never contain values
- *     of entries or key material.
+ *     of entries, secret settings or key material.
  */
 #ifndef STRONGROOM_PLUGIN_H
 #define STRONGROOM_PLUGIN_H
@@ -126,7 +126,8 @@ typedef struct sr_secret { uint32_t struct_size, reserved; sr_bytes bytes; } sr_
  * An ordered map from keys to encrypted values. Every value has a version: 1 to 64 bytes that the storage chooses, for
  * example a revision number or a digest. Two different values of a key never have the same version, not even if the key
  * was deleted in between. Every call is linearizable: it sees all writes that were acknowledged before, through any
- * instance on any node. Acknowledged writes are durable. */
+ * instance on any node. Acknowledged writes are durable.
+ * A failed request to the service is an error, and never a missing key, the end of a listing or a completed write. */
 typedef struct sr_check { uint32_t kind, reserved; sr_bytes key, version; } sr_check;
 typedef struct sr_write { uint32_t kind, reserved; sr_bytes key, value; } sr_write;
 typedef struct sr_batch {
@@ -175,7 +176,11 @@ typedef struct sr_storage {
  * even if the connection to the lock service breaks, so it is at most ttl_ms. A lock that a broken connection releases
  * cannot promise this and returns 0.
  * Opening or closing an instance must not release a lock in this time. After a reload of the
- * plugin, the owner renews its lock through the new instance. */
+ * plugin, the owner renews its lock through the new instance.
+ *
+ * A lock expires by the clock of its service, or by the monotonic clock of the node that waits for it. A provider never
+ * compares the clocks of two machines.
+ * If the service responds with an error, the lock is not reported as granted, lost or released. */
 typedef struct sr_ha_lock {
   uint32_t struct_size, reserved;
 
@@ -187,13 +192,16 @@ typedef struct sr_ha_lock {
   /* Extends the lock to ttl_ms from now. Returns held = 0 if `owner` does not hold the lock. Result: sr_granted. */
   void (*renew)(void *h, sr_bytes key, sr_bytes owner, uint64_t ttl_ms, const sr_call *call);
 
-  /* Releases the lock if `owner` holds it. Succeeds in any case. Result: nothing. */
+  /* Releases the lock if `owner` holds it. Also succeeds if it does not. Result: nothing. */
   void (*release)(void *h, sr_bytes key, sr_bytes owner, const sr_call *call);
 } sr_ha_lock;
 
 /* ---- seal ---- */
 typedef struct sr_blob { uint32_t struct_size, reserved; uint64_t mechanism; sr_bytes ciphertext, iv, key_id; } sr_blob;
-/* A seal must never repeat a nonce, even after a restart or on another node. */
+/* A seal must never repeat a nonce, even after a restart or on another node.
+ * An error has SR_MAYBE_APPLIED set if the service responded, and not if no connection was made. With the flag, a
+ * sealed server waits longer before it retries.
+ * The server does not call `random`, so a plugin can leave it out. */
 typedef struct sr_seal {
   uint32_t struct_size, reserved;
   void (*status)(void *h, const sr_call *call);                                                   /* sr_seal_status */
@@ -202,7 +210,9 @@ typedef struct sr_seal {
   void (*random)(void *h, uint64_t length, const sr_call *call);                                  /* sr_secret; may be NULL */
 } sr_seal;
 
-/* ---- plugin ---- */
+/* ---- plugin ----
+ * `open` may contact the service. In an outage it then returns a retryable error, and never SR_CONFIG_INVALID. The
+ * server retries such a seal, and also opens further instances of a seal for health checks. */
 typedef struct sr_plugin {
   uint32_t struct_size; uint16_t abi_major, abi_minor;
   uint32_t flags, reserved;

@@ -76,11 +76,12 @@ pub struct Error {
     /// Kind of the provider's error, such as `Timeout` or `Conflict`.
     pub kind: ErrorKind,
     /// Error message for the operator. It begins in lower case, has no full stop, and never
-    /// contains values of entries or key material.
+    /// contains values of entries, secret settings or key material.
     pub message: String,
     /// Whether the same call may succeed if it is repeated.
     pub retryable: bool,
     /// Whether the failed write may have taken effect, for example if the response was lost.
+    /// For a seal: whether its service responded.
     pub maybe_applied: bool,
     /// Index of the failed check, if a check of [`apply`](crate::Storage::apply) failed.
     pub failed_check: Option<u32>,
@@ -106,7 +107,7 @@ impl Error {
         Self::new(ErrorKind::Unsupported, format!("{call} is not supported by this provider"))
     }
 
-    /// Marks the error of a write that may have taken effect.
+    /// Marks the error of a write that may have taken effect, or of a seal whose service responded.
     #[must_use]
     pub fn maybe_applied(mut self) -> Self {
         self.maybe_applied = true;

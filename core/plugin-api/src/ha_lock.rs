@@ -21,6 +21,11 @@ use crate::{Op, Result};
 ///
 /// Opening or closing an instance must not release a lock in this time. After a reload of the
 /// plugin, the owner renews its lock through the new instance.
+///
+/// A lock expires by the clock of its service, or by the monotonic clock of the node that waits for
+/// it. A provider never compares the clocks of two machines.
+///
+/// If the service responds with an error, the lock is not reported as granted, lost or released.
 #[async_trait]
 pub trait HaLock: Send + Sync {
     /// Acquires the lock `key` for `owner`, which is a random ID of this acquisition. Waits until
@@ -48,7 +53,7 @@ pub trait HaLock: Send + Sync {
         ttl: Duration,
     ) -> Result<Option<Duration>>;
 
-    /// Releases the HA lock if `owner` holds it. Succeeds in any case.
+    /// Releases the HA lock if `owner` holds it. Also succeeds if it does not.
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()>;
 
     /// Reports whether the renewals of one owner may overlap, and take effect in any order without

@@ -8,6 +8,9 @@ use crate::{Op, Result, Secret};
 ///
 /// The server passes only small secrets, such as a 32-byte data key. It encrypts larger data itself
 /// with such a data key. A new release of a provider must unwrap the blobs of all earlier releases.
+///
+/// An error has `maybe_applied` set if the service responded, and not if no connection was made.
+/// With the flag, a sealed server waits longer before it retries.
 #[async_trait]
 pub trait Seal: Send + Sync {
     /// Returns the health of the seal and the current version of its key.
@@ -30,6 +33,8 @@ pub trait Seal: Send + Sync {
     async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>>;
 
     /// Returns random bytes from the provider, if it has a random number generator.
+    ///
+    /// The server does not call this method, so a provider can keep the default.
     async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
         let _ = (op, length);
         Err(crate::Error::unsupported("random"))

@@ -8,6 +8,8 @@
 //!   instance on any node. Acknowledged writes are durable.
 //! - The server calls all methods concurrently.
 //! - The error of a write that may have taken effect has `maybe_applied` set.
+//! - A failed request to the service is an error, and never a missing key, the end of a listing or
+//!   a completed write.
 
 use std::{fmt, time::Duration};
 

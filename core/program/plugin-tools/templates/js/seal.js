@@ -141,6 +141,7 @@ export const seal = {
     return xorStream(blob.iv, text);
   },
 
+  // Leave this as it is. The server never calls it, but a component must export it.
   random() {
     throw failed("unsupported", "random is not supported by this provider");
   },

@@ -10,6 +10,8 @@ from wit_world.imports.types import Error, ErrorKind
 
 # Number of bytes that a stream accepts per call.
 CHUNK_BYTES = 4096
+# Beginnings of the names of errors that occur before the request is sent.
+NOT_CONNECTED = ("Dns", "Destination", "ConnectionRefused", "ConnectionTimeout", "TlsCertificate")
 
 
 def request(method, url, headers, body=b""):
@@ -64,4 +66,5 @@ def contract_error(why):
     if isinstance(why, (http.ErrorCode_HttpResponseTimeout, http.ErrorCode_ConnectionReadTimeout)):
         return Err(Error(ErrorKind.TIMEOUT, "the service did not answer in time", True, True, None))
     name = type(why).__name__.removeprefix("ErrorCode_")
-    return Err(Error(ErrorKind.UNAVAILABLE, f"the service cannot be reached: {name}", True, True, None))
+    maybe_applied = not name.startswith(NOT_CONNECTED)
+    return Err(Error(ErrorKind.UNAVAILABLE, f"the service cannot be reached: {name}", True, maybe_applied, None))

@@ -26,8 +26,9 @@ REFUSALS = {
 }
 
 
-def failed(kind, message, retryable=False):
-    return Err(Error(kind, message, retryable, False, None))
+def failed(kind, message, maybe_applied=False):
+    retryable = kind in (ErrorKind.UNAVAILABLE, ErrorKind.RATE_LIMITED)
+    return Err(Error(kind, message, retryable, maybe_applied, None))
 
 
 class Kms:
@@ -45,7 +46,8 @@ def call_kms(method, path, body=None):
     status, response = request(method, url, {"x-vault-token": Kms.token}, content)
     if status != 200:
         kind, message = REFUSALS.get(status, (ErrorKind.UNAVAILABLE, f"the KMS answered {status}"))
-        raise failed(kind, message, kind in (ErrorKind.UNAVAILABLE, ErrorKind.RATE_LIMITED))
+        # The KMS has responded, so a sealed server must wait longer before it retries.
+        raise failed(kind, message, maybe_applied=True)
     return json.loads(response)["data"]
 
 
@@ -94,4 +96,5 @@ class Seal(SealExport):
         return base64.b64decode(response["plaintext"])
 
     def random(self, op, length):
+        """Leave this as it is. The server never calls it, but a component must export it."""
         raise failed(ErrorKind.UNSUPPORTED, "random is not supported by this provider")

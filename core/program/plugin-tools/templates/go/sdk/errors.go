@@ -37,7 +37,7 @@ const (
 func (k Kind) Error() string { return fmt.Sprintf("error of kind %d", int32(k)) }
 
 // Errorf returns an error of a kind, and formats it like fmt.Errorf. The message begins in lower
-// case, has no full stop, and never contains values of entries or key material.
+// case, has no full stop, and never contains values of entries, secret settings or key material.
 //
 // A method may also return any other error. Errors of the context become [Timeout] or [Cancelled],
 // errors of the network [Timeout] or [Unavailable], and all others [Internal].

@@ -10,6 +10,11 @@ import (
 //
 // Opening or closing an instance must not release a lock in the granted time. After a reload
 // of the plugin, the owner renews its lock through the new instance.
+//
+// A lock expires by the clock of its service, or by the monotonic clock of the node that waits for
+// it. A provider never compares the clocks of two machines.
+//
+// If the service responds with an error, the lock is not reported as granted, lost or released.
 type Lock interface {
 	// Acquire acquires the lock key for owner, which is a random ID of this acquisition. An owner
 	// that already holds the lock gets it again. If another owner holds it, Acquire returns the

@@ -20,6 +20,10 @@ import (
 
 // OpenFunc opens an instance of a provider. The server can have several instances at a time, for
 // example during a reload. So keep the state in the returned values, and not in global variables.
+//
+// The function may contact the service. In an outage it then returns [Unavailable] or [Timeout],
+// and never [ConfigInvalid]. The server retries such a seal, and also opens further instances of a
+// seal for health checks.
 type OpenFunc func(ctx context.Context, settings *Settings) (Opened, error)
 
 // Opened is an instance of a provider. Set the fields for the kinds that the manifest names.

@@ -3,7 +3,9 @@ package strongroom
 import "context"
 
 // Seal encrypts small secrets with a key that never leaves the provider. A new release of a seal
-// must unwrap the blobs of all earlier releases. A seal can also implement [RandomSource].
+// must unwrap the blobs of all earlier releases.
+//
+// Mark an error with [MaybeApplied] if the service responded, and not if no connection was made.
 //
 // This package overwrites the argument of Wrap and the results of Unwrap and Random with zeros
 // after the call. So a seal must not keep these slices.
@@ -39,7 +41,7 @@ type Blob struct {
 	Mechanism uint64
 }
 
-// RandomSource is a [Seal] with a random number generator.
+// RandomSource is a [Seal] with a random number generator. The server does not call it.
 type RandomSource interface {
 	// Random returns exactly length random bytes.
 	Random(ctx context.Context, length int) ([]byte, error)

@@ -16,6 +16,9 @@ import (
 // idle connection before you reuse it. You may repeat a read.
 //
 // A storage with a service must also implement [HealthChecker].
+//
+// A failed request to the service is an error, and never a missing key, the end of a listing or a
+// completed write.
 type Storage interface {
 	// Capabilities returns what the storage can do. It is called once for each instance.
 	Capabilities() Capabilities
