@@ -1,11 +1,11 @@
 //! The `static` seal, which wraps secrets with a key from the configuration, a file or an
 //! environment variable.
 
-use std::{path::Path, sync::Arc};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use crypto::{Aead, Secret, aead::NONCE_BYTES, random, sha256};
+use crypto::{Aead, Secret, aead::NONCE_BYTES, random};
 use plugin_api::{
     Blob, EnvironmentLookup, Error, ErrorKind, Op, Opened, Provider, Result, Seal, SealStatus,
     Settings,
@@ -35,8 +35,6 @@ pub struct StaticKey {
 struct NamedKey {
     id: String,
     aead: Aead,
-    /// The regular file from which the key was read, and the digest of the key.
-    file: Option<(String, [u8; 32])>,
 }
 
 // === impl StaticProvider ===
@@ -57,12 +55,9 @@ impl StaticProvider {
             (None, Some(_)) => Err(invalid(format!("the setting \"{id_name}\" is missing"))),
             (Some(_), None) => Err(invalid(format!("the setting \"{key_name}\" is missing"))),
             (Some(id), Some(source)) => {
-                let path = source.expose().strip_prefix("file://").map(str::to_owned);
                 let bytes = self.read(&key_name, source).await?;
                 let aead = Aead::new(bytes.expose()).map_err(|_| not_a_key(&key_name))?;
-                let path = path.filter(|path| Path::new(path).is_file());
-                let file = path.map(|path| (path, sha256(bytes.expose())));
-                Ok(Some(NamedKey { id, aead, file }))
+                Ok(Some(NamedKey { id, aead }))
             }
         }
     }
@@ -113,17 +108,7 @@ impl StaticKey {
 #[async_trait]
 impl Seal for StaticKey {
     async fn status(&self, _: Op) -> Result<SealStatus> {
-        let mut detail = String::new();
-        if let Some((path, digest)) = &self.current.file {
-            let key = read_file("current_key", path).await.ok().and_then(|it| decode(it.expose()));
-            if key.is_none_or(|key| sha256(key.expose()) != *digest) {
-                detail = format!(
-                    "the file {path} no longer has the key; put it back, or configure a new key \
-                     with a new current_key_id and send SIGHUP"
-                );
-            }
-        }
-        Ok(SealStatus { healthy: detail.is_empty(), key_id: self.current.id.clone(), detail })
+        Ok(SealStatus { healthy: true, key_id: self.current.id.clone(), detail: String::new() })
     }
 
     async fn wrap(&self, _: Op, plaintext: &Secret<Vec<u8>>, aad: &[u8]) -> Result<Blob> {
