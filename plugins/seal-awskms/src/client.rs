@@ -2,7 +2,7 @@
 
 use aws_config::sts::AssumeRoleProvider;
 use aws_sdk_kms::{Client, config::SharedCredentialsProvider};
-use cloud::aws::sdk_config;
+use cloud::aws::{EndpointVariant, endpoint_variant, sdk_config};
 use plugin_api::EnvironmentLookup;
 
 use crate::{config::Config, environment::variables, http::Http};
@@ -26,7 +26,7 @@ pub(crate) async fn connect(config: &Config, environment: &EnvironmentLookup, ht
     if has_default_region {
         // The sources of credentials need the region, too.
         variables.insert("AWS_REGION".to_owned(), DEFAULT_REGION.to_owned());
-        shared = sdk_config(variables, http.clone()).await;
+        shared = sdk_config(variables.clone(), http.clone()).await;
     }
     if let Some(role) = &config.role {
         let mut provider = AssumeRoleProvider::builder(&role.arn).configure(&shared);
@@ -36,9 +36,13 @@ pub(crate) async fn connect(config: &Config, environment: &EnvironmentLookup, ht
         let provider = SharedCredentialsProvider::new(provider.build().await);
         shared = shared.into_builder().credentials_provider(provider).build();
     }
+
     let mut kms = aws_sdk_kms::config::Builder::from(&shared);
+    let mut variant = endpoint_variant(&variables, Some("KMS"));
     if let Some(url) = &config.endpoint {
         kms = kms.endpoint_url(url);
+        variant = EndpointVariant::default();
     }
+    let kms = kms.use_fips(variant.fips).use_dual_stack(variant.dual_stack);
     Kms { client: Client::from_conf(kms.build()), has_default_region }
 }

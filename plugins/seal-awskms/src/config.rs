@@ -1,6 +1,10 @@
 //! The settings of the stanza `seal "awskms" { … }`. They have the names that Vault uses.
 
-use plugin_api::{Result, Settings, settings::invalid};
+use cloud::settings::{ACCESS_KEY, CA_FILE, SECRET_KEY, SESSION_TOKEN};
+use plugin_api::{
+    Declaration, Result, Setting, Settings, WrapMode,
+    settings::{asked, invalid, optional, required},
+};
 use watched::Credential;
 
 #[cfg(test)]
@@ -8,6 +12,25 @@ mod tests;
 
 /// Settings of Vault that are accepted without effect, with the reason.
 const WITHOUT_EFFECT: [(&str, &str); 1] = [("key_not_required", "a seal always needs a key")];
+
+pub(crate) const DECLARATION: Declaration =
+    Declaration::new("A key in AWS KMS unseals the server.", SETTINGS)
+        .with_wrap_mode(WrapMode::Envelope);
+
+const SETTINGS: &[Setting] = &[
+    required("kms_key_id", "The ID, ARN or alias of the KMS key."),
+    asked("region", "The AWS region of the key, unless the environment names it."),
+    ACCESS_KEY,
+    SECRET_KEY,
+    SESSION_TOKEN,
+    optional("endpoint", "The URL of KMS, for example of a VPC endpoint."),
+    optional("shared_creds_filename", "The credentials file.").or("~/.aws/credentials"),
+    optional("shared_creds_profile", "The profile in the credentials file.").or("default"),
+    optional("role_arn", "A role to assume."),
+    optional("role_session_name", "The name of the role's sessions in AWS CloudTrail."),
+    optional("web_identity_token_file", "A file with the token for the role."),
+    CA_FILE,
+];
 
 /// The settings of the `awskms` seal.
 #[derive(Debug, Eq, PartialEq)]
@@ -62,12 +85,11 @@ impl Config {
         mut settings: Settings,
         environment: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Self> {
+        settings.declare(SETTINGS);
         for warning in settings.take_without_effect(&WITHOUT_EFFECT) {
             warn(&warning);
         }
-        let Some(key_id) = settings.take_filled("kms_key_id") else {
-            return invalid("kms_key_id", "is missing; set it to the ID, ARN or alias of the key");
-        };
+        let key_id = settings.require_filled("kms_key_id")?;
         let variable = |name: &str| environment(name).filter(|value| !value.is_empty());
         let region = settings.take_filled("region").or_else(|| variable("AWS_REGION"));
         let region =

@@ -21,5 +21,6 @@ plugin_api::export! {
         kinds: [seal],
         license: "Apache-2.0",
         description: "Seal that uses a key of AWS KMS.",
-    }
+    },
+    declaration = config::DECLARATION,
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use plugin_api::{Account, EnvironmentLookup, Opened, Provider, Result, Settings};
+use plugin_api::{Account, Declaration, EnvironmentLookup, Opened, Provider, Result, Settings};
 
 use crate::{config::Config, http::Http, seal::KmsSeal};
 
@@ -23,6 +23,10 @@ impl AwsKmsProvider {
 impl Provider for AwsKmsProvider {
     fn name(&self) -> &str {
         "awskms"
+    }
+
+    fn declaration(&self) -> Declaration {
+        crate::config::DECLARATION
     }
 
     fn account(&self, settings: Settings) -> Result<Option<Account>> {

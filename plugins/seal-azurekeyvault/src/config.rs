@@ -3,9 +3,12 @@
 
 use std::path::PathBuf;
 
-use cloud::azure::Identity;
+use cloud::{azure::Identity, settings::CA_FILE};
 use outbound::Proxies;
-use plugin_api::{Result, Settings, settings::invalid};
+use plugin_api::{
+    Declaration, Result, Setting, Settings, WrapMode,
+    settings::{asked, invalid, optional, required},
+};
 
 use crate::addresses::Cloud;
 
@@ -17,6 +20,59 @@ const WITHOUT_EFFECT: [(&str, &str); 1] = [("key_not_required", "a seal always n
 
 /// Newest version of the Key Vault API that Azure Stack Hub has.
 const STACK_HUB_API_VERSION: &str = "7.1";
+
+pub(crate) const DECLARATION: Declaration =
+    Declaration::new("A key in Azure Key Vault unseals the server.", SETTINGS)
+        .with_wrap_mode(WrapMode::Envelope);
+
+/// Expands to a list of the given settings, followed by those for the login to Azure.
+macro_rules! with_azure_login {
+    ($($first:expr),* $(,)?) => {
+        &[
+            $($first,)*
+            asked("tenant_id", "The tenant of an application; a managed identity needs none."),
+            asked("client_id", "The client ID of an application or a user-assigned identity."),
+            asked("client_secret", "The application's secret, or env://NAME or file://PATH.")
+                .secret(),
+            optional(
+                "environment",
+                "The Azure cloud. The others are `AzureUSGovernmentCloud`, `AzureChinaCloud` and \
+                 `AzureStackCloud`.",
+            )
+            .or("AzurePublicCloud"),
+            optional("auth_method", "The credential to use, if several are configured.").or("default"),
+            optional("cert_path", "A PEM or PKCS#12 file with the application's certificate and key."),
+            optional("cert_bytes", "The certificate and key as PEM, or as PKCS#12 in base64.").secret(),
+            optional("cert_password", "The password of the PKCS#12 file or PEM key.").secret(),
+            optional("resource_id", "The resource ID of a user-assigned identity."),
+            optional("managed_id_kind", "Selects `client_id` or `resource_id`, if both are set."),
+            optional("arc_token_directory", "The Azure Arc agent's challenge directory.")
+                .or("/var/opt/azcmagent/tokens"),
+            optional(
+                "api_version",
+                "The Key Vault API version. Defaults to `2025-07-01`, or to `7.1` on Azure Stack \
+                 Hub. Older hubs need `2016-10-01`.",
+            ),
+            CA_FILE,
+        ]
+    };
+}
+
+/// Settings of a listener's block `tls_azurekeyvault`, except `cache_file`.
+pub const KEY_VAULT_CERTIFICATE_SETTINGS: &[Setting] = with_azure_login![
+    required("certificate_id", "The certificate: https://VAULT.vault.azure.net/secrets/NAME."),
+    optional("refresh_interval", "The time between two requests for a newer version.").or("1h"),
+];
+
+const SETTINGS: &[Setting] = with_azure_login![
+    required("vault_name", "The name of the key vault or Managed HSM."),
+    required("key_name", "The name of the RSA key."),
+    optional(
+        "resource",
+        "The vault's domain. Defaults to the cloud's, such as `vault.azure.net`. A Managed HSM \
+         needs `managedhsm.azure.net`.",
+    ),
+];
 
 /// The settings of the `azurekeyvault` seal.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -64,6 +120,7 @@ impl Config {
         environment: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Self> {
         let mut source = Source { settings, environment };
+        source.settings.declare(SETTINGS);
         let cloud = source.take("environment")?;
         let cloud = Cloud::named(cloud.as_deref(), environment)?;
         let domain = source.take("resource")?.unwrap_or_else(|| cloud.vault_domain.clone());
@@ -121,7 +178,7 @@ impl Source<'_> {
 
     /// Removes a setting with the name of a vault or key, and checks that a URL can contain it.
     fn name(&mut self, setting: &str) -> Result<String> {
-        let Some(name) = self.take(setting)? else { return invalid(setting, "is missing; set it") };
+        let name = self.take(setting)?.map_or_else(|| self.settings.require(setting), Ok)?;
         if name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-') {
             Ok(name)
         } else {

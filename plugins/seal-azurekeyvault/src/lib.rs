@@ -15,7 +15,10 @@ mod http;
 mod provider;
 mod seal;
 
-pub use crate::{download::download_certificate, provider::AzureKeyVaultProvider};
+pub use crate::{
+    config::KEY_VAULT_CERTIFICATE_SETTINGS, download::download_certificate,
+    provider::AzureKeyVaultProvider,
+};
 
 plugin_api::export! {
     provider = AzureKeyVaultProvider::new(std::sync::Arc::new(|name: &str| std::env::var(name).ok())),
@@ -24,5 +27,6 @@ plugin_api::export! {
         kinds: [seal],
         license: "Apache-2.0",
         description: "Seal with a key in Azure Key Vault or Managed HSM.",
-    }
+    },
+    declaration = config::DECLARATION,
 }

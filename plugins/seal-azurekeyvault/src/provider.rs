@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use plugin_api::{EnvironmentLookup, Opened, Provider, Result, Settings};
+use plugin_api::{Declaration, EnvironmentLookup, Opened, Provider, Result, Settings};
 
 use crate::{config::Config, seal::AzureSeal};
 
@@ -23,6 +23,10 @@ impl AzureKeyVaultProvider {
 impl Provider for AzureKeyVaultProvider {
     fn name(&self) -> &str {
         "azurekeyvault"
+    }
+
+    fn declaration(&self) -> Declaration {
+        crate::config::DECLARATION
     }
 
     /// Opens the seal without a request to Azure, so that the server also starts while Azure cannot

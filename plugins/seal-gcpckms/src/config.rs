@@ -4,9 +4,12 @@
 
 use std::path::PathBuf;
 
-use cloud::gcp::CredentialSettings;
+use cloud::{gcp::CredentialSettings, settings::CA_FILE};
 use http::{HeaderMap, HeaderValue, Uri, header::USER_AGENT};
-use plugin_api::{Result, Settings, settings::invalid};
+use plugin_api::{
+    Declaration, Result, Setting, Settings, WrapMode,
+    settings::{asked, invalid, optional, required},
+};
 use watched::Credential;
 
 /// Settings of Vault that are accepted without effect, with the reason.
@@ -15,6 +18,32 @@ const WITHOUT_EFFECT: [(&str, &str); 1] = [("key_not_required", "a seal always n
 const ID_BYTES_MAX: usize = 255;
 /// Variable with the project that pays for the calls, and whose quota they use.
 const QUOTA_PROJECT: &str = "GOOGLE_CLOUD_QUOTA_PROJECT";
+
+pub(crate) const DECLARATION: Declaration =
+    Declaration::new("A key in Google Cloud KMS unseals the server.", SETTINGS)
+        .with_wrap_mode(WrapMode::Envelope);
+
+const SETTINGS: &[Setting] = &[
+    required("project", "The ID of the key's project."),
+    required("region", "The location of the key ring, such as global or europe-west1."),
+    required("key_ring", "The name of the key ring."),
+    required("crypto_key", "The name of the symmetric key."),
+    asked("credentials", "A JSON file with credentials; a machine on Google Cloud needs none."),
+    optional("credentials_json", "The credentials as JSON, or env://NAME or file://PATH.").secret(),
+    optional("credentials_type", "The only type that the credentials may have."),
+    optional("credentials_scopes", "The OAuth scopes, separated by commas.")
+        .or("https://www.googleapis.com/auth/cloud-platform"),
+    optional(
+        "endpoint",
+        "The Cloud KMS URL, for example for Private Service Connect. Defaults to \
+         `https://cloudkms.googleapis.com`, or follows the credentials' `universe_domain`.",
+    ),
+    optional(
+        "user_agent",
+        "The `User-Agent` in Google's audit logs, by default `strongroom/VERSION`.",
+    ),
+    CA_FILE,
+];
 
 /// The settings of the `gcpckms` seal.
 pub(crate) struct Config {
@@ -35,6 +64,7 @@ impl Config {
         mut settings: Settings,
         environment: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Self> {
+        settings.declare(SETTINGS);
         for warning in settings.take_without_effect(&WITHOUT_EFFECT) {
             tracing::warn!("seal \"gcpckms\": {warning}");
         }
@@ -86,9 +116,7 @@ fn take_credentials(
 
 /// Removes a setting that is a part of the key's name. `meaning` describes it for errors.
 fn take_id(settings: &mut Settings, name: &str, meaning: &str) -> Result<String> {
-    let Some(text) = settings.take_filled(name) else {
-        return invalid(name, &format!("is missing; set it to {meaning}"));
-    };
+    let text = settings.require_filled(name)?;
     let id = text.trim();
     // The ID of a project in a domain has the form `example.com:project`.
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);

@@ -19,5 +19,6 @@ plugin_api::export! {
         kinds: [seal],
         license: "Apache-2.0",
         description: "Seal that uses a key of Google Cloud KMS.",
-    }
+    },
+    declaration = config::DECLARATION,
 }

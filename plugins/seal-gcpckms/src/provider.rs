@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use plugin_api::{EnvironmentLookup, Opened, Provider, Result, Settings};
+use plugin_api::{Declaration, EnvironmentLookup, Opened, Provider, Result, Settings};
 
 use crate::{api::Api, config::Config, seal::KmsSeal};
 
@@ -23,6 +23,10 @@ impl GcpKmsProvider {
 impl Provider for GcpKmsProvider {
     fn name(&self) -> &str {
         "gcpckms"
+    }
+
+    fn declaration(&self) -> Declaration {
+        crate::config::DECLARATION
     }
 
     /// Opens the seal from its settings. The seal does not connect until its first call, so a

@@ -2,7 +2,10 @@
 
 use std::path::PathBuf;
 
-use plugin_api::{Result, Settings, settings::invalid};
+use plugin_api::{
+    Declaration, Result, Setting, Settings,
+    settings::{asked, invalid, optional, required},
+};
 use watched::Credential;
 
 use crate::{
@@ -29,6 +32,31 @@ const WITHOUT_EFFECT: [(&str, &str); 7] = [
 /// Settings with the other name that OpenBao accepts for them.
 const ALIASES: [(&str, &str); 3] =
     [("lib", "module"), ("token_label", "token"), ("key_label", "label")];
+
+pub(crate) const DECLARATION: Declaration =
+    Declaration::new("A key in a hardware security module unseals the server.", SETTINGS);
+
+const SETTINGS: &[Setting] = &[
+    required("lib", "The path of the PKCS#11 library."),
+    asked("token_label", "The label of the token; without it, set slot or serial."),
+    required("pin", "The PIN of the token's user, or env://NAME or file://PATH.").secret(),
+    asked("key_label", "The label of the key; without it, set key_id."),
+    optional("slot", "The number of the token's slot."),
+    optional("serial", "The serial number of the token."),
+    optional("key_id", "The ID of the key in hexadecimal."),
+    optional(
+        "mechanism",
+        "`CKM_AES_GCM` (`0x1087`) or `CKM_RSA_PKCS_OAEP` (`0x0009`), by default whichever the key \
+         supports.",
+    ),
+    optional(
+        "rsa_oaep_hash",
+        "The hash for RSA: `sha1`, `sha224`, `sha256`, `sha384` or `sha512`.",
+    )
+    .or("sha256"),
+    optional("disable_software_encryption", "Makes the HSM perform RSA encryption too.")
+        .or("false"),
+];
 
 /// The settings of the `pkcs11` seal.
 #[derive(Debug)]
@@ -57,29 +85,28 @@ impl Config {
         mut settings: Settings,
         environment: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Self> {
+        settings.declare(SETTINGS);
         check_settings_of_vault(&mut settings)?;
         let [library, token_label, key_label] =
             ALIASES.map(|(name, alias)| take_with_alias(&mut settings, name, alias));
-        let Some(library) = library? else {
-            return invalid("lib", "is missing; set it to the path of the PKCS#11 library");
-        };
+        let library = library?.map_or_else(|| settings.require("lib"), Ok)?;
         let filter = token_filter(&mut settings, token_label?)?;
-        let Some(pin) = Credential::take(&mut settings, "pin", environment)? else {
-            return invalid("pin", "is missing; set it to the PIN of the token's user");
-        };
+        let pin =
+            settings.require_with("pin", |it, name| Credential::take(it, name, environment))?;
         let key = key_name(&mut settings, key_label?.unwrap_or_default())?;
         let mechanisms = "CKM_AES_GCM or CKM_RSA_PKCS_OAEP";
         let mechanism = parsed(&mut settings, "mechanism", Mechanism::parse, mechanisms)?;
         let hashes = "sha1, sha224, sha256, sha384 or sha512";
-        let hash = parsed(&mut settings, "rsa_oaep_hash", OaepHash::parse, hashes)?;
-        let encrypts_in_hsm = settings.take_bool("disable_software_encryption")?.unwrap_or(false);
+        let hash = settings
+            .require_with("rsa_oaep_hash", |it, name| parsed(it, name, OaepHash::parse, hashes))?;
+        let encrypts_in_hsm = settings.require_bool("disable_software_encryption")?;
         settings.finish()?;
         Ok(Self {
             library: library.into(),
             token: Token::new(filter, pin),
             key,
             mechanism,
-            rsa: RsaOptions { hash: hash.unwrap_or(OaepHash::Sha256), encrypts_in_hsm },
+            rsa: RsaOptions { hash, encrypts_in_hsm },
         })
     }
 }

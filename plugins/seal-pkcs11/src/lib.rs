@@ -24,5 +24,6 @@ plugin_api::export! {
         kinds: [seal],
         license: "Apache-2.0",
         description: "Seal with a key in an HSM.",
-    }
+    },
+    declaration = config::DECLARATION,
 }

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 
 use http::HeaderValue;
 use plugin_api::{
-    Result, Settings,
-    settings::{invalid, with_default_host},
+    Declaration, Result, Setting, Settings,
+    settings::{asked, invalid, optional, required, with_default_host},
 };
 use reqwest::Url;
 
@@ -16,10 +16,46 @@ use crate::{
     transport::Transport,
 };
 
-/// Prefix of key IDs if the stanza sets none. Vault uses it for a seal without a `name`.
-const DEFAULT_PREFIX: &str = "transit";
 /// Maximum length of `mount_path`, `key_name` and `namespace`.
 const PATH_BYTES_MAX: usize = 1024;
+
+pub(crate) const DECLARATION: Declaration =
+    Declaration::new("A transit key in Vault or OpenBao unseals the server.", SETTINGS);
+
+const SETTINGS: &[Setting] = &[
+    required("address", "The URL of the transit server or an agent, or unix://PATH."),
+    asked("token", "A periodic token, or env://NAME or file://PATH; an agent needs none.").secret(),
+    required("mount_path", "The path of the transit secrets engine, such as transit/."),
+    required("key_name", "The name of the transit key."),
+    asked("namespace", "The namespace of the secrets engine and the token, if any."),
+    asked("tls_ca_cert", "A CA file to use instead of the system trust store."),
+    optional("tls_ca_cert_bytes", "The CA certificates as a string, if `tls_ca_cert` is not set."),
+    optional("tls_ca_path", "A CA file or directory, if neither of the other CA settings is set."),
+    optional("tls_client_cert", "A client certificate file."),
+    optional("tls_client_cert_bytes", "The client certificate as a string.").secret(),
+    optional("tls_client_key", "The client certificate's key file.").secret(),
+    optional("tls_client_key_bytes", "The client certificate's key as a string.").secret(),
+    optional(
+        "tls_server_name",
+        "The name in the server's certificate, if it is not the host. A DNS name here disables \
+         proxies.",
+    ),
+    optional(
+        "tls_skip_verify",
+        "Accepts any certificate, so anyone on the network can intercept the traffic.",
+    )
+    .or("false"),
+    optional(
+        "disable_renewal",
+        "Leaves token renewal to another process, and silences its warnings.",
+    )
+    .or("false"),
+    optional(
+        "key_id_prefix",
+        "The prefix of stored key IDs, as in `transit/v1`. Give each seal its own.",
+    )
+    .or("transit"),
+];
 
 /// The settings of the `transit` seal.
 pub(crate) struct Config {
@@ -50,24 +86,22 @@ impl Config {
         mut settings: Settings,
         environment: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Self> {
+        settings.declare(SETTINGS);
         let address = Address::take(&mut settings)?;
-        let Some(mount_path) = take_path(&mut settings, "mount_path")? else {
-            let problem = "is missing; set it to the path of the transit engine, such as transit/";
-            return invalid("mount_path", problem);
-        };
+        let mount_path = settings.require_with("mount_path", take_path)?;
         let key_name = take_path(&mut settings, "key_name")?;
         let Some(key_name) = key_name.filter(|name| !name.contains('/')) else {
             return invalid("key_name", "must be the name of a key in the transit engine; set it");
         };
         let namespace = take_path(&mut settings, "namespace")?;
-        let prefix = settings.take("key_id_prefix").unwrap_or_else(|| DEFAULT_PREFIX.to_owned());
+        let prefix = settings.require("key_id_prefix")?;
         let config = Self {
             transport: Transport::take(&mut settings, &address, environment)?,
             token: token::take(&mut settings, environment)?,
             // The path has no control characters, so it is a valid header.
             namespace: namespace.and_then(|path| HeaderValue::try_from(path).ok()),
             key_id_prefix: if prefix.ends_with('/') { prefix } else { format!("{prefix}/") },
-            disable_renewal: settings.take_bool("disable_renewal")?.unwrap_or(false),
+            disable_renewal: settings.require_bool("disable_renewal")?,
             address,
             mount_path,
             key_name,

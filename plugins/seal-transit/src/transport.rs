@@ -54,7 +54,7 @@ impl Transport {
                 "must be a DNS name or an IP address, without a port",
             );
         }
-        let verification = if settings.take_bool("tls_skip_verify")? == Some(true) {
+        let verification = if settings.require_bool("tls_skip_verify")? {
             tracing::warn!(
                 "seal \"transit\": with \"tls_skip_verify\", anybody on the network can get the \
                  token and the root key; set \"tls_ca_cert\" instead"

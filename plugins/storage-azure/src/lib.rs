@@ -15,5 +15,6 @@ plugin_api::export! {
         kinds: [storage],
         license: "Apache-2.0",
         description: "Storage for one server in Azure Blob Storage.",
-    }
+    },
+    declaration = Cloud::Azure.declaration(),
 }

@@ -1,11 +1,11 @@
 //! The settings of the stanza `storage "consul" { … }`. They have the names that Vault uses.
 
-use std::{ops::RangeInclusive, path::PathBuf};
+use std::path::PathBuf;
 
 use outbound::Proxies;
 use plugin_api::{
-    Result, Secret, Settings, key,
-    settings::{invalid, with_default_host},
+    Declaration, Placement, Properties, Result, Secret, Setting, Settings, key,
+    settings::{asked, invalid, optional, with_default_host},
     units,
 };
 use reqwest::Url;
@@ -13,17 +13,9 @@ use watched::Credential;
 
 type Environment<'e> = &'e dyn Fn(&str) -> Option<String>;
 
-const ADDRESS: &str = "127.0.0.1:8500";
 /// Maximum length of the setting `path`, in bytes.
 const PATH_BYTES_MAX: usize = 256;
-/// Default of `max_parallel`. An agent accepts 200 connections from one address, and a burst of
-/// requests can open twice as many connections as it uses.
-const PARALLEL: usize = 64;
 const PARALLEL_MAX: usize = 4096;
-/// Number of operations that all versions of Consul accept in a transaction.
-const TXN_OPS: usize = 64;
-/// Default value of Consul's limit `txn_max_req_len`.
-const REQUEST_BYTES: usize = 512 << 10;
 
 const LOCK_TTL: &str = "the top-level key \"ha_lock_ttl\" sets the time to live of the lock";
 const NO_SERVICE: &str = "the storage does not register a service in Consul";
@@ -36,6 +28,44 @@ const WITHOUT_EFFECT: [(&str, &str); 7] = [
     ("service_meta", NO_SERVICE),
     ("service_tags", NO_SERVICE),
     ("check_timeout", NO_SERVICE),
+];
+
+pub(crate) const DECLARATION: Declaration =
+    Declaration::new("The KV store of a Consul cluster that all nodes share.", SETTINGS)
+        .with_properties(Properties::new(Placement::Shared).with_lock_by_default());
+
+const SETTINGS: &[Setting] = &[
+    asked("address", "The Consul agent: HOST:PORT, https://HOST:PORT or unix:///PATH.")
+        .or("127.0.0.1:8500"),
+    asked("path", "The prefix of all keys.").or("vault/"),
+    asked("token", "The ACL token, or env://NAME or file://PATH, if Consul has ACLs.").secret(),
+    asked("tls_ca_file", "A CA file to use instead of the system trust store."),
+    asked("tls_cert_file", "A client certificate file, if Consul requires one."),
+    asked("tls_key_file", "The client certificate's key file."),
+    optional("scheme", "The protocol: `http` or `https`.").or("http"),
+    optional("tls_min_version", "The minimum TLS version: `tls12` or `tls13`.").or("tls12"),
+    optional(
+        "tls_skip_verify",
+        "Accepts any certificate, so anyone on the network can intercept the traffic.",
+    )
+    .or("false"),
+    optional("ha_enabled", "Enables the HA lock.").or("true"),
+    // An agent accepts 200 connections from one address, and a burst of requests can open twice as
+    // many connections as it uses.
+    optional(
+        "max_parallel",
+        "The maximum number of concurrent requests, excluding the HA lock's. Keep it below half \
+         of Consul's `http_max_conns_per_client`.",
+    )
+    .or("64"),
+    optional(
+        "max_txn_ops",
+        "Consul's limit of operations per transaction. Set 128 if your version allows it.",
+    )
+    .or("64"),
+    optional("max_request_bytes", "The value of Consul's `txn_max_req_len`.").or("524288"),
+    optional("disable_registration", "Only silences the warning that no service is registered.")
+        .or("false"),
 ];
 
 /// The settings of the storage `consul`.
@@ -100,6 +130,7 @@ pub(crate) struct Scope {
 impl Config {
     /// Reads the settings. As in Vault, they take precedence over the variables.
     pub(crate) fn from_settings(mut settings: Settings, lookup: Environment<'_>) -> Result<Self> {
+        settings.declare(SETTINGS);
         let variable =
             |name: &str| Some(lookup(name)?.trim().to_owned()).filter(|it| !it.is_empty());
         let mut config = Self {
@@ -110,18 +141,16 @@ impl Config {
             scope: Scope::from_variables(&variable)?,
             tls: Tls::from_settings(&mut settings, &variable)?,
             proxies: Proxies::from_environment(lookup)?,
-            ha_enabled: settings.take_bool("ha_enabled")?.unwrap_or(true),
+            ha_enabled: settings.require_bool("ha_enabled")?,
             max_parallel: settings
-                .take_limit("max_parallel")?
-                .unwrap_or(PARALLEL)
+                .require_with("max_parallel", Settings::take_limit)?
                 .min(PARALLEL_MAX),
-            max_txn_ops: take_within(&mut settings, "max_txn_ops", TXN_OPS..=128)?
-                .unwrap_or(TXN_OPS),
-            max_request_bytes: settings.take_size("max_request_bytes")?.unwrap_or(REQUEST_BYTES),
+            max_txn_ops: settings.require_with("max_txn_ops", take_txn_ops)?,
+            max_request_bytes: settings.require_with("max_request_bytes", Settings::take_size)?,
             warnings: take_warnings(&mut settings)?,
         };
         settings.finish()?;
-        if !(REQUEST_BYTES..=32 << 20).contains(&config.max_request_bytes) {
+        if !(512 << 10..=32 << 20).contains(&config.max_request_bytes) {
             return invalid("max_request_bytes", "must be from 524288 to 33554432");
         }
         if !config.address.has_tls() && config.tls != Tls::default() {
@@ -162,7 +191,8 @@ impl Scope {
 impl Address {
     fn from_settings(settings: &mut Settings, variable: Environment<'_>) -> Result<Self> {
         let text = settings.take_filled("address").or_else(|| variable("CONSUL_HTTP_ADDR"));
-        let text = text.as_deref().unwrap_or(ADDRESS).trim();
+        let text = text.map_or_else(|| settings.require("address"), Ok)?;
+        let text = text.trim();
         let known = |text: &str| ["http", "https"].into_iter().find(|scheme| *scheme == text);
         let scheme = settings.take_parsed("scheme", "\"http\" or \"https\"", known)?;
         let has_ssl = variable("CONSUL_HTTP_SSL").and_then(|it| units::boolean(&it)) == Some(true);
@@ -223,19 +253,21 @@ impl Tls {
         let is_1_3 = |text: &str| {
             ["tls10", "tls11", "tls12", "tls13"].contains(&text).then_some(text == "tls13")
         };
-        let version = settings.take_parsed("tls_min_version", "\"tls12\" or \"tls13\"", is_1_3)?;
+        let needs_version_1_3 = settings.require_with("tls_min_version", |settings, name| {
+            settings.take_parsed(name, "\"tls12\" or \"tls13\"", is_1_3)
+        })?;
         Ok(Self {
             ca_file,
             ca_path: variable("CONSUL_CAPATH").map(PathBuf::from),
             identity,
-            skips_verification: settings.take_bool("tls_skip_verify")?.unwrap_or(false),
-            needs_version_1_3: version.unwrap_or(false),
+            skips_verification: settings.require_bool("tls_skip_verify")?,
+            needs_version_1_3,
         })
     }
 }
 
 fn take_path(settings: &mut Settings) -> Result<String> {
-    let path = settings.take("path").unwrap_or_else(|| "vault/".to_owned());
+    let path = settings.require("path")?;
     match path.trim_matches('/') {
         "" => Ok(String::new()),
         path if path.len() <= PATH_BYTES_MAX && key::check_key(path).is_ok() => {
@@ -245,13 +277,9 @@ fn take_path(settings: &mut Settings) -> Result<String> {
     }
 }
 
-fn take_within(
-    settings: &mut Settings,
-    name: &str,
-    range: RangeInclusive<usize>,
-) -> Result<Option<usize>> {
-    let expected = format!("a number from {} to {}", range.start(), range.end());
-    settings.take_parsed(name, &expected, |text| text.parse().ok().filter(|it| range.contains(it)))
+fn take_txn_ops(settings: &mut Settings, name: &str) -> Result<Option<usize>> {
+    let parse = |text: &str| text.parse().ok().filter(|it| (64..=128).contains(it));
+    settings.take_parsed(name, "a number from 64 to 128", parse)
 }
 
 /// Removes the settings that have no effect, and returns the warnings about them.
@@ -262,7 +290,7 @@ fn take_warnings(settings: &mut Settings) -> Result<Vec<String>> {
         warnings
             .push("the setting \"consistency_mode\" has no effect: all reads are strong".into());
     }
-    if settings.take_bool("disable_registration")? != Some(true) {
+    if !settings.require_bool("disable_registration")? {
         warnings.push(format!(
             "unlike in Vault, {NO_SERVICE}; add the stanza service_registration \"consul\" if \
              clients need vault.service.consul, and set disable_registration = true in the storage \

@@ -29,5 +29,6 @@ plugin_api::export! {
         kinds: [storage, ha_lock],
         license: "Apache-2.0",
         description: "Storage and HA lock in the KV store of Consul.",
-    }
+    },
+    declaration = config::DECLARATION,
 }

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use plugin_api::{
-    EnvironmentLookup, Op, Opened, Properties, Provider, Result, Settings, Storage, async_trait,
+    Declaration, EnvironmentLookup, Op, Opened, Provider, Result, Settings, Storage, async_trait,
 };
 use record_lock::RecordLock;
 
@@ -32,8 +32,8 @@ impl Provider for ConsulProvider {
         "consul"
     }
 
-    fn properties(&self) -> Properties {
-        Properties::default().with_lock_by_default()
+    fn declaration(&self) -> Declaration {
+        crate::config::DECLARATION
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {

@@ -2,22 +2,52 @@
 
 use std::path::Path;
 
-use cloud::{Http, aws, cache::Cache};
+use cloud::{
+    Http, aws,
+    cache::Cache,
+    settings::{ACCESS_KEY, CA_FILE, SECRET_KEY, SESSION_TOKEN},
+};
 use outbound::Proxies;
-use plugin_api::{EnvironmentLookup, Result, Settings, settings::invalid, units};
+use plugin_api::{
+    Declaration, EnvironmentLookup, Result, Setting, Settings,
+    settings::{asked, invalid, optional},
+};
 
-const DEFAULT_TABLE: &str = "vault-dynamodb-backend";
-const DEFAULT_REGION: &str = "us-east-1";
-/// Capacity units of a provisioned table for which the stanza names none.
-const DEFAULT_CAPACITY: u64 = 5;
-const DEFAULT_PARALLEL: usize = 128;
 const PARALLEL_MAX: usize = 4_096;
-const DEFAULT_RETRIES: u32 = 5;
 const RETRIES_MAX: u32 = 100;
 /// Maximum length of the name of a table, in bytes.
 const TABLE_BYTES_MAX: usize = 255;
 const WITHOUT_EFFECT: [(&str, &str); 1] =
     [("dynamodb_allow_updates", "the server never changes the capacity of an existing table")];
+
+pub(crate) const DECLARATION: Declaration =
+    Declaration::new("A table in Amazon DynamoDB that all nodes share.", SETTINGS);
+
+const SETTINGS: &[Setting] = &[
+    asked("table", "The table, which is created if it is missing.").or("vault-dynamodb-backend"),
+    asked("region", "The AWS region of the table.").or("us-east-1"),
+    ACCESS_KEY,
+    SECRET_KEY,
+    SESSION_TOKEN,
+    optional("endpoint", "A URL that replaces the regional endpoint."),
+    optional("ha_enabled", "Enables the HA lock.").or("false"),
+    optional(
+        "billing_mode",
+        "A new table's capacity mode. Defaults to `PAY_PER_REQUEST`, or to `PROVISIONED` if a \
+         capacity is set.",
+    ),
+    optional("read_capacity", "The provisioned read units of a new table.").or("5"),
+    optional("write_capacity", "The provisioned write units of a new table.").or("5"),
+    optional("skip_create_table", "Fails at startup if the table is missing.").or("false"),
+    optional("max_parallel", "The maximum number of concurrent requests, excluding the HA lock's.")
+        .or("128"),
+    optional(
+        "dynamodb_max_retries",
+        "Retries after a network error or 5xx status, up to 100. Commits get five times as many.",
+    )
+    .or("5"),
+    CA_FILE,
+];
 
 /// The checked settings, and the HTTP client that they describe.
 pub(crate) struct Config {
@@ -42,15 +72,15 @@ impl Config {
         mut settings: Settings,
         environment: &EnvironmentLookup,
     ) -> Result<Self> {
+        settings.declare(SETTINGS);
         let variable = |name: &str| environment(name).filter(|value| !value.is_empty());
         let region = settings.take_filled("region").or_else(|| variable("AWS_REGION"));
         let region = region.or_else(|| variable("AWS_DEFAULT_REGION"));
-        let region = region.as_deref().unwrap_or(DEFAULT_REGION).trim().to_owned();
+        let region = region.map_or_else(|| settings.require("region"), Ok)?.trim().to_owned();
         aws::check_region(&region)?;
-        let fips = variable("AWS_USE_FIPS_ENDPOINT").and_then(|it| units::boolean(&it));
         let url = match endpoint(&mut settings, &variable) {
             Some((url, source)) => cloud::endpoint(url.trim(), source, &["https", "http"])?,
-            None => aws::url("dynamodb", &region, fips == Some(true), false),
+            None => aws::EndpointVariant::of(&variable).url("dynamodb", &region),
         };
         let (ca_file, source) = match settings.take_filled("tls_ca_file") {
             Some(file) => (Some(file), "the setting \"tls_ca_file\""),
@@ -61,18 +91,19 @@ impl Config {
         // A client remembers its last refusal, so the requests for credentials have their own.
         let login = Http::with_trust(trust.clone(), proxies.clone())?;
         // As in Vault, 0 means the default number of requests, and -1 that of retries.
-        let parallel = settings.take_limit("max_parallel")?;
-        let retries = settings.take_number::<i32>("dynamodb_max_retries")?;
-        let retries = retries.and_then(|it| u32::try_from(it).ok());
+        let parallel = settings.require_with("max_parallel", Settings::take_limit)?;
+        let retries = settings.require_with("dynamodb_max_retries", |settings, name| {
+            Ok(settings.take_number::<i32>(name)?.and_then(|it| u32::try_from(it).ok()))
+        })?;
         let config = Self {
             table: table(&mut settings)?,
             url: format!("{url}/"),
             http: Http::with_trust(trust, proxies)?,
             capacity: capacity(&mut settings)?,
-            creates_table: settings.take_bool("skip_create_table")? != Some(true),
-            ha_enabled: settings.take_bool("ha_enabled")? == Some(true),
-            max_parallel: parallel.unwrap_or(DEFAULT_PARALLEL).min(PARALLEL_MAX),
-            max_retries: retries.unwrap_or(DEFAULT_RETRIES).min(RETRIES_MAX),
+            creates_table: !settings.require_bool("skip_create_table")?,
+            ha_enabled: settings.require_bool("ha_enabled")?,
+            max_parallel: parallel.min(PARALLEL_MAX),
+            max_retries: retries.min(RETRIES_MAX),
             warnings: settings.take_without_effect(&WITHOUT_EFFECT),
             credentials: aws::storage_credentials(&mut settings, environment, &region, login)
                 .await?,
@@ -94,8 +125,8 @@ fn endpoint(
 }
 
 fn table(settings: &mut Settings) -> Result<String> {
-    let name = settings.take_filled("table");
-    let name = name.as_deref().unwrap_or(DEFAULT_TABLE).trim();
+    let name = settings.require_filled("table")?;
+    let name = name.trim();
     let is_valid = (3..=TABLE_BYTES_MAX).contains(&name.len())
         && name.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
     if is_valid {
@@ -108,13 +139,18 @@ fn table(settings: &mut Settings) -> Result<String> {
 /// so the table has on-demand capacity unless a setting asks for provisioned capacity.
 fn capacity(settings: &mut Settings) -> Result<Option<[u64; 2]>> {
     let mut units = |name| settings.take_number::<u64>(name).map(|it| it.filter(|it| *it > 0));
-    let units = [units("read_capacity")?, units("write_capacity")?];
+    let read = units("read_capacity")?;
+    let write = units("write_capacity")?;
     let parse = |text: &str| match text.to_ascii_uppercase().as_str() {
         "PROVISIONED" => Some(true),
         "PAY_PER_REQUEST" => Some(false),
         _ => None,
     };
     let mode = settings.take_parsed("billing_mode", "PROVISIONED or PAY_PER_REQUEST", parse)?;
-    let is_provisioned = mode.unwrap_or_else(|| units.iter().any(Option::is_some));
-    Ok(is_provisioned.then(|| units.map(|it| it.unwrap_or(DEFAULT_CAPACITY))))
+    let is_provisioned = mode.unwrap_or(read.or(write).is_some());
+
+    let mut default = |name| settings.require_with(name, Settings::take_number);
+    let units =
+        [read.unwrap_or(default("read_capacity")?), write.unwrap_or(default("write_capacity")?)];
+    Ok(is_provisioned.then_some(units))
 }

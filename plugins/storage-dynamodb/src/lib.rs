@@ -32,5 +32,6 @@ plugin_api::export! {
         kinds: [storage, ha_lock],
         license: "Apache-2.0",
         description: "Storage and HA lock in a table of Amazon DynamoDB.",
-    }
+    },
+    declaration = config::DECLARATION,
 }

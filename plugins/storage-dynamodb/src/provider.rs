@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use plugin_api::{
-    Account, EnvironmentLookup, Existing, Opened, Provider, Result, Settings, async_trait,
+    Account, Declaration, EnvironmentLookup, Existing, Opened, Provider, Result, Settings,
+    async_trait,
 };
 use record_lock::RecordLock;
 
@@ -34,6 +35,10 @@ impl DynamodbProvider {
 impl Provider for DynamodbProvider {
     fn name(&self) -> &str {
         "dynamodb"
+    }
+
+    fn declaration(&self) -> Declaration {
+        crate::config::DECLARATION
     }
 
     fn account(&self, settings: Settings) -> Result<Option<Account>> {

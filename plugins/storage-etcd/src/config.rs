@@ -3,15 +3,10 @@
 use std::{path::PathBuf, time::Duration};
 
 use plugin_api::{
-    Result, Secret, Settings, duration,
-    settings::{invalid, with_default_host},
+    Declaration, Result, Secret, Setting, Settings, duration,
+    settings::{asked, invalid, optional, with_default_host},
 };
 
-/// Address of etcd if none is set.
-const ADDRESS: &str = "http://127.0.0.1:2379";
-/// Default values of etcd's options `--max-txn-ops` and `--max-request-bytes`.
-const TXN_OPS_MAX: usize = 128;
-const REQUEST_BYTES_MAX: usize = 3 << 19;
 /// Valid values for the setting `max_request_bytes`. The lower limit leaves space for an entry.
 const REQUEST_BYTES_RANGE: std::ops::RangeInclusive<usize> = (256 << 10)..=(32 << 20);
 
@@ -22,6 +17,33 @@ const WITHOUT_EFFECT: [(&str, &str); 5] = [
     ("max_send_size", "\"max_request_bytes\" limits the size of requests"),
     ("discovery_srv", "\"address\" lists the members"),
     ("discovery_srv_name", "\"address\" lists the members"),
+];
+
+pub(crate) const DECLARATION: Declaration =
+    Declaration::new("An etcd cluster that all nodes share.", SETTINGS);
+
+const SETTINGS: &[Setting] = &[
+    asked("address", "The URLs of the members, separated by commas.").or("http://127.0.0.1:2379"),
+    asked("path", "The prefix of all keys.").or("/vault/"),
+    asked("username", "The username, if etcd requires authentication."),
+    asked("password", "The user's password.").secret(),
+    asked("tls_ca_file", "A CA file to use instead of the system trust store."),
+    asked("tls_cert_file", "A client certificate file, if etcd requires one."),
+    asked("tls_key_file", "The client certificate's key file."),
+    optional("ha_enabled", "Enables the HA lock.").or("false"),
+    optional(
+        "sync",
+        "Also uses the members that etcd reports. Disable it behind a load balancer or \
+         `etcd grpc-proxy`.",
+    )
+    .or("true"),
+    optional(
+        "request_timeout",
+        "The time that a member has for one request. A new connection has three times as long.",
+    )
+    .or("5s"),
+    optional("max_txn_ops", "The value of etcd's `--max-txn-ops`.").or("128"),
+    optional("max_request_bytes", "The value of etcd's `--max-request-bytes`.").or("1572864"),
 ];
 
 /// The settings of the `etcd` storage.
@@ -61,6 +83,7 @@ pub(crate) struct Tls {
 impl Config {
     /// Reads the storage's settings. Fails if one is unknown or invalid.
     pub(crate) fn from_settings(mut settings: Settings) -> Result<Self> {
+        settings.declare(SETTINGS);
         let address = settings.take("address");
         if address.is_none() && settings.take("discovery_srv").is_some() {
             return invalid("discovery_srv", "is not supported; list the members in \"address\"");
@@ -79,18 +102,15 @@ impl Config {
         let tls = Tls::from_settings(&mut settings)?;
         let scheme = if tls == Tls::default() { "http" } else { "https" };
         let config = Self {
-            endpoints: endpoints(address.as_deref().unwrap_or(ADDRESS), scheme)?,
-            path: settings.take("path").unwrap_or_else(|| "/vault/".to_owned()),
-            ha_enabled: settings.take_bool("ha_enabled")?.unwrap_or(false),
-            sync: settings.take_bool("sync")?.unwrap_or(true),
+            endpoints: endpoints(&address.unwrap_or(settings.require("address")?), scheme)?,
+            path: settings.require("path")?,
+            ha_enabled: settings.require_bool("ha_enabled")?,
+            sync: settings.require_bool("sync")?,
             credentials: credentials(&mut settings)?,
             tls,
-            request_timeout: take_duration(&mut settings, "request_timeout")?
-                .unwrap_or(Duration::from_secs(5)),
-            max_txn_ops: settings.take_number("max_txn_ops")?.unwrap_or(TXN_OPS_MAX),
-            max_request_bytes: settings
-                .take_size("max_request_bytes")?
-                .unwrap_or(REQUEST_BYTES_MAX),
+            request_timeout: settings.require_with("request_timeout", take_duration)?,
+            max_txn_ops: settings.require_with("max_txn_ops", Settings::take_number)?,
+            max_request_bytes: settings.require_with("max_request_bytes", Settings::take_size)?,
         };
         settings.finish()?;
         if let Some(url) = config.unprotected_endpoint() {

@@ -33,5 +33,6 @@ plugin_api::export! {
         kinds: [storage, storage_changes, ha_lock],
         license: "Apache-2.0",
         description: "Storage and HA lock on an etcd cluster.",
-    }
+    },
+    declaration = config::DECLARATION,
 }

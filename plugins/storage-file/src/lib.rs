@@ -24,5 +24,6 @@ plugin_api::export! {
         kinds: [storage],
         license: "Apache-2.0",
         description: "One file per key in a folder, as Vault and OpenBao lay them out.",
-    }
+    },
+    declaration = config::DECLARATION,
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use plugin_api::{
-    Capabilities, Check, Entry, Error, ErrorKind, Existing, Op, Opened, Page, Placement,
-    Properties, Provider, Result, Settings, Storage, Version, Write, key,
+    Capabilities, Check, Declaration, Entry, Error, ErrorKind, Existing, Op, Opened, Page,
+    Provider, Result, Settings, Storage, Version, Write, key,
 };
 
 use crate::{
@@ -42,12 +42,8 @@ impl Provider for FileProvider {
         "file"
     }
 
-    fn properties(&self) -> Properties {
-        // The engine merges concurrent batches itself.
-        Properties::new(Placement::Local)
-            .with_directory("path")
-            .with_spare_directory("_")
-            .without_group_commit()
+    fn declaration(&self) -> Declaration {
+        crate::config::DECLARATION
     }
 
     /// Fails if Vault or OpenBao have initialized the folder.

@@ -15,5 +15,6 @@ plugin_api::export! {
         kinds: [ha_lock],
         license: "Apache-2.0",
         description: "HA lock on a Lease object of Kubernetes.",
-    }
+    },
+    declaration = provider::DECLARATION,
 }

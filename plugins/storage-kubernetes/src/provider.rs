@@ -4,8 +4,9 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use kubernetes::Client;
 use plugin_api::{
-    EnvironmentLookup, Error, ErrorKind, Op, Opened, Provider, Result, Settings, async_trait,
-    settings::invalid,
+    Declaration, EnvironmentLookup, Error, ErrorKind, Op, Opened, Provider, Result, Setting,
+    Settings, async_trait,
+    settings::{asked, invalid},
 };
 use record_lock::{RecordLock, Records};
 use tokio::task::spawn_blocking;
@@ -16,6 +17,15 @@ use crate::leases::{Leases, SERVER_LOCK};
 const OPEN_TIMEOUT: Duration = Duration::from_secs(15);
 /// Maximum length of `lease_name`. The names of other locks add a suffix to it.
 const NAME_BYTES_MAX: usize = 200;
+
+pub(crate) const DECLARATION: Declaration =
+    Declaration::new("A Kubernetes Lease object, as the HA lock only.", SETTINGS);
+
+const SETTINGS: &[Setting] = &[
+    asked("lease_name", "The name of the Lease; each cluster needs its own.").or("strongroom"),
+    asked("namespace", "The Lease's namespace, if not the pod's or the kubeconfig context's."),
+    asked("kubeconfig", "A kubeconfig file, if the server does not run in a pod."),
+];
 
 /// Provider of the HA lock `kubernetes`.
 pub struct KubernetesProvider {
@@ -49,10 +59,16 @@ impl Provider for KubernetesProvider {
         "kubernetes"
     }
 
+    fn declaration(&self) -> Declaration {
+        DECLARATION
+    }
+
     async fn open(&self, mut settings: Settings) -> Result<Opened> {
+        settings.declare(SETTINGS);
         let expected = "a name of at most 200 lower-case letters, digits and \"-\"";
         let parse = |text: &str| is_name(text).then(|| text.to_owned());
-        let name = settings.take_parsed("lease_name", expected, parse)?;
+        let name = settings
+            .require_with("lease_name", |it, name| it.take_parsed(name, expected, parse))?;
         let namespace = settings.take_parsed("namespace", expected, parse)?;
         let kubeconfig = settings.take_filled("kubeconfig").map(PathBuf::from);
         if settings.take_bool("ha_enabled")? == Some(false) {
@@ -63,8 +79,7 @@ impl Provider for KubernetesProvider {
         let Some(namespace) = namespace.or_else(|| client.namespace().map(str::to_owned)) else {
             return invalid("namespace", "is missing, and the credentials name none; set it");
         };
-        let leases =
-            Leases { client, namespace, name: name.unwrap_or_else(|| "strongroom".into()) };
+        let leases = Leases { client, namespace, name };
         // A missing permission must show at the start, and not only after the node is unsealed.
         leases.read(Op::within(OPEN_TIMEOUT), SERVER_LOCK).await?;
         Ok(Opened { ha_lock: Some(Arc::new(RecordLock::new(leases))), ..Opened::default() })

@@ -3,22 +3,55 @@
 use std::{net::Ipv6Addr, path::PathBuf, time::Duration};
 
 use plugin_api::{
-    Result, Settings,
-    settings::{invalid, with_default_host},
+    Declaration, Result, Setting, Settings,
+    settings::{asked, invalid, optional, required, with_default_host},
 };
 use watched::Credential;
 
 use crate::sql::identifier;
 
 const DEFAULT_PORT: u16 = 3306;
-/// Default of `max_parallel`. The database accepts 151 connections by default.
-const CONNECTIONS: u32 = 64;
-/// Default of `max_idle_connections`.
-const IDLE_CONNECTIONS: usize = 32;
 /// Maximum value of `max_parallel`. No database server accepts more connections.
 const CONNECTIONS_MAX: u32 = 100_000;
 /// Maximum length of the name of a database or table, in characters.
 const NAME_CHARS_MAX: usize = 64;
+
+pub(crate) const DECLARATION: Declaration =
+    Declaration::new("A MySQL or MariaDB database that all nodes share.", SETTINGS);
+
+const SETTINGS: &[Setting] = &[
+    asked("address", "The host and port of the primary server.").or("127.0.0.1:3306"),
+    required("username", "The database username."),
+    asked("password", "The password, or env://NAME or file://PATH.").secret(),
+    asked("database", "The database, which is created if it is missing.").or("vault"),
+    asked("tls_ca_file", "The database server's CA file; setting it enables TLS."),
+    optional("tls_cert_file", "A client certificate file, if the user needs one."),
+    optional("tls_key_file", "The client certificate's key file."),
+    optional("tls_server_name", "The name in the server's certificate, if it is not the host."),
+    optional(
+        "plaintext_connection_allowed",
+        "Without TLS, `true` silences the warning, and `false` prevents startup.",
+    ),
+    optional("table", "The table for the entries.").or("vault"),
+    optional("lock_table", "The table for the locks, by default `table` followed by `_lock`."),
+    optional("ha_enabled", "Enables the HA lock.").or("false"),
+    optional(
+        "skip_create_table",
+        "Leaves the schema alone. If a table is missing, startup fails and prints the SQL.",
+    )
+    .or("false"),
+    // The database accepts 151 connections by default.
+    optional("max_parallel", "The connection limit. The HA lock uses two more.").or("64"),
+    optional(
+        "max_idle_connections",
+        "The idle connection limit. All but one close after 10 s. A negative number keeps none.",
+    )
+    .or("32"),
+    optional(
+        "max_connection_lifetime",
+        "Seconds until a connection is replaced; unlimited by default.",
+    ),
+];
 
 /// The settings of the `mysql` storage.
 pub(crate) struct Config {
@@ -63,16 +96,14 @@ pub(crate) struct Limits {
 impl Config {
     /// Reads the storage's settings. Fails if one is missing, unknown or invalid.
     pub(crate) fn from_settings(mut settings: Settings) -> Result<Self> {
+        settings.declare(SETTINGS);
         let login = take_login(&mut settings)?;
         let limits = take_limits(&mut settings)?;
-        let mut name = |setting, default: &str| {
-            settings.take_filled(setting).unwrap_or_else(|| default.to_owned())
-        };
-        let database = quoted("database", &name("database", "vault"))?;
-        let table = name("table", "vault");
-        let lock_table = name("lock_table", &format!("{table}_lock"));
+        let database = quoted("database", &settings.require_filled("database")?)?;
+        let table = settings.require_filled("table")?;
+        let lock_table = settings.take_filled("lock_table").unwrap_or(format!("{table}_lock"));
         let qualified = |setting, name| quoted(setting, name).map(|it| format!("{database}.{it}"));
-        let has_lock = settings.take_bool("ha_enabled")?.unwrap_or_default();
+        let has_lock = settings.require_bool("ha_enabled")?;
         if has_lock && lock_table == table {
             return invalid("lock_table", "must name another table than \"table\"");
         }
@@ -82,7 +113,7 @@ impl Config {
             table: qualified("table", &table)?,
             lock_table: has_lock.then(|| qualified("lock_table", &lock_table)).transpose()?,
             database,
-            creates_tables: !settings.take_bool("skip_create_table")?.unwrap_or_default(),
+            creates_tables: !settings.require_bool("skip_create_table")?,
         };
         settings.finish()?;
         Ok(config)
@@ -91,21 +122,16 @@ impl Config {
 
 /// Takes the host and the port of the database server.
 pub(crate) fn take_address(settings: &mut Settings) -> Result<(String, u16)> {
-    let address = settings.take_filled("address").map(|text| with_default_host(text.trim()));
-    match parse_address(address.as_deref().unwrap_or("127.0.0.1")) {
+    match parse_address(&with_default_host(settings.require_filled("address")?.trim())) {
         Some(parsed) => Ok(parsed),
         // The error does not repeat the value, which may be a URL with a password.
         None => invalid("address", "must be HOST or HOST:PORT, such as \"db.example.com:3306\""),
     }
 }
 
-pub(crate) fn take_username(settings: &mut Settings) -> Result<String> {
-    settings.take_filled("username").map_or_else(|| invalid("username", "is missing; set it"), Ok)
-}
-
 fn take_login(settings: &mut Settings) -> Result<Login> {
     let (host, port) = take_address(settings)?;
-    let username = take_username(settings)?;
+    let username = settings.require_filled("username")?;
     let password = Credential::take(settings, "password", &|name| std::env::var(name).ok())?;
     let tls = take_tls(settings)?;
     if password.is_none() && tls.as_ref().is_none_or(|tls| tls.identity.is_none()) {
@@ -164,16 +190,13 @@ fn take_tls(settings: &mut Settings) -> Result<Option<Tls>> {
 
 /// Takes the limits of the pool. Zero and negative numbers have the meaning that Vault gives them.
 fn take_limits(settings: &mut Settings) -> Result<Limits> {
-    let mut number = |name| settings.take_number::<i64>(name).map(Option::unwrap_or_default);
-    let connections = match number("max_parallel")? {
-        ..=0 => CONNECTIONS,
-        count => u32::try_from(count).unwrap_or(u32::MAX).min(CONNECTIONS_MAX),
-    };
-    let idle = match number("max_idle_connections")? {
-        0 => IDLE_CONNECTIONS,
-        count => usize::try_from(count).unwrap_or_default(),
-    };
-    let lifetime = match number("max_connection_lifetime")? {
+    let connections = settings.require_with("max_parallel", Settings::take_limit)?;
+    let connections = u32::try_from(connections).unwrap_or(u32::MAX).min(CONNECTIONS_MAX);
+    let idle = settings.require_with("max_idle_connections", |settings, name| {
+        let count = settings.take_number::<i64>(name)?.filter(|count| *count != 0);
+        Ok(count.map(|count| usize::try_from(count).unwrap_or_default()))
+    })?;
+    let lifetime = match settings.take_number::<i64>("max_connection_lifetime")?.unwrap_or(0) {
         ..=0 => Duration::MAX,
         seconds => Duration::from_secs(seconds.unsigned_abs()),
     };

@@ -30,5 +30,6 @@ plugin_api::export! {
         kinds: [storage, ha_lock],
         license: "Apache-2.0",
         description: "Storage and HA lock in the tables of a MySQL or MariaDB database.",
-    }
+    },
+    declaration = config::DECLARATION,
 }

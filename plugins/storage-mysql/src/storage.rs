@@ -11,13 +11,13 @@ use std::{
 
 use async_trait::async_trait;
 use plugin_api::{
-    Account, Capabilities, Check, Entry, Error, Existing, HaLock, Op, Opened, Page, Provider,
-    Result, Settings, Storage, Version, Write, key,
+    Account, Capabilities, Check, Declaration, Entry, Error, Existing, HaLock, Op, Opened, Page,
+    Provider, Result, Settings, Storage, Version, Write, key,
 };
 
 use crate::{
     batch::{self, Batch},
-    config::{Config, take_address, take_username},
+    config::{Config, DECLARATION, take_address},
     connector::Connector,
     list::Listing,
     lock::MysqlLock,
@@ -68,9 +68,14 @@ impl Provider for MysqlProvider {
         "mysql"
     }
 
+    fn declaration(&self) -> Declaration {
+        DECLARATION
+    }
+
     fn account(&self, mut settings: Settings) -> Result<Option<Account>> {
+        settings.declare(DECLARATION.settings);
         let (host, port) = take_address(&mut settings)?;
-        let user = take_username(&mut settings)?;
+        let user = settings.require_filled("username")?;
         Ok(Some(Account::Database { user, hosts: vec![(host, port)] }))
     }
 

@@ -1,11 +1,12 @@
 //! The settings of the stanza `storage "postgresql" { … }`.
 
-use plugin_api::{Result, Secret, Settings};
+use plugin_api::{
+    Declaration, Result, Secret, Setting, Settings,
+    settings::{optional, required},
+};
 
 use crate::{error::invalid, query::Tables};
 
-/// Default of `max_parallel`. PostgreSQL accepts 100 connections by default.
-const CONNECTIONS_MAX: u32 = 64;
 /// Maximum length of a configured table name. Names derived from it are longer, and PostgreSQL cuts
 /// names after 63 bytes.
 const TABLE_NAME_BYTES_MAX: usize = 55;
@@ -28,6 +29,28 @@ const MISPLACED: [(&str, &str); 9] = [
     ("tls_key_file", "sslkey"),
 ];
 
+pub(crate) const DECLARATION: Declaration =
+    Declaration::new("A PostgreSQL database that all nodes share.", SETTINGS);
+
+const SETTINGS: &[Setting] = &[
+    required(
+        "connection_url",
+        "The database, such as postgres://USER:PASSWORD@HOST/DATABASE?sslmode=verify-full.",
+    )
+    .secret(),
+    optional("table", "The table for the entries.").or("openbao_kv_store"),
+    optional("ha_table", "The table for the locks.").or("openbao_ha_locks"),
+    optional("ha_enabled", "Enables the HA lock.").or("false"),
+    optional(
+        "skip_create_table",
+        "Leaves the schema alone. If a table is missing, startup fails and prints the SQL.",
+    )
+    .or("false"),
+    // PostgreSQL accepts 100 connections by default.
+    optional("max_parallel", "The connection limit. The HA lock uses two more.").or("64"),
+    optional("max_idle_connections", "The idle connection limit. All but one close after 10 s."),
+];
+
 /// The settings of the `postgresql` storage.
 pub(crate) struct Config {
     pub(crate) url: Secret<String>,
@@ -46,25 +69,22 @@ pub(crate) struct Config {
 impl Config {
     /// Reads the storage's settings. Fails if one is missing, unknown or invalid.
     pub(crate) fn from_settings(mut settings: Settings) -> Result<Self> {
+        settings.declare(SETTINGS);
         let url = Secret::new(take_url(&mut settings)?);
         refuse_lost_protection(&mut settings)?;
         let entries = take_table(&mut settings, "table")?;
-        let locks = take_table(&mut settings, "ha_table")?;
-        let connections_max = settings.take_limit("max_parallel")?;
+        let locks = settings.require_with("ha_table", take_table)?;
+        let connections_max = settings.require_with("max_parallel", Settings::take_limit)?;
         let idle_max = settings.take_number::<i128>("max_idle_connections")?;
         let config = Self {
             url,
-            tables: Tables::new(
-                entries.as_deref().unwrap_or("openbao_kv_store"),
-                locks.as_deref().unwrap_or("openbao_ha_locks"),
-            ),
             has_default_table: entries.is_none(),
-            ha_enabled: settings.take_bool("ha_enabled")?.unwrap_or_default(),
-            connections_max: connections_max
-                .map_or(CONNECTIONS_MAX, |it| u32::try_from(it).unwrap_or(u32::MAX)),
+            tables: Tables::new(&entries.unwrap_or(settings.require("table")?), &locks),
+            ha_enabled: settings.require_bool("ha_enabled")?,
+            connections_max: u32::try_from(connections_max).unwrap_or(u32::MAX),
             // As in Vault, a negative number keeps no connection.
             idle_max: idle_max.map_or(usize::MAX, |it| usize::try_from(it).unwrap_or_default()),
-            creates_tables: !settings.take_bool("skip_create_table")?.unwrap_or_default(),
+            creates_tables: !settings.require_bool("skip_create_table")?,
         };
         for warning in settings.take_without_effect(&WITHOUT_EFFECT) {
             tracing::warn!("storage \"postgresql\": {warning}");

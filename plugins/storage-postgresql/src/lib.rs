@@ -36,5 +36,6 @@ plugin_api::export! {
         kinds: [storage, ha_lock],
         license: "Apache-2.0",
         description: "Storage and HA lock in the tables of a PostgreSQL database.",
-    }
+    },
+    declaration = config::DECLARATION,
 }

@@ -8,8 +8,8 @@ use std::sync::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use plugin_api::{
-    Account, Capabilities, Check, Entry, EnvironmentLookup, Error, ErrorKind, Existing, HaLock, Op,
-    Opened, Page, Provider, Result, Settings, Storage, Version, Write, key,
+    Account, Capabilities, Check, Declaration, Entry, EnvironmentLookup, Error, ErrorKind,
+    Existing, HaLock, Op, Opened, Page, Provider, Result, Settings, Storage, Version, Write, key,
 };
 use tokio_postgres::{Row, types::FromSqlOwned};
 
@@ -81,6 +81,10 @@ impl PostgresqlProvider {
 impl Provider for PostgresqlProvider {
     fn name(&self) -> &str {
         "postgresql"
+    }
+
+    fn declaration(&self) -> Declaration {
+        crate::config::DECLARATION
     }
 
     fn account(&self, mut settings: Settings) -> Result<Option<Account>> {

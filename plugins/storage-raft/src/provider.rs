@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use plugin_api::{
-    Capabilities, Error, ErrorKind, Existing, Opened, Placement, Properties, Provider, Result,
-    Settings, Transport, async_trait,
+    Capabilities, Declaration, Error, ErrorKind, Existing, Opened, Provider, Result, Settings,
+    Transport, async_trait,
 };
 
 use crate::{
@@ -25,11 +25,8 @@ impl Provider for RaftProvider {
         "raft"
     }
 
-    fn properties(&self) -> Properties {
-        Properties::new(Placement::Clustered)
-            .with_directory("path")
-            .with_subdirectory("raft")
-            .with_spare_directory("")
+    fn declaration(&self) -> Declaration {
+        crate::settings::DECLARATION
     }
 
     fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {

@@ -3,7 +3,11 @@
 use std::{fmt::Display, path::PathBuf, time::Duration};
 
 use backoff::AdaptiveTimeout;
-use plugin_api::{Result, Settings, transport::MESSAGE_BYTES_MAX};
+use plugin_api::{
+    Declaration, Placement, Properties, Result, Setting, Settings,
+    settings::{optional, required},
+    transport::MESSAGE_BYTES_MAX,
+};
 
 /// Settings of Vault and OpenBao that this provider accepts, although it does not need them.
 const WITHOUT_EFFECT: [(&str, &str); 9] = [
@@ -29,6 +33,34 @@ pub(crate) const HEARTBEAT: Duration = Duration::from_millis(100);
 /// The shortest and the longest timeout and promise of any node, whatever its release and settings.
 pub(crate) const TIMEOUT_MIN: Duration = Duration::from_millis(600);
 pub(crate) const TIMEOUT_MAX: Duration = Duration::from_secs(6);
+
+pub(crate) const DECLARATION: Declaration =
+    Declaration::new("The nodes store the data themselves and replicate it.", SETTINGS)
+        .with_properties(
+            Properties::new(Placement::Clustered)
+                .with_directory("path")
+                .with_subdirectory("raft")
+                .with_spare_directory(""),
+        );
+
+const SETTINGS: &[Setting] = &[
+    required("path", "The data directory."),
+    optional("node_id", "The node's permanent name, by default derived from its key."),
+    optional(
+        "performance_multiplier",
+        "Multiplies the shortest election and lease times, and may differ between nodes. 0 \
+         means 1, and values above 10 mean 10.",
+    )
+    .or("1"),
+    optional(
+        "trailing_logs",
+        "The log entries kept for absent nodes. A node further behind gets a snapshot.",
+    )
+    .or("10000"),
+    optional("max_entry_size", "The maximum size of a value in bytes.").or("1048576"),
+    optional("max_transaction_size", "The maximum size of a request's writes in bytes.")
+        .or("8388608"),
+];
 
 /// The settings of a Raft node.
 #[derive(Clone, Debug)]
@@ -68,16 +100,18 @@ impl Timing {
 
 impl RaftSettings {
     pub(crate) fn read(mut settings: Settings) -> Result<Self> {
+        settings.declare(SETTINGS);
         let path = PathBuf::from(settings.require("path")?);
         let node_id = settings.take_filled("node_id");
         // As in Vault, 0 means the default.
-        let factor = settings.take_number::<u32>("performance_multiplier")?.unwrap_or(1).max(1);
+        let factor =
+            settings.require_with("performance_multiplier", Settings::take_number::<u32>)?.max(1);
         let read = Self {
             path,
             node_id,
-            trailing_logs: settings.take_number("trailing_logs")?.unwrap_or(10_000),
-            max_entry_bytes: size(&mut settings, "max_entry_size", 1 << 20)?,
-            max_batch_bytes: size(&mut settings, "max_transaction_size", 8 << 20)?,
+            trailing_logs: settings.require_with("trailing_logs", Settings::take_number)?,
+            max_entry_bytes: size(&mut settings, "max_entry_size")?,
+            max_batch_bytes: size(&mut settings, "max_transaction_size")?,
             timing: Timing::with_multiplier(at_most("performance_multiplier", factor, 10)),
             checkpoint_bytes: 64 << 20,
             #[cfg(test)]
@@ -91,8 +125,8 @@ impl RaftSettings {
     }
 }
 
-fn size(settings: &mut Settings, name: &str, default: usize) -> Result<usize> {
-    Ok(at_most(name, settings.take_size(name)?.unwrap_or(default), COMMAND_BYTES_MAX))
+fn size(settings: &mut Settings, name: &str) -> Result<usize> {
+    Ok(at_most(name, settings.require_with(name, Settings::take_size)?, COMMAND_BYTES_MAX))
 }
 
 /// Lowers a setting to its maximum, with a warning, because Vault starts with larger values.

@@ -15,5 +15,6 @@ plugin_api::export! {
         kinds: [storage],
         license: "Apache-2.0",
         description: "Storage for one server in Amazon S3, or a service with its API.",
-    }
+    },
+    declaration = Cloud::S3.declaration(),
 }

@@ -84,7 +84,8 @@ impl SignedRequest {
         check_server_id(&given, &signature, &config.iam_server_id_header_value)?;
         let endpoint = match config::endpoint(&config.sts_endpoint, "sts_endpoint")? {
             _ if config.use_sts_region_from_client => {
-                cloud::aws::url("sts", &signature.region, false, false)
+                // The client has signed the host, so the variables of the server do not apply.
+                cloud::aws::EndpointVariant::default().url("sts", &signature.region)
             }
             configured => configured.unwrap_or_else(|| GLOBAL_ENDPOINT.to_owned()),
         };

@@ -24,12 +24,12 @@ use tracing::{instrument::WithSubscriber, subscriber::NoSubscriber};
 
 use self::transport::Transport;
 pub use self::{
-    chain::{account, ca_file, profile_changes, sdk_config, variables},
+    chain::{account, ca_file, endpoint_variant, profile_changes, sdk_config, variables},
     errors::{explanation, is_temporary, retries},
     propagation::Propagation,
     stanza::{storage_account, storage_credentials},
 };
-pub use crate::aws_partitions::{domains, iam_endpoint, partition_of, url};
+pub use crate::aws_partitions::{EndpointVariant, domains, iam_region, partition_of};
 use crate::{Http, Variables, failed, invalid, reason};
 
 /// Header of the requests to APIs that take a form, such as STS, IAM and EC2.
@@ -57,11 +57,6 @@ impl Environment {
     /// Returns the region, if one was found.
     pub fn region(&self) -> Option<String> {
         self.0.region().map(ToString::to_string)
-    }
-
-    /// Returns the URL of a service in a region, with the settings for FIPS and IPv6.
-    pub fn url(&self, service: &str, region: &str) -> String {
-        url(service, region, self.0.use_fips() == Some(true), self.0.use_dual_stack() == Some(true))
     }
 
     /// Gets credentials from the variables, a profile, the pod, the task or the instance. `keys`

@@ -1,5 +1,16 @@
 //! The partitions of AWS, and the endpoints in each.
 
+use plugin_api::units;
+
+/// The kind of AWS's own endpoints that a client uses. It never applies to an explicit endpoint.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct EndpointVariant {
+    /// Whether the endpoints must be validated for FIPS 140.
+    pub fips: bool,
+    /// Whether the endpoints must have IPv6 addresses, too.
+    pub dual_stack: bool,
+}
+
 /// A group of regions with its own accounts and domains.
 struct Partition {
     /// Name in ARNs.
@@ -49,30 +60,59 @@ pub fn domains() -> impl Iterator<Item = &'static str> {
     PARTITIONS.iter().flat_map(|it| it.domains)
 }
 
-/// Returns the URL of a service in a region.
-pub fn url(service: &str, region: &str, fips: bool, dual_stack: bool) -> String {
-    let [ipv4, both] = of_region(region).domains;
-    let domain = if dual_stack { both } else { ipv4 };
-    // In GovCloud, the usual endpoint of EC2 is the one for FIPS.
-    let has_one_endpoint = service == "ec2" && region.starts_with("us-gov-") && !dual_stack;
-    let suffix = if fips && !has_one_endpoint { "-fips" } else { "" };
-    format!("https://{service}{suffix}.{region}.{domain}")
+impl EndpointVariant {
+    /// Returns the variant that the variables of an environment select.
+    pub fn of(environment: &dyn Fn(&str) -> Option<String>) -> Self {
+        let is_true = |name| {
+            environment(name).and_then(|it| units::boolean(&it.to_ascii_lowercase())) == Some(true)
+        };
+        Self {
+            fips: is_true("AWS_USE_FIPS_ENDPOINT"),
+            dual_stack: is_true("AWS_USE_DUALSTACK_ENDPOINT"),
+        }
+    }
+
+    /// Returns the variant that the variables of this process select.
+    pub fn of_process() -> Self {
+        Self::of(&|name| std::env::var(name).ok())
+    }
+
+    /// Returns the URL of a service for a region.
+    pub fn url(self, service: &str, region: &str) -> String {
+        let Partition { name: partition, iam_region, domains: [ipv4, both], .. } =
+            *of_region(region);
+        let domain = if self.dual_stack { both } else { ipv4 };
+        let name = format!("{service}{}", if self.fips { "-fips" } else { "" });
+
+        match (service, partition, self.fips, self.dual_stack) {
+            // In GovCloud, these services have no separate endpoints for FIPS.
+            ("iam", "aws-us-gov", ..) => format!("https://iam.us-gov.{domain}"),
+            ("dynamodb" | "ec2" | "sts", "aws-us-gov", _, false) => {
+                format!("https://{service}.{region}.{domain}")
+            }
+            ("iam", "aws", _, true) | ("iam", "aws-cn" | "aws-eusc", false, true) => {
+                format!("https://{name}.global.{domain}")
+            }
+            ("iam", "aws-iso" | "aws-iso-b", _, false) | ("iam", _, false, false)
+                if partition != "aws" =>
+            {
+                format!("https://{name}.{iam_region}.{domain}")
+            }
+            ("iam", ..) => format!("https://{name}.{domain}"),
+            ("s3", _, _, true) => format!("https://{name}.dualstack.{region}.{ipv4}"),
+            _ => format!("https://{name}.{region}.{domain}"),
+        }
+    }
 }
 
-/// Returns the region for which the IAM of a partition takes signatures, and its URL.
-pub fn iam_endpoint(partition: &str) -> Option<(&'static str, String)> {
-    let region = PARTITIONS.iter().find(|it| it.name == partition)?.iam_region;
-    let endpoint = match partition {
-        "aws" => "https://iam.amazonaws.com".to_owned(),
-        "aws-us-gov" => "https://iam.us-gov.amazonaws.com".to_owned(),
-        _ => url("iam", region, false, false),
-    };
-    Some((region, endpoint))
+/// Returns the region for which the IAM of a partition takes signatures.
+pub fn iam_region(partition: &str) -> Option<&'static str> {
+    PARTITIONS.iter().find(|it| it.name == partition).map(|it| it.iam_region)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{iam_endpoint, partition_of, url};
+    use super::EndpointVariant;
 
     #[test]
     fn each_partition_has_its_domain() {
@@ -86,14 +126,45 @@ mod tests {
             ("eu-isoe-west-1", "cloud.adc-e.uk", "iam.eu-isoe-west-1"),
             ("us-isof-east-1", "csp.hci.ic.gov", "iam.us-isof-south-1"),
         ] {
-            assert_eq!(url("s3", region, false, false), format!("https://s3.{region}.{domain}"));
-            let (_, endpoint) = iam_endpoint(partition_of(region)).unwrap();
-            assert_eq!(endpoint, format!("https://{iam}.{domain}"));
+            let url = |service| EndpointVariant::default().url(service, region);
+            assert_eq!(url("s3"), format!("https://s3.{region}.{domain}"));
+            assert_eq!(url("iam"), format!("https://{iam}.{domain}"));
         }
-        assert_eq!(url("ec2", "us-east-1", true, true), "https://ec2-fips.us-east-1.api.aws");
-        assert_eq!(
-            url("ec2", "us-gov-east-1", true, false),
-            "https://ec2.us-gov-east-1.amazonaws.com"
-        );
+    }
+
+    /// The hosts are the results of the endpoint rule sets in botocore.
+    #[test]
+    fn the_variables_select_the_hosts_of_aws() {
+        const FIPS: &[&str] = &["AWS_USE_FIPS_ENDPOINT"];
+        const DUAL: &[&str] = &["AWS_USE_DUALSTACK_ENDPOINT"];
+        const BOTH: &[&str] = &[FIPS[0], DUAL[0]];
+
+        for (region, variables, host) in [
+            ("us-west-2", FIPS, "sts-fips.us-west-2.amazonaws.com"),
+            ("us-west-2", DUAL, "dynamodb.us-west-2.api.aws"),
+            ("us-west-2", BOTH, "ec2-fips.us-west-2.api.aws"),
+            ("us-west-2", DUAL, "s3.dualstack.us-west-2.amazonaws.com"),
+            ("us-west-2", BOTH, "s3-fips.dualstack.us-west-2.amazonaws.com"),
+            ("us-west-2", FIPS, "iam-fips.amazonaws.com"),
+            ("us-west-2", DUAL, "iam.global.api.aws"),
+            ("us-west-2", BOTH, "iam-fips.global.api.aws"),
+            ("us-gov-east-1", FIPS, "dynamodb.us-gov-east-1.amazonaws.com"),
+            ("us-gov-east-1", FIPS, "ec2.us-gov-east-1.amazonaws.com"),
+            ("us-gov-east-1", FIPS, "sts.us-gov-east-1.amazonaws.com"),
+            ("us-gov-east-1", FIPS, "ecs-fips.us-gov-east-1.amazonaws.com"),
+            ("us-gov-east-1", FIPS, "s3-fips.us-gov-east-1.amazonaws.com"),
+            ("us-gov-east-1", FIPS, "iam.us-gov.amazonaws.com"),
+            ("us-gov-east-1", BOTH, "iam.us-gov.api.aws"),
+            ("us-gov-east-1", BOTH, "sts-fips.us-gov-east-1.api.aws"),
+            ("cn-northwest-1", DUAL, "s3.dualstack.cn-northwest-1.amazonaws.com.cn"),
+            ("cn-northwest-1", DUAL, "iam.global.api.amazonwebservices.com.cn"),
+            ("us-iso-west-1", FIPS, "iam-fips.us-iso-east-1.c2s.ic.gov"),
+            ("us-iso-west-1", DUAL, "iam.api.aws.ic.gov"),
+            ("us-isof-east-1", FIPS, "iam-fips.csp.hci.ic.gov"),
+        ] {
+            let variant = EndpointVariant::of(&|name| Some(variables.contains(&name).to_string()));
+            let service = host.split(['.', '-']).next().unwrap();
+            assert_eq!(variant.url(service, region), format!("https://{host}"));
+        }
     }
 }

@@ -14,6 +14,7 @@ pub mod cache;
 mod client;
 #[cfg(feature = "gcp")]
 pub mod gcp;
+pub mod settings;
 
 use std::collections::HashMap;
 

@@ -46,6 +46,7 @@ impl Bucket {
         environment: EnvironmentLookup,
         send_timeout: Duration,
     ) -> Result<Self> {
+        settings.declare(cloud.declaration().settings);
         let ca_file = settings.take_filled("tls_ca_file");
         let context = Context { environment, ca_file, send_timeout, pause: Arc::default() };
         match cloud {

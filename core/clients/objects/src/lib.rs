@@ -9,6 +9,7 @@
 )]
 
 mod bucket;
+mod declaration;
 mod failure;
 mod provider;
 mod service;

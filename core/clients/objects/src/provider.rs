@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use plugin_api::{
-    EnvironmentLookup, Opened, Provider, Result, Settings, duration, key::check_key,
+    Declaration, EnvironmentLookup, Opened, Provider, Result, Settings, duration, key::check_key,
     settings::invalid,
 };
 
@@ -13,10 +13,8 @@ use crate::{
     storage::{Holder, ObjectStorage, Options, TTL_MAX, send_timeout},
 };
 
-const DEFAULT_TTL: Duration = Duration::from_secs(15);
 /// Shortest time to live of the lease. GCS takes one write of an object per second.
 const TTL_MIN: Duration = Duration::from_secs(3);
-const DEFAULT_PARALLEL: usize = 128;
 const PARALLEL_MAX: usize = 4096;
 const PATH_BYTES_MAX: usize = 200;
 
@@ -43,6 +41,10 @@ impl Provider for ObjectProvider {
         self.cloud.name()
     }
 
+    fn declaration(&self) -> Declaration {
+        self.cloud.declaration()
+    }
+
     #[cfg(feature = "s3")]
     fn account(&self, settings: Settings) -> Result<Option<plugin_api::Account>> {
         match self.cloud {
@@ -63,6 +65,7 @@ impl Provider for ObjectProvider {
 }
 
 fn options(cloud: Cloud, settings: &mut Settings) -> Result<Options> {
+    settings.declare(cloud.declaration().settings);
     if settings.take_bool("ha_enabled")? == Some(true) {
         let problem = "is not supported, because this storage serves one server; remove it, or use \
                        a storage for clusters, such as raft. \"strongroom operator import\" moves \
@@ -77,8 +80,10 @@ fn options(cloud: Cloud, settings: &mut Settings) -> Result<Options> {
     }
     let parse =
         |text: &str| duration::parse(text).ok().filter(|it| (TTL_MIN..=TTL_MAX).contains(it));
-    let ttl = settings.take_parsed("lease_ttl", "a duration from \"3s\" to \"60s\"", parse)?;
-    let parallel = settings.take_limit("max_parallel")?;
+    let ttl = settings.require_with("lease_ttl", |settings, name| {
+        settings.take_parsed(name, "a duration from \"3s\" to \"60s\"", parse)
+    })?;
+    let parallel = settings.require_with("max_parallel", Settings::take_limit)?;
     let path = settings.take("path").unwrap_or_default();
     let path = path.trim_matches('/');
     let is_valid = check_key(path).is_ok()
@@ -89,7 +94,7 @@ fn options(cloud: Cloud, settings: &mut Settings) -> Result<Options> {
     }
     Ok(Options {
         root: if path.is_empty() { String::new() } else { format!("{path}/") },
-        ttl: ttl.unwrap_or(DEFAULT_TTL),
-        parallel: parallel.unwrap_or(DEFAULT_PARALLEL).min(PARALLEL_MAX),
+        ttl,
+        parallel: parallel.min(PARALLEL_MAX),
     })
 }

@@ -118,10 +118,7 @@ fn config_error(message: impl Into<String>) -> Error {
 
 /// Removes a mandatory setting that becomes part of a URL.
 fn take_name(settings: &mut Settings, setting: &str) -> Result<String> {
-    match settings.take_filled(setting) {
-        Some(name) => checked_name(setting, &name),
-        None => invalid(setting, "is missing; set it"),
-    }
+    checked_name(setting, &settings.require_filled(setting)?)
 }
 
 fn checked_name(setting: &str, name: &str) -> Result<String> {

@@ -1,18 +1,42 @@
 //! The providers from which an operator can choose, with the settings to ask for.
 
 mod plugin_files;
-mod settings;
 
 use std::path::Path;
 
-use plugin_api::Placement;
+use plugin_api::{Declaration, Placement, Properties, Setting};
 use plugin_host::{Catalog, ProviderKind};
+#[cfg(feature = "azurekeyvault")]
+pub use seal_azurekeyvault::KEY_VAULT_CERTIFICATE_SETTINGS;
 
-pub use self::settings::{KEY_VAULT_CERTIFICATE_SETTINGS, SettingInfo};
+/// This build has no client of Azure, so the block `tls_azurekeyvault` has no known settings.
+#[cfg(not(feature = "azurekeyvault"))]
+pub const KEY_VAULT_CERTIFICATE_SETTINGS: &[Setting] = &[];
 
-/// Description of a provider that was added through [`Providers`](crate::Providers).
+/// Description of a linked provider that declares none.
 const ADDED: &str = "A custom provider of this binary.";
-const NO_SETTINGS: &[SettingInfo] = &[];
+const SHAMIR: Declaration = Declaration::new("People enter unseal keys after each start.", &[]);
+/// The order in which providers are offered. The recommended ones come first, and unlisted ones last.
+const ORDER: [&str; 18] = [
+    "raft",
+    "postgresql",
+    "etcd",
+    "consul",
+    "kubernetes",
+    "mysql",
+    "dynamodb",
+    "file",
+    "s3",
+    "azure",
+    "gcs",
+    "shamir",
+    "awskms",
+    "azurekeyvault",
+    "gcpckms",
+    "transit",
+    "pkcs11",
+    "static",
+];
 
 /// A storage, HA lock or seal that this machine has.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -23,8 +47,10 @@ pub struct ProviderInfo {
     pub name: String,
     /// Description of the provider in one line.
     pub description: String,
-    /// Known settings. A plugin does not declare its settings.
-    pub settings: &'static [SettingInfo],
+    /// Settings that the provider declares.
+    pub settings: &'static [Setting],
+    /// Properties of a storage backend.
+    pub properties: Properties,
     /// Whether the provider has an HA lock. Most offer it only with `ha_enabled = true`.
     pub has_lock: bool,
     /// The `plugin` stanza that the configuration needs, if the provider is not bundled.
@@ -37,48 +63,49 @@ pub fn available_providers(
     catalog: &Catalog,
     plugin_directory: Option<&Path>,
 ) -> Vec<ProviderInfo> {
-    let is_present = |kind, name: &str| {
-        (kind, name) == (ProviderKind::Seal, seal::SHAMIR) || catalog.find(kind, name).is_ok()
-    };
     let mut all = Vec::new();
     for kind in [ProviderKind::Storage, ProviderKind::HaLock, ProviderKind::Seal] {
-        let present = settings::BUNDLED.iter().filter(|(name, ..)| is_present(kind, name));
-        let labels = catalog.labels(kind);
-        let is_added = |name: &&String| {
-            !crate::providers::is_reserved(name)
-                && (kind != ProviderKind::Storage
-                    || catalog.properties(name).placement != Placement::Memory)
-        };
-        let added = labels.iter().filter(is_added).map(|name| (name.as_str(), ADDED, NO_SETTINGS));
-        let described: Vec<(&str, &str, &'static [SettingInfo])> = present.copied().collect();
-        all.extend(described.into_iter().chain(added).map(|(name, description, settings)| {
-            ProviderInfo {
+        let mut names = catalog.labels(kind);
+        names.extend((kind == ProviderKind::Seal).then(|| seal::SHAMIR.to_owned()));
+        names.sort_by_key(|name| ORDER.iter().position(|it| it == name).unwrap_or(usize::MAX));
+
+        for name in names {
+            let Declaration { description, settings, properties, .. } =
+                if name == seal::SHAMIR { SHAMIR } else { catalog.declaration(kind, &name) };
+            all.push(ProviderInfo {
                 kind,
-                name: name.to_owned(),
-                description: description.to_owned(),
+                description: if description.is_empty() { ADDED } else { description }.to_owned(),
                 settings,
-                has_lock: catalog.properties(name).lock_by_default
-                    || is_present(ProviderKind::HaLock, name),
+                properties,
+                has_lock: properties.lock_by_default
+                    || catalog.find(ProviderKind::HaLock, &name).is_ok(),
                 plugin_stanza: None,
-            }
-        }));
+                name,
+            });
+        }
     }
+
     for plugin in plugin_directory.map(plugin_files::find).unwrap_or_default() {
         let is_same = |it: &ProviderInfo| (it.kind, &it.name) == (plugin.kind, &plugin.name);
         if !all.iter().any(is_same) {
             all.push(plugin);
         }
     }
+
+    all.retain(|it| {
+        it.kind != ProviderKind::Storage || it.properties.placement != Placement::Memory
+    });
     all
 }
 
-/// Reports whether the value of a provider's setting may be a secret. An unknown setting counts as
-/// secret.
-pub fn is_secret_setting(kind: ProviderKind, provider: &str, setting: &str) -> bool {
-    if kind != ProviderKind::Seal && setting == "ha_enabled" {
-        return false;
+impl ProviderInfo {
+    /// Reports whether the value of a setting may be a secret. An undeclared setting counts as secret.
+    pub fn is_secret(&self, setting: &str) -> bool {
+        if self.kind != ProviderKind::Seal && setting == "ha_enabled" {
+            return false;
+        }
+        self.settings.iter().find(|it| it.name == setting).is_none_or(|it| it.is_secret)
     }
-    settings::of(provider).iter().find(|it| it.name == setting).is_none_or(|it| it.is_secret)
 }
 
 #[cfg(test)]

@@ -50,15 +50,12 @@ mod web_ui;
 
 pub use external::{DeclaredPlugin, LAUNCHER, confinement_gaps, launch};
 pub use node::VerifyReport;
-pub use plugin_api::{Placement, Properties};
+pub use plugin_api::{Placement, Properties, Setting};
 pub use plugin_host::{Catalog, ProviderKind};
 pub use safety_folders::safety_folders;
 
 pub use crate::{
-    available::{
-        KEY_VAULT_CERTIFICATE_SETTINGS, ProviderInfo, SettingInfo, available_providers,
-        is_secret_setting,
-    },
+    available::{KEY_VAULT_CERTIFICATE_SETTINGS, ProviderInfo, available_providers},
     dev::{
         DevServer,
         cluster::{

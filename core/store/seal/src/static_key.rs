@@ -7,8 +7,9 @@ use async_trait::async_trait;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use crypto::{Aead, Secret, aead::NONCE_BYTES, random};
 use plugin_api::{
-    Blob, EnvironmentLookup, Error, ErrorKind, Op, Opened, Provider, Result, Seal, SealStatus,
-    Settings,
+    Blob, Declaration, EnvironmentLookup, Error, ErrorKind, Op, Opened, Provider, Result, Seal,
+    SealStatus, Setting, Settings,
+    settings::{optional, required},
 };
 
 #[cfg(test)]
@@ -20,6 +21,14 @@ pub(crate) const KIND: &str = "static";
 const KEY_BYTES: usize = 32;
 /// Maximum size of a file or variable with a key, in bytes.
 const KEY_TEXT_MAX: u64 = 4096;
+
+const SETTINGS: &[Setting] = &[
+    required("current_key_id", "A name for the key, such as 2026-01."),
+    required("current_key", "32 bytes in base64 or hexadecimal, or env://NAME or file://PATH.")
+        .secret(),
+    optional("previous_key_id", "The name of the key before a rotation."),
+    optional("previous_key", "The key before a rotation.").secret(),
+];
 
 /// Provider of `seal "static"`.
 pub struct StaticProvider {
@@ -83,7 +92,12 @@ impl Provider for StaticProvider {
         KIND
     }
 
+    fn declaration(&self) -> Declaration {
+        Declaration::new("A key in a file or an environment variable unseals the server.", SETTINGS)
+    }
+
     async fn open(&self, mut settings: Settings) -> Result<Opened> {
+        settings.declare(SETTINGS);
         let missing = || invalid("the setting \"current_key\" is missing".to_owned());
         let current = self.key(&mut settings, "current").await?.ok_or_else(missing)?;
         let previous = self.key(&mut settings, "previous").await?;

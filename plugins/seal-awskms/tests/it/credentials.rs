@@ -116,6 +116,17 @@ async fn a_role_is_assumed() {
 }
 
 #[tokio::test]
+async fn explicit_endpoints_win_over_fips_and_dual_stack() {
+    let sts = AWS.url();
+    let role = [("role_arn", "arn:aws:iam::123456789012:role/r")];
+    for variable in ["AWS_USE_FIPS_ENDPOINT", "AWS_USE_DUALSTACK_ENDPOINT"] {
+        let added = [("AWS_ENDPOINT_URL_STS", sts.as_str()), (variable, "true")];
+        let key = key_and_region(&role, &[&VARIABLES[..], &added].concat()).await;
+        assert!(key.starts_with("ASIA"), "{key}");
+    }
+}
+
+#[tokio::test]
 async fn errors_tell_what_is_missing() {
     const REFUSAL: &str = "<ErrorResponse><Error><Type>Sender</Type>\
         <Code>InvalidClientTokenId</Code><Message>a reason</Message></Error></ErrorResponse>";

@@ -27,6 +27,7 @@ const ALLOWED: &[(&str, usize)] = &[
     ("auth/", ANY),
     ("engines/", ANY),
     ("services/audit/", ANY),
+    ("clients/cloud/src/aws_partitions.rs", 2),
     ("clients/discovery/", ANY),
     ("base/config/src/initialize.rs", 1),
     ("base/config/src/registration.rs", 1),

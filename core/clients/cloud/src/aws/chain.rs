@@ -14,17 +14,21 @@ use aws_config::{
     profile::{Profile, ProfileSet},
     retry::RetryConfig,
 };
-use aws_runtime::env_config::file::{EnvConfigFileKind, EnvConfigFiles};
+use aws_runtime::env_config::{
+    EnvConfigValue,
+    file::{EnvConfigFileKind, EnvConfigFiles},
+};
 use aws_smithy_runtime_api::client::http::HttpClient;
 use parking_lot::Mutex;
 use plugin_api::{Account, Result};
 use tracing::{instrument::WithSubscriber, subscriber::NoSubscriber};
 use watched::{Files, Watched};
 
+use super::EndpointVariant;
 use crate::{Variables, invalid};
 
 /// Environment variables that affect the credentials and endpoints of a provider.
-const VARIABLES: [&str; 26] = [
+const VARIABLES: [&str; 27] = [
     "AWS_ACCESS_KEY_ID",
     "AWS_CA_BUNDLE",
     "AWS_CONFIG_FILE",
@@ -48,6 +52,7 @@ const VARIABLES: [&str; 26] = [
     "AWS_SECRET_ACCESS_KEY",
     "AWS_SESSION_TOKEN",
     "AWS_SHARED_CREDENTIALS_FILE",
+    "AWS_USE_DUALSTACK_ENDPOINT",
     "AWS_USE_FIPS_ENDPOINT",
     "AWS_WEB_IDENTITY_TOKEN_FILE",
     "HOME",
@@ -99,13 +104,55 @@ pub fn variables(environment: &dyn Fn(&str) -> Option<String>) -> Variables {
 /// Reads the settings of the SDK. Asks the instance for its region if no variable or profile names
 /// one. The result sends its requests with `http`, and repeats none.
 pub async fn sdk_config(variables: Variables, http: impl HttpClient + 'static) -> SdkConfig {
+    let variant = login_variant(&variables);
     let loader = aws_config::defaults(BehaviorVersion::latest())
         .profile_files(last_complete_files(&variables))
+        .use_fips(variant.fips)
+        .use_dual_stack(variant.dual_stack)
         .env(variables.into())
         .http_client(http)
         .retry_config(RetryConfig::disabled());
     // The SDK would write requests and profiles to the log.
     loader.load().with_subscriber(NoSubscriber::new()).await
+}
+
+/// Returns the variant that the variables or the profile select. Returns the default if they give
+/// the SDK's client for `service` an explicit endpoint, because the SDK rejects that combination.
+pub fn endpoint_variant(variables: &Variables, service: Option<&str>) -> EndpointVariant {
+    let profiles = parse(variables, &last_complete_files(variables));
+    let environment = variables.clone().into();
+    let find = |variable: &str, service: Option<&str>| {
+        let key = variable.trim_start_matches("AWS_").to_ascii_lowercase();
+        let mut value = EnvConfigValue::new().env(variable).profile(&key);
+        if let Some(service) = service {
+            value = value.service_id(service);
+        }
+        value.load(&environment, profiles.as_ref()).map(|(text, _)| text.into_owned())
+    };
+
+    let is_ignored = find("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", None)
+        .is_some_and(|it| it.eq_ignore_ascii_case("true"));
+    if service.is_some() && !is_ignored && find("AWS_ENDPOINT_URL", service).is_some() {
+        return EndpointVariant::default();
+    }
+    EndpointVariant::of(&|variable| find(variable, None))
+}
+
+/// Returns the one variant that the SDK uses for all services that issue credentials. The explicit
+/// endpoint of one service never turns off FIPS for another.
+fn login_variant(variables: &Variables) -> EndpointVariant {
+    let is_sso = |it: &Profile| it.get("sso_session").or(it.get("sso_start_url")).is_some();
+    let profiles = parse(variables, &last_complete_files(variables));
+    let mut variant = endpoint_variant(variables, Some("STS"));
+
+    if profiles.is_some_and(|profiles| selected_chain(&profiles).any(is_sso)) {
+        for service in ["SSO", "SSO OIDC"] {
+            let other = endpoint_variant(variables, Some(service));
+            variant.fips |= other.fips;
+            variant.dual_stack &= other.dual_stack;
+        }
+    }
+    variant
 }
 
 /// Returns the file with the trusted authorities that the variables or the profile name.
@@ -285,5 +332,28 @@ fn without_malformed_sections(text: &str, selected: &str) -> String {
 fn warn_once(file: &Path, text: &str) {
     if REPORTED.lock().insert(file.to_owned()) {
         tracing::warn!("{text}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{endpoint_variant, login_variant, variables};
+
+    #[test]
+    fn an_explicit_endpoint_wins_only_for_its_service() {
+        for (explicit, kms_has_variant, login_has_variant) in [
+            ("AWS_ENDPOINT_URL_SSO", true, true),
+            ("AWS_ENDPOINT_URL_STS", true, false),
+            ("AWS_ENDPOINT_URL_KMS", false, true),
+            ("AWS_ENDPOINT_URL", false, false),
+        ] {
+            let mut all = variables(&|name| name.starts_with("AWS_USE_").then(|| "true".into()));
+            all.insert(explicit.to_owned(), "http://127.0.0.1:1".to_owned());
+
+            let kms = endpoint_variant(&all, Some("KMS"));
+            assert_eq!([kms.fips, kms.dual_stack], [kms_has_variant; 2], "{explicit}");
+            let login = login_variant(&all);
+            assert_eq!([login.fips, login.dual_stack], [login_has_variant; 2], "{explicit}");
+        }
     }
 }

@@ -43,7 +43,8 @@ impl Client {
             None => environment.credentials(keys).await?,
         };
         let service = aws.service.name();
-        let url = aws.endpoint.clone().unwrap_or_else(|| environment.url(service, &region));
+        let variant = aws::endpoint_variant(&aws.variables, None);
+        let url = aws.endpoint.clone().unwrap_or_else(|| variant.url(service, &region));
         Ok(Self { http, service, region, url: format!("{url}/"), credentials })
     }
 

@@ -52,8 +52,8 @@ pub(crate) struct Container {
 
 pub(crate) fn open(settings: &mut Settings, context: &Context) -> Result<Bucket> {
     let (account, name) = (take_name(settings, "accountName")?, take_name(settings, "container")?);
-    let environment = settings.take_filled("environment");
-    let Ok(cloud) = Endpoints::of(environment.as_deref().map(str::trim)) else {
+    let environment = settings.require_filled("environment")?;
+    let Ok(cloud) = Endpoints::of(Some(environment.trim())) else {
         let problem = "must be AzurePublicCloud, AzureUSGovernmentCloud or AzureChinaCloud; for \
                        another cloud, set endpoint instead";
         return invalid("environment", problem);

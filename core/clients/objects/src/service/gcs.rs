@@ -17,15 +17,13 @@ use plugin_api::{Error, Result, Settings};
 use super::{Context, base, config_error, no_retries, parse_endpoint, take_name, tokens::Tokens};
 use crate::Bucket;
 
-const DEFAULT_ENDPOINT: &str = "https://storage.googleapis.com";
 /// Assumed remaining lifetime of a token. Google's library hides the expiry, and keeps a token until
 /// its end if renewals fail.
 const TOKEN_TIME: Duration = Duration::from_secs(40);
 
 pub(crate) fn open(settings: &mut Settings, context: &Context) -> Result<Bucket> {
     let name = take_name(settings, "bucket")?;
-    let endpoint = settings.take_filled("endpoint");
-    let url = parse_endpoint(endpoint.as_deref().unwrap_or(DEFAULT_ENDPOINT), "https")?;
+    let url = parse_endpoint(&settings.require_filled("endpoint")?, "https")?;
     let credentials = credentials(settings, context)?;
     let login = Arc::new(Login::new(credentials.clone()));
     let tokens = Tokens(match credentials.check() {

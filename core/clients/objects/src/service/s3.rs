@@ -17,15 +17,13 @@ use super::{
 };
 use crate::Bucket;
 
-/// Region that Vault uses if nothing names one.
-const DEFAULT_REGION: &str = "us-east-1";
-
 pub(crate) async fn open(settings: &mut Settings, context: &Context) -> Result<Bucket> {
     let name = take_name(settings, "bucket")?;
     let region = settings.take_filled("region").or_else(|| context.variable("AWS_REGION"));
     let region = region.or_else(|| context.variable("AWS_DEFAULT_REGION"));
-    let region = checked_name("region", region.as_deref().unwrap_or(DEFAULT_REGION))?;
-    let url = bucket_url(settings, &name, &region)?;
+    let region = checked_name("region", &region.unwrap_or(settings.require("region")?))?;
+    let regional = aws::EndpointVariant::of(&*context.environment).url("s3", &region);
+    let url = bucket_url(settings, &name, &regional)?;
     let network = context.network(Some("AWS_CA_BUNDLE"))?;
     let builder = AmazonS3Builder::new()
         .with_bucket_name(&name)
@@ -51,11 +49,12 @@ pub(crate) async fn open(settings: &mut Settings, context: &Context) -> Result<B
     Ok(bucket)
 }
 
-/// Returns the URL with the name of the bucket in its host or in its path.
-fn bucket_url(settings: &mut Settings, bucket: &str, region: &str) -> Result<Url> {
-    let scheme = if settings.take_bool("disable_ssl")? == Some(true) { "http" } else { "https" };
-    let is_forced = settings.take_bool("s3_force_path_style")? == Some(true);
-    let default = || aws::url("s3", region, false, false).replacen("https", scheme, 1);
+/// Returns the URL with the name of the bucket in its host or in its path. `regional` is the
+/// default endpoint.
+fn bucket_url(settings: &mut Settings, bucket: &str, regional: &str) -> Result<Url> {
+    let scheme = if settings.require_bool("disable_ssl")? { "http" } else { "https" };
+    let is_forced = settings.require_bool("s3_force_path_style")?;
+    let default = || regional.replacen("https", scheme, 1);
     let url = parse_endpoint(&settings.take_filled("endpoint").unwrap_or_else(default), scheme)?;
     // A wildcard certificate does not cover a name with a dot.
     let fits_host = bucket.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-'));

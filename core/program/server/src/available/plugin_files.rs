@@ -9,7 +9,7 @@ use std::{
 use plugin_host::{Loader, PluginDescription, PluginLimits, PluginSpec, ProviderKind};
 use serde_json::Value;
 
-use super::{ProviderInfo, settings};
+use super::ProviderInfo;
 use crate::criteria::one_line;
 
 /// Maximum number of files of a plugin folder that are read.
@@ -44,6 +44,7 @@ fn providers(path: &Path) -> Option<Vec<ProviderInfo>> {
     };
     let kinds = plugin.manifest.kinds.iter().filter_map(|word| ProviderKind::from_word(word));
     let (quoted, sha256) = (Value::from(text), hex::encode(plugin.digest));
+    let declaration = plugin.leak_declaration();
     let provider = |kind| {
         let about = plugin.manifest.description.as_deref().unwrap_or("Plugin.");
         let about: String = about.chars().take(DESCRIPTION_CHARS_MAX).collect();
@@ -58,7 +59,8 @@ fn providers(path: &Path) -> Option<Vec<ProviderInfo>> {
             kind,
             name: name.clone(),
             description: one_line(&(about + &note)),
-            settings: settings::of(name),
+            settings: declaration.settings,
+            properties: declaration.properties,
             has_lock: kinds.clone().any(|kind| kind == ProviderKind::HaLock),
             plugin_stanza: Some(format!(
                 "plugin \"{kind}\" \"{name}\" {{\n  path   = {quoted}\n  sha256 = \

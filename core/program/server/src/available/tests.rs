@@ -26,6 +26,7 @@ fn every_bundled_provider_is_offered() {
             assert_eq!(is_offered, name != "inmem", "{kind} {name}");
         }
     }
+    assert!(all.iter().all(|it| it.description != ADDED), "each one needs a declaration");
     let first = |kind| all.iter().find(|it| it.kind == kind).unwrap();
     assert_eq!(first(ProviderKind::Seal).name, "shamir");
 }
@@ -40,20 +41,21 @@ fn reference_page(provider: &str) -> String {
     }
 }
 
-fn table_row(setting: &SettingInfo) -> String {
+fn table_row(setting: &Setting) -> String {
     assert!(setting.help.ends_with('.'), "{}", setting.name);
-    let default = match setting.default {
+    let default = match &setting.default {
         Some(value) => format!("`{value}`"),
         None if setting.is_required => "Required".to_owned(),
         None => "–".to_owned(),
     };
-    format!("| `{}` | {default} | {} |\n", setting.name, escape(setting.help))
+    format!("| `{}` | {default} | {} |\n", setting.name, escape(&setting.help))
 }
 
 #[test]
 fn the_reference_of_provider_settings_is_current() {
-    for (name, _, known) in settings::BUNDLED.iter().filter(|(.., known)| !known.is_empty()) {
-        let rows: String = known.iter().map(table_row).collect();
+    let all = available_providers(&catalog(), None);
+    for ProviderInfo { name, settings, .. } in all.iter().filter(|it| !it.settings.is_empty()) {
+        let rows: String = settings.iter().map(table_row).collect();
         let table = format!("| Setting | Default | Description |\n|---|---|---|\n{rows}");
         check_generated_part(&reference_page(name), name, &table);
     }
@@ -62,6 +64,7 @@ fn the_reference_of_provider_settings_is_current() {
 #[test]
 fn only_known_settings_are_not_secret() {
     use ProviderKind::{Seal, Storage};
+    let all = available_providers(&catalog(), None);
     for (kind, provider, setting, is_secret) in [
         (Seal, "static", "current_key", true),
         (Seal, "static", "current_key_id", false),
@@ -74,10 +77,12 @@ fn only_known_settings_are_not_secret() {
         (Storage, "postgresql", "connection_url", true),
         (Storage, "etcd", "password", true),
         (Storage, "etcd", "address", false),
-        (Storage, "plugin", "address", true),
-        (Storage, "plugin", "ha_enabled", false),
+        (Storage, "file", "address", true),
+        (Storage, "file", "ha_enabled", false),
     ] {
-        assert_eq!(is_secret_setting(kind, provider, setting), is_secret, "{provider} {setting}");
+        for found in all.iter().filter(|it| it.kind == kind && it.name == provider) {
+            assert_eq!(found.is_secret(setting), is_secret, "{provider} {setting}");
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use offline::checks;
-use server::{Placement, ProviderInfo, ProviderKind, SettingInfo, peer::Provider};
+use server::{Placement, ProviderInfo, ProviderKind, Setting, peer::Provider};
 use terminal::failure::{Failure, Outcome};
 
 use super::{Interview, sentence};
@@ -68,10 +68,10 @@ impl Interview<'_> {
             _ if is_open => true,
             Topology::Single => true,
             Topology::PairWithWitness | Topology::PairWithTakeOver => {
-                self.placement(storage) == Placement::Clustered
+                storage.properties.placement == Placement::Clustered
             }
-            Topology::PairWithSharedStorage => self.placement(storage) == Placement::Shared,
-            Topology::ThreeOrMore => self.placement(storage) != Placement::Local,
+            Topology::PairWithSharedStorage => storage.properties.placement == Placement::Shared,
+            Topology::ThreeOrMore => storage.properties.placement != Placement::Local,
         };
         self.until_accepted(STORAGE, || {
             let storage = self.provider(STORAGE_SLOT, &fits)?;
@@ -83,13 +83,9 @@ impl Interview<'_> {
         })
     }
 
-    fn placement(&self, storage: &ProviderInfo) -> Placement {
-        self.wizard.providers.properties(&storage.name).placement
-    }
-
     /// Returns the provider of the HA lock, unless the storage has its own or serves one node.
     fn lock_of(&self, storage: &ProviderInfo) -> Outcome<Option<&ProviderInfo>> {
-        if self.placement(storage) != Placement::Shared {
+        if storage.properties.placement != Placement::Shared {
             let problem =
                 format!("the storage {} takes no other lock; remove this answer", storage.name);
             return self.answers.forbid(&[HA_STORAGE, HA_STORAGE_SETTING], &problem).map(|()| None);
@@ -203,7 +199,7 @@ impl Interview<'_> {
         let mut selection = Selection {
             kind: provider.name.clone(),
             plugin_stanza: provider.plugin_stanza.clone(),
-            properties: self.wizard.providers.properties(&provider.name),
+            properties: provider.properties,
             ..Selection::default()
         };
         let is_local = slot.kind == ProviderKind::Storage && selection.is_local();
@@ -217,8 +213,9 @@ impl Interview<'_> {
             let problem = "the seal shamir has no settings; select another one with -seal";
             return self.answers.forbid(&[SEAL_SETTING], problem).map(|()| Some(selection));
         }
-        let known = if is_local { &[] } else { provider.settings };
-        selection.settings = self.settings(slot.settings, known, slot.inherited)?;
+        let mut known = provider.settings.to_vec();
+        known.retain(|it| !is_local || selection.directory_setting() != Some(&*it.name));
+        selection.settings = self.settings(slot.settings, &known, slot.inherited)?;
         if provider.settings.is_empty() && slot.inherited.is_none() && given.is_empty() {
             self.ask_free_settings(&provider.name, &mut selection.settings)?;
         }
@@ -227,7 +224,7 @@ impl Interview<'_> {
         if enables_lock && provider.has_lock && !is_local && slot.kind != ProviderKind::Seal {
             selection.settings.entry("ha_enabled".to_owned()).or_insert_with(|| "true".to_owned());
         }
-        let is_secret = |name: &&String| server::is_secret_setting(slot.kind, &provider.name, name);
+        let is_secret = |name: &&String| provider.is_secret(name);
         selection.secret_names = selection.settings.keys().filter(is_secret).cloned().collect();
         let checked = self.resolve_paths(&mut selection.settings).and_then(|()| {
             let settings = match is_local {
@@ -248,7 +245,7 @@ impl Interview<'_> {
     pub(super) fn settings(
         &self,
         question: &Question,
-        known: &[SettingInfo],
+        known: &[Setting],
         inherited: Option<&Provider>,
     ) -> Outcome<Settings> {
         let mut settings = inherited.map(|shared| shared.settings.clone()).unwrap_or_default();
@@ -261,26 +258,27 @@ impl Interview<'_> {
             }
         } else if self.dialog.asks() {
             // Whoever gives settings as flags is asked only for those that must not be missing.
-            let is_asked = |it: &&SettingInfo| match self.answers.has(question) {
+            let is_asked = |it: &&Setting| match self.answers.has(question) {
                 true => it.is_required,
-                false => it.is_asked,
+                false => it.is_asked || it.is_required,
             };
             for setting in known.iter().filter(is_asked) {
-                if !settings.contains_key(setting.name) {
+                if !settings.contains_key(&*setting.name) {
                     let value = self.ask_setting(setting)?;
-                    settings.extend(value.map(|value| (setting.name.to_owned(), value)));
+                    settings.extend(value.map(|value| (setting.name.to_string(), value)));
                 }
             }
         }
         Ok(settings)
     }
 
-    fn ask_setting(&self, setting: &SettingInfo) -> Outcome<Option<String>> {
+    fn ask_setting(&self, setting: &Setting) -> Outcome<Option<String>> {
         let is_optional = !setting.is_required && setting.default.is_none();
         let question = format!("{}{}", setting.name, if is_optional { " (optional)" } else { "" });
+        let default = setting.default.as_deref().unwrap_or_default();
         let value = match setting.is_secret {
-            true => self.dialog.secret(&question, setting.help)?,
-            false => self.dialog.text(&question, setting.help, setting.default.unwrap_or(""))?,
+            true => self.dialog.secret(&question, &setting.help)?,
+            false => self.dialog.text(&question, &setting.help, default)?,
         };
         Ok(Some(value).filter(|value| !value.is_empty()))
     }
@@ -289,7 +287,7 @@ impl Interview<'_> {
     fn missing_secret(
         &self,
         question: &Question,
-        known: &[SettingInfo],
+        known: &[Setting],
         name: &str,
     ) -> Outcome<String> {
         if !self.dialog.asks() {
@@ -299,12 +297,12 @@ impl Interview<'_> {
                  -{flag}={name}=VALUE."
             )));
         }
-        let help = known.iter().find(|it| it.name == name).map(|it| it.help).unwrap_or_default();
+        let help = known.iter().find(|it| it.name == name).map_or("", |it| &*it.help);
         let help = format!("The cluster does not share this secret. {help}");
         self.dialog.secret(name, help.trim_end())
     }
 
-    /// Asks for the settings of a plugin, which does not declare them.
+    /// Asks for the settings of a plugin that does not declare them.
     fn ask_free_settings(&self, plugin: &str, settings: &mut Settings) -> Outcome {
         while self.dialog.asks() {
             let question = format!("Setting name for {plugin}");
