@@ -43,12 +43,13 @@ impl Canaries {
     }
 }
 
-/// Returns a secret as plain text, in hexadecimal, in base64, and as a list of bytes in the formats
-/// of Rust, Go and JavaScript.
+/// Returns a secret as plain text, in hexadecimal, in base64, as part of a URL, and as a list of
+/// bytes in the formats of Rust, Go and JavaScript.
 fn encodings(secret: &str) -> Vec<String> {
     let numbers: Vec<String> = secret.bytes().map(|byte| byte.to_string()).collect();
     let mut all = vec![secret.to_owned(), hex::encode(secret), hex::encode_upper(secret)];
     all.extend([", ", " ", ","].map(|separator| numbers.join(separator)));
+    all.push(secret.bytes().map(percent_encoded).collect());
     // Base64 encodes groups of three bytes, and the secret can begin anywhere in a group.
     let rests = (0..3).filter_map(|skipped| secret.as_bytes().get(skipped..));
     let groups = rests.filter_map(|rest| rest.get(..rest.len() / 3 * 3));
@@ -56,6 +57,14 @@ fn encodings(secret: &str) -> Vec<String> {
         groups.filter(|it| it.len() >= BASE64_BYTES_MIN).map(|it| STANDARD_NO_PAD.encode(it)),
     );
     all
+}
+
+fn percent_encoded(byte: u8) -> String {
+    if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
+        char::from(byte).to_string()
+    } else {
+        format!("%{byte:02X}")
+    }
 }
 
 #[cfg(test)]

@@ -1,14 +1,14 @@
-//! Conformance cases for HA locks: `H01` to `H21`.
+//! Conformance cases for HA locks: `H01` to `H22`.
 
 use std::{sync::Arc, time::Duration};
 
 use plugin_api::{ErrorKind, HaLock, Op, Result};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 pub use crate::ha_lock::factory::Factory;
 use crate::{
     Class, Options, Report,
-    case::{Verdict, ensure, fail},
+    case::{Verdict, ensure, fail, suite_error},
     recorder::Recorder,
     runner::Runner,
 };
@@ -49,6 +49,13 @@ pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
 async fn secrets(cx: &Context<'_>) -> Verdict {
     cx.acquire(&cx.lock, "one", cx.ttl).await?;
     cx.release(&cx.lock, "one").await?;
+
+    if let Some(network) = cx.factory.network() {
+        // An error about a service that is down often quotes its URL.
+        let address = format!("127.0.0.1:{}", crate::free_port().map_err(suite_error)?);
+        let open = async { cx.recorder.opened(network.open_at(&address).await) };
+        let _ = timeout(CALL_TIMEOUT, open).await;
+    }
     cx.recorder.ensure_no_leak(cx.factory.environment())
 }
 

@@ -12,6 +12,7 @@ mod canary;
 mod case;
 mod environment;
 pub mod ha_lock;
+mod http_errors;
 pub mod loaded;
 mod options;
 mod port;

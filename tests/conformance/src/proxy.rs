@@ -22,6 +22,7 @@ use tokio::{
 };
 
 mod commands;
+mod http;
 #[cfg(test)]
 mod tests;
 
@@ -90,6 +91,7 @@ struct Shared {
     state: watch::Sender<State>,
     limit: Mutex<Option<Limit>>,
     commands: Mutex<commands::Commands>,
+    http: Mutex<http::Http>,
     /// Number of bytes that the proxy has received from the provider and from its service.
     received: [AtomicUsize; 2],
     open: AtomicUsize,
@@ -113,6 +115,7 @@ impl Proxy {
             }),
             limit: Mutex::new(None),
             commands: Mutex::default(),
+            http: Mutex::default(),
             received: Default::default(),
             open: AtomicUsize::new(0),
             peak: AtomicUsize::new(0),
@@ -225,9 +228,10 @@ impl Shared {
         self.state.send_modify(|state| state.generation += 1);
     }
 
-    /// Removes the limits on forwarded bytes and commands, and changes the state of the proxy.
+    /// Removes the limits on forwarded bytes, commands and HTTP messages, and changes the state.
     fn clear_limit_and(&self, change: impl FnOnce(&mut State)) {
         self.cancel_pause();
+        self.http.lock().fault = None;
         let mut limit = self.limit.lock();
         *limit = None;
         self.state.send_modify(change);
@@ -288,14 +292,17 @@ async fn serve(provider: TcpStream, shared: &Shared) -> io::Result<()> {
     let service = TcpStream::connect(&shared.upstream).await?;
     provider.set_nodelay(true)?;
     service.set_nodelay(true)?;
-    let (from_provider, to_provider) = provider.into_split();
-    let (from_service, to_service) = service.into_split();
+    let (from_provider, mut to_provider) = provider.into_split();
+    let (from_service, mut to_service) = service.into_split();
     let up = Forwarder { shared, generation, client, direction: Direction::Up };
     let down = Forwarder { shared, generation, client, direction: Direction::Down };
-    tokio::select! {
-        ended = up.run(from_provider, to_service) => ended,
-        ended = down.run(from_service, to_provider) => ended,
-    }
+    let status = tokio::select! {
+        ended = up.run(from_provider, &mut to_service) => ended?,
+        ended = down.run(from_service, &mut to_provider) => ended?,
+    };
+
+    let Some(status) = status else { return Ok(()) };
+    to_provider.write_all(http::response(status).as_bytes()).await
 }
 
 /// Forwards the data of a proxy connection in one direction.
@@ -309,22 +316,35 @@ struct Forwarder<'a> {
 }
 
 impl Forwarder<'_> {
-    async fn run(self, mut from: OwnedReadHalf, mut to: OwnedWriteHalf) -> io::Result<()> {
+    /// Forwards data until the connection ends. Returns the HTTP status that the provider must get.
+    async fn run(
+        self,
+        mut from: OwnedReadHalf,
+        to: &mut OwnedWriteHalf,
+    ) -> io::Result<Option<u16>> {
         let mut ended = self.shared.state.subscribe();
         let mut buffer = vec![0; CHUNK_BYTES];
         loop {
             let read = tokio::select! {
                 read = from.read(&mut buffer) => read,
-                _ = ended.wait_for(|state| state.generation != self.generation) => return Ok(()),
+                _ = ended.wait_for(|state| state.generation != self.generation) => return Ok(None),
             };
             self.until_reachable().await?;
             let read = read?;
             if read == 0 {
-                return Ok(());
+                return Ok(None);
             }
             self.shared.received(self.direction).fetch_add(read, Ordering::SeqCst);
             self.shared.count_command(self.direction);
-            self.forward(buffer.get(..read).unwrap_or_default(), &mut to).await?;
+
+            let chunk = buffer.get(..read).unwrap_or_default();
+            if let Some(status) = self.shared.intercept(self.direction, chunk) {
+                if self.direction == Direction::Up {
+                    http::discard_request(chunk.chain(from)).await?;
+                }
+                return Ok(Some(status));
+            }
+            self.forward(chunk, to).await?;
         }
     }
 

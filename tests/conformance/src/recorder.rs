@@ -58,6 +58,11 @@ impl Recorder {
         Arc::new(RecordedProvider { inner, recorder: self.clone() })
     }
 
+    /// Records any secret in the error of an attempt to open the provider.
+    pub(crate) fn opened<T>(&self, result: Result<T>) -> Result<T> {
+        result.inspect_err(|error| self.record_leak("open", error))
+    }
+
     /// Returns the secret texts that must not leak in this conformance run.
     pub(crate) fn canaries(&self) -> &Canaries {
         &self.canaries

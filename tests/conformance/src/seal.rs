@@ -1,4 +1,4 @@
-//! Conformance cases for seals: `K01` to `K20`.
+//! Conformance cases for seals: `K01` to `K22`.
 
 use std::{sync::Arc, time::Duration};
 

@@ -8,9 +8,10 @@ use tokio::time::{Instant, timeout};
 
 use super::{Context, Suite, op, renew};
 use crate::{
-    Proxy,
+    Direction, Proxy,
     case::{NO_NETWORK, Verdict, ensure, fail, skip, suite_error},
     environment::Outage,
+    http_errors::{self, STATUSES, failed, needs_http},
     recovery::until_stable,
 };
 
@@ -49,6 +50,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
     let crash = async |cx: &Context<'_>| survives(cx, Outage::Crash).await;
     let title = "a crash of the service does not release the lock in the granted time";
     suite.case("H17", title, crash).await;
+    suite.case("H22", "HTTP 401, 429 and 5xx do not grant, lose or release a lock", rejected).await;
 }
 
 /// Opens the HA lock through a proxy.
@@ -112,6 +114,33 @@ async fn refused(cx: &Context<'_>) -> Verdict {
         }
     }
     cx.release(&cx.other, "one").await
+}
+
+async fn rejected(cx: &Context<'_>) -> Verdict {
+    let (proxy, lock) = proxied(cx).await?;
+    for status in STATUSES {
+        let cx = cx.with_key(&status.to_string());
+        cx.acquire(&lock, "one", LONGEST_TTL).await?;
+
+        proxy.respond_after(Direction::Up, 0, status);
+        let verdict = async {
+            needs_http(&proxy)?;
+            let op = http_errors::op;
+            failed("renew", status, lock.renew(op(), &cx.key, "one", LONGEST_TTL).await)?;
+
+            let acquired = lock.acquire(op(), &cx.key, "two", cx.ttl).await;
+            ensure(!matches!(acquired, Ok(Some(_))), || {
+                format!("a held lock was granted after HTTP {status}")
+            })?;
+
+            failed("release", status, lock.release(op(), &cx.key, "one").await)
+        };
+        let verdict = verdict.await;
+
+        proxy.pass();
+        verdict.and(cx.release(&lock, "one").await)?;
+    }
+    Ok(())
 }
 
 async fn survives(cx: &Context<'_>, outage: Outage) -> Verdict {

@@ -42,6 +42,18 @@ pub(super) const RULES: &[Rule] = &[
         "ReleasesOnOpen ReleasesOnClose ReleasesWantedOnClose RenewsOnlyOwnLocks",
     ),
     Rule::tested(
+        "A lock expires by the clock of its service, or by the monotonic clock of the node that \
+         waits for it. A provider never compares the clocks of two machines.",
+        "H12",
+        "UsesWallClock",
+    ),
+    Rule::tested(
+        "If the service responds with an error, the lock is not reported as granted, lost or \
+         released.",
+        "H22",
+        "TakesErrorForFreeLock TakesErrorForLostLock IgnoresFailedRelease",
+    ),
+    Rule::tested(
         "Acquires the lock `key` for `owner`, which is a random ID of this acquisition.",
         "H01 H21",
         "IgnoresKey TruncatesOwners",
@@ -76,7 +88,7 @@ pub(super) const RULES: &[Rule] = &[
         "H05 H15",
         "ReleasesNothing ReleasesForAll ReleasesInTwoSteps",
     ),
-    Rule::tested("Succeeds in any case.", "H05", "FailsIfNotHeld"),
+    Rule::tested("Also succeeds if it does not.", "H05", "FailsIfNotHeld"),
     // A plugin file cannot declare this. The tests of the bundled locks check it.
     Rule::note(
         "Reports whether the renewals of one owner may overlap, and take effect in any order without \

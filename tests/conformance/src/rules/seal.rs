@@ -16,6 +16,19 @@ pub(super) const RULES: &[Rule] = &[
         "ChangesFormat",
     ),
     Rule::tested(
+        "`open` may contact the service. In an outage it then returns a retryable error, and \
+         never `config_invalid`.",
+        "K22",
+        "BlamesSettings",
+    ),
+    Rule::tested(
+        "An error has `maybe_applied` set if the service responded, and not if no connection was \
+         made.",
+        "K21 K22",
+        "MarksNoError MarksEachError",
+    ),
+    Rule::note("With the flag, a sealed server waits longer before it retries."),
+    Rule::tested(
         "Returns the health of the seal and the current version of its key.",
         "K05 K07 K08",
         "NamesNoKey AlwaysHealthy ReportsLastCall StaysUnhealthy IgnoresDisabledKey",
@@ -55,8 +68,8 @@ pub(super) const RULES: &[Rule] = &[
         "TruncatesAad",
     ),
     Rule::tested("Fails if the ciphertext or the nonce was changed.", "K03", "IgnoresTag"),
-    Rule::tested(RANDOM, "K14 K18", "FillsOneBlock SeedsRandomBytes"),
-    Rule::untested(RANDOM, SMALL_SAMPLE),
+    Rule::optional(RANDOM, "K14 K18", "FillsOneBlock SeedsRandomBytes"),
+    Rule::note("The server does not call this method, so a provider can keep the default."),
 ];
 
 const ENCRYPTION: &str =

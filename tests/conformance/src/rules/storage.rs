@@ -43,6 +43,12 @@ pub(super) const RULES: &[Rule] = &[
         "HidesUnknownOutcomes",
     ),
     Rule::tested(
+        "A failed request to the service is an error, and never a missing key, the end of a \
+         listing or a completed write.",
+        "F20 F21 F22",
+        "EndsListingAtError TakesErrorForAbsence IgnoresThrottledWrite TrustsGateway",
+    ),
+    Rule::tested(
         "Returns the storage's capabilities and limits.",
         "S08 B08 B12 B13 B14",
         "IgnoresLateChecks PublishesManyBytesInParts",
@@ -118,14 +124,14 @@ pub(super) const RULES: &[Rule] = &[
         "DeletesLast KeepsOneCheckPerKey",
     ),
     Rule::note("The server does not call this method, so a provider can keep the default."),
-    Rule::tested(
+    Rule::optional(
         "Returns the keys that other nodes have changed since `cursor`, or from now on if \
          `cursor` is `None`.",
         "G01 G03 G05",
         "LosesChanges NumbersChangesEarly ReportsOneKeyPerBatch",
     ),
-    Rule::tested("Waits up to `wait` for a change.", "G04", "WaitsTooLong"),
-    Rule::tested("A cursor remains valid after a restart.", "G02", "ForgetsCursors"),
+    Rule::optional("Waits up to `wait` for a change.", "G04", "WaitsTooLong"),
+    Rule::optional("A cursor remains valid after a restart.", "G02", "ForgetsCursors"),
     Rule::tested(
         "Checks that the storage can be used. The check fails at most 30 seconds after the \
          storage has lost its service, and succeeds again when the service is back.",

@@ -43,6 +43,12 @@ pub trait Factory: Send + Sync {
         None
     }
 
+    /// Reports whether the seal can know why a call has failed. The protocol of OpenBao's KMS
+    /// plugins does not tell.
+    fn classifies_errors(&self) -> bool {
+        true
+    }
+
     /// Returns blobs that earlier releases have encrypted with the key of [`open`](Self::open).
     fn golden(&self) -> Vec<Golden> {
         Vec::new()

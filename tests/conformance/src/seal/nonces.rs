@@ -8,10 +8,12 @@ use std::collections::HashSet;
 use plugin_api::{Blob, Error, ErrorKind, Result, Seal, Secret};
 use serde_json::json;
 
-use super::{Context, Suite, ensure_decrypts, op};
+use super::{Context, Golden, Suite, ensure_decrypts, op};
 use crate::case::{Verdict, ensure, skip};
 
 /// The secret of all samples. With the same nonce, it gives the same ciphertext.
+///
+/// Plugin authors keep samples for `-blobs`, so this secret and their encoding must not change.
 const SECRET: &[u8] = b"the same secret in each instance";
 /// Number of blobs in a sample.
 const BLOBS: usize = 4;
@@ -45,6 +47,17 @@ impl Sample {
         let fields = |it: &Blob| json!([it.ciphertext, it.iv, it.key_id, it.mechanism]);
         let blobs: Vec<_> = self.blobs.iter().map(fields).collect();
         json!([blobs, self.random]).to_string()
+    }
+
+    /// Returns the blobs of a sample that a release of the seal has made, for later releases to decrypt.
+    pub fn into_golden(self, release: &str) -> Vec<Golden> {
+        let golden = |blob| Golden {
+            release: release.to_owned(),
+            blob,
+            aad: Vec::new(),
+            plaintext: SECRET.to_vec(),
+        };
+        self.blobs.into_iter().map(golden).collect()
     }
 
     /// Parses the result of [`encode`](Self::encode).

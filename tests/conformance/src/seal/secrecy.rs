@@ -55,7 +55,7 @@ async fn random(cx: &Context<'_>) -> Verdict {
 async fn unknown_setting(cx: &Context<'_>) -> Verdict {
     match cx.factory.open_with(UNKNOWN_SETTING, "x").await {
         None => skip("the factory cannot open the seal with settings"),
-        Some(opened) => refused_setting(opened),
+        Some(opened) => refused_setting(cx.recorder.opened(opened)),
     }
 }
 

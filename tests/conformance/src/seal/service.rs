@@ -10,12 +10,15 @@ use crate::{
     Direction, Proxy,
     case::{NO_NETWORK, Verdict, ensure, equal, fail, skip, suite_error},
     environment::Outage,
+    http_errors::{self, STATUSES, TEMPORARY, failed_read, needs_http},
 };
 
 /// Time within which a seal's calls must fail if its service, such as a KMS, cannot be reached.
 const HANG_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum time until the seal works again after its service does.
 const RECOVERY_TIME_MAX: Duration = Duration::from_secs(5);
+/// Maximum number of calls until a seal has noticed that its connections are closed.
+const STALE_CONNECTIONS_MAX: usize = 16;
 const SECRET: &[u8] = b"a secret before the failure";
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
@@ -31,6 +34,14 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
         .await;
     suite.case("K16", "blobs can be decrypted after a crash of the service", crashed).await;
     suite.case("K17", "an incomplete answer gives an error, and no wrong result", incomplete).await;
+    suite.case("K21", "HTTP 401, 429 and 5xx give an error with maybe_applied", rejected).await;
+    suite
+        .case(
+            "K22",
+            "open is retryable in an outage, and a refused connection is not maybe_applied",
+            refused,
+        )
+        .await;
 }
 
 /// Opens the seal through a proxy.
@@ -101,6 +112,84 @@ async fn outage(cx: &Context<'_>) -> Verdict {
     wait_until_decrypted(&seal, &blob).await
 }
 
+async fn rejected(cx: &Context<'_>) -> Verdict {
+    let (proxy, seal) = proxied(cx).await?;
+    wait_until_healthy(&seal).await?;
+    needs_http(&proxy)?;
+
+    let secret = Secret::new(SECRET.to_vec());
+    for status in STATUSES {
+        let blob = cx.wrap(SECRET, b"").await?;
+        proxy.respond_after(Direction::Up, 0, status);
+        let health = seal.status(http_errors::op()).await;
+        let unwrapped = seal.unwrap(http_errors::op(), &blob, b"").await;
+        let wrapped = seal.wrap(http_errors::op(), &secret, b"").await;
+        proxy.pass();
+
+        if unwrapped.as_ref().is_ok_and(|found| *found == secret) {
+            return skip("the seal unwraps without its service");
+        }
+        ensure_responded("unwrap", status, unwrapped)?;
+        ensure_unhealthy(cx, health, &format!("after HTTP {status}"))?;
+        match wrapped {
+            // A seal with a public key wraps without its service.
+            Ok(blob) => {
+                let what = format!("the blob after HTTP {status}");
+                ensure_decrypts(&cx.seal, &blob, b"", SECRET, &what).await?;
+            }
+            failure => ensure_responded("wrap", status, failure)?,
+        }
+
+        wait_until_healthy(&seal).await?;
+    }
+    Ok(())
+}
+
+/// Fails the case unless the error of a call says that the service has responded.
+fn ensure_responded<T>(what: &str, status: u16, result: Result<T>) -> Verdict {
+    let error = failed_read(what, status, result)?;
+    // The flag has no effect on other errors, and a deadline can pass before the response.
+    ensure(error.maybe_applied || error.kind != ErrorKind::Unavailable, || {
+        format!("the error of {what} for HTTP {status} is not marked maybe_applied")
+    })
+}
+
+async fn refused(cx: &Context<'_>) -> Verdict {
+    if !cx.factory.classifies_errors() {
+        return skip("the protocol of the seal does not tell why a call has failed");
+    }
+    let (proxy, seal) = proxied(cx).await?;
+    let blob = cx.wrap(SECRET, b"").await?;
+    wait_until_healthy(&seal).await?;
+
+    for status in TEMPORARY.into_iter().filter(|_| proxy.is_http()) {
+        proxy.respond_after(Direction::Up, 0, status);
+        ensure_open_is_retryable(cx, &proxy.address()).await?;
+    }
+    let unused = format!("127.0.0.1:{}", crate::free_port().map_err(suite_error)?);
+    ensure_open_is_retryable(cx, &unused).await?;
+
+    drop(proxy);
+    // The first calls may send their requests over connections that were still open.
+    for _ in 0..STALE_CONNECTIONS_MAX {
+        sleep(Duration::from_millis(10)).await;
+        match seal.unwrap(http_errors::op(), &blob, b"").await {
+            Err(error) if error.maybe_applied && error.kind == ErrorKind::Unavailable => (),
+            _ => return Ok(()),
+        }
+    }
+    fail("the error for a refused connection is marked maybe_applied")
+}
+
+/// Fails the case unless the seal opens without its service, or returns a retryable error.
+async fn ensure_open_is_retryable(cx: &Context<'_>, address: &str) -> Verdict {
+    let Some(network) = cx.factory.network() else { return skip(NO_NETWORK) };
+    let Err(error) = cx.recorder.opened(network.open_at(address).await) else { return Ok(()) };
+    ensure(error.retryable && error.kind != ErrorKind::ConfigInvalid, || {
+        format!("open returned {:?} in an outage, want a retryable error", error.kind)
+    })
+}
+
 /// Fails the case unless `status` is an error, or is not healthy and gives a reason without secrets.
 fn ensure_unhealthy(cx: &Context<'_>, status: Result<SealStatus>, when: &str) -> Verdict {
     let Ok(status) = status else { return Ok(()) };
@@ -148,7 +237,10 @@ async fn disabled(cx: &Context<'_>) -> Verdict {
     let blob = cx.wrap(SECRET, b"").await?;
     wait_until_healthy(&cx.seal).await?;
     if !cx.factory.disable(true).await? {
-        return skip("the key cannot be disabled; implement Factory::disable");
+        return skip(
+            "the key cannot be disabled; add -disable-command and -enable-command, or implement \
+             Factory::disable",
+        );
     }
     let status = cx.seal.status(op()).await;
     let unwrapped = cx.seal.unwrap(op(), &blob, b"").await;

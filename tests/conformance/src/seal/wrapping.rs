@@ -174,7 +174,9 @@ async fn rotation(cx: &Context<'_>) -> Verdict {
 async fn golden(cx: &Context<'_>) -> Verdict {
     let all = cx.factory.golden();
     if all.is_empty() {
-        return skip("the factory has no blobs of earlier releases");
+        return skip(
+            "there are no blobs of earlier releases; add -blobs, or implement Factory::golden",
+        );
     }
     for golden in all {
         let what = format!("a blob of {}", golden.release);

@@ -29,8 +29,10 @@ const WRONG_PASSWORD: &str = "canary-wrong-password-81f2";
 
 mod answers;
 mod delays;
+mod listing;
 mod outages;
 mod pauses;
+mod statuses;
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("F01", "opening fails in time if the service is down", down_at_open).await;
@@ -62,6 +64,8 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
     pauses::run(suite).await;
     answers::run(suite).await;
     outages::run(suite).await;
+    listing::run(suite).await;
+    statuses::run(suite).await;
 }
 
 /// A storage that reaches its service through a proxy.
@@ -110,7 +114,7 @@ async fn down_at_open(cx: &Context<'_>) -> Verdict {
     let address = format!("127.0.0.1:{}", crate::free_port().map_err(suite_error)?);
     let opened = timeout(HANG_TIMEOUT, network.open_at(&address)).await;
     let Ok(opened) = opened else { return fail(format!("opening hangs for {HANG_TIMEOUT:?}")) };
-    match opened {
+    match cx.recorder.opened(opened).map(|storage| cx.recorder.storage(storage)) {
         Err(error) if error.kind == ErrorKind::ConfigInvalid => {
             fail("got ConfigInvalid for a service that is down, want Unavailable")
         }

@@ -44,7 +44,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
 async fn unknown_setting(cx: &Context<'_>) -> Verdict {
     match cx.factory.open_with(UNKNOWN_SETTING, "x").await {
         None => skip("the factory cannot open the storage with settings"),
-        Some(opened) => refused_setting(opened),
+        Some(opened) => refused_setting(cx.recorder.opened(opened)),
     }
 }
 

@@ -102,13 +102,7 @@ async fn bad_prefix(cx: &Context<'_>) -> Verdict {
 
 async fn large(cx: &Context<'_>) -> Verdict {
     let count = cx.sized(3_000, 50_000);
-    let names: Vec<String> = (0..count).map(|n| format!("entry-{n:06}")).collect();
-    let keys: Vec<String> = names.iter().map(|name| cx.key(&format!("m/{name}"))).collect();
-    let chunk = cx.caps.max_batch_ops.clamp(1, 500);
-    for some in keys.chunks(chunk) {
-        let put = |key: &String| Write::Put(key.clone(), Bytes::from_static(b"v"));
-        cx.apply(&[], &some.iter().map(put).collect::<Vec<_>>()).await?;
-    }
+    let names = fill_folder(cx, "m/", count).await?;
     // A backup asks for pages of 100,000 names.
     for limit in [1_000, 0, 100_000] {
         let got = walk(&*cx.storage, &cx.key("m/"), limit).await?;
@@ -119,8 +113,30 @@ async fn large(cx: &Context<'_>) -> Verdict {
         let got = walk(&*cx.storage, &cx.prefix, limit).await?;
         equal("the large folder and the key after it", got, vec!["m/".into(), "z".into()])?;
     }
-    for some in keys.chunks(chunk) {
-        cx.apply(&[], &some.iter().cloned().map(Write::Delete).collect::<Vec<_>>()).await?;
+    empty_folder(cx, "m/", &names).await
+}
+
+/// Writes `count` keys into a folder, and returns their names in byte order.
+pub(super) async fn fill_folder(
+    cx: &Context<'_>,
+    folder: &str,
+    count: usize,
+) -> Verdict<Vec<String>> {
+    let names: Vec<String> = (0..count).map(|n| format!("entry-{n:06}")).collect();
+    let puts = names.iter().map(|name| cx.write(&format!("{folder}{name}"), "v"));
+    apply_in_batches(cx, puts.collect()).await?;
+    Ok(names)
+}
+
+/// Deletes the keys of [`fill_folder`], faster than the cleanup after a case.
+pub(super) async fn empty_folder(cx: &Context<'_>, folder: &str, names: &[String]) -> Verdict {
+    let deletions = names.iter().map(|name| Write::Delete(cx.key(&format!("{folder}{name}"))));
+    apply_in_batches(cx, deletions.collect()).await
+}
+
+async fn apply_in_batches(cx: &Context<'_>, writes: Vec<Write>) -> Verdict {
+    for batch in writes.chunks(cx.caps.max_batch_ops.clamp(1, 500)) {
+        cx.apply(&[], batch).await?;
     }
     Ok(())
 }

@@ -247,7 +247,7 @@ async fn check(fault: Fault, id: &str, words: &str) {
 #[tokio::test]
 async fn a_correct_cipher_passes() {
     let report = seal::run(&Process::default(), &options(&[])).await;
-    assert_conforms(&report, &["K07", "K11", "K13", "K16", "K17"]);
+    assert_conforms(&report, &["K07", "K11", "K13", "K16", "K17", "K21", "K22"]);
 }
 
 struct OneInstance(Arc<dyn Seal>);

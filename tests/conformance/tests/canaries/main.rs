@@ -5,6 +5,7 @@
 
 mod ciphers;
 mod client;
+mod http;
 mod lock_clients;
 mod locks;
 mod mistakes;
@@ -117,7 +118,7 @@ async fn check_seal(fault: SealFault, id: &str, words: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn correct_storages_pass() {
     let report = storage::run(&Store::new(CAPABILITIES, None), &options(&[])).await;
-    let network: Vec<String> = (1..=19).map(|number| format!("F{number:02}")).collect();
+    let network: Vec<String> = (1..=22).map(|number| format!("F{number:02}")).collect();
     let other = ["G01", "G02", "G03", "G04", "G05", "U01", "U02", "Y01", "Y06"];
     assert_conforms(&report, &network.iter().map(String::as_str).chain(other).collect::<Vec<_>>());
     let simple = Store::new(Capabilities::basic(), None);
@@ -129,10 +130,13 @@ async fn correct_storages_pass() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_correct_provider_with_a_network_passes() {
     let report = storage::run(&RemoteFactory::start(None, None).await, &options(&[])).await;
-    // These cases need restarts, TLS, settings, a clock, or undeclared capabilities.
-    assert_conforms(&report, &["D04", "D05", "F07", "U01", "U02", "U04", "Y01", "Y06"]);
+    // These cases need restarts, TLS, HTTP, settings, a clock, or undeclared capabilities.
+    assert_conforms(
+        &report,
+        &["D04", "D05", "F07", "F21", "F22", "U01", "U02", "U04", "Y01", "Y06"],
+    );
     let report = ha_lock::run(&RemoteFactory::start(None, None).await, &options(&[])).await;
-    assert_conforms(&report, &["H11", "H12", "H17"]);
+    assert_conforms(&report, &["H11", "H12", "H17", "H22"]);
     let cases = ["K01", "K07", "K15", "K16", "K17"];
     assert_conforms(&seal::run(&Kms::start(None).await, &options(&cases)).await, &[]);
 }
@@ -140,9 +144,9 @@ async fn a_correct_provider_with_a_network_passes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn correct_locks_pass() {
     let report = ha_lock::run(&Locks::new(None), &options(&[])).await;
-    assert_conforms(&report, &["H09", "H10", "H14", "H15", "H16"]);
+    assert_conforms(&report, &["H09", "H10", "H14", "H15", "H16", "H22"]);
     let report = ha_lock::run(&Locks::session(), &options(&[])).await;
-    assert_conforms(&report, &["H09", "H10", "H14", "H15", "H16"]);
+    assert_conforms(&report, &["H09", "H10", "H14", "H15", "H16", "H22"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

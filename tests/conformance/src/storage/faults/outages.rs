@@ -47,7 +47,7 @@ async fn health(cx: &Context<'_>) -> Verdict {
 }
 
 /// Runs the health check. Fails the case for an error that would stop the server.
-async fn is_healthy(storage: &dyn Storage, op: Op) -> Verdict<bool> {
+pub(super) async fn is_healthy(storage: &dyn Storage, op: Op) -> Verdict<bool> {
     match timeout(op.remaining() + OVERDUE, storage.health(op)).await {
         Err(_elapsed) => fail("the health check ignores its deadline"),
         Ok(Err(error)) if matches!(error.kind, ErrorKind::Corrupt | ErrorKind::Conflict) => {
