@@ -21,6 +21,11 @@
 /// #     fn name(&self) -> &str { "nothing" }
 /// #     async fn open(&self, settings: Settings) -> Result<Opened> { Ok(Opened::default()) }
 /// # }
+/// use plugin_api::{Declaration, Setting, settings::required};
+///
+/// const SETTINGS: &[Setting] = &[required("token", "The API token.").secret()];
+/// const DECLARATION: Declaration = Declaration::new("Stores nothing.", SETTINGS);
+///
 /// plugin_api::export! {
 ///     provider = Nothing,
 ///     manifest = {
@@ -28,17 +33,30 @@
 ///         kinds: [storage],
 ///         license: "Apache-2.0",
 ///         description: "A storage that has nothing.",
-///     }
+///     },
+///     declaration = DECLARATION,
 /// }
 /// ```
 ///
-/// `shareable = true` after the manifest lets the server open several instances of a component on
+/// `declaration` is optional. Pass the constant that
+/// [`Provider::declaration`](crate::Provider::declaration) returns.
+///
+/// `shareable = true` at the end lets the server open several instances of a component on
 /// the same data. Set it only if an instance keeps no data in memory between calls.
 #[macro_export]
 macro_rules! export {
-    (provider = $provider:expr, manifest = { $($manifest:tt)* } $(,)?) => {
+    (@optional) => { None };
+    (@optional $value:expr) => { Some($value) };
+    (
+        provider = $provider:expr,
+        manifest = { $($manifest:tt)* }
+        $(, declaration = $declaration:expr)? $(,)?
+    ) => {
         $crate::export! {
-            provider = $provider, manifest = { $($manifest)* }, shareable = false
+            provider = $provider,
+            manifest = { $($manifest)* },
+            $(declaration = $declaration,)?
+            shareable = false
         }
     };
     (
@@ -49,10 +67,15 @@ macro_rules! export {
             license: $license:literal,
             description: $description:literal $(,)?
         },
+        $(declaration = $declaration:expr,)?
         shareable = $shareable:expr $(,)?
     ) => {
         #[allow(unexpected_cfgs, reason = "the plugin's crate need not have both features")]
         const _: () = {
+            #[allow(dead_code, reason = "a linked provider has no manifest")]
+            const SR_DECLARED: Option<$crate::Declaration> =
+                $crate::export!(@optional $($declaration)?);
+
             #[cfg(all(feature = "native", not(target_family = "wasm")))]
             const _: () = {
                 #[cfg(panic = "abort")]
@@ -68,7 +91,8 @@ macro_rules! export {
                 // The entry point refers to the manifest, so the linker keeps it.
                 #[cfg_attr(target_vendor = "apple", unsafe(link_section = "__DATA,__sr_manifest"))]
                 #[cfg_attr(not(target_vendor = "apple"), unsafe(link_section = ".sr.manifest"))]
-                static MANIFEST: [u8; TEXT.len()] = $crate::manifest::bytes(TEXT);
+                static MANIFEST: [u8; $crate::manifest::Writer::<0>::new(TEXT, SR_DECLARED).length] =
+                    $crate::manifest::Writer::new(TEXT, SR_DECLARED).bytes;
 
                 #[unsafe(no_mangle)]
                 extern "C" fn sr_plugin_entry_v0(
@@ -89,7 +113,8 @@ macro_rules! export {
 
                 #[used]
                 #[unsafe(link_section = "strongroom:manifest")]
-                static MANIFEST: [u8; TEXT.len()] = $crate::manifest::bytes(TEXT);
+                static MANIFEST: [u8; $crate::manifest::Writer::<0>::new(TEXT, SR_DECLARED).length] =
+                    $crate::manifest::Writer::new(TEXT, SR_DECLARED).bytes;
             };
 
             #[cfg(all(feature = "wasm", target_family = "wasm"))]

@@ -12,6 +12,7 @@ pub mod abi;
 pub mod account;
 pub mod capabilities;
 pub mod clustered;
+pub mod declaration;
 pub mod digest;
 pub mod duration;
 pub mod error;
@@ -44,6 +45,7 @@ pub use crate::{
         Candidate, ClusteredStorage, Describe, EntryStream, Member, Membership, NodeIdentity,
         Probe, Progress,
     },
+    declaration::{Declaration, WrapMode},
     error::{Error, ErrorKind, Result},
     ha_lock::HaLock,
     manifest::Manifest,
@@ -52,7 +54,7 @@ pub use crate::{
     provider::{Existing, Opened, Provider},
     seal::{Blob, Seal, SealStatus},
     secret::Secret,
-    settings::{EnvironmentLookup, Settings},
+    settings::{EnvironmentLookup, Setting, Settings},
     storage::{Changes, Check, Entry, Page, Storage, Version, Write},
     transport::{Connection, Fingerprint, MessageReceiver, MessageSender, PeerService, Transport},
 };

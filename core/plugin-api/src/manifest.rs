@@ -4,7 +4,15 @@
 //! section [`WASM_SECTION`] of a component. The macro [`export!`](crate::export) writes it, and
 //! `SR_MANIFEST` in C.
 
+mod declared;
+mod writer;
+
 use serde::{Deserialize, Serialize};
+
+pub use self::declared::ManifestDeclaration;
+#[doc(hidden)]
+pub use self::writer::Writer;
+use crate::Declaration;
 
 /// Name of the section of an ELF file that contains the manifest.
 pub const ELF_SECTION: &str = ".sr.manifest";
@@ -38,6 +46,9 @@ pub struct Manifest {
     /// SDK that the plugin was built with, for example `rust` or `c`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sdk: Option<String>,
+    /// Settings, properties and wrap mode. The prefix separates the field from a plugin's own fields.
+    #[serde(default, rename = "strongroom:declaration", skip_serializing_if = "Option::is_none")]
+    pub declaration: Option<ManifestDeclaration>,
 }
 
 /// Reason why the manifest section of a plugin's file is invalid.
@@ -50,6 +61,9 @@ pub enum ManifestError {
     /// The manifest is not valid JSON or lacks a field.
     #[error("{0}")]
     Json(#[from] serde_json::Error),
+    /// The server cannot use the declaration.
+    #[error("{0}")]
+    Declaration(String),
 }
 
 impl Manifest {
@@ -59,17 +73,20 @@ impl Manifest {
             return Err(ManifestError::TooLong(section.len()));
         }
         let end = section.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
-        Ok(serde_json::from_slice(section.get(..end).unwrap_or_default())?)
-    }
-}
+        let manifest: Self = serde_json::from_slice(section.get(..end).unwrap_or_default())?;
 
-/// Converts the text of a plugin manifest to a byte array, so that [`export!`](crate::export) can
-/// place it in a section.
-#[doc(hidden)]
-pub const fn bytes<const N: usize>(text: &str) -> [u8; N] {
-    let mut array = [0; N];
-    array.copy_from_slice(text.as_bytes());
-    array
+        if let Some(declaration) = &manifest.declaration {
+            declaration.check().map_err(ManifestError::Declaration)?;
+        }
+        Ok(manifest)
+    }
+
+    /// Returns the declaration as a linked provider would, if the plugin has one. Its texts stay in
+    /// memory until the process ends, so call this once for a file.
+    pub fn leak_declaration(&self) -> Option<Declaration> {
+        let declared = Box::leak(Box::new(self.declaration.clone()?));
+        Some(declared.to_declaration(self.description.clone().unwrap_or_default().leak()))
+    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,10 @@
 //! Properties of a storage backend that the server needs before it opens the backend.
 
+use serde::{Deserialize, Serialize};
+
 /// Where a storage backend keeps its data.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum Placement {
     /// In a service or a file that other processes can open too. The active node writes a

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use async_trait::async_trait;
 
 use crate::{
-    Account, Capabilities, Error, ErrorKind, HaLock, Placement, Properties, Result, Seal, Settings,
-    Storage, Transport,
+    Account, Capabilities, Declaration, Error, ErrorKind, HaLock, Placement, Properties, Result,
+    Seal, Settings, Storage, Transport,
 };
 
 /// A storage, HA lock or seal implementation that a stanza of the configuration selects.
 ///
-/// Plugin files export only [`open`](Self::open). The methods with defaults take effect if the
-/// provider is linked into the binary.
+/// Plugin files export [`open`](Self::open), and have their [`Declaration`] in the manifest. The
+/// other methods take effect if the provider is linked into the binary.
 #[async_trait]
 pub trait Provider: Send + Sync {
     /// Returns the label of the provider's stanza, for example `file` for `storage "file" { … }`.
@@ -23,6 +23,10 @@ pub trait Provider: Send + Sync {
     /// Returns `config_invalid` for a missing, unknown or invalid setting, and names the setting.
     /// Returns `conflict` if another instance uses the data exclusively. When the server replaces a
     /// running instance, it then closes the old instance and calls `open` again.
+    ///
+    /// `open` may contact the service. In an outage it then returns a retryable error, and never
+    /// `config_invalid`. The server retries such a seal, and also opens further instances of a seal
+    /// for health checks.
     async fn open(&self, settings: Settings) -> Result<Opened>;
 
     /// Opens a storage whose nodes replicate the data among themselves. It reaches the other nodes
@@ -36,9 +40,14 @@ pub trait Provider: Send + Sync {
         self.open(settings).await
     }
 
-    /// Returns what the server must know about a storage backend before it opens the backend.
+    /// Returns the provider's settings, properties and wrap mode.
+    fn declaration(&self) -> Declaration {
+        Declaration::default()
+    }
+
+    /// Returns the properties of a storage backend, by default those of its declaration.
     fn properties(&self) -> Properties {
-        Properties::default()
+        self.declaration().properties
     }
 
     /// Returns the account that these settings select, or `None` if no secrets engine can rotate the

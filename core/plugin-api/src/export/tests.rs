@@ -1,6 +1,10 @@
 //! Parses a manifest that `export!` has written.
 
-use crate::{Manifest, abi};
+use crate::{
+    Declaration, Manifest, Placement, Properties, Setting, WrapMode, abi,
+    manifest::Writer,
+    settings::{asked, optional, required},
+};
 
 const TEXT: &str = crate::manifest_text!(
     ["etcd", "Apache-2.0", "A storage, and a lock."] [storage, ha_lock]
@@ -9,7 +13,7 @@ const TEXT: &str = crate::manifest_text!(
 
 #[test]
 fn manifest() {
-    let bytes: [u8; TEXT.len()] = crate::manifest::bytes(TEXT);
+    let bytes: [u8; TEXT.len()] = Writer::new(TEXT, None).bytes;
     let manifest = Manifest::parse(&bytes).unwrap();
     assert_eq!(manifest.name, "etcd");
     assert_eq!(manifest.version, env!("CARGO_PKG_VERSION"));
@@ -19,4 +23,30 @@ fn manifest() {
     assert_eq!(manifest.abi.as_deref(), Some(abi::ABI));
     assert_eq!(manifest.sdk.as_deref(), Some("rust"));
     assert_eq!(manifest.world, None);
+    assert_eq!(manifest.declaration, None);
+}
+
+const SETTINGS: &[Setting] = &[
+    required("path", "A \"path\" such as C:\\größe."),
+    asked("token", "").secret(),
+    optional("limit", "A limit.").or("8"),
+];
+const PROPERTIES: Properties = Properties::new(Placement::Local)
+    .with_directory("path")
+    .with_subdirectory("data")
+    .with_spare_directory("")
+    .without_group_commit()
+    .with_lock_by_default();
+const EMPTY: Declaration = Declaration::new("A storage, and a lock.", &[]);
+const FULL: Declaration = Declaration::new(EMPTY.description, SETTINGS)
+    .with_properties(PROPERTIES)
+    .with_wrap_mode(WrapMode::Envelope);
+
+#[test]
+fn a_file_declares_what_the_linked_provider_does() {
+    const LENGTH: usize = Writer::<0>::new(TEXT, Some(FULL)).length;
+    for declaration in [Some(EMPTY), Some(FULL)] {
+        let manifest = Manifest::parse(&Writer::<LENGTH>::new(TEXT, declaration).bytes).unwrap();
+        assert_eq!(manifest.leak_declaration(), declaration);
+    }
 }

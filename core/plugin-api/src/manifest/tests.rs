@@ -23,3 +23,29 @@ fn sections() {
     check(r#"{"name":"a","version":1,"kinds":[]}"#, Err("expected a string"));
     check(&" ".repeat(70_000), Err("the limit is 65536"));
 }
+
+#[test]
+fn fields_of_an_old_plugin_declare_nothing() {
+    let text = r#"{"name":"a","version":"1","kinds":[],"declaration":1,"wrap_mode":"envelope",
+        "settings":[{"name":"x","required":true}],"properties":{"placement":"clustered"}}"#;
+    assert_eq!(Manifest::parse(text.as_bytes()).unwrap().leak_declaration(), None);
+}
+
+#[test]
+fn declarations() {
+    for (declaration, want) in [
+        ("{}", Ok("a")),
+        (r#"{"later":1,"settings":[{"name":"x","later":1}],"properties":{"later":1}}"#, Ok("a")),
+        (r#"{"properties":{"placement":"clustered"}}"#, Err("linked into the binary")),
+        (r#"{"properties":{"placement":"here"}}"#, Err("`shared`, `local`")),
+        (r#"{"properties":{"subdirectory":".."}}"#, Err("no valid name")),
+        (r#"{"properties":{"spare_directory":"/etc"}}"#, Err("no valid name")),
+        (r#"{"wrap_mode":"whole"}"#, Err("`direct` or `envelope`")),
+        (r#"{"settings":[{"secret":true}]}"#, Err("`name`")),
+        (r#"{"settings":[{"name":"a = 1"}]}"#, Err("no valid name")),
+        (r#"{"settings":[{"name":"a","help":"\u001b"}]}"#, Err("control character")),
+    ] {
+        let start = r#""name":"a","version":"1","kinds":[]"#;
+        check(&format!(r#"{{{start},"strongroom:declaration":{declaration}}}"#), want);
+    }
+}

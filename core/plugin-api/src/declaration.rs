@@ -1,0 +1,60 @@
+//! What a provider declares about itself, whether it is linked or loaded from a file.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Placement, Properties, Setting};
+
+/// What the server knows about a provider before it opens the provider.
+///
+/// Define one constant. Return it from [`Provider::declaration`](crate::Provider::declaration),
+/// and pass it to [`export!`](crate::export).
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct Declaration {
+    /// One sentence for the setup wizard. A plugin file has the description of its manifest.
+    pub description: &'static str,
+    /// Settings of the provider's stanza. The provider may accept further ones.
+    pub settings: &'static [Setting],
+    /// Properties of a storage backend.
+    pub properties: Properties,
+    /// Wrap mode of a seal.
+    pub wrap_mode: WrapMode,
+}
+
+/// How the server uses a seal for new secrets. It unwraps the stored secrets of both modes, so a
+/// new version of a provider may change its mode.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum WrapMode {
+    /// The seal wraps the secret itself. After the error `too_large`, the server uses an envelope.
+    #[default]
+    Direct,
+    /// The server encrypts the secret with a new 32-byte data key, and the seal wraps that key.
+    Envelope,
+}
+
+impl Declaration {
+    /// Returns a declaration with the default properties and wrap mode.
+    pub const fn new(description: &'static str, settings: &'static [Setting]) -> Self {
+        let properties = Properties::new(Placement::Shared);
+        Self { description, settings, properties, wrap_mode: WrapMode::Direct }
+    }
+
+    /// Declares the properties of a storage backend.
+    #[must_use]
+    pub const fn with_properties(self, properties: Properties) -> Self {
+        Self { properties, ..self }
+    }
+
+    /// Declares the wrap mode of a seal.
+    #[must_use]
+    pub const fn with_wrap_mode(self, wrap_mode: WrapMode) -> Self {
+        Self { wrap_mode, ..self }
+    }
+
+    /// Returns the declared setting with this name.
+    pub fn setting(&self, name: &str) -> Option<&'static Setting> {
+        self.settings.iter().find(|setting| setting.name == name)
+    }
+}

@@ -1,0 +1,76 @@
+//! The declaration in the manifest of a plugin file.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Declaration, Placement, Properties, Setting, WrapMode};
+
+/// A [`Declaration`] as a manifest contains it. Each field is optional.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct ManifestDeclaration {
+    /// Settings of the provider's stanza.
+    pub settings: Vec<Setting>,
+    /// Whether the plugin reports missing required settings itself, for example because it also
+    /// reads environment variables. Otherwise the server reports them.
+    pub checks_required: bool,
+    properties: ManifestProperties,
+    wrap_mode: WrapMode,
+}
+
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+struct ManifestProperties {
+    placement: Option<Placement>,
+    directory_setting: Option<String>,
+    subdirectory: Option<String>,
+    spare_directory: Option<String>,
+    group_commit: Option<bool>,
+    lock_by_default: Option<bool>,
+}
+
+impl ManifestDeclaration {
+    /// Returns the cause if the server cannot use the declaration.
+    pub(super) fn check(&self) -> Result<(), String> {
+        let properties = &self.properties;
+        if properties.placement == Some(Placement::Clustered) {
+            return Err("a plugin file cannot have the placement \"clustered\", because only a \
+                        provider that is linked into the binary can reach the other nodes"
+                .to_owned());
+        }
+
+        // The setup wizard prints these texts, and writes the names into a configuration file.
+        for Setting { name, help, default, .. } in &self.settings {
+            check_name(name)?;
+            if default.iter().chain([help]).any(|text| text.contains(char::is_control)) {
+                return Err(format!("a text of the setting {name:?} has a control character"));
+            }
+        }
+
+        let directories = properties.subdirectory.iter().chain(&properties.spare_directory);
+        let directories = directories.filter(|name| !name.is_empty());
+        directories.chain(&properties.directory_setting).try_for_each(|name| check_name(name))
+    }
+
+    pub(super) fn to_declaration(&'static self, description: &'static str) -> Declaration {
+        let declared = &self.properties;
+        let default = Properties::default();
+        let properties = Properties {
+            placement: declared.placement.unwrap_or(default.placement),
+            directory_setting: declared.directory_setting.as_deref(),
+            subdirectory: declared.subdirectory.as_deref(),
+            spare_directory: declared.spare_directory.as_deref(),
+            group_commit: declared.group_commit.unwrap_or(default.group_commit),
+            lock_by_default: declared.lock_by_default.unwrap_or(default.lock_by_default),
+        };
+
+        Declaration { description, settings: &self.settings, properties, wrap_mode: self.wrap_mode }
+    }
+}
+
+fn check_name(name: &str) -> Result<(), String> {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
+    if name.chars().all(is_plain) && !matches!(name, "" | "..") {
+        return Ok(());
+    }
+    Err(format!("{name:?} is no valid name: use letters, digits, \"-\", \"_\" and single dots"))
+}

@@ -1,0 +1,120 @@
+//! Writes a manifest at compile time, where `serde_json` cannot run.
+
+use std::borrow::Cow;
+
+use crate::{Declaration, Properties, Setting, WrapMode};
+
+/// The first `N` bytes of a manifest, for [`export!`](crate::export).
+pub struct Writer<const N: usize> {
+    /// JSON text of the manifest.
+    pub bytes: [u8; N],
+    /// Length of the whole manifest. A first pass with `N = 0` finds the `N` of the second.
+    pub length: usize,
+}
+
+impl<const N: usize> Writer<N> {
+    /// Writes the JSON object `manifest`, with the declaration as its last field.
+    pub const fn new(manifest: &str, declaration: Option<Declaration>) -> Self {
+        let mut out = Self { bytes: [0; N], length: 0 };
+        out.raw(manifest);
+        let Some(declaration) = declaration else { return out };
+
+        // Overwrites the closing brace.
+        out.length -= 1;
+        out.raw(r#","strongroom:declaration":{"checks_required":true,"wrap_mode":"#);
+        out.string(match declaration.wrap_mode {
+            WrapMode::Direct => "direct",
+            WrapMode::Envelope => "envelope",
+        });
+        out.key("properties").properties(&declaration.properties);
+        out.key("settings").settings(declaration.settings);
+        out.raw("}}");
+        out
+    }
+
+    const fn properties(&mut self, properties: &Properties) {
+        self.raw(r#"{"placement":"#);
+        self.string(properties.placement.name());
+        self.key("directory_setting").optional(properties.directory_setting);
+        self.key("subdirectory").optional(properties.subdirectory);
+        self.key("spare_directory").optional(properties.spare_directory);
+        self.key("group_commit").boolean(properties.group_commit);
+        self.key("lock_by_default").boolean(properties.lock_by_default);
+        self.raw("}");
+    }
+
+    const fn settings(&mut self, mut settings: &[Setting]) {
+        self.raw("[");
+        while let [setting, rest @ ..] = settings {
+            self.raw(r#"{"name":"#);
+            self.string(text(&setting.name));
+            self.key("help").string(text(&setting.help));
+            if let Some(default) = &setting.default {
+                self.key("default").string(text(default));
+            }
+            self.key("required").boolean(setting.is_required);
+            self.key("asked").boolean(setting.is_asked);
+            self.key("secret").boolean(setting.is_secret);
+            self.raw(if rest.is_empty() { "}" } else { "}," });
+            settings = rest;
+        }
+        self.raw("]");
+    }
+
+    /// Begins a field that is not the first of its object.
+    const fn key(&mut self, name: &str) -> &mut Self {
+        self.raw(",");
+        self.string(name);
+        self.raw(":");
+        self
+    }
+
+    const fn boolean(&mut self, value: bool) {
+        self.raw(if value { "true" } else { "false" });
+    }
+
+    const fn optional(&mut self, value: Option<&str>) {
+        match value {
+            Some(value) => self.string(value),
+            None => self.raw("null"),
+        }
+    }
+
+    const fn string(&mut self, value: &str) {
+        self.raw("\"");
+        let mut bytes = value.as_bytes();
+        while let [byte, rest @ ..] = bytes {
+            match *byte {
+                b'"' => self.raw("\\\""),
+                b'\\' => self.raw("\\\\"),
+                ..b' ' => self.raw(" "),
+                other => self.push(other),
+            }
+            bytes = rest;
+        }
+        self.raw("\"");
+    }
+
+    const fn raw(&mut self, json: &str) {
+        let mut bytes = json.as_bytes();
+        while let [byte, rest @ ..] = bytes {
+            self.push(*byte);
+            bytes = rest;
+        }
+    }
+
+    const fn push(&mut self, byte: u8) {
+        if let Some((_, [next, ..])) = self.bytes.split_at_mut_checked(self.length) {
+            *next = byte;
+        }
+        self.length += 1;
+    }
+}
+
+#[allow(clippy::ptr_arg, reason = "a constant function cannot dereference a Cow")]
+const fn text<'a>(value: &'a Cow<'_, str>) -> &'a str {
+    match value {
+        Cow::Borrowed(text) => text,
+        Cow::Owned(text) => text.as_str(),
+    }
+}
