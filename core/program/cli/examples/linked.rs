@@ -15,7 +15,7 @@ use server::ProviderKind;
 use strongroom::{
     Providers,
     plugin_api::{
-        Account, Capabilities, Opened, Properties, Provider, Result, Settings, Transport,
+        Account, Capabilities, Declaration, Opened, Provider, Result, Settings, Transport,
         async_trait, provider::Existing,
     },
 };
@@ -28,8 +28,8 @@ impl Provider for Renamed {
         &self.0
     }
 
-    fn properties(&self) -> Properties {
-        self.1.properties()
+    fn declaration(&self) -> Declaration {
+        self.1.declaration()
     }
 
     fn account(&self, settings: Settings) -> Result<Option<Account>> {

@@ -1,9 +1,8 @@
 //! Initializes a new server with the requests of its `initialize` stanzas.
 //!
 //! The node makes the initialization atomic. This module repeats its attempts, `script` sends the
-//! requests, `values` evaluates their expressions, and `redaction` keeps these out of the log.
+//! requests, and `values` evaluates their expressions and keeps these out of the log.
 
-mod redaction;
 mod script;
 mod values;
 

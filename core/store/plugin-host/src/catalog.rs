@@ -6,10 +6,11 @@ mod tolerant;
 use std::sync::Arc;
 
 use plugin_api::{
-    Existing, HaLock, Opened, Placement, Properties, Provider, Seal, Settings, Storage, Transport,
+    Declaration, Existing, HaLock, Opened, Placement, Properties, Provider, Seal, Settings,
+    Storage, Transport,
 };
 
-use self::namesake::Namesake;
+use self::namesake::{Namesake, inherited};
 use crate::{Error, LoadedPlugin, PluginSpec, ProviderKind};
 
 /// All providers of a server, identified by kind and label.
@@ -84,8 +85,12 @@ impl Catalog {
 
     /// Adds a plugin or replaces the provider of the same kind and name.
     pub(crate) fn replace(&mut self, spec: PluginSpec, loaded: LoadedPlugin) {
-        let replaced = self.properties(&spec.name);
-        let provider = Namesake::new(loaded.provider.clone(), &spec.name, loaded.loader, replaced);
+        let declaration = match loaded.manifest.declaration {
+            Some(_) => loaded.provider.declaration(),
+            None => inherited(&spec.name, loaded.loader, self.declaration(spec.kind, &spec.name)),
+        };
+        let provider = Namesake::new(loaded.provider.clone(), &spec.name, declaration);
+
         self.providers.retain(|(kind, name, _)| (*kind, name) != (spec.kind, &spec.name));
         self.providers.push((spec.kind, spec.name.clone(), Arc::new(provider)));
         self.loaded.retain(|(it, _)| (it.kind, &it.name) != (spec.kind, &spec.name));
@@ -100,9 +105,16 @@ impl Catalog {
         labels
     }
 
+    /// Returns what a provider of any form declares, or the defaults if the label is unknown.
+    pub fn declaration(&self, kind: ProviderKind, label: &str) -> Declaration {
+        // A linked provider may implement only `properties`.
+        let declared = |it: &Arc<dyn Provider>| it.declaration().with_properties(it.properties());
+        self.find(kind, label).map(declared).unwrap_or_default()
+    }
+
     /// Returns the properties of a storage backend, or the defaults if the label is unknown.
     pub fn properties(&self, label: &str) -> Properties {
-        self.find(ProviderKind::Storage, label).map(|it| it.properties()).unwrap_or_default()
+        self.declaration(ProviderKind::Storage, label).properties
     }
 
     /// Returns the labels of the clustered storage backends.
@@ -160,9 +172,19 @@ impl Catalog {
 
     /// Returns the provider with this kind and label.
     pub fn find(&self, kind: ProviderKind, label: &str) -> Result<&Arc<dyn Provider>, Error> {
-        let found = self.providers.iter().find(|(k, name, _)| *k == kind && name == label);
+        let listed = self.listed_kind(kind, label);
+        let found = self.providers.iter().find(|(k, name, _)| *k == listed && name == label);
         let absent = || Error::NotFound { kind, label: label.to_owned(), known: self.labels(kind) };
         found.map(|(.., provider)| provider).ok_or_else(absent)
+    }
+
+    /// Returns the kind under which a stanza's provider is listed. A storage plugin serves
+    /// `ha_storage`, unless an HA lock has the same name.
+    pub(crate) fn listed_kind(&self, kind: ProviderKind, label: &str) -> ProviderKind {
+        let uses_storage = kind == ProviderKind::HaLock
+            && !self.labels(kind).iter().any(|it| it == label)
+            && self.loaded_as(ProviderKind::Storage, label).is_some();
+        if uses_storage { ProviderKind::Storage } else { kind }
     }
 
     async fn open(

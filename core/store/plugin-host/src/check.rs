@@ -2,7 +2,7 @@
 
 use plugin_api::{Blob, Changes, Error, ErrorKind, Page, Result, Secret, Version, Write, key};
 
-use crate::telemetry::{truncated, without_control_characters};
+use crate::telemetry::{SEARCHED_BYTES_MAX, printable};
 
 /// Maximum number of names in one page of a listing, and of keys in one answer of `changes`.
 pub(crate) const LIST_MAX: usize = 100_000;
@@ -26,9 +26,8 @@ pub(crate) fn ensure(holds: bool, reason: &str) -> Result<()> {
 
 /// Returns a plugin's error message as one line of limited length.
 pub(crate) fn message(bytes: &[u8]) -> String {
-    let start = bytes.get(..MESSAGE_BYTES_MAX).unwrap_or(bytes);
-    truncated(&without_control_characters(&String::from_utf8_lossy(start)), MESSAGE_BYTES_MAX)
-        .to_owned()
+    let start = bytes.get(..SEARCHED_BYTES_MAX).unwrap_or(bytes);
+    printable(&String::from_utf8_lossy(start), MESSAGE_BYTES_MAX)
 }
 
 /// Validates a text in a plugin's answer, such as a cursor or a key ID.

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use plugin_api::Manifest;
+use plugin_api::{Declaration, Manifest};
 
 use crate::{
-    LoadError, Loader,
+    LoadError, Loader, declared,
     file::{Format, PluginFile},
 };
 
@@ -18,6 +18,13 @@ pub struct PluginDescription {
     pub digest: [u8; 32],
     /// Whether the file is a native library or a WASM component.
     pub loader: Loader,
+}
+
+impl PluginDescription {
+    /// Returns what the plugin declares. Its texts stay in memory until the process ends.
+    pub fn leak_declaration(&self) -> Declaration {
+        declared::of(&self.manifest, self.loader).unwrap_or_default()
+    }
 }
 
 /// Reads the file of a plugin. None of its code runs.

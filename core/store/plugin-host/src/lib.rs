@@ -14,6 +14,7 @@ mod cache_folder;
 mod catalog;
 #[cfg(any(feature = "native", feature = "wasm"))]
 mod check;
+mod declared;
 mod describe;
 mod earlier;
 mod error;
@@ -27,6 +28,7 @@ mod load_error;
 #[cfg(all(feature = "native", target_os = "linux"))]
 mod native;
 mod progress;
+mod redaction;
 mod report;
 mod runtime;
 mod spec;
@@ -50,7 +52,8 @@ pub use crate::{
     load::{check_file, load, load_for},
     load_error::LoadError,
     progress::log_progress,
+    redaction::Redaction,
     report::ReportSummary,
-    runtime::{Change, OpenedStorage, ReloadRequest, ReloadResult, Runtime},
+    runtime::{Change, OpenedStorage, Reload, Runtime},
     spec::{GrantTls, LoadedPlugin, Loader, PluginLimits, PluginSpec, SandboxGrant, TcpTls},
 };

@@ -8,6 +8,7 @@ use crate::native::{check as check_native, load as load_native};
 use crate::wasm::{check as check_wasm, load as load_wasm};
 use crate::{
     Error, HostVersion, LoadError, LoadedPlugin, PluginSpec, ProviderKind, ReportSummary,
+    declared::{Declared, Secrets},
     earlier::EarlierProvider,
     file::{Format, PluginFile},
     ha_enabled::AcceptsHaEnabled,
@@ -15,17 +16,29 @@ use crate::{
 
 /// Loads a plugin. Its code runs only after its digest, kind and ABI version have been checked.
 pub fn load(spec: &PluginSpec) -> Result<LoadedPlugin, Error> {
-    load_for(spec, HostVersion::Current)
+    load_with(spec, HostVersion::Current, Secrets::Redacted)
 }
 
-/// Loads a plugin as an older or newer server would. Used to test plugins.
+/// Loads a plugin as an older or newer server would. Used to test plugins, so their messages are not
+/// redacted.
 pub fn load_for(spec: &PluginSpec, host: HostVersion) -> Result<LoadedPlugin, Error> {
-    load_file(spec, host).map_err(|source| Error::Load {
+    load_with(spec, host, Secrets::Visible)
+}
+
+fn load_with(
+    spec: &PluginSpec,
+    host: HostVersion,
+    secrets: Secrets,
+) -> Result<LoadedPlugin, Error> {
+    let mut loaded = load_file(spec, host).map_err(|source| Error::Load {
         kind: spec.kind,
         name: spec.name.clone(),
         path: spec.path.clone(),
         source,
-    })
+    })?;
+
+    loaded.provider = Arc::new(Declared::new(&loaded, secrets));
+    Ok(loaded)
 }
 
 /// Checks a plugin like [`load`], without running any of its code, and returns all errors found.

@@ -9,8 +9,13 @@ use metrics::Label;
 use parking_lot::Mutex;
 use tracing::Level;
 
+use crate::declared::SECRETS;
+
+/// Length of the part of a plugin's text that is searched for secrets. It exceeds the part that is
+/// shown, which may end inside a secret.
+pub(crate) const SEARCHED_BYTES_MAX: usize = 16 << 10;
 /// The maximum length of a plugin's log line in bytes. Longer lines are truncated.
-pub(crate) const LINE_BYTES_MAX: usize = 4 << 10;
+const LINE_BYTES_MAX: usize = 4 << 10;
 /// The maximum number of metric series of one plugin.
 const SERIES_MAX: usize = 200;
 /// The maximum length of a metric's name, a label or its value, in bytes.
@@ -65,14 +70,12 @@ impl PluginTelemetry {
                 "dropped log lines of the plugin: it exceeded log_lines_per_second"
             );
         }
-        // Truncated before it is copied, because a plugin may pass a very long text.
-        let mut line = without_control_characters(truncated(message, LINE_BYTES_MAX));
+        let mut line = printable(message, LINE_BYTES_MAX);
         for (name, value) in fields {
             if line.len() >= LINE_BYTES_MAX {
                 break;
             }
-            let [name, value] =
-                [name, value].map(|it| without_control_characters(truncated(it, LINE_BYTES_MAX)));
+            let [name, value] = [name, value].map(|it| printable(it, LINE_BYTES_MAX));
             line.push_str(&format!(" {name}={value:?}"));
         }
         let line = truncated(&line, LINE_BYTES_MAX);
@@ -135,6 +138,12 @@ impl LineCount {
         self.written += 1;
         Some(std::mem::take(&mut self.dropped))
     }
+}
+
+/// Returns a plugin's text as one line of limited length, without the values of secret settings.
+pub(crate) fn printable(text: &str, bytes_max: usize) -> String {
+    let redacted = SECRETS.read().apply(truncated(text, SEARCHED_BYTES_MAX));
+    without_control_characters(truncated(&redacted, bytes_max))
 }
 
 /// Replaces control characters, so that a plugin cannot forge log lines or send terminal sequences.

@@ -12,10 +12,9 @@ use std::{
 
 use config::{EvalType, Expression, ValueSource};
 use logical::{Data, FieldType};
+use plugin_host::Redaction;
 use serde_json::{Number, Value};
 use tokio::task::spawn_blocking;
-
-use super::redaction::Redaction;
 
 /// Maximum size of a file that is the source of a value, in bytes.
 const FILE_BYTES_MAX: u64 = 1 << 20;

@@ -1,16 +1,19 @@
 //! Plugin files that have the name of a bundled provider.
 //!
-//! The C ABI and WIT carry neither properties nor `open_existing`. Such a file is usually another
-//! build of the bundled provider, so the host supplies both.
+//! Such a file is usually another build of the bundled provider. The host supplies `open_existing`,
+//! which the C ABI and WIT lack, and the declaration of a file that has none.
 
 use std::sync::Arc;
 
 use plugin_api::{
-    Capabilities, Existing, Opened, Placement, Properties, Provider, Result, Settings, async_trait,
+    Capabilities, Declaration, Existing, Opened, Placement, Properties, Provider, Result, Settings,
+    WrapMode, async_trait,
 };
 
-use crate::Loader;
+use crate::{Loader, declared};
 
+/// Seals whose files up to 0.3.0 need envelopes, so that Vault can unwrap their keys too.
+const ENVELOPE_SEALS: [&str; 3] = ["awskms", "azurekeyvault", "gcpckms"];
 /// Databases that create tables, with their limits for keys and values in bytes. The host cannot
 /// ask the bundled providers, because a binary that needs the plugin file usually lacks them.
 const DATABASES: [(&str, usize, usize); 3] =
@@ -19,34 +22,35 @@ const SKIP_CREATION: &str = "skip_create_table";
 /// First words of these databases' error for tables that [`SKIP_CREATION`] leaves missing.
 const NO_TABLES: &str = "tables are missing";
 
+/// Returns the declaration of a file that has none. `replaced` is that of the provider that had
+/// its name, or the default.
+pub(super) fn inherited(name: &str, loader: Loader, mut replaced: Declaration) -> Declaration {
+    // A plugin file gets no transport, so it cannot be clustered.
+    if replaced.properties.placement == Placement::Clustered {
+        replaced.properties = Properties::default();
+    }
+    if ENVELOPE_SEALS.contains(&name) {
+        replaced.wrap_mode = WrapMode::Envelope;
+    }
+    declared::for_loader(replaced, loader)
+}
+
 /// A plugin, with what the host knows about the provider of the same name.
 pub(super) struct Namesake {
     plugin: Arc<dyn Provider>,
-    properties: Properties,
+    declaration: Declaration,
     /// Limits of an entry, if the plugin is one of the [`DATABASES`].
     database: Option<Capabilities>,
 }
 
 impl Namesake {
-    /// Wraps the plugin of the stanza `name`. `replaced` describes the provider that had this name.
-    pub(super) fn new(
-        plugin: Arc<dyn Provider>,
-        name: &str,
-        loader: Loader,
-        replaced: Properties,
-    ) -> Self {
-        // A plugin file gets no transport, so it cannot be clustered.
-        let is_clustered = replaced.placement == Placement::Clustered;
-        let mut properties = if is_clustered { Properties::default() } else { replaced };
-        if loader == Loader::Wasm {
-            // The setting names a grant, not a directory of this machine.
-            properties.directory_setting = None;
-        }
+    /// Wraps the plugin of the stanza `name`.
+    pub(super) fn new(plugin: Arc<dyn Provider>, name: &str, declaration: Declaration) -> Self {
         let database = DATABASES
             .into_iter()
             .find(|(known, ..)| *known == name)
             .map(|(_, key, value)| Capabilities::basic().with_entry_limits(key, value));
-        Self { plugin, properties, database }
+        Self { plugin, declaration, database }
     }
 }
 
@@ -60,8 +64,8 @@ impl Provider for Namesake {
         self.plugin.open(settings).await
     }
 
-    fn properties(&self) -> Properties {
-        self.properties
+    fn declaration(&self) -> Declaration {
+        self.declaration
     }
 
     async fn open_existing(&self, mut settings: Settings) -> Result<Existing> {
@@ -102,9 +106,8 @@ mod tests {
 
     #[tokio::test]
     async fn only_the_server_creates_the_tables_of_a_known_database() {
-        let plugin = |name: &str| {
-            Namesake::new(Arc::new(NewDatabase), name, Loader::Native, Properties::default())
-        };
+        let plugin =
+            |name: &str| Namesake::new(Arc::new(NewDatabase), name, Declaration::default());
         let (known, other) = (plugin("postgresql"), plugin("other"));
         let mut settings = Settings::default();
         assert!(matches!(known.open_existing(settings.clone()).await, Ok(Existing::NoTables(_))));
@@ -117,7 +120,7 @@ mod tests {
     #[test]
     fn a_plugin_inherits_the_properties_that_it_can_have() {
         let inherited = |loader, replaced| {
-            Namesake::new(Arc::new(NewDatabase), "any", loader, replaced).properties()
+            inherited("any", loader, Declaration::default().with_properties(replaced)).properties
         };
         let local = Properties::new(Placement::Local);
         let with_directory = local.with_directory("path");

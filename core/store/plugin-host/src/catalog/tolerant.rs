@@ -8,8 +8,8 @@ use std::{
 };
 
 use plugin_api::{
-    Account, Capabilities, Existing, Opened, Placement, Properties, Provider, Result, Settings,
-    Transport, async_trait,
+    Account, Capabilities, Declaration, Existing, Opened, Placement, Properties, Provider, Result,
+    Settings, Transport, async_trait,
 };
 
 use super::Catalog;
@@ -90,6 +90,10 @@ impl Provider for Tolerant {
         transport: Arc<dyn Transport>,
     ) -> Result<Opened> {
         self.inner.open_clustered(self.prepare(settings), transport).await
+    }
+
+    fn declaration(&self) -> Declaration {
+        self.inner.declaration()
     }
 
     fn properties(&self) -> Properties {

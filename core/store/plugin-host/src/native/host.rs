@@ -17,7 +17,7 @@ use crate::{
         answer::decode,
         library::{Library, clock_ns},
     },
-    telemetry::{LABELS_MAX, LINE_BYTES_MAX, MetricUpdate},
+    telemetry::{LABELS_MAX, MetricUpdate, SEARCHED_BYTES_MAX},
 };
 
 /// The table of server functions that a plugin may call, followed by the space that the table of a
@@ -170,13 +170,13 @@ unsafe extern "C" fn random(_ctx: *mut c_void, out: *mut u8, len: usize) {
     });
 }
 
-/// Copies a text of the plugin, up to the length of a log line.
+/// Copies a text of the plugin, up to the length that is searched for secrets.
 ///
 /// # Safety
 ///
 /// `bytes` is a valid slice.
 unsafe fn text(bytes: SrBytes) -> String {
-    let len = bytes.len.min(LINE_BYTES_MAX);
+    let len = bytes.len.min(SEARCHED_BYTES_MAX);
     if len == 0 || bytes.ptr.is_null() {
         return String::new();
     }

@@ -11,7 +11,7 @@ use wasmtime_wasi::{
     p2::{OutputStream, Pollable, StreamError, StreamResult},
 };
 
-use crate::telemetry::{LINE_BYTES_MAX, PluginTelemetry};
+use crate::telemetry::{PluginTelemetry, SEARCHED_BYTES_MAX};
 
 /// Maximum number of bytes that a WASM plugin can write to its log stream at once.
 const WRITE_BYTES_MAX: usize = 64 << 10;
@@ -36,7 +36,7 @@ impl LogStream {
             if *byte == b'\n' {
                 self.telemetry.log(self.level, &String::from_utf8_lossy(&line), &[]);
                 line.clear();
-            } else if line.len() < LINE_BYTES_MAX {
+            } else if line.len() < SEARCHED_BYTES_MAX {
                 line.push(*byte);
             }
         }

@@ -5,9 +5,11 @@
 
 mod calls;
 mod contracts;
+mod declared;
 mod empty;
 mod fixtures;
 mod refused;
 mod reload;
+mod reloading;
 mod rust;
 mod telemetry;

@@ -15,7 +15,7 @@ use crate::fixtures::{everything, faulty, op, open, spec, with_call_time};
 static LINES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// Subscriber that adds all log events to `LINES`.
-struct Recorder;
+pub(crate) struct Recorder;
 
 struct Text(String);
 
@@ -47,7 +47,7 @@ impl Subscriber for Recorder {
 }
 
 /// Returns the log lines of one plugin.
-fn lines(plugin: &str) -> Vec<String> {
+pub(crate) fn lines(plugin: &str) -> Vec<String> {
     let own = format!("plugin=\"{plugin}\"");
     LINES.lock().iter().filter(|line| line.contains(&own)).cloned().collect()
 }

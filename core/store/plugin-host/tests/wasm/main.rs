@@ -6,6 +6,7 @@
 
 mod bad;
 mod contracts;
+mod declared;
 mod dialer;
 mod fixtures;
 mod folders;
@@ -14,6 +15,8 @@ mod languages;
 mod ledger;
 mod refused;
 mod reload;
+#[path = "../native/reloading.rs"]
+mod reloading;
 mod seal;
 mod storage;
 mod tcp_tls;

@@ -87,15 +87,16 @@ async fn new_configuration_discards_entered_keys() {
 }
 
 #[tokio::test]
-async fn providers_unseal_in_both_wrap_modes() {
-    for wrapping in [WrapMode::Direct, WrapMode::Envelope] {
+async fn providers_unseal_in_both_wrap_modes_and_after_a_change() {
+    let modes = [WrapMode::Direct, WrapMode::Envelope];
+    for (wrapping, later) in modes.into_iter().flat_map(|first| modes.map(|it| (first, it))) {
         let storage = Inmem::new();
         let protection = auto(&[("a", KEY_A)], wrapping).await;
         let made = initialize(&protection, &storage, &recovery(3, 2)).await.unwrap();
         assert!(made.unseal_keys.is_empty());
         assert_eq!(made.seal_key.is_some(), wrapping == WrapMode::Envelope);
         assert_eq!(made.recovery_keys.len(), 3);
-        let restarted = auto(&[("a", KEY_A)], wrapping).await;
+        let restarted = auto(&[("a", KEY_A)], later).await;
         restarted.load(&storage).await.unwrap();
         let unsealed = restarted.auto_unseal(&storage).await.unwrap();
         assert_eq!(unsealed.root_key, made.root_key);

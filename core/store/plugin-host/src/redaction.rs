@@ -1,5 +1,4 @@
-//! Removes the values of the `initialize` stanzas from the messages of endpoints, which may quote
-//! their parameters. Any value may be a secret.
+//! Removes secrets of the configuration from messages, because plugins and endpoints may quote them.
 
 use std::collections::BTreeSet;
 
@@ -10,14 +9,14 @@ const REDACTED_BYTES_MIN: usize = 4;
 
 /// The texts that no message may contain.
 #[derive(Default)]
-pub(super) struct Redaction {
+pub struct Redaction {
     /// In lower case, because endpoints convert many names before they quote them.
     texts: BTreeSet<String>,
 }
 
 impl Redaction {
     /// Adds all strings and numbers of a value. The names of members stay readable.
-    pub(super) fn add(&mut self, value: &Value) {
+    pub fn add(&mut self, value: &Value) {
         match value {
             Value::String(text) => self.add_text(text),
             Value::Number(number) => self.add_text(&number.to_string()),
@@ -28,7 +27,7 @@ impl Redaction {
     }
 
     /// Adds a text, its lines and its items between commas, each also with escaped characters.
-    pub(super) fn add_text(&mut self, text: &str) {
+    pub fn add_text(&mut self, text: &str) {
         let parts = text.split([',', '\n']).chain([text]).map(str::trim);
         for part in parts.filter(|part| part.len() >= REDACTED_BYTES_MIN) {
             for quoted in [format!("{part:?}"), Value::from(part).to_string()] {
@@ -40,7 +39,7 @@ impl Redaction {
     }
 
     /// Returns the message with `[redacted]` in place of the texts.
-    pub(super) fn apply(&self, message: &str) -> String {
+    pub fn apply(&self, message: &str) -> String {
         let lower = message.to_ascii_lowercase();
         // Texts may overlap, so all of them are found before the first one is replaced.
         let matches = self.texts.iter().flat_map(|text| lower.match_indices(text.as_str()));
