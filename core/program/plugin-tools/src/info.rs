@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use plugin_api::Manifest;
+use plugin_api::{Manifest, Setting};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
@@ -87,5 +87,21 @@ fn manifest_entries(manifest: &Manifest) -> Map<String, Value> {
         texts.map(|(name, text)| (name.to_owned(), Value::String(text))).collect();
     entries.insert("name".to_owned(), json!(manifest.name));
     entries.insert("kinds".to_owned(), json!(manifest.kinds));
+
+    let Some(declaration) = manifest.leak_declaration() else { return entries };
+    let names = |is_wanted: fn(&&Setting) -> bool| -> Value {
+        declaration.settings.iter().filter(is_wanted).map(|it| &*it.name).collect()
+    };
+    entries.insert("declaration".to_owned(), json!(manifest.declaration));
+    entries.insert("settings".to_owned(), names(|_| true));
+    entries.insert("required_settings".to_owned(), names(|it| it.is_required));
+    entries.insert("secret_settings".to_owned(), names(|it| it.is_secret));
+
+    if manifest.kinds.iter().any(|kind| kind == "storage") {
+        entries.insert("placement".to_owned(), json!(declaration.properties.placement));
+    }
+    if manifest.kinds.iter().any(|kind| kind == "seal") {
+        entries.insert("wrap_mode".to_owned(), json!(declaration.wrap_mode));
+    }
     entries
 }

@@ -101,7 +101,7 @@ impl LoadedFile {
         if spec == self.spec {
             return Ok(Arc::clone(&self.provider));
         }
-        Ok(plugin_host::load(&spec).map_err(provider_error)?.provider)
+        Ok(plugin_host::load_for(&spec, HostVersion::Current).map_err(provider_error)?.provider)
     }
 }
 
@@ -124,7 +124,8 @@ impl Subject {
         // The suite searches the log for secrets, so no line may be dropped.
         spec.limits.log_lines_per_second = u32::MAX;
         let before = file.process_before_loading();
-        let loaded = plugin_host::load(&spec).map_err(|error| Error::new(error.to_string()))?;
+        let loaded = plugin_host::load_for(&spec, HostVersion::Current)
+            .map_err(|error| Error::new(error.to_string()))?;
         let about = conformance::Subject {
             name: spec.name.clone(),
             version: loaded.manifest.version.clone(),
@@ -177,8 +178,15 @@ impl Subject {
 
     /// Reports whether the provider is a storage backend that only one process can open.
     pub(crate) fn is_local(&self) -> bool {
-        let Source::Bundled(catalog, ProviderKind::Storage) = &self.source else { return false };
-        catalog.properties(&self.about.name).placement == Placement::Local
+        self.declaration().properties.placement == Placement::Local
+    }
+
+    /// Returns what the provider declares.
+    pub(crate) fn declaration(&self) -> plugin_api::Declaration {
+        match &self.source {
+            Source::File(file) => file.provider.declaration(),
+            Source::Bundled(catalog, kind) => catalog.declaration(*kind, &self.about.name),
+        }
     }
 
     /// Returns the directory with the data of a clustered backend.

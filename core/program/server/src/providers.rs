@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use config::Stanza;
+use config::{Config, Stanza};
 use plugin_api::{EnvironmentLookup, Properties, Provider};
 use plugin_host::{Catalog, ProviderKind};
 
@@ -150,6 +150,19 @@ pub fn provider_name(label: &str) -> &str {
 /// Returns the properties of the storage backend that a stanza selects.
 pub fn properties(catalog: &Catalog, stanza: &Stanza) -> Properties {
     catalog.properties(provider_name(&stanza.label))
+}
+
+/// Returns the properties of the configured storage backend, without loading its plugin file. The
+/// start of the server reports a file that cannot be read.
+pub fn properties_before_loading(catalog: &Catalog, config: &Config) -> Properties {
+    let specs = crate::plugins::specs(config).unwrap_or_default();
+    let name = provider_name(&config.storage.label);
+    let spec = specs.iter().find(|it| it.kind == ProviderKind::Storage && it.name == name);
+
+    match spec.and_then(|spec| plugin_host::describe(&spec.path).ok()) {
+        Some(file) if file.manifest.declaration.is_some() => file.leak_declaration().properties,
+        _ => catalog.properties(name),
+    }
 }
 
 /// Returns the error for a stanza whose provider cannot be opened, with advice for the operator.

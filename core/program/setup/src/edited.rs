@@ -1,6 +1,7 @@
 //! Adapts the plan of a finished node to what its operator has changed in the configuration.
 
 use config::Config;
+use server::{Properties, providers::properties_before_loading};
 
 use super::{
     Wizard, configuration,
@@ -21,7 +22,7 @@ pub(super) fn follow(wizard: &Wizard, plan: &mut Plan, can_enroll: bool) {
     };
     let config = loaded.config;
     replace_kind(&mut plan.storage, &config.storage.label);
-    plan.storage.properties = wizard.providers.properties(&plan.storage.kind);
+    plan.storage.properties = properties_before_loading(&wizard.providers, &config);
     if let Some(name) = plan.storage.directory_setting()
         && let Some(path) = config.storage.settings.get(name)
     {
@@ -44,6 +45,19 @@ pub(super) fn follow(wizard: &Wizard, plan: &mut Plan, can_enroll: bool) {
              \"operator peer create -node-id={}\".",
             plan.node.id
         ));
+    }
+}
+
+/// Returns the properties of a recorded storage backend, whose node may have no configuration yet.
+pub(super) fn recorded_properties(wizard: &Wizard, storage: &Selection) -> Properties {
+    let loaded = storage.plugin_stanza.as_ref().and_then(|plugin| {
+        let text = format!("storage {:?} {{}}\n{plugin}", storage.kind);
+        Config::from_texts("the record", &[&text], &|_| None).ok()
+    });
+
+    match loaded {
+        Some(loaded) => properties_before_loading(&wizard.providers, &loaded.config),
+        None => wizard.providers.properties(&storage.kind),
     }
 }
 

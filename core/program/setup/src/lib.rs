@@ -150,7 +150,7 @@ fn run(wizard: &Wizard) -> Outcome {
 
 /// Continues with a node that an earlier run has set up, completely or in part.
 fn resume(wizard: &Wizard, mut record: Record) -> Outcome {
-    record.plan.storage.properties = wizard.providers.properties(&record.plan.storage.kind);
+    record.plan.storage.properties = edited::recorded_properties(wizard, &record.plan.storage);
     let credential = interview::given_credential(&wizard.answers)?;
     let former_url = record.plan.url();
     if record.is_finished {

@@ -110,7 +110,7 @@ pub(super) struct Selection {
     pub(super) secret_names: Vec<String>,
     /// The stanza that loads the provider, if it is a plugin.
     pub(super) plugin_stanza: Option<String>,
-    /// Properties of a storage backend. Each run takes them from the catalog.
+    /// Properties of a storage backend. Each run takes them from its declaration.
     #[serde(skip)]
     pub(super) properties: Properties,
 }

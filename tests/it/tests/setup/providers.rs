@@ -181,6 +181,23 @@ fn a_plugin_is_offered_as_storage() {
     assert!(cluster.first.files().values().any(|(content, _)| content.contains("storage.wasm")));
 }
 
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn a_plugin_that_declares_a_directory_gets_that_of_the_node() {
+    // Under another name, the library of `file` inherits nothing from the bundled backend.
+    let mut library = fs::read(testkit::native::storage_file()).unwrap();
+    let name = br#"{"name":"file""#;
+    while let Some(at) = library.windows(name.len()).position(|it| it == name) {
+        library.splice(at..at + name.len(), *br#"{"name":"disk""#);
+    }
+    let first = Machine::new();
+    fs::write(first.home().join("disk.so"), library).unwrap();
+
+    let cluster = Cluster::found_on(first, &["-plugin-directory=.", "-storage=disk"]);
+    cluster.write_secret();
+    assert_eq!(cluster.first.json(&[])["state"], "active");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_joins_a_cluster_that_was_configured_by_hand() {
     let folder = TempDir::new().unwrap();

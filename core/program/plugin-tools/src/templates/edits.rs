@@ -54,6 +54,10 @@ const JAVASCRIPT_STORAGE: &[Edit] = &[
     ),
     Replace("haLock: false", "haLock: true"),
 ];
+const GO_SEAL_SETTINGS: &str = r#"[
+      {"name": "key_id", "help": "The name of the key.", "required": true},
+      {"name": "key", "help": "The key, as 64 hexadecimal digits.", "required": true, "secret": true}
+    ]"#;
 
 /// Returns the content of the file `path` in a project, which is made from `template`.
 pub(super) fn apply(
@@ -66,6 +70,7 @@ pub(super) fn apply(
     let edits: &[Edit] = match (kind, language, path) {
         (K::Storage, L::Go, "main.go") => &[Replace(", Lock: newLocks()", "")],
         (K::HaLock, L::Go, "main.go") => &[Replace("Storage: newStorage(), ", "")],
+        (K::Seal, L::Go, "manifest.go") => &[Replace("[]", GO_SEAL_SETTINGS)],
         (K::StorageAndLock, _, "src/lib.rs") => RUST_STORAGE,
         (K::StorageAndLock, _, "src/ha_lock.rs") => RUST_LOCK,
         (K::StorageAndLock, _, "app.py") => PYTHON_STORAGE,

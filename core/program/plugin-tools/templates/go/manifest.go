@@ -10,7 +10,10 @@ SR_GO_MANIFEST(
   "version": "0.1.0",
   "kinds": [{{kinds}}],
   "license": "Apache-2.0",
-  "description": "A plugin for Strongroom."
+  "description": "A plugin for Strongroom.",
+  "strongroom:declaration": {
+    "settings": []
+  }
 )
 */
 import "C"

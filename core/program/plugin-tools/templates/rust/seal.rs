@@ -10,12 +10,18 @@ use chacha20poly1305::{
     aead::{Aead, OsRng, Payload},
 };
 use plugin_api::{
-    Blob, Error, ErrorKind, Op, Opened, Provider, Result, Seal, SealStatus, Secret, Settings,
-    async_trait,
+    Blob, Declaration, Error, ErrorKind, Op, Opened, Provider, Result, Seal, SealStatus, Secret,
+    Setting, Settings, async_trait, settings::required,
 };
 
 /// Maximum length of a secret that the seal wraps, in bytes.
 const SECRET_BYTES_MAX: usize = 64 << 10;
+
+const SETTINGS: &[Setting] = &[
+    required("key_id", "The name of the key."),
+    required("key", "The key, as 64 hexadecimal digits.").secret(),
+];
+const DECLARATION: Declaration = Declaration::new("A seal for Strongroom.", SETTINGS);
 
 /// The seal provider that the server opens.
 pub struct Plugin;
@@ -27,7 +33,8 @@ plugin_api::export! {
         kinds: [seal],
         license: "Apache-2.0",
         description: "A seal for Strongroom.",
-    }
+    },
+    declaration = DECLARATION,
 }
 
 #[async_trait]
@@ -36,7 +43,12 @@ impl Provider for Plugin {
         "{{name}}"
     }
 
+    fn declaration(&self) -> Declaration {
+        DECLARATION
+    }
+
     async fn open(&self, mut settings: Settings) -> Result<Opened> {
+        settings.declare(SETTINGS);
         let key_id = settings.require("key_id")?;
         let key = Secret::new(settings.require("key")?);
         settings.finish()?;

@@ -37,7 +37,7 @@ pub(super) const COMMAND: Command = Command {
 };
 
 /// Order of the fields that `plugin info` prints.
-const ORDER: [&str; 17] = [
+const ORDER: [&str; 22] = [
     "path",
     "bytes",
     "sha256",
@@ -47,6 +47,11 @@ const ORDER: [&str; 17] = [
     "kinds",
     "description",
     "license",
+    "settings",
+    "required_settings",
+    "secret_settings",
+    "placement",
+    "wrap_mode",
     "sdk",
     "abi",
     "world",
