@@ -6,8 +6,8 @@
 //! For a cluster's own snapshot, `kept` adds the present peers and links. `undo` saves the present
 //! data first, and `losses` warns of the keys and credentials that stop working.
 //!
-//! `schedules` saves automatic snapshots, in a `folder` or in a `bucket`. `control` serves the
-//! endpoints. `lifecycle::restore` stops the requests for a restore, and loads the new state.
+//! `schedules` saves automatic snapshots, in a `folder` or in a `bucket`. `key_change` tells when
+//! an extra one is due. `lifecycle::restore` stops the requests for a restore, and loads the new state.
 //! `recover` supports the recovery of single objects, and `stopped` the offline restore.
 
 pub(crate) mod archive;
@@ -17,6 +17,7 @@ pub(crate) mod copy;
 pub(crate) mod folder;
 pub(crate) mod foreign;
 pub(crate) mod kept;
+mod key_change;
 mod losses;
 pub(crate) mod recover;
 pub(crate) mod replace;

@@ -118,7 +118,7 @@ pub use crate::{
         surface::{check_path_on_dr_secondary, is_relayed},
     },
     schedule::{
-        SnapshotSchedule,
+        SnapshotKind, SnapshotSchedule,
         cloud::{CloudSettings, StorageType},
         history::{SavedSnapshot, ScheduleHistory},
     },

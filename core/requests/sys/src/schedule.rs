@@ -42,6 +42,15 @@ pub struct SnapshotSchedule {
     pub cloud: CloudSettings,
 }
 
+/// The reason for an automatic snapshot. The name of its file shows it.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub enum SnapshotKind {
+    /// The interval has passed. Only these snapshots count towards `retain`.
+    Regular,
+    /// The keys or seals have changed. The next snapshot of either kind replaces this one.
+    Extra,
+}
+
 /// The settings of a schedule that a request changes.
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct ScheduleChanges {
@@ -182,21 +191,43 @@ impl SnapshotSchedule {
             && self.cloud.bucket() == other.cloud.bucket()
     }
 
-    /// Returns the number of snapshots to keep besides the newest one.
-    pub fn older_to_keep(&self) -> usize {
-        usize::try_from(self.retain.saturating_sub(1)).unwrap_or(usize::MAX)
+    /// Returns those of the `older` snapshots that a new one replaces.
+    pub fn replaced_by(
+        &self,
+        new: SnapshotKind,
+        older: impl Iterator<Item = (Timestamp, SnapshotKind)>,
+    ) -> Vec<(Timestamp, SnapshotKind)> {
+        let kept = match new {
+            SnapshotKind::Regular => self.retain.saturating_sub(1),
+            SnapshotKind::Extra => self.retain,
+        };
+
+        let (mut regular, extra): (Vec<_>, _) =
+            older.partition(|(_, kind)| *kind == SnapshotKind::Regular);
+        regular.sort();
+        regular.truncate(regular.len().saturating_sub(kept.try_into().unwrap_or(usize::MAX)));
+        [regular, extra].concat()
     }
 
-    /// Returns the name of the file or object for the snapshot of this time.
+    /// Returns the name of the file or object for the regular snapshot of this time.
     pub fn file_name(&self, time: Timestamp) -> String {
-        format!("{}-{}.snap", self.file_prefix, time.as_nanosecond())
+        self.name_of(time, SnapshotKind::Regular)
     }
 
-    /// Returns the time of a snapshot, if [`file_name`](Self::file_name) can have created the name.
-    pub fn time_of_file(&self, name: &str) -> Option<Timestamp> {
-        let rest = name.strip_prefix(&self.file_prefix)?;
+    /// Returns the name of the file or object for a snapshot. The names sort by time.
+    pub fn name_of(&self, time: Timestamp, kind: SnapshotKind) -> String {
+        let suffix = if kind == SnapshotKind::Extra { "-keys" } else { "" };
+        format!("{}-{}{suffix}.snap", self.file_prefix, time.as_nanosecond())
+    }
+
+    /// Returns the time and the kind for which [`name_of`](Self::name_of) returns this name.
+    pub fn parse_name(&self, name: &str) -> Option<(Timestamp, SnapshotKind)> {
+        let rest = name.strip_prefix(&self.file_prefix)?.strip_prefix('-')?;
         // The number has no sign, so that the files of the prefix "a-" do not match the prefix "a".
-        let time: u64 = rest.strip_prefix('-')?.strip_suffix(".snap")?.parse().ok()?;
-        Timestamp::from_nanosecond(time.into()).ok().filter(|time| self.file_name(*time) == name)
+        let nanoseconds: u64 = rest.split(['-', '.']).next()?.parse().ok()?;
+        let time = Timestamp::from_nanosecond(nanoseconds.into()).ok()?;
+
+        let mut kinds = [SnapshotKind::Regular, SnapshotKind::Extra].into_iter();
+        Some((time, kinds.find(|kind| self.name_of(time, *kind) == name)?))
     }
 }

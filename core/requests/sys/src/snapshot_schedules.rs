@@ -112,7 +112,7 @@ async fn write(sys: &Services, cx: Context<'_>, input: ScheduleWrite) -> Result<
         // An earlier release deletes a schedule without its history.
         let history = ScheduleHistory::read(cx.view, name).await?.filter(|_| before.is_some());
         let last = history.and_then(|history| history.last);
-        ScheduleHistory { since: cx.now, last }.store(cx.view, name)?;
+        ScheduleHistory { since: cx.now, last, extra: None }.store(cx.view, name)?;
     }
     notify_node(sys, cx.view);
     Ok(reply)

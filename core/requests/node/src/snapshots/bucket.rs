@@ -5,7 +5,7 @@ use std::{fs::File, sync::Arc};
 use async_trait::async_trait;
 use jiff::Timestamp;
 use logical::{Error, Result};
-use sys::{SavedSnapshot, SnapshotSchedule};
+use sys::{SavedSnapshot, SnapshotKind, SnapshotSchedule};
 
 use super::Archives;
 use crate::active::Active;
@@ -76,6 +76,7 @@ impl Archives {
         &self,
         active: &Active,
         schedule: &SnapshotSchedule,
+        kind: SnapshotKind,
         bucket: &dyn SnapshotBucket,
     ) -> Result<SavedSnapshot> {
         // A stored schedule keeps running, because it may be the only backup.
@@ -85,26 +86,25 @@ impl Archives {
         let time = active.clock.now();
         let file = snapshot::temporary_file().map_err(super::archive_error)?;
         let file = self.create_snapshot(active, file).await?;
-        let url = bucket.upload(&schedule.file_name(time), file).await?;
+        let url = bucket.upload(&schedule.name_of(time, kind), file).await?;
         Ok(SavedSnapshot { url, time })
     }
 }
 
-/// Deletes the oldest snapshots of a schedule, until `retain` are left. Objects from before `since`
+/// Deletes the snapshots that the `newest` one of this kind replaces. Objects from before `since`
 /// belong to somebody else, such as a Vault server that has used the same names.
 pub(super) async fn delete_old(
     bucket: &dyn SnapshotBucket,
     schedule: &SnapshotSchedule,
     since: Timestamp,
     newest: Timestamp,
+    kind: SnapshotKind,
 ) -> Result<()> {
     let names = bucket.names().await?;
-    let times = names.iter().filter_map(|name| schedule.time_of_file(name));
-    let mut older: Vec<_> = times.filter(|time| (since..newest).contains(time)).collect();
-    older.sort();
-    older.truncate(older.len().saturating_sub(schedule.older_to_keep()));
-    for time in older {
-        bucket.delete(&schedule.file_name(time)).await?;
+    let all = names.iter().filter_map(|name| schedule.parse_name(name));
+    let older = all.filter(|(time, _)| (since..newest).contains(time));
+    for (time, kind) in schedule.replaced_by(kind, older) {
+        bucket.delete(&schedule.name_of(time, kind)).await?;
     }
     Ok(())
 }

@@ -11,7 +11,7 @@ use std::{
 
 use jiff::Timestamp;
 use logical::{Code, Error, Result, is_ahead};
-use sys::{SavedSnapshot, SnapshotSchedule};
+use sys::{SavedSnapshot, SnapshotKind, SnapshotSchedule};
 use tokio::{
     fs::{self, File, OpenOptions},
     task::spawn_blocking,
@@ -22,14 +22,19 @@ use crate::active::Active;
 
 pub(super) struct SavedFile {
     pub(super) time: Timestamp,
+    kind: SnapshotKind,
     pub(super) path: PathBuf,
     pub(super) bytes: u64,
 }
 
-/// Returns the newest snapshot in the folder of a schedule.
-pub(super) async fn newest(schedule: &SnapshotSchedule, now: Timestamp) -> Option<SavedSnapshot> {
+/// Returns the newest snapshot of a kind in the folder of a schedule.
+pub(super) async fn newest(
+    schedule: &SnapshotSchedule,
+    kind: SnapshotKind,
+    now: Timestamp,
+) -> Option<SavedSnapshot> {
     // If the folder cannot be read, the next attempt reports the error.
-    let file = saved_files(schedule, now).await.ok()?.pop()?;
+    let file = saved_files(schedule, now).await.ok()?.into_iter().rfind(|it| it.kind == kind)?;
     Some(SavedSnapshot { url: file.path.display().to_string(), time: file.time })
 }
 
@@ -113,8 +118,10 @@ pub(super) async fn saved_files(
     let mut files = Vec::new();
     let mut folder = fs::read_dir(&schedule.path_prefix).await?;
     while let Some(file) = folder.next_entry().await? {
-        if let Some(time) = file.file_name().to_str().and_then(|name| schedule.time_of_file(name)) {
-            files.push(SavedFile { time, path: file.path(), bytes: file.metadata().await?.len() });
+        let parsed = file.file_name().to_str().and_then(|name| schedule.parse_name(name));
+        if let Some((time, kind)) = parsed {
+            let bytes = file.metadata().await?.len();
+            files.push(SavedFile { time, kind, path: file.path(), bytes });
         }
     }
     files.retain(|file| !is_ahead(file.time, now));
@@ -128,24 +135,30 @@ impl Archives {
         &self,
         active: &Active,
         schedule: &SnapshotSchedule,
+        kind: SnapshotKind,
     ) -> Result<SavedSnapshot> {
         refuse_temporary(schedule).await?;
         let folder = Path::new(&schedule.path_prefix);
         let failed = |error: io::Error| failure(schedule, &error);
         let (unfinished, file) = create_unfinished(schedule).await.map_err(failed)?;
         let saved = async {
+            // The snapshot must have every change of keys from before its time.
+            let time = active.clock.now();
             let file = File::from_std(self.create_snapshot(active, file).await?);
             file.sync_all().await.map_err(failed)?;
             let bytes = file.metadata().await.map_err(failed)?.len();
-            let time = active.clock.now();
-            let mut old = saved_files(schedule, time).await.map_err(failed)?;
-            let kept = old.split_off(old.len().saturating_sub(schedule.older_to_keep()));
+
+            let older = saved_files(schedule, time).await.map_err(failed)?;
+            let replaced = schedule.replaced_by(kind, older.iter().map(|it| (it.time, it.kind)));
+            let (old, kept): (Vec<_>, _) =
+                older.into_iter().partition(|it| replaced.contains(&(it.time, it.kind)));
             let total = kept.iter().map(|file| file.bytes).sum::<u64>() + bytes;
             if schedule.local_max_space > 0 && total > schedule.local_max_space {
                 let text = format!("local_max_space is too small: {total} bytes are necessary");
                 return Err(Error::invalid(text));
             }
-            let path = folder.join(schedule.file_name(time));
+
+            let path = folder.join(schedule.name_of(time, kind));
             let (from, to) = (unfinished.clone(), path.clone());
             // The old files must not disappear before the new one is durable.
             let renamed = spawn_blocking(move || atomic_file::rename(&from, &to)).await;
@@ -184,7 +197,7 @@ mod tests {
     #[tokio::test]
     async fn the_files_of_similar_prefixes_are_ignored() {
         let folder = tempfile::tempdir().unwrap();
-        for name in ["a-1.snap", "a--2.snap", "a-1-3.snap", "ab-4.snap"] {
+        for name in ["a-1.snap", "a--2.snap", "a-1-3.snap", "ab-4.snap", "a-1-5-keys.snap"] {
             std::fs::write(folder.path().join(name), "").unwrap();
         }
         let schedule = SnapshotSchedule {

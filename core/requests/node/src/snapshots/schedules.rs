@@ -14,14 +14,17 @@ use logical::{Result, duration, is_ahead};
 use metrics::gauge;
 use mount::TransactionView;
 use parking_lot::Mutex;
-use sys::{Condition, Fault, SavedSnapshot, ScheduleHistory, ScheduleStatus, SnapshotSchedule};
+use sys::{
+    Condition, Fault, SavedSnapshot, ScheduleHistory, ScheduleStatus, SnapshotKind,
+    SnapshotSchedule,
+};
 use tokio::{
-    sync::{Notify, watch},
+    sync::Notify,
     task::{AbortHandle, JoinSet},
-    time::timeout,
+    time::{sleep, timeout},
 };
 
-use super::{bucket, folder};
+use super::{bucket, folder, key_change::LastKeyChange};
 use crate::{
     active::Active,
     background::workers::{StepResult, catch_panic},
@@ -29,7 +32,10 @@ use crate::{
 };
 
 /// Time between two checks whether a snapshot is due.
-const PERIOD: Duration = Duration::from_secs(10);
+const PERIOD: Duration = Duration::from_secs(5);
+/// Time for which the keys must be unchanged before an extra snapshot. One change, such as the
+/// removal of a seal, can take several commits.
+const SETTLE: Duration = Duration::from_secs(5);
 /// Pause after a failed attempt to save a scheduled snapshot.
 const RETRY: Duration = Duration::from_secs(60);
 
@@ -39,8 +45,7 @@ pub(crate) struct Schedules {
     states: Mutex<BTreeMap<String, ScheduleState>>,
     /// Signal that a schedule was written or deleted.
     pub(crate) changed: Notify,
-    /// Signal that the saved snapshots need a key that is lost, so each schedule is due.
-    pub(crate) outdated: watch::Sender<()>,
+    key_change: LastKeyChange,
     /// Start of the last snapshot that was created for a client.
     pub(crate) last_download: Mutex<Option<Timestamp>>,
 }
@@ -114,7 +119,7 @@ pub(crate) async fn run(active: Arc<Active>, archives: Weak<Archives>) -> Result
             Ok(()) => RETRY,
             Err(error) => {
                 let error = error.with_cause();
-                tracing::error!(error, "cannot read the snapshot schedules, retrying in 10 s");
+                tracing::error!(error, "cannot read the snapshot schedules, retrying in 5 s");
                 PERIOD
             }
         };
@@ -174,7 +179,12 @@ pub(crate) async fn status(
     schedule: &SnapshotSchedule,
 ) -> Result<ScheduleStatus> {
     let state = load(active, name, schedule).await?;
-    let (last, next) = state.last_and_next(active.clock.now()).await;
+    let now = active.clock.now();
+    let regular = state.last(SnapshotKind::Regular, now).await;
+    let next = state.retry_time(now).or(regular.as_ref().map(|last| state.next_after(last)));
+
+    let extra = state.last(SnapshotKind::Extra, now).await;
+    let last = regular.into_iter().chain(extra).max_by_key(|saved| saved.time);
     Ok(ScheduleStatus { last, next, errors: state.errors, last_error: state.last_error })
 }
 
@@ -185,9 +195,8 @@ async fn follow(
     name: String,
     mut state: ScheduleState,
 ) {
-    let mut outdated = active.schedules.outdated.subscribe();
     // The last snapshot of an earlier release is known only from its file.
-    let (found, _) = state.last_and_next(active.clock.now()).await;
+    let found = state.last(SnapshotKind::Regular, active.clock.now()).await;
     let [stored, newest] =
         [&state.history.last, &found].map(|last| last.as_ref().map(|it| it.time));
     if stored.is_none() || stored < newest {
@@ -196,11 +205,10 @@ async fn follow(
     }
     active.hold().work_released().await;
     loop {
-        let (_, next) = state.last_and_next(active.clock.now()).await;
-        if next.is_none_or(|next| next <= active.clock.now()) {
-            let Some(archives) = archives.upgrade() else { return };
+        let Some(archives) = archives.upgrade() else { return };
+        if let Some(kind) = state.due(&archives, &active).await {
             state.retry = Some(after(active.clock.now(), RETRY));
-            match catch_panic(state.save(&archives, &active, &name)).await {
+            match catch_panic(state.save(&archives, &active, &name, kind)).await {
                 Ok(()) => (state.errors, state.last_error) = (0, String::new()),
                 Err(error) => {
                     let error = error.with_cause();
@@ -218,46 +226,94 @@ async fn follow(
             }
             active.schedules.update(&name, &state);
         }
-        if timeout(PERIOD, outdated.changed()).await.is_ok() {
-            state.retry = Some(active.clock.now());
-        }
+
+        drop(archives);
+        sleep(PERIOD).await;
     }
 }
 
 impl ScheduleState {
-    /// Returns the age of the last good snapshot in whole seconds, or else that of the schedule.
+    /// Returns the age of the last regular snapshot in whole seconds, or else that of the schedule.
     fn age(&self, now: Timestamp) -> Duration {
         let last = self.history.last.as_ref().map_or(self.history.since, |last| last.time);
         Duration::from_secs(now.duration_since(last).as_secs().try_into().unwrap_or_default())
     }
 
-    /// Returns the newest snapshot at the destination, and the time of the next one. Each node has
-    /// its own folder, so there only the files count.
-    async fn last_and_next(&self, now: Timestamp) -> (Option<SavedSnapshot>, Option<Timestamp>) {
-        let last = match self.schedule.is_local() {
-            true => folder::newest(&self.schedule, now).await,
-            false => last_in_bucket(&self.history, now),
+    /// Returns the newest snapshot of a kind at the destination. Each node has its own folder, so
+    /// there only the files count.
+    async fn last(&self, kind: SnapshotKind, now: Timestamp) -> Option<SavedSnapshot> {
+        match self.schedule.is_local() {
+            true => folder::newest(&self.schedule, kind, now).await,
+            false => last_in_bucket(&self.history, kind, now),
+        }
+    }
+
+    fn next_after(&self, regular: &SavedSnapshot) -> Timestamp {
+        after(regular.time, Duration::from_secs(self.schedule.interval))
+    }
+
+    fn retry_time(&self, now: Timestamp) -> Option<Timestamp> {
+        self.retry.map(|retry| if is_ahead(retry, now) { now } else { retry })
+    }
+
+    /// Returns the kind of snapshot that is due, if any. An extra one is due if the destination has
+    /// none with the present keys.
+    async fn due(&self, archives: &Archives, active: &Active) -> Option<SnapshotKind> {
+        // This comes first, so that a regular snapshot is dated after the change that it contains.
+        // Other conditions report a storage that fails.
+        let changed = active.schedules.key_change.time(active, &archives.protection).await.ok();
+        let now = active.clock.now();
+        if self.retry_time(now).is_some_and(|retry| retry > now) {
+            return None;
+        }
+
+        let regular = self.last(SnapshotKind::Regular, now).await;
+        let Some(regular) = regular.filter(|last| self.next_after(last) > now) else {
+            return Some(SnapshotKind::Regular);
         };
-        let interval = Duration::from_secs(self.schedule.interval);
-        let retry = self.retry.map(|retry| if is_ahead(retry, now) { now } else { retry });
-        let next = retry.or(last.as_ref().map(|last| after(last.time, interval)));
-        (last, next)
+        // Only a success clears the error, even if the failed attempt has left a file.
+        if self.retry.is_some() {
+            return Some(SnapshotKind::Extra);
+        }
+
+        let changed = changed.filter(|time| regular.time < *time && after(*time, SETTLE) <= now)?;
+        let extra = self.last(SnapshotKind::Extra, now).await;
+        extra.is_none_or(|extra| extra.time < changed).then_some(SnapshotKind::Extra)
     }
 
     /// Saves a snapshot and deletes old ones. Clears `retry` once the snapshot is saved.
-    async fn save(&mut self, archives: &Archives, active: &Active, name: &str) -> Result<()> {
-        let (saved, bucket) = if self.schedule.is_local() {
-            (archives.save_in_folder(active, &self.schedule).await?, None)
+    async fn save(
+        &mut self,
+        archives: &Archives,
+        active: &Active,
+        name: &str,
+        kind: SnapshotKind,
+    ) -> Result<()> {
+        let schedule = &self.schedule;
+        let (saved, bucket) = if schedule.is_local() {
+            (archives.save_in_folder(active, schedule, kind).await?, None)
         } else {
-            let bucket = archives.open_bucket(&self.schedule).await?;
-            (archives.save_in_bucket(active, &self.schedule, bucket.as_ref()).await?, Some(bucket))
+            let bucket = archives.open_bucket(schedule).await?;
+            (archives.save_in_bucket(active, schedule, kind, bucket.as_ref()).await?, Some(bucket))
         };
+
         let time = saved.time;
-        self.history = with_snapshot(&self.history, saved);
+        match kind {
+            SnapshotKind::Regular => self.history = with_snapshot(&self.history, saved),
+            SnapshotKind::Extra => {
+                tracing::info!(
+                    schedule = name,
+                    url = saved.url,
+                    "saved an extra snapshot with the current keys"
+                );
+                self.history.extra = Some(saved);
+            }
+        }
         self.retry = None;
         self.store(active, name).await;
+
         let Some(bucket) = bucket else { return Ok(()) };
-        bucket::delete_old(bucket.as_ref(), &self.schedule, self.history.since, time).await
+        bucket::delete_old(bucket.as_ref(), schedule, self.history.since, time, kind).await
     }
 
     /// Stores the history, unless the schedule was changed or deleted in the meantime.
@@ -282,9 +338,14 @@ impl ScheduleState {
 }
 
 /// Returns the last snapshot at the present destination, unless a wrong clock has dated it.
-fn last_in_bucket(history: &ScheduleHistory, now: Timestamp) -> Option<SavedSnapshot> {
+fn last_in_bucket(
+    history: &ScheduleHistory,
+    kind: SnapshotKind,
+    now: Timestamp,
+) -> Option<SavedSnapshot> {
+    let last = if kind == SnapshotKind::Extra { &history.extra } else { &history.last };
     let is_here = |last: &SavedSnapshot| last.time >= history.since || is_ahead(history.since, now);
-    history.last.clone().filter(|last| is_here(last) && !is_ahead(last.time, now))
+    last.clone().filter(|last| is_here(last) && !is_ahead(last.time, now))
 }
 
 /// Returns the history after a snapshot. `since` follows only the small difference between the
@@ -292,7 +353,7 @@ fn last_in_bucket(history: &ScheduleHistory, now: Timestamp) -> Option<SavedSnap
 fn with_snapshot(history: &ScheduleHistory, saved: SavedSnapshot) -> ScheduleHistory {
     let since = history.since;
     let since = if is_ahead(since, saved.time) { since } else { since.min(saved.time) };
-    ScheduleHistory { since, last: Some(saved) }
+    ScheduleHistory { since, last: Some(saved), extra: None }
 }
 
 fn after(time: Timestamp, pause: Duration) -> Timestamp {
@@ -302,8 +363,8 @@ fn after(time: Timestamp, pause: Duration) -> Timestamp {
 #[cfg(test)]
 mod tests {
     use super::{
-        SavedSnapshot, ScheduleHistory, ScheduleState, Schedules, SnapshotSchedule, Timestamp,
-        last_in_bucket, with_snapshot,
+        SavedSnapshot, ScheduleHistory, ScheduleState, Schedules, SnapshotKind::Regular,
+        SnapshotSchedule, Timestamp, last_in_bucket, with_snapshot,
     };
 
     #[test]
@@ -327,10 +388,16 @@ mod tests {
         let at = |minute: i64| Timestamp::from_second(minute * 60).unwrap();
         let mut history = ScheduleHistory::new(at(1000));
         for (now, since) in [(999, 999), (10, 999), (1100, 999)] {
-            assert!(last_in_bucket(&history, at(now)).is_none(), "nothing is due at {now}");
+            assert!(
+                last_in_bucket(&history, Regular, at(now)).is_none(),
+                "nothing is due at {now}"
+            );
             history = with_snapshot(&history, SavedSnapshot { url: String::new(), time: at(now) });
             assert_eq!(history.since, at(since));
-            assert!(last_in_bucket(&history, at(now)).is_some(), "a second one is due at {now}");
+            assert!(
+                last_in_bucket(&history, Regular, at(now)).is_some(),
+                "a second one is due at {now}"
+            );
         }
     }
 }

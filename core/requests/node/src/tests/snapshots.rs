@@ -11,7 +11,11 @@ use logical::{Code, Namespace, Operation, Peer, Request, Response, Result, Uploa
 use plugin_api::Storage;
 use seal::Protection;
 use serde_json::{Value, json};
-use sys::{SavedSnapshot, SnapshotSchedule};
+use sys::{
+    SavedSnapshot,
+    SnapshotKind::{Extra, Regular},
+    SnapshotSchedule,
+};
 use testkit::poll::until_true as until;
 
 use crate::{
@@ -213,7 +217,7 @@ async fn a_snapshot_from_the_future_neither_delays_nor_replaces_others() {
     std::fs::write(folder.path().join(schedule.file_name(future)), "").unwrap();
     assert_eq!(schedules::status(&active, "hourly", &schedule).await.unwrap().next, None);
     for files in [2, 3, 3] {
-        server.node.archives.save_in_folder(&active, &schedule).await.unwrap();
+        server.node.archives.save_in_folder(&active, &schedule, Regular).await.unwrap();
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), files);
     }
 }
@@ -229,8 +233,8 @@ async fn old_automatic_snapshots_are_deleted() {
         ..SnapshotSchedule::default()
     };
     let active = Arc::clone(server.node.facts.state.load().active().unwrap());
-    for saved in [1, 2, 2] {
-        server.node.archives.save_in_folder(&active, &schedule).await.unwrap();
+    for (kind, saved) in [(Regular, 1), (Regular, 2), (Extra, 3), (Extra, 3), (Regular, 2)] {
+        server.node.archives.save_in_folder(&active, &schedule, kind).await.unwrap();
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), saved);
     }
     let status = schedules::status(&active, "hourly", &schedule).await.unwrap();
@@ -239,7 +243,7 @@ async fn old_automatic_snapshots_are_deleted() {
     let archive = Arc::new(File::open(path).unwrap());
     server.restore(SNAPSHOT, &archive).await.unwrap();
     let small = SnapshotSchedule { local_max_space: 1, ..schedule };
-    assert!(server.node.archives.save_in_folder(&active, &small).await.is_err());
+    assert!(server.node.archives.save_in_folder(&active, &small, Regular).await.is_err());
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 2);
 }
 

@@ -12,8 +12,11 @@ const FOLDER: &str = "core/raft/snapshot-auto-history/";
 pub struct ScheduleHistory {
     /// Time since which the schedule has its present destination.
     pub since: Timestamp,
-    /// The last good snapshot. If it is older than `since`, it is at an earlier destination.
+    /// The last regular snapshot. If it is older than `since`, it is at an earlier destination.
     pub last: Option<SavedSnapshot>,
+    /// The last extra snapshot. It counts only while it is newer than `last`.
+    #[serde(default)]
+    pub extra: Option<SavedSnapshot>,
 }
 
 /// An automatic snapshot that was saved completely.
@@ -28,7 +31,7 @@ pub struct SavedSnapshot {
 impl ScheduleHistory {
     /// Returns the history of a schedule that begins now.
     pub fn new(now: Timestamp) -> Self {
-        Self { since: now, last: None }
+        Self { since: now, last: None, extra: None }
     }
 
     /// Reads the history of a schedule.

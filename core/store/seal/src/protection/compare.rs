@@ -10,6 +10,17 @@ use crate::{
 };
 
 impl Protection {
+    /// Returns a digest of the loaded wrapped keys. Each change of the seals, of their keys, of the
+    /// root key or of the recovery keys changes it. Returns `None` before initialization.
+    pub fn digest(&self) -> Option<String> {
+        let records = self.records()?;
+        let root_keys = records.all().map(|record| &record.root_key);
+        let recovery_key = records.recovery.iter().flat_map(|recovery| &recovery.key);
+
+        let wrapped = Vec::from_iter(root_keys.chain(recovery_key).cloned());
+        Some(crypto::hash::sha256_hex(&wrapped.concat()))
+    }
+
     /// Returns a sentence for each seal, and for the recovery keys, that other keys would open after
     /// the restore of `saved`. Keys count as changed unless they are shown to be the same.
     pub async fn changes_by(
