@@ -5438,7 +5438,7 @@ function Item2({ name, detail, children }) {
   return /* @__PURE__ */ a3("li", { children: [
     /* @__PURE__ */ a3("span", { children: [
       /* @__PURE__ */ a3(Name, { children: name }),
-      /* @__PURE__ */ a3("span", { class: "cluster-small", children: detail })
+      /* @__PURE__ */ a3("span", { class: "cluster-small", children: /* @__PURE__ */ a3(Name, { children: detail }) })
     ] }),
     /* @__PURE__ */ a3("span", { class: "row", children })
   ] });
@@ -5455,9 +5455,11 @@ function SealState({ health }) {
 function SealsCard({ cluster: { sealHealth, seals } }) {
   const stored = new Map(Object.entries(seals.data?.key_info ?? {}));
   const describe3 = (name) => {
-    const { type, secret_threshold, secret_shares } = stored.get(name) ?? {};
+    const { type, secret_threshold, secret_shares, key_id, recovery_key_id } = stored.get(name) ?? {};
     if (type === "shamir") return `Needs ${secret_threshold} of ${count(secret_shares ?? 0, "unseal key")}`;
-    return type ? `Auto-unseal with ${type}` : "";
+    const key = key_id ? `, KMS key ${key_id}` : "";
+    const recovery = recovery_key_id && recovery_key_id !== key_id ? ` (recovery key: ${recovery_key_id})` : "";
+    return type ? `Auto-unseal with ${type}${key}${recovery}` : "";
   };
   return /* @__PURE__ */ a3(Section2, { title: "Seals", what: "the seals", hint: "Reported by this node", reading: sealHealth, children: ({ backends }) => /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3("ul", { class: "cluster-items", "aria-label": "Seals", children: [.../* @__PURE__ */ new Set([...backends.map(({ name }) => name), ...stored.keys()])].map((name) => /* @__PURE__ */ a3(Item2, { name, detail: describe3(name), children: /* @__PURE__ */ a3(SealState, { health: backends.find((backend) => backend.name === name) }) }, name)) }),

@@ -2,6 +2,7 @@
 
 pub(crate) mod buckets;
 mod keyless;
+mod keys;
 mod offline;
 mod recover;
 mod undo;

@@ -9,3 +9,4 @@ pub mod checks;
 pub mod import;
 pub mod migration;
 pub mod restore;
+pub mod snapshot_keys;

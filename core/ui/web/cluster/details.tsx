@@ -19,7 +19,9 @@ function Item({ name, detail, children }: { name: string; detail: string; childr
     <li>
       <span>
         <Name>{name}</Name>
-        <span class="cluster-small">{detail}</span>
+        <span class="cluster-small">
+          <Name>{detail}</Name>
+        </span>
       </span>
       <span class="row">{children}</span>
     </li>
@@ -40,9 +42,12 @@ function SealState({ health }: { health?: SealHealth["backends"][number] }): VNo
 export function SealsCard({ cluster: { sealHealth, seals } }: { cluster: Cluster }): VNode {
   const stored = new Map(Object.entries(seals.data?.key_info ?? {}));
   const describe = (name: string): string => {
-    const { type, secret_threshold, secret_shares } = stored.get(name) ?? {};
+    const { type, secret_threshold, secret_shares, key_id, recovery_key_id } = stored.get(name) ?? {};
     if (type === "shamir") return `Needs ${secret_threshold} of ${count(secret_shares ?? 0, "unseal key")}`;
-    return type ? `Auto-unseal with ${type}` : "";
+
+    const key = key_id ? `, KMS key ${key_id}` : "";
+    const recovery = recovery_key_id && recovery_key_id !== key_id ? ` (recovery key: ${recovery_key_id})` : "";
+    return type ? `Auto-unseal with ${type}${key}${recovery}` : "";
   };
   return (
     <Section title="Seals" what="the seals" hint="Reported by this node" reading={sealHealth}>

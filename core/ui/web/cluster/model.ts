@@ -66,7 +66,10 @@ export interface SealHealth {
 
 /** `sys/seals`. */
 export interface Seals {
-  key_info: Record<string, { type: string; secret_shares?: number; secret_threshold?: number }>;
+  key_info: Record<
+    string,
+    { type: string; secret_shares?: number; secret_threshold?: number; key_id?: string; recovery_key_id?: string }
+  >;
 }
 
 export interface Calls {

@@ -169,6 +169,12 @@ async fn a_hanging_bucket_delays_no_other_and_the_age_survives_a_failover() {
     }
     assert_eq!(status(&second.server, &second.root, "working", "last_snapshot_url").await, url);
     assert_eq!(service.names(BUCKET).len(), 1);
+
+    // The next active node saves the extra snapshot.
+    second.root.write("sys/rotate/root", &json!({})).await.unwrap();
+    let second = &cluster[cluster.step_down().await];
+    second.server.until("save the new keys", async |_| service.names(BUCKET).len() == 2).await;
+
     second.root.delete(&format!("{CONFIG}/working")).await.unwrap();
     second
         .server

@@ -9,6 +9,7 @@ use std::{
     path::Path,
 };
 
+use ::offline::snapshot_keys::{KmsKey, SnapshotKeys};
 use client::{ApiRequest, Method, Transfer};
 use serde_json::{Value, json};
 use terminal::{
@@ -25,6 +26,9 @@ use crate::{output_file::OutputFile, progress::Progress, session::Session};
 
 mod offline;
 mod recover;
+
+/// Maximum number of printed characters of a key ID or a seal name from a snapshot.
+const SHOWN_MAX: usize = 512;
 
 pub(super) const COMMANDS: &[Command] = &[
     SAVE,
@@ -132,8 +136,8 @@ const INSPECT: Command = Command {
     name: "operator snapshot inspect",
     summary: "Check a snapshot and print information about it",
     usage: "[options] FILE",
-    about: "Checks that a snapshot is complete and intact, and prints information about it. This \
-            command sends no request.",
+    about: "Checks that a snapshot is complete and intact, and prints information about it, such \
+            as the KMS keys that it needs. This command sends no request.",
     examples: &[("Check a snapshot:", "strongroom operator snapshot inspect backup.snap")],
     flags: &[globals::FORMAT, DETAILS],
     globals: Globals::None,
@@ -260,23 +264,32 @@ fn inspect(args: &Args) -> Outcome {
         Err(_) => return Err(Failure::local("-depth must be 0 or more")),
     };
     let (filter, mut groups) = (flags.text("filter").unwrap_or_default(), Groups::new());
-    let summary = read(&open(args)?, |key, bytes| {
+    let found = read(&open(args)?, |key, bytes| {
         if has_details && key.starts_with(filter) {
             let name = key.split('/').take(depth).collect::<Vec<_>>().join("/");
             let (count, size) = groups.entry(name).or_default();
             (*count, *size) = (*count + 1, *size + key.len() + bytes);
         }
     });
-    let summary = summary.map_err(Failure::of)?;
+    let (summary, keys) = found.map_err(Failure::of)?;
+    let keys = keys.list(&summary);
+
     let rows = [
         ("Index", "index", summary.index),
         ("Term", "term", summary.term),
         ("Entries", "entries", summary.entries),
         ("Size", "size", summary.bytes),
     ];
-    let mut table = table::pairs(&rows.map(|(title, _, value)| (title, value.to_string())));
+    let mut lines = Vec::from(rows.map(|(title, _, value)| (title, value.to_string())));
+    match &keys {
+        Ok(keys) => lines.extend(keys.iter().map(|key| ("KMS Key", describe(key)))),
+        Err(error) => lines.push(("KMS Key", format!("unknown ({})", shown(&error.to_string())))),
+    }
+
+    let mut table = table::pairs(&lines);
     let mut members =
         Vec::from(rows.map(|(_, name, value)| (name.to_owned(), Document::Leaf(value.into()))));
+    members.push(("kms_keys".to_owned(), Document::Leaf(json!(keys.ok()))));
     if has_details {
         let (text, document) = details(groups);
         table = format!("{table}\n\n{text}");
@@ -284,6 +297,19 @@ fn inspect(args: &Args) -> Outcome {
     }
     show::output(args, &table, &Document::Members(members));
     Ok(())
+}
+
+fn describe(key: &KmsKey) -> String {
+    let id = if key.key_id.is_empty() { "unknown" } else { &key.key_id };
+    let seal = key.seal.as_deref().map(|name| format!(", seal {}", shown(name)));
+    format!("{} ({}{})", shown(id), key.wraps, seal.unwrap_or_default())
+}
+
+/// Shortens a text from a snapshot, and escapes what could control a terminal or reorder the line.
+fn shown(text: &str) -> String {
+    let start: String = text.chars().take(SHOWN_MAX).collect();
+    let end = if start.len() < text.len() { "…" } else { "" };
+    format!("{}{end}", start.escape_debug())
 }
 
 /// The number of entries and their bytes, by the beginning of their keys.
@@ -303,12 +329,18 @@ fn details(groups: Groups) -> (String, Document) {
 }
 
 /// Reads a whole snapshot and checks it. `visit` gets each key and the length of its value.
-fn read(file: &File, mut visit: impl FnMut(&str, usize)) -> snapshot::Result<snapshot::Summary> {
+fn read(
+    file: &File,
+    mut visit: impl FnMut(&str, usize),
+) -> snapshot::Result<(snapshot::Summary, SnapshotKeys)> {
     let _progress = Progress::reading("Checking the snapshot", file);
-    snapshot::read(file, |key, value| {
+    let mut keys = SnapshotKeys::default();
+    let summary = snapshot::read(file, |key, value| {
         visit(&key, value.len());
+        keys.add(&key, &value);
         Ok(())
-    })
+    })?;
+    Ok((summary, keys))
 }
 
 /// Opens a snapshot. The content of a pipe goes to a temporary file, because it is read twice.

@@ -20,7 +20,8 @@ pub(super) const LIST: Command = Command {
     summary: "List the server's seals",
     usage: "[options]",
     about: "Prints the seals. Any one of them can unseal the server. The unseal keys or recovery \
-            keys of the main seal authorize operations such as generating a root token.",
+            keys of the main seal authorize operations such as generating a root token. \
+            \"KMS Key\" is the key version that wraps the root key.",
     examples: &[("List the seals:", "strongroom operator seals list")],
     flags: &[],
     globals: Globals::Format,
@@ -32,7 +33,7 @@ pub(super) const READ: Command = Command {
     name: "operator seals read",
     summary: "Print one seal",
     usage: "[options] NAME",
-    about: "Prints the type of a seal and the number of its unseal keys.",
+    about: "Prints the type of a seal, and its KMS key or the number of its unseal keys.",
     examples: &[("Print a seal:", "strongroom operator seals read emergency")],
     flags: &[],
     globals: Globals::Format,
@@ -74,11 +75,12 @@ pub(super) const DELETE: Command = Command {
 
 pub(super) const REWRAP: Command = Command {
     name: "operator seals rewrap",
-    summary: "Repair a seal whose key was lost or replaced",
+    summary: "Wrap the root key with each seal's current key",
     usage: "[options]",
-    about: "Rewraps the root key from the active node's memory for each seal that cannot unseal \
-            the server. It also repairs a corrupt stored root key or keyring. Run it before any \
-            node restarts.\n\n\
+    about: "Wraps the root key from the active node's memory with the current KMS key of each \
+            seal, even a retired one. Run it after you rotate a KMS key. It also repairs a seal \
+            whose key was lost, and a corrupt stored root key or keyring. In these cases, run it \
+            before any node restarts.\n\n\
             Anyone who controls a seal's current key can then decrypt the stored data, so first \
             make sure that this key is yours. The token needs sudo on sys/seals/root-key/rewrap.",
     examples: &[("After you have created a new KMS key:", "strongroom operator seals rewrap")],
@@ -107,9 +109,15 @@ fn list(args: &Args) -> Outcome {
         let of = |member| seal.and_then(|seal| seal.get(member)).map(text::of).unwrap_or_default();
         let keys = format!("{} of {}", of("secret_threshold"), of("secret_shares"));
         let keys = if of("type") == "shamir" { keys } else { String::new() };
-        vec![name.clone(), of("type"), of("main"), of("configured"), keys]
+
+        let mut key_id = of("key_id");
+        let recovery_id = of("recovery_key_id");
+        if !recovery_id.is_empty() && recovery_id != key_id {
+            key_id = format!("{key_id} (recovery key: {recovery_id})");
+        }
+        vec![name.clone(), of("type"), of("main"), of("configured"), keys, text::printable(&key_id)]
     };
-    let header = ["Name", "Type", "Main", "Configured", "Unseal Keys"];
+    let header = ["Name", "Type", "Main", "Configured", "Unseal Keys", "KMS Key"];
     out::line(&table::with_header(&header, names.into_iter().flatten().map(row)));
     Ok(())
 }
@@ -162,8 +170,8 @@ fn rewrap(args: &Args) -> Outcome {
         return Ok(());
     }
     out::line(&format!(
-        "Success! These seals can unseal the server again: {}\n\nSave a new snapshot now. Earlier \
-         ones need the former key or emergency keys.",
+        "Success! These seals can unseal the server again: {}\nThey wrap the root key with their \
+         current keys.\n\nSave a new snapshot now. Earlier ones need the former key or emergency keys.",
         names.join(", ")
     ));
     Ok(())
