@@ -100,6 +100,7 @@ pub(crate) fn own_conditions(facts: &Facts) -> Vec<Condition> {
     all.extend(
         failures.map(|it| Fault::SEAL.about(format!("Seal {}", it.seal), Fault::SEAL.public)),
     );
+    all.extend(seals::key_conditions(facts));
     all.extend(facts.standby_read_problem().map(|why| Fault::STANDBY_READS.because(why)));
     all.extend(successor::standby_audit_condition(facts));
     all.extend(successor::last_outage_condition(facts));

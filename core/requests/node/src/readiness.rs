@@ -42,6 +42,10 @@ pub(crate) fn profile(facts: &Facts) -> Profile {
                 it.kind != "audit" || failing.iter().any(|(path, _)| *path == it.subject)
             });
         }
+    } else {
+        for key in facts.protection.key_mismatches().iter().filter(|it| it.is_retired) {
+            profile.failures.push(Failure::new("seal-key", key.seal.as_str(), &key.message));
+        }
     }
     profile.bounded()
 }

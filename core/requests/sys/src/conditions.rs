@@ -121,6 +121,7 @@ faults! {
         "the seal does not work, so it cannot unseal this node again, and the log names the cause; \
          do not restart any node; repair the access to the key, or, if the key is lost or replaced, \
          run \"strongroom operator seals rewrap\"";
+    RESTART = Problem "restart";
     CERTIFICATE = Problem "certificate";
     RENEWAL_REFUSED = Problem "renewal-refused";
     AUDIT_DEVICE = Problem "audit-device";
@@ -136,6 +137,8 @@ faults! {
     ISSUER_EXPIRY = Warning "issuer-expiry";
     RENEWAL_LATE = Warning "renewal-late";
     RELOAD = Warning "reload";
+    RESTART_UNTESTED = Warning "restart-untested";
+    SEAL_KEY = Warning "seal-key";
     PLUGIN = Warning "plugin";
     STANDBY_READS = Warning "standby-reads";
     BACKUP_OVERDUE = Warning "backup-overdue";

@@ -89,7 +89,7 @@ pub trait Control: Send + Sync {
         Err(Error::unsupported_path())
     }
 
-    /// Wraps the root key again for each seal that cannot unseal, and returns their names.
+    /// Wraps the root key under the seals' current keys, and returns the names of these seals.
     async fn rewrap_seals(&self) -> Result<Vec<String>> {
         Err(Error::unsupported_path())
     }

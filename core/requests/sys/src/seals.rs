@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use crypto::Secret;
 use sdk::{Context, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
-use seal::{SealInfo, SealName, SplitRequest};
+use seal::{Protection, SealInfo, SealName, SplitRequest};
 use serde::{Deserialize, Serialize};
 
 use crate::{SealAccess, Services, errors::seal_error, events::log_on_commit, rotate::transaction};
@@ -84,11 +84,17 @@ struct SealDetails {
     secret_shares: usize,
     /// Number of unseal keys required.
     secret_threshold: usize,
+    /// ID of the KMS key version that wraps the root key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_id: Option<String>,
+    /// ID of the KMS key version that wraps the recovery key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    recovery_key_id: Option<String>,
 }
 
 #[derive(JsonSchema, Serialize)]
 struct Rewrapped {
-    /// Names of the seals that could not unseal the server, and now can.
+    /// Names of the seals that have wrapped the root key again.
     rewrapped: Vec<String>,
 }
 
@@ -115,7 +121,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .delete(remove)
         .writes(Writes::Local);
     routes
-        .at("seals/root-key/rewrap", "Rewraps the root key for each seal that cannot unseal.")
+        .at("seals/root-key/rewrap", "Rewraps the root key under each seal's current key.")
         .reaches(REKEYS)
         .flags(&[Flag::OnDrSecondaries, Flag::CarriesKeys])
         .auth(PathAuth::Sudo)
@@ -128,26 +134,31 @@ async fn rewrap(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Rewr
 }
 
 async fn list(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<SealList>> {
-    let seals = sys.control.seal()?.protection.seals();
+    let protection = sys.control.seal()?.protection;
+    let seals = protection.seals();
     let name = |seal: &SealInfo| seal.name.as_str().to_owned();
     Reply::new(&SealList {
         keys: seals.iter().map(name).collect(),
-        key_info: seals.iter().map(|seal| (name(seal), show(seal))).collect(),
+        key_info: seals.iter().map(|seal| (name(seal), show(&protection, seal))).collect(),
     })
 }
 
 async fn read(sys: &Services, _: Context<'_>, input: Named) -> Result<Reply<SealDetails>> {
-    let seals = sys.control.seal()?.protection.seals();
-    Reply::found(seals.iter().find(|seal| seal.name.as_str() == input.name).map(show))
+    let protection = sys.control.seal()?.protection;
+    let found = protection.seals().into_iter().find(|seal| seal.name.as_str() == input.name);
+    Reply::found(found.map(|seal| show(&protection, &seal)))
 }
 
-fn show(seal: &SealInfo) -> SealDetails {
+fn show(protection: &Protection, seal: &SealInfo) -> SealDetails {
+    let key = protection.wrapping_keys().into_iter().find(|key| key.seal == seal.name);
     SealDetails {
         kind: seal.config.kind.clone(),
         main: seal.is_main,
         configured: seal.is_configured,
         secret_shares: seal.config.shares,
         secret_threshold: seal.config.threshold,
+        key_id: key.as_ref().map(|key| key.key_id.clone()),
+        recovery_key_id: key.and_then(|key| key.recovery_key_id),
     }
 }
 

@@ -94,6 +94,7 @@ const PREFIXES: &[(&str, Class, OnRestore)] = &[
     ("core/upgrade/", Private, Replaced),
     ("core/journal/", Private, Replaced),
     ("core/hsm/", Private, Replaced),
+    ("core/seals-retired", Private, Kept),
     ("core/seal", Private, Replaced),
     ("core/shamir-kek", Private, Replaced),
     ("core/recovery-", Private, Replaced),

@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use crypto::{RootKey, Secret, random};
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use plugin_api::{ErrorKind, Seal, SealStatus};
 
@@ -39,7 +40,12 @@ pub struct AutoSeal {
     /// A value that was wrapped with a key which protects the store, or which an operator has
     /// configured. As long as the provider unwraps it, nobody has replaced the key.
     trusted: Arc<Mutex<Option<BlobInfo>>>,
+    reopen: Option<Reopen>,
 }
+
+/// Opens a new instance of a seal's provider. Returns `None` if only the running instance can be used.
+pub type Reopen =
+    Arc<dyn Fn() -> BoxFuture<'static, plugin_api::Result<Option<Arc<dyn Seal>>>> + Send + Sync>;
 
 /// A value, with the data key that encrypts it if envelope encryption is used.
 pub(crate) type WithDataKey<T> = (T, Option<Secret<Vec<u8>>>);
@@ -53,7 +59,19 @@ impl AutoSeal {
     /// Creates an auto seal with the given name for log lines and metrics.
     pub fn named(name: &str, kind: &str, seal: Arc<dyn Seal>, wrapping: WrapMode) -> Self {
         let seal = Arc::new(MonitoredSeal::new(name, seal));
-        Self { kind: kind.to_owned(), seal, wrapping, trusted: Arc::default() }
+        Self { kind: kind.to_owned(), seal, wrapping, trusted: Arc::default(), reopen: None }
+    }
+
+    /// Makes each proof use a new instance, which has no cached key or login.
+    pub fn reopen_with(&mut self, reopen: Reopen) {
+        self.reopen = Some(reopen);
+    }
+
+    /// Returns this seal as the next start would open it, if it can be opened again.
+    pub(crate) async fn opened_anew(&self) -> Result<Option<Self>> {
+        let Some(reopen) = &self.reopen else { return Ok(None) };
+        let opened = reopen().await.map_err(Error::Seal)?;
+        Ok(opened.map(|it| Self { seal: Arc::new(self.seal.with_instance(it)), ..self.clone() }))
     }
 
     /// Returns the type of the seal provider.
@@ -191,6 +209,14 @@ impl AutoSeal {
             _ => open_envelope(seal, op(), blob, &[]).await.map(with_key),
         };
         unwrapped.map_err(Error::Seal)
+    }
+
+    /// Reports whether the provider decrypts a blob. Fails if it has a temporary error.
+    pub(crate) async fn can_unwrap(&self, blob: &BlobInfo) -> Result<bool> {
+        match self.unwrap_blob(blob).await {
+            Err(Error::Seal(error)) if error.retryable => Err(Error::Seal(error)),
+            unwrapped => Ok(unwrapped.is_ok()),
+        }
     }
 
     async fn wrap_checked(

@@ -137,6 +137,15 @@ impl BlobInfo {
         self.key_info.as_ref().map_or("", |info| &info.key_id)
     }
 
+    /// Returns a key ID that is equal in all regions. The replicas of a multi-Region key of AWS are
+    /// one key, but each has its own ARN.
+    pub(crate) fn global_key_id(&self) -> &str {
+        match self.key_id().split_once(":key/") {
+            Some((_, id)) if id.starts_with("mrk-") => id,
+            _ => self.key_id(),
+        }
+    }
+
     /// Returns the wrapped data key if the blob uses envelope encryption.
     pub fn wrapped_key(&self) -> Option<&[u8]> {
         let info = self.key_info.as_ref()?;

@@ -8,7 +8,7 @@ use std::{
 use parking_lot::Mutex;
 
 use crate::{
-    AutoSeal, Error, Result, SHAMIR, SealName,
+    AutoSeal, BlobInfo, Error, KeyMismatch, Result, SHAMIR, SealName,
     records::{Record, Records},
 };
 
@@ -38,7 +38,11 @@ pub(crate) struct Configuration {
     known: OnceLock<BTreeSet<SealName>>,
     /// Whether the provider of a seal decrypts a wrapped data key, as far as this was tested.
     pub(crate) unwraps: Mutex<BTreeMap<(SealName, Vec<u8>), bool>>,
+    pub(crate) compared: Mutex<BTreeMap<SealName, KeyComparison>>,
 }
+
+/// The wrapped root key of a seal, and how the key of its provider differed from it.
+type KeyComparison = (Option<BlobInfo>, Option<KeyMismatch>);
 
 // === impl ConfiguredSeal ===
 
@@ -79,7 +83,12 @@ impl Configuration {
             seals.push(ConfiguredSeal::shamir());
         }
         seals.sort_by_key(|seal| (seal.is_disabled, seal.provider.is_none(), seal.priority));
-        Self { seals, known: OnceLock::new(), unwraps: Mutex::default() }
+        Self {
+            seals,
+            known: OnceLock::new(),
+            unwraps: Mutex::default(),
+            compared: Mutex::default(),
+        }
     }
 
     /// Remembers which seals the storage contains when a new configuration is first used.
@@ -154,7 +163,7 @@ impl Configuration {
         if let Some(names) = known.get_mut() {
             names.insert(main.name());
         }
-        Self { seals, known, unwraps: Mutex::default() }
+        Self { known, ..Self::new(seals) }
     }
 
     /// Returns the provider of the main seal, even if it is disabled.
@@ -182,6 +191,11 @@ impl Configuration {
             true => self.main(records),
             false => self.seals.iter().find(|seal| seal.matches(record)),
         }
+    }
+
+    /// Returns the root key as a seal has wrapped it, if the seal has a readable record.
+    pub(crate) fn blob(&self, records: &Records, seal: &ConfiguredSeal) -> Option<BlobInfo> {
+        self.record(records, seal)?.blob().ok()
     }
 
     /// Returns the stored record of a seal, if the store has one.

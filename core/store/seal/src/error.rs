@@ -117,6 +117,13 @@ pub enum Error {
         rescue = crate::RESCUE
     )]
     KeyReplaced(SealName, Box<Self>),
+    /// A provider wraps with a key that a seal has left. Contains the ID of this key.
+    #[error(
+        "the seal has the retired key {0:?}; configure the key that \"strongroom operator seals \
+         list\" shows, or return to the retired key on all nodes and run \"strongroom operator \
+         seals rewrap\""
+    )]
+    RetiredKey(String),
     /// Unsealing is refused, because a seal migration needs the keys of the previous seal.
     #[error(
         "the seal \"{0}\" is new: to migrate to it, enter the keys of the previous seal with \

@@ -21,6 +21,7 @@ mod protection;
 mod quorum;
 mod records;
 mod rekey;
+mod retired;
 mod seal_key;
 mod shamir;
 mod split;
@@ -31,7 +32,7 @@ mod unseal;
 
 pub use crate::{
     authorization::Authorization,
-    auto::{AutoSeal, WrapMode},
+    auto::{AutoSeal, Reopen, WrapMode},
     blob::{BlobInfo, BlobKeyInfo},
     config::{SHAMIR, SealConfig},
     configured::ConfiguredSeal,
@@ -41,7 +42,10 @@ pub use crate::{
     init::{InitParams, InitialKeys},
     monitor::{HealthChecks, retry::with_retries},
     name::SealName,
-    protection::{KeyChange, MaintenanceOutcome, NextStep, Protection, SealFailure, SealInfo},
+    protection::{
+        KeyChange, KeyMismatch, MaintenanceOutcome, NextStep, Protection, SealFailure, SealInfo,
+        WrappingKey, wrapping_key_ids,
+    },
     quorum::{Quorum, QuorumProgress, ShareOutcome},
     rekey::{NewKeys, Rekey, RekeyRequest, RekeyStatus, RekeyTarget},
     seal_key::{SHAMIR_KEK, store_seal_key, stored_seal_key},

@@ -15,8 +15,10 @@ use tokio::{sync::Notify, time::timeout};
 use self::draft::Draft;
 pub use self::{
     change::KeyChange,
+    join::wrapping_key_ids,
     maintain::{MaintenanceOutcome, NextStep},
     proof::SealFailure,
+    wrapping_keys::{KeyMismatch, WrappingKey},
 };
 use crate::{
     AutoSeal, ConfiguredSeal, Error, InitParams, InitialKeys, Purpose, Quorum, QuorumProgress,
@@ -37,6 +39,7 @@ mod maintain;
 mod open;
 mod proof;
 mod rewrap;
+mod wrapping_keys;
 
 /// The seals of a store. Each of them protects the same root key, so any one of them unseals.
 ///

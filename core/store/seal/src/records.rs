@@ -193,6 +193,12 @@ impl Records {
         std::ptr::eq(record, &self.main)
     }
 
+    /// Returns the wrapped recovery key, if the seal of this record has wrapped one.
+    pub(crate) fn recovery_blob(&self, record: &Record) -> Option<BlobInfo> {
+        let recovery = self.recovery.as_ref().filter(|_| self.is_main(record))?;
+        BlobInfo::decode_stored(RECOVERY_KEY, recovery.key.as_ref()?).ok()
+    }
+
     /// Returns the record of the seal whose keys operators enter. If `seal` is `None`, this is the
     /// main seal, or the Shamir seal that is about to replace it.
     pub(crate) fn record_to_unseal(&self, seal: Option<&SealName>) -> Result<&Record> {

@@ -91,9 +91,13 @@ impl Kms {
 
     /// Sends a control request to the Azure Key Vault emulator. `PUT` sets its state, such as
     /// faults, and returns the number of requests for each operation. `PATCH` changes the newest
-    /// version of the key.
+    /// version of the key, and `POST` adds one.
     pub(crate) fn change(&self, method: &str, body: &Value) -> Value {
-        let path = if method == "PUT" { "control".to_owned() } else { format!("keys/{AZURE_KEY}") };
+        let path = match method {
+            "PUT" => "control".to_owned(),
+            "POST" => format!("keys/{AZURE_KEY}/rotate"),
+            _ => format!("keys/{AZURE_KEY}"),
+        };
         let body = body.to_string();
         let request = format!(
             "{method} /{path} HTTP/1.1\r\nHost: azure\r\nConnection: close\r\nContent-Length: {}\r\n\r\n\

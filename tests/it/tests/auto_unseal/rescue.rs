@@ -80,7 +80,6 @@ impl Lab {
         self.operator("seals rewrap", 0, "Success!");
         self.until_failing(false).await;
         self.operator("verify", 0, "Success!");
-        self.operator("seals rewrap", 0, "nothing was changed");
     }
 
     async fn restart(&mut self) {
@@ -208,6 +207,7 @@ async fn unseal_keys_stay_valid_and_schedules_save_again_after_a_rewrap() {
     lab.server.until("save a snapshot", async |_: &Client| saved() == 1).await;
     lab.damage(WRAPPED);
     lab.rescue().await;
+    lab.operator("seals rewrap", 0, "nothing was changed");
     lab.server.until("save another snapshot", async |_: &Client| saved() == 2).await;
     lab.server.kill_and_restart().await;
     lab.server.unseal(&keys).await;

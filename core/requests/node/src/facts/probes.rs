@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use replication::link::Profile;
+use seal::WrappingKey;
 
 /// How much a round repeats.
 #[derive(Clone, Copy, Default, Eq, Ord, PartialEq, PartialOrd)]
@@ -28,4 +29,6 @@ pub(crate) struct ProbeProgress {
     pub(crate) starting_plugin: Option<String>,
     /// The servers that only a standby fails to reach: its address, and the subject of the probe.
     pub(crate) disputed: BTreeSet<(String, String)>,
+    /// The KMS keys of the stored records at the last round.
+    pub(crate) wrapping_keys: Vec<WrappingKey>,
 }

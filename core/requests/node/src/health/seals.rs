@@ -1,16 +1,18 @@
 //! Proves on an unsealed node that its seals could unseal it again, and rescues those that could not.
 
 use std::{
+    collections::BTreeSet,
     sync::{Arc, Weak},
     time::Duration,
 };
 
 use barrier::Barrier;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use logical::{Error, Result};
 use mount::translate;
 use plugin_api::Storage;
 use seal::{Protection, RESCUE, SealFailure, SealName, StoredKeys};
+use sys::{Condition, Fault};
 use tokio::time::sleep;
 
 use crate::{
@@ -62,6 +64,14 @@ pub(crate) async fn watch(proofs: Weak<SealProofs>, barrier: &Barrier) {
     }
 }
 
+/// Returns a warning for each seal whose key is not the stored one.
+pub(super) fn key_conditions(facts: &Facts) -> Vec<Condition> {
+    let mut keys = facts.protection.key_mismatches();
+    // The active node stores its key, unless that is retired.
+    keys.retain(|key| key.is_retired || facts.as_standby().is_some());
+    keys.iter().map(|it| Fault::SEAL_KEY.about(format!("Seal {}", it.seal), &it.message)).collect()
+}
+
 impl SealProofs {
     pub(crate) fn new(facts: &Facts, archives: &Arc<Archives>) -> Self {
         Self {
@@ -87,12 +97,16 @@ impl SealProofs {
     async fn prove(&self, all: &[SealName], keys: &StoredKeys, barrier: &Barrier) -> Vec<SealName> {
         let proofs: Vec<_> =
             all.iter().map(|it| self.protection.prove(it, keys, barrier)).collect();
-        let passed = join_all(proofs).await;
+        let comparisons: Vec<_> =
+            all.iter().map(|it| self.protection.compare_key(it, barrier)).collect();
+
+        // The next proof repeats a comparison that has failed.
+        let (passed, _) = join(join_all(proofs), join_all(comparisons)).await;
         all.iter().zip(passed).filter(|(_, passed)| !passed).map(|(it, _)| it.clone()).collect()
     }
 
     /// Reads the keys, unless a restore is replacing them one by one.
-    async fn stored_keys(&self) -> Result<StoredKeys> {
+    pub(crate) async fn stored_keys(&self) -> Result<StoredKeys> {
         let keys = StoredKeys::read(self.storage.as_ref()).await.map_err(seal_error)?;
         if self.archives.has_unfinished_restore().await.map_err(unfinished_restore)? {
             let text = "a snapshot is being restored; retry the request";
@@ -101,23 +115,28 @@ impl SealProofs {
         Ok(keys)
     }
 
-    /// Stores the keys in memory again for each seal that fails its proof, and returns the names of
-    /// these seals. Fails if a seal still does not work.
+    /// Stores the keys in memory again for each provider, and for each Shamir seal that fails its
+    /// proof. Returns the names of these seals. Fails if a seal still does not work.
     pub(crate) async fn rewrap_seals(&self, active: &Active) -> Result<Vec<String>> {
         let barrier = &active.barrier;
         let keys = self.stored_keys().await?;
         let failed = self.prove(&self.protection.names(), &keys, barrier).await;
+        let mut seals = BTreeSet::from_iter(failed);
+        // Only the key holders may give the new seal of a migration its record.
+        if !self.protection.is_migrating() {
+            seals.extend(self.protection.providers().into_iter().map(|(name, _)| name));
+        }
+
         let transaction = active.begin();
         self.protection.repair_records(&keys, &transaction).map_err(seal_error)?;
         barrier.repair_keyring(&transaction).await.map_err(translate)?;
         active.commit(transaction).await?;
         let mut refusals = Vec::new();
-        for seal in &failed {
+        for seal in &seals {
             let transaction = active.begin();
             match self.protection.rewrap(seal, self.storage.as_ref(), barrier, &transaction).await {
                 Ok(()) => {
                     active.commit(transaction).await?;
-                    active.schedules.outdated.send_replace(());
                     tracing::warn!(%seal, "an operator has rewrapped the root key for this seal");
                 }
                 Err(error) => refusals.push((seal.clone(), error.to_string())),
@@ -128,7 +147,7 @@ impl SealProofs {
             refusals.extend(failures.into_iter().map(|it| (it.seal, it.cause)));
         }
         if refusals.is_empty() {
-            return Ok(failed.iter().map(SealName::to_string).collect());
+            return Ok(seals.iter().map(SealName::to_string).collect());
         }
         let describe =
             |(seal, cause)| format!("the seal \"{seal}\" still does not work: {cause}; ");

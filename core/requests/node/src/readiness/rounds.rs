@@ -1,7 +1,7 @@
 //! Decides when a node runs its probes, and keeps their results.
 //!
-//! After a change of its mounts and on demand, the active node runs a deeper round, and asks its
-//! standbys and secondaries to follow.
+//! After a change of its mounts or KMS keys and on demand, the active node runs a deeper round, and
+//! asks its standbys and secondaries to follow.
 //! A server without standbys and replication runs no probes.
 
 use std::{
@@ -88,7 +88,12 @@ impl Rounds {
 
     /// Returns the depth of a new round, and the request that it answers.
     fn begin(&self, active: Option<&Active>, is_demanded: bool) -> (Depth, u64) {
-        let ProbeProgress { results, heard, owed, .. } = &mut *self.facts.probes.lock();
+        let keys = self.facts.protection.wrapping_keys();
+        let ProbeProgress { results, heard, owed, wrapping_keys, .. } =
+            &mut *self.facts.probes.lock();
+        let has_new_keys = *wrapping_keys != keys;
+        *wrapping_keys = keys;
+
         let is_outdated = active.is_some_and(|it| !it.health.is_probed.swap(true, SeqCst));
         if is_outdated {
             results.tried = None;
@@ -98,7 +103,8 @@ impl Rounds {
                 // The numbers of two nodes must differ, so they begin at random.
                 results.asked = 1 + (u64::from(u32::from_be_bytes(crypto::random::bytes())) << 20);
             }
-            results.asked += if is_demanded { FRESH_STEP } else { u64::from(is_outdated) };
+            results.asked +=
+                if is_demanded { FRESH_STEP } else { u64::from(is_outdated || has_new_keys) };
         }
         if is_demanded || *heard / FRESH_STEP != results.answered / FRESH_STEP {
             *owed = Depth::Fresh;
@@ -156,6 +162,10 @@ impl Rounds {
         let (depth, answered) = self.begin(active, is_demanded || is_disputed);
         if depth == Depth::Scan {
             probes.outdate();
+        }
+        if active.is_none() && depth > Depth::Routine {
+            // Changed records make the proofs due, which also report records that cannot be read.
+            drop(Box::pin(self.facts.protection.reload(self.facts.storage.as_ref())).await);
         }
         let before = self.facts.probe_results();
         let is_fresh = depth == Depth::Fresh;

@@ -44,6 +44,8 @@ impl Protection {
     ) -> Result<()> {
         let seals = self.configuration();
         let mut draft = Draft::read(storage, transaction).await?;
+        // An envelope keeps its KMS key here, so that the change also works during an outage.
+        self.maintain_after(transaction);
         match change {
             KeyChange::RootKey => {}
             KeyChange::UnsealKeys { key, config } => {
@@ -133,6 +135,12 @@ impl Protection {
     /// [`maintain`](Self::maintain) may have work to do.
     pub async fn changed(&self) {
         self.changed.notified().await;
+    }
+
+    /// Asks for a call of [`maintain`](Self::maintain) after the commit of a transaction.
+    pub(super) fn maintain_after(&self, transaction: &Transaction) {
+        let changed = Arc::clone(&self.changed);
+        transaction.on_commit(Box::new(move || changed.notify_one()));
     }
 
     /// Returns a callback that caches new seal records after their commit, and logs which seals

@@ -13,6 +13,7 @@ use crate::{
     AutoSeal, BlobInfo, Error, Result, SealConfig, SealName,
     configured::Configuration,
     records::{RECOVERY_KEY, Record, Records, Recovery},
+    retired::{OnRetired, RETIRED_KEYS, RetiredKeys},
     seal_key, stored,
 };
 
@@ -40,6 +41,9 @@ pub(super) struct Draft<'t> {
     is_atomic: bool,
     /// Whether the stored records are unreadable, so that unchanged ones are written too.
     pub(super) writes_all: bool,
+    /// The retired keys. `None` until a provider wraps something for this draft.
+    retired: Option<RetiredKeys>,
+    pub(super) on_retired: OnRetired,
 }
 
 impl<'t> Draft<'t> {
@@ -85,7 +89,35 @@ impl<'t> Draft<'t> {
             verifier,
             is_atomic,
             writes_all: false,
+            retired: None,
+            on_retired: OnRetired::Reject,
         })
+    }
+
+    /// Accepts the key with which a provider has wrapped `new`, and retires the key of the seal's
+    /// `stored` root key. Each value that a provider wraps for the records must pass here.
+    pub(super) async fn accept_key(
+        &mut self,
+        provider: &AutoSeal,
+        stored: Option<BlobInfo>,
+        new: &BlobInfo,
+    ) -> Result<()> {
+        let retired = match &mut self.retired {
+            Some(retired) => retired,
+            // The list changes only with the records, which the commit checks.
+            unread => unread.insert(RetiredKeys::parse(self.transaction.peek(RETIRED_KEYS).await)?),
+        };
+
+        if self.on_retired == OnRetired::Reinstate {
+            retired.reinstate(provider, new).await;
+        } else if retired.is_return(provider, stored.as_ref(), new).await? {
+            return Err(Error::RetiredKey(new.key_id().to_owned()));
+        }
+
+        if let Some(stored) = stored {
+            retired.retire(provider, stored, new).await;
+        }
+        Ok(())
     }
 
     /// Encrypts a root key for all seals. Calls the KMS of a seal only if the server does not know
@@ -95,15 +127,17 @@ impl<'t> Draft<'t> {
         root_key: &RootKey,
         seals: &Configuration,
     ) -> Result<()> {
+        let records = self.records.clone();
         let mut blobs = Vec::new();
-        for record in self.records.all() {
-            let provider =
-                seals.owner(&self.records, record).and_then(|seal| seal.provider.as_ref());
+        for record in records.all() {
+            let provider = seals.owner(&records, record).and_then(|seal| seal.provider.as_ref());
             blobs.push(match (self.keys.get(&record.name()), provider) {
                 (Some(key), _) => (self.encrypt_root_key(record, key, root_key)?, None),
                 (None, Some(provider)) => {
                     provider.check_not_replaced(record).await?;
-                    provider.protect(root_key, false).await?
+                    let (blob, key) = provider.protect(root_key, false).await?;
+                    self.accept_key(provider, record.blob().ok(), &blob).await?;
+                    (blob, key)
                 }
                 (None, None) => return Err(Error::InvalidKey),
             });
@@ -189,7 +223,12 @@ impl<'t> Draft<'t> {
         let main = &self.records.main;
         let wrapped = match (self.keys.get(&main.name()), provider) {
             (Some(seal_key), _) => main.blob()?.with_secret(seal_key, key)?,
-            (None, Some(provider)) => provider.wrap_to_store(key).await?,
+            (None, Some(provider)) => {
+                let stored = main.blob().ok();
+                let wrapped = provider.wrap_to_store(key).await?;
+                self.accept_key(provider, stored, &wrapped).await?;
+                wrapped
+            }
             (None, None) => return Err(Error::NoRecoverySeal),
         };
         let config = config.with_verifier(key);
@@ -302,6 +341,9 @@ impl<'t> Draft<'t> {
     /// there is one.
     pub(super) fn save(self, protection: &Protection, root_key: Option<RootKey>) -> Result<()> {
         let Self { transaction, checks, before, keys_before, records, keys, .. } = self;
+        if let Some(retired) = self.retired {
+            retired.save(transaction);
+        }
         match self.verifier.filter(|_| records.recovery.is_some()) {
             verifier if verifier == self.verifier_before => {}
             Some(verifier) => transaction.put(VERIFIER, verifier),

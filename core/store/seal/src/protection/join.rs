@@ -32,6 +32,22 @@ struct FurtherBlobs {
     blobs: Vec<BlobInfo>,
 }
 
+/// Returns the IDs of the KMS keys that unwrap a result of [`Protection::wrap`]. One is enough.
+pub fn wrapping_key_ids(wrapped: &[u8]) -> Vec<String> {
+    let blobs = decode(wrapped).unwrap_or_default();
+    blobs.iter().map(|blob| blob.key_id().to_owned()).filter(|id| !id.is_empty()).collect()
+}
+
+fn decode(wrapped: &[u8]) -> Result<Vec<BlobInfo>> {
+    if wrapped.len() > WRAPPED_BYTES_MAX {
+        return Err(Error::corrupt(CHALLENGE, "the seal's ciphertext exceeds the size limit"));
+    }
+
+    let first = BlobInfo::decode_stored(CHALLENGE, wrapped)?;
+    let further = FurtherBlobs::decode(wrapped).unwrap_or_default();
+    Ok(iter::once(first).chain(further.blobs).take(BLOBS_MAX).collect())
+}
+
 impl Protection {
     /// Wraps a secret with each KMS that answers. If the main seal is a Shamir seal, its combined
     /// unseal key `kek` also wraps the secret. Fails if no seal works.
@@ -65,20 +81,16 @@ impl Protection {
         kek: Option<&Secret<Vec<u8>>>,
         wrapped: &[u8],
     ) -> Result<Secret<Vec<u8>>> {
-        if wrapped.len() > WRAPPED_BYTES_MAX {
-            return Err(Error::corrupt(CHALLENGE, "the seal's ciphertext exceeds the size limit"));
-        }
+        let blobs = decode(wrapped)?;
         let mut failure = match kek.map(|kek| shamir::unwrap(kek, CHALLENGE, wrapped)) {
             Some(Ok(secret)) => return Ok(secret),
             Some(Err(error)) => error,
             None => Error::NotAuto,
         };
-        let first = BlobInfo::decode_stored(CHALLENGE, wrapped)?;
-        let further = FurtherBlobs::decode(wrapped).unwrap_or_default();
         let providers = self.wrapping_providers();
         // Names and key IDs may have changed since a snapshot, so each provider tries each blob.
         let mut running = FuturesUnordered::new();
-        for blob in iter::once(&first).chain(&further.blobs).take(BLOBS_MAX) {
+        for blob in &blobs {
             running.extend(providers.iter().map(|provider| provider.unwrap_blob(blob)));
         }
         while let Some(unwrapped) = running.next().await {

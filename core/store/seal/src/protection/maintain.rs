@@ -1,7 +1,7 @@
 //! Updates the stored seal records so that they match the configuration.
 
 use barrier::Transaction;
-use crypto::{Hmac, RootKey, Secret};
+use crypto::{Hmac, RootKey, Secret, random};
 use plugin_api::Storage;
 use prost::Message;
 
@@ -14,6 +14,7 @@ use crate::{
     AutoSeal, ConfiguredSeal, Error, Result, SealConfig, SealName, Split,
     configured::Configuration,
     records::{ROOT_KEY, Record, Records},
+    retired::OnRetired,
 };
 
 /// Barrier entry that identifies a root key which a removed seal has protected. The removal writes
@@ -65,16 +66,11 @@ impl Protection {
         let seals = self.configuration();
         draft.repair(&root_key)?;
         draft.confirm_verifier(&seals).await;
-        let mut failures = Vec::new();
-        for seal in seals.enabled() {
-            let Some(provider) = seal.provider.as_ref() else { continue };
-            // A renewal can fail half way. The next one would then find nothing to do.
-            let mut renewed = draft.clone();
-            match renewed.renew(&seals, seal, provider, &root_key).await {
-                Ok(()) => draft = renewed,
-                Err(error) => failures.push((seal.name.clone(), error)),
-            }
+        // The key holders have chosen the new seal, and no rewrap could finish their migration.
+        if entered.is_some() && self.is_migrating() {
+            draft.on_retired = OnRetired::Reinstate;
         }
+        let mut failures = draft.renew_all(&seals, &root_key).await;
         if let Some(key) = entered {
             draft.begin_migration(&seals, key, &root_key).await?;
         }
@@ -161,6 +157,29 @@ impl Draft<'_> {
         self.records.others.iter_mut().find(|record| record.name() == first.name)
     }
 
+    /// Renews the records of the enabled providers. Returns the seals for which this has failed.
+    async fn renew_all(
+        &mut self,
+        seals: &Configuration,
+        root_key: &RootKey,
+    ) -> Vec<(SealName, Error)> {
+        let mut failures = Vec::new();
+        for seal in seals.enabled() {
+            let Some(provider) = seal.provider.as_ref() else { continue };
+            // A renewal can fail half way. The next one would then find nothing to do.
+            let mut renewed = self.clone();
+            match renewed.renew(seals, seal, provider, root_key).await {
+                Ok(()) => *self = renewed,
+                Err(error) => {
+                    // An alias can return to a retired key without a change of the configuration.
+                    seals.compared.lock().retain(|_, (_, mismatch)| mismatch.is_some());
+                    failures.push((seal.name.clone(), error));
+                }
+            }
+        }
+        failures
+    }
+
     /// Creates the record of a seal, or renews it if its KMS has another key. An unhealthy KMS is
     /// asked to wrap, so that the error names the cause.
     async fn renew(
@@ -208,6 +227,7 @@ impl Draft<'_> {
         }
         let recovery_key = if is_main { self.recovery_key(Some(provider)).await? } else { None };
         let (blob, key) = provider.protect(root_key, needs_envelope).await?;
+        self.accept_key(provider, seals.blob(&self.records, seal), &blob).await?;
         let blob = blob.encode_to_vec().into();
         self.keys.remove(&seal.name);
         if let Some(key) = key {
@@ -238,7 +258,7 @@ impl Draft<'_> {
             && !self.records.all().any(|record| seals.has_removed(&self.records, record))
     }
 
-    /// Reports whether a seal's record needs no renewal. Its KMS must be healthy, and must still
+    /// Reports whether a seal's record needs no renewal. Its KMS must work, and must still
     /// use the key that wrapped the record.
     async fn is_up_to_date(
         &self,
@@ -250,10 +270,26 @@ impl Draft<'_> {
         let has_key = self.keys.contains_key(&record.name());
         let has_verifier =
             self.records.recovery.as_ref().is_none_or(|it| it.config.verifier.is_some());
+        let stored = record.blob()?;
+
+        // A status can be outdated, so only a wrapped value shows that the key has changed.
         let status = provider.status().await?;
-        Ok(status.healthy
-            && record.blob()?.key_id() == status.key_id
-            && (has_key || !needs_envelope)
+        if !status.healthy || status.key_id != stored.key_id() {
+            let test = provider.wrap_to_store(&random::secret(32)).await;
+            if !test.is_ok_and(|test| test.key_id() == stored.key_id()) {
+                return Ok(false);
+            }
+        }
+
+        // Without an envelope, a new root key can leave the recovery key under an older version.
+        if let Some(recovery) = self.records.recovery_blob(record)
+            && recovery.key_id() != stored.key_id()
+            && provider.can_unwrap(&recovery).await == Ok(true)
+        {
+            return Ok(false);
+        }
+
+        Ok((has_key || !needs_envelope)
             && (has_verifier || !self.records.is_main(record))
             && record.name() == seal.name)
     }

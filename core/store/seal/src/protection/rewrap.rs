@@ -1,12 +1,14 @@
-//! The rescue of a seal that fails its proof: the root key in memory is wrapped and stored again.
+//! Wraps the root key in memory under a seal's current key. This also rescues a seal that fails.
 
 use barrier::{Barrier, Transaction};
+use crypto::random;
 use plugin_api::{Storage, Write};
 
 use super::{Protection, draft::Draft};
 use crate::{
-    BlobInfo, Error, Result, SealName, StoredKeys,
+    AutoSeal, BlobInfo, Error, Result, SealName, StoredKeys,
     records::{RECOVERY_KEY, Records},
+    retired::OnRetired,
 };
 
 impl Protection {
@@ -42,18 +44,38 @@ impl Protection {
         let records = records.ok_or(Error::NotInitialized)?;
         let mut draft = Draft::new(records, checks, storage, transaction).await?;
         draft.writes_all = is_unreadable;
+        draft.on_retired = OnRetired::Reinstate;
         if let Some(recovery) = &mut draft.records.recovery {
             recovery.key.take_if(|key| BlobInfo::decode_stored(RECOVERY_KEY, key).is_err());
         }
         let configured = seals.enabled().find(|seal| seal.name == *name);
         match configured.and_then(|seal| Some((seal, seal.provider.as_ref()?))) {
-            Some((seal, provider)) => draft.wrap_for(&seals, seal, provider, &root_key).await?,
+            Some((seal, provider)) => {
+                let provider = with_current_version(provider).await;
+                draft.wrap_for(&seals, seal, &provider, &root_key).await?;
+            }
             None => {
                 let records = &draft.records;
                 let key = self.unseal_key(records, records.find(name)?, &keys, barrier);
                 draft.wrap_for_shamir(name, &key.ok_or(Error::InvalidKey)?, &root_key)?;
             }
         }
+        self.maintain_after(transaction);
         draft.save(self, None)
     }
+}
+
+/// Returns an instance of a provider that has the current version of its key. A plugin may look that
+/// version up only when it opens, or for its status.
+async fn with_current_version(running: &AutoSeal) -> AutoSeal {
+    drop(running.status().await);
+
+    // The running instance stays in use, so it must unwrap the new record.
+    if let Ok(Some(fresh)) = running.opened_anew().await
+        && let Ok(blob) = fresh.wrap(&random::secret(32)).await
+        && running.can_unwrap(&blob).await == Ok(true)
+    {
+        return fresh;
+    }
+    running.clone()
 }

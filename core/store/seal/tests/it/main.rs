@@ -22,6 +22,8 @@ mod races;
 #[cfg(test)]
 mod rekey;
 #[cfg(test)]
+mod retired;
+#[cfg(test)]
 mod several;
 #[cfg(test)]
 mod support;

@@ -134,7 +134,7 @@ async fn a_renewal_that_fails_half_way_changes_nothing() {
     opened.settle(None).await.unwrap();
     let before = opened.storage.entries();
     kms.rotate();
-    kms.limit_wraps(1);
+    kms.limit_wraps(2);
     assert_eq!(opened.settle(None).await.unwrap(), [name("a")]);
     assert_eq!(opened.storage.entries(), before);
 }
@@ -175,6 +175,10 @@ async fn an_old_configuration_removes_no_new_seal() {
     opened.settle(None).await.unwrap();
     assert_eq!(opened.names(), ["b"]);
     let old = OpenStore { protection: old, ..opened };
+    assert_eq!(old.settle(None).await.unwrap(), [name("a")], "its key is retired");
+    old.restart(protection(&[("b", &b)])).await.unwrap();
+
+    a.rotate();
     old.settle(None).await.unwrap();
     assert_eq!(old.names(), ["b", "a"]);
     old.restart(protection(&[("b", &b)])).await.unwrap();
@@ -394,6 +398,8 @@ async fn two_seals_with_one_key_are_reported() {
     a.take_unwraps();
     assert_eq!(opened.maintain(None).await.unwrap().shared_keys, shared);
     assert_eq!(a.take_unwraps(), 0);
+    // The first version is retired.
+    b.rotate();
     reload(&b).await;
     assert_eq!(opened.maintain(None).await.unwrap().shared_keys, []);
     opened.restart(protection(&[("b", &b)])).await.unwrap();

@@ -1,0 +1,105 @@
+//! Tells which KMS keys the stored records need, and whether this node's providers have other keys.
+
+use barrier::Barrier;
+use crypto::random;
+
+use super::Protection;
+use crate::{
+    BlobInfo, Error, Result, SealName, StoredKeys,
+    records::{Record, Records},
+    retired::{RETIRED_KEYS, RetiredKeys},
+};
+
+/// The KMS keys that the stored records of one seal need.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct WrappingKey {
+    /// Name of the seal.
+    pub seal: SealName,
+    /// Type of the seal.
+    pub kind: String,
+    /// ID of the key version that wraps the root key. Empty if the record has none.
+    pub key_id: String,
+    /// ID of the key version that wraps the recovery key, if this seal wraps one.
+    pub recovery_key_id: Option<String>,
+}
+
+/// A seal whose provider on this node does not wrap with the key of the stored record.
+#[derive(Clone, Debug)]
+pub struct KeyMismatch {
+    /// Name of the seal.
+    pub seal: SealName,
+    /// Whether the key of the provider is retired.
+    pub is_retired: bool,
+    /// The ID of the provider's key, and the remedy.
+    pub message: String,
+}
+
+impl StoredKeys {
+    /// Returns the KMS keys that these entries need, the main seal's first. Calls no KMS.
+    pub async fn wrapping_keys(&self) -> Result<Vec<WrappingKey>> {
+        Ok(wrapping_keys(&Records::require(self.to_storage().await?.as_ref()).await?))
+    }
+}
+
+impl Protection {
+    /// Returns the KMS keys that the loaded records need, the main seal's first. Calls no KMS.
+    pub fn wrapping_keys(&self) -> Vec<WrappingKey> {
+        self.records().as_deref().map(wrapping_keys).unwrap_or_default()
+    }
+
+    /// Returns what [`compare_key`](Self::compare_key) has found for the loaded records.
+    pub fn key_mismatches(&self) -> Vec<KeyMismatch> {
+        let Some(records) = self.records() else { return Vec::new() };
+        let seals = self.configuration();
+        let compared = seals.compared.lock();
+
+        let current = seals.enabled().filter_map(|seal| {
+            let (stored, mismatch) = compared.get(&seal.name)?;
+            mismatch.clone().filter(|_| *stored == seals.blob(&records, seal))
+        });
+        current.collect()
+    }
+
+    /// Compares the key of a seal's provider with the key of its record. After a match, this calls
+    /// the KMS again only for another record or configuration.
+    pub async fn compare_key(&self, name: &SealName, barrier: &Barrier) -> Result<()> {
+        let seals = self.configuration();
+        let Some(seal) = seals.enabled().find(|seal| seal.name == *name) else { return Ok(()) };
+        let Some(provider) = &seal.provider else { return Ok(()) };
+        let stored = self.records().and_then(|records| seals.blob(&records, seal));
+        if matches!(seals.compared.lock().get(name), Some((known, None)) if *known == stored) {
+            return Ok(());
+        }
+
+        let retired = RetiredKeys::parse(barrier.get(RETIRED_KEYS).await)?;
+        // The status of a plugin may name a cached version.
+        let new = provider.wrap(&random::secret(32)).await?;
+        let is_retired = retired.is_return(provider, stored.as_ref(), &new).await?;
+        let message = match &stored {
+            _ if is_retired => Some(Error::RetiredKey(new.key_id().to_owned()).to_string()),
+            Some(stored) if stored.global_key_id() != new.global_key_id() => Some(format!(
+                "a failover to this node would move the root key from the key {:?} to {:?}; give \
+                 all nodes the same key",
+                stored.key_id(),
+                new.key_id()
+            )),
+            _ => None,
+        };
+
+        let mismatch =
+            message.map(|message| KeyMismatch { seal: name.clone(), is_retired, message });
+        seals.compared.lock().insert(name.clone(), (stored, mismatch));
+        Ok(())
+    }
+}
+
+fn wrapping_keys(records: &Records) -> Vec<WrappingKey> {
+    let id = |blob: BlobInfo| blob.key_id().to_owned();
+    let describe = |record: &Record| WrappingKey {
+        seal: record.name(),
+        kind: record.config.kind.clone(),
+        key_id: record.blob().map(id).unwrap_or_default(),
+        recovery_key_id: records.recovery_blob(record).map(id),
+    };
+    records.all().filter(|record| !record.is_shamir()).map(describe).collect()
+}

@@ -1,0 +1,91 @@
+//! The KMS keys that the seals have left. A node with an outdated stanza must not return to one,
+//! because operators may disable it at any time.
+//!
+//! An ID does not identify a key: each transit key has a `v1`. So the list has the last value that
+//! each key has wrapped, and a provider has that key if it also unwraps this value.
+
+use barrier::Transaction;
+use bytes::Bytes;
+use prost::Message;
+
+use crate::{AutoSeal, BlobInfo, Result};
+
+/// Barrier entry with the list. In the seal records, older releases would drop the list, and a
+/// retired key could decrypt its value.
+pub(crate) const RETIRED_KEYS: &str = "core/seals-retired";
+const KEYS_MAX: usize = 32;
+const BYTES_MAX: usize = 32 << 10;
+
+/// What happens if a provider wraps with a retired key.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum OnRetired {
+    Reject,
+    /// An operator has chosen the key, so it is no longer retired.
+    Reinstate,
+}
+
+/// The retired keys, oldest first.
+#[derive(Clone, Message)]
+pub(crate) struct RetiredKeys {
+    #[prost(message, repeated, tag = "1")]
+    blobs: Vec<BlobInfo>,
+}
+
+impl RetiredKeys {
+    /// Parses the result of a read. A corrupt list counts as empty, so that a rewrap replaces it.
+    pub(crate) fn parse(read: barrier::Result<Option<Bytes>>) -> Result<Self> {
+        match read {
+            Err(error) if error.is_damage() => Ok(Self::default()),
+            read => Ok(Self::decode(read?.unwrap_or_default()).unwrap_or_default()),
+        }
+    }
+
+    pub(crate) fn save(&self, transaction: &Transaction) {
+        match self.blobs.is_empty() {
+            true => transaction.delete(RETIRED_KEYS),
+            false => transaction.put(RETIRED_KEYS, self.encode_to_vec()),
+        }
+    }
+
+    /// Reports whether `new` in place of `stored` would be a return to a retired key. A seal may
+    /// keep such a key, which it can have after a restore.
+    pub(crate) async fn is_return(
+        &self,
+        provider: &AutoSeal,
+        stored: Option<&BlobInfo>,
+        new: &BlobInfo,
+    ) -> Result<bool> {
+        for retired in &self.blobs {
+            if has_same_key(provider, retired, new).await? {
+                let Some(stored) = stored else { return Ok(true) };
+                return Ok(!has_same_key(provider, stored, new).await?);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Retires the key of `stored`, unless it has also wrapped `new`.
+    pub(crate) async fn retire(&mut self, provider: &AutoSeal, stored: BlobInfo, new: &BlobInfo) {
+        if !self.blobs.contains(&stored) && has_same_key(provider, &stored, new).await == Ok(false)
+        {
+            self.blobs.push(stored);
+        }
+        while self.blobs.len() > KEYS_MAX || self.encoded_len() > BYTES_MAX {
+            self.blobs.remove(0);
+        }
+    }
+
+    /// Removes the key that has wrapped `new` from the list.
+    pub(crate) async fn reinstate(&mut self, provider: &AutoSeal, new: &BlobInfo) {
+        for retired in std::mem::take(&mut self.blobs) {
+            if has_same_key(provider, &retired, new).await == Ok(false) {
+                self.blobs.push(retired);
+            }
+        }
+    }
+}
+
+/// Reports whether one key has wrapped both values. `new` comes from the provider's current key.
+async fn has_same_key(provider: &AutoSeal, old: &BlobInfo, new: &BlobInfo) -> Result<bool> {
+    Ok(old.global_key_id() == new.global_key_id() && provider.can_unwrap(old).await?)
+}
