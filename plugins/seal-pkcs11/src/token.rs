@@ -1,5 +1,7 @@
 //! Selection of the PKCS#11 token in the HSM, and the login to it.
 
+use std::collections::BTreeMap;
+
 use cryptoki::{
     context::Pkcs11,
     error::{Error as Pkcs11Error, RvError},
@@ -13,6 +15,10 @@ use watched::Credential;
 
 use crate::error::convert;
 
+/// The last PIN that each token has accepted, by serial number and label. Health checks open further
+/// instances of a seal, which learn from here that a PIN has become right or wrong.
+static LAST_ACCEPTED: Mutex<BTreeMap<String, LastLogin>> = Mutex::new(BTreeMap::new());
+
 /// A PKCS#11 token, and the PIN of its user.
 #[derive(Debug)]
 pub(crate) struct Token {
@@ -22,7 +28,7 @@ pub(crate) struct Token {
 }
 
 /// The PIN in use. The PIN of a changed file replaces it only after the token has refused it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct LastLogin {
     pin: Secret<String>,
     /// Whether the PKCS#11 token has refused the PIN. A token locks itself after a few wrong PINs,
@@ -61,17 +67,30 @@ impl Token {
     }
 
     fn try_pin(&self, library: &Pkcs11, last: &mut LastLogin) -> Result<Session> {
+        let (slot, token) = self.filter.find(library)?;
+        if let Some(known) = LAST_ACCEPTED.lock().get(&token).filter(|it| it.pin == last.pin) {
+            last.is_refused = known.is_refused;
+        }
         if last.is_refused {
             return Err(pin_refused());
         }
+
         // AWS CloudHSM needs read-write sessions.
-        let session = library.open_rw_session(self.filter.find(library)?).map_err(convert)?;
+        let session = library.open_rw_session(slot).map_err(convert)?;
         let pin = AuthPin::from(last.pin.expose().as_str());
         match session.login(UserType::User, Some(&pin)) {
+            Ok(()) => {
+                LAST_ACCEPTED.lock().insert(token, last.clone());
+                Ok(session)
+            }
             // Another plugin in this process may have logged in.
-            Ok(()) | Err(Pkcs11Error::Pkcs11(RvError::UserAlreadyLoggedIn, _)) => Ok(session),
+            Err(Pkcs11Error::Pkcs11(RvError::UserAlreadyLoggedIn, _)) => Ok(session),
             Err(Pkcs11Error::Pkcs11(RvError::PinIncorrect, _)) => {
                 last.is_refused = true;
+                LAST_ACCEPTED
+                    .lock()
+                    .entry(token)
+                    .and_modify(|it| it.is_refused |= it.pin == last.pin);
                 Err(pin_refused())
             }
             Err(error) => Err(convert(error)),
@@ -80,7 +99,8 @@ impl Token {
 }
 
 impl TokenFilter {
-    fn find(&self, library: &Pkcs11) -> Result<Slot> {
+    /// Returns the slot of the token, and its key in [`LAST_ACCEPTED`].
+    fn find(&self, library: &Pkcs11) -> Result<(Slot, String)> {
         let matches = |wanted: &Option<String>, found: &str| {
             wanted.as_deref().is_none_or(|wanted| wanted == found)
         };
@@ -91,7 +111,7 @@ impl TokenFilter {
             // An error may concern another token.
             let Ok(token) = library.get_token_info(slot) else { continue };
             if matches(&self.label, token.label()) && matches(&self.serial, token.serial_number()) {
-                return Ok(slot);
+                return Ok((slot, format!("{} {}", token.serial_number(), token.label())));
             }
         }
         let message = "the HSM has no such token; connect it, or check \"slot\", \"token_label\" \

@@ -9,6 +9,7 @@ mod record_locks;
 mod reload;
 mod restart;
 mod seals;
+mod storage_reload;
 
 use client::{Client, InitResult, Reply};
 use serde_json::Value;

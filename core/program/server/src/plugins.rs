@@ -1,18 +1,14 @@
-//! Loads the plugins of the configuration at the start, and reloads them on SIGHUP.
+//! Loads the plugins of the configuration.
 
 use std::sync::Arc;
 
-use config::{Config, SealStanza, Stanza};
+use config::Config;
 use external::ExternalPlugins;
 use logical::Data;
-use plugin_api::{Provider, Settings};
-use plugin_host::{Catalog, Change, PluginSpec, ProviderKind, ReloadRequest, Runtime};
+use plugin_api::Provider;
+use plugin_host::{Catalog, PluginSpec, ProviderKind, Runtime};
 
-use crate::{
-    error::{Error, Result},
-    providers::provider_name,
-    seals,
-};
+use crate::error::{Error, Result};
 
 /// Loads the plugins of all `plugin` stanzas, but opens none of them. Fails if one cannot be
 /// loaded.
@@ -76,63 +72,6 @@ pub fn specs(config: &Config) -> Result<Vec<PluginSpec>> {
         specs.push(spec);
     }
     Ok(specs)
-}
-
-/// Replaces the plugins whose stanzas have changed, and reports whether that has succeeded. Otherwise
-/// all plugins stay, and the log says why.
-///
-/// `replaced_seals` are the seals in use, if the reload changes them too. Then the new seals must work.
-pub(crate) async fn reload(
-    runtime: &Runtime,
-    config: &Config,
-    replaced_seals: Option<&[SealStanza]>,
-) -> bool {
-    let specs = match specs(config) {
-        Ok(specs) => specs,
-        Err(error) => {
-            tracing::error!(%error, "cannot reload plugins, keeping the previous ones");
-            return false;
-        }
-    };
-    let wanted = specs.into_iter().map(|spec| {
-        let settings = stanza_using(config, &spec).map(|stanza| Settings::new(stanza.flat()));
-        ReloadRequest { spec, settings }
-    });
-    let try_seals = |catalog: Catalog| async move {
-        let Some(used) = replaced_seals else { return Ok(()) };
-        let opened = seals::open_checked(&Runtime::new(catalog), config, used).await;
-        opened.map(drop).map_err(|error| error.to_string())
-    };
-    let mut is_applied = true;
-    for result in runtime.reload_if(wanted.collect(), try_seals).await {
-        let (kind, plugin) = (result.kind, result.name);
-        match result.outcome {
-            Ok(Change::None) => (),
-            Ok(Change::Loaded) => {
-                tracing::info!(%kind, plugin, "plugin loaded, but no stanza uses it")
-            }
-            Ok(Change::Replaced { generation }) => {
-                tracing::info!(%kind, plugin, generation, "plugin replaced by its new version");
-            }
-            Err(error) => {
-                tracing::error!(%error, "cannot replace a plugin, keeping the previous one");
-                is_applied = false;
-            }
-        }
-    }
-    is_applied
-}
-
-/// Returns the storage, lock or seal stanza that uses a plugin, unless several do.
-fn stanza_using<'c>(config: &'c Config, spec: &PluginSpec) -> Option<&'c Stanza> {
-    let seals = config.seals.iter().map(|seal| &seal.stanza);
-    let used: Box<dyn Iterator<Item = &Stanza>> = match spec.kind {
-        ProviderKind::Storage => Box::new(std::iter::once(&config.storage)),
-        ProviderKind::HaLock => Box::new(config.ha_storage.iter()),
-        ProviderKind::Seal => Box::new(seals),
-    };
-    let mut using = used.filter(|stanza| provider_name(&stanza.label) == spec.name);
-    using.next().filter(|_| using.next().is_none())
 }
 
 /// Returns a function that describes the plugins for `sys/plugins/runtime`.

@@ -1,11 +1,13 @@
-//! Reload on SIGHUP: certificates, audit devices, the log, plugins and seals.
+//! Reload on SIGHUP: certificates, audit devices, the log, plugins and providers.
+
+mod providers;
 
 use std::{path::PathBuf, sync::Arc};
 
 use api::Server;
-use config::{Config, LoadedConfig, SealStanza, Stanza};
+use config::{Config, LoadedConfig, Stanza};
 use node::{Fault, Node};
-use plugin_host::{Catalog, ProviderKind, Runtime};
+use plugin_host::{Catalog, Runtime};
 use tokio::sync::Mutex;
 
 use crate::{
@@ -16,9 +18,7 @@ use crate::{
     listeners,
     logging::Log,
     options::ServerOptions,
-    plugins,
-    providers::provider_name,
-    seals, setup, web_ui,
+    setup, web_ui,
 };
 
 const REFUSED: &str = "the node has refused a part of its new configuration, so a restart may fail; \
@@ -31,10 +31,10 @@ pub(crate) struct Reload<'s> {
     pub(crate) log: &'s Log,
     pub(crate) servers: &'s [Server],
     pub(crate) node: &'s Arc<Node>,
-    pub(crate) plugins: &'s Runtime,
+    pub(crate) plugins: &'s Arc<Runtime>,
     pub(crate) programs: external::ExternalPlugins,
-    /// Stanzas of the seals in use.
-    pub(crate) seals: Mutex<Vec<SealStanza>>,
+    /// Configuration whose seals and KMS plugins are in use.
+    pub(crate) seals: Mutex<Config>,
     pub(crate) renewals: Renewals,
     /// Configuration with which the server has started.
     pub(crate) started_with: &'s Config,
@@ -77,9 +77,7 @@ impl Reload<'_> {
         for warning in warnings {
             tracing::warn!("{warning}");
         }
-        for key in changes_that_need_a_restart(self.started_with, config) {
-            tracing::warn!("reload cannot change {key}; restart the server to apply the change");
-        }
+        changes_that_need_a_restart(self.started_with, config).into_iter().for_each(needs_restart);
         let devices = config.audit.iter().map(setup::declared_device).collect();
         let audit = self.node.configure_audit(devices).await;
         if let Err(error) = &audit {
@@ -96,51 +94,10 @@ impl Reload<'_> {
         }
         self.replace_providers(config).await && audit.is_ok() && programs.is_ok()
     }
+}
 
-    /// Replaces the plugins and the seals that have changed. If one is refused, all stay, and the
-    /// result is `false`.
-    async fn replace_providers(&self, config: &Config) -> bool {
-        let mut used = self.seals.lock().await;
-        // A change of the role needs a restart. Until then, each node keeps its seals.
-        let keeps_seals = *used == config.seals || config.witness || self.node.is_witness();
-        let replaced_seals = (!keeps_seals).then_some(used.as_slice());
-        let has_plugins = plugins::reload(self.plugins, config, replaced_seals).await;
-        if keeps_seals {
-            return has_plugins;
-        }
-        let opened = match has_plugins {
-            true => self.open_seals(config, &used).await,
-            false => Err(Error::new("the new plugins or their settings were refused")),
-        };
-        let is_opened = opened.is_ok();
-        match opened {
-            Ok(seals) => {
-                self.node.configure_seals(seals);
-                used.clone_from(&config.seals);
-            }
-            Err(error) => {
-                tracing::error!(%error, "cannot reload the seals, keeping the previous ones")
-            }
-        }
-        self.plugins.close_unused_seals();
-        is_opened
-    }
-
-    /// Opens the seals of a new configuration. Fails if the next start could not unseal with them.
-    async fn open_seals(
-        &self,
-        config: &Config,
-        used: &[SealStanza],
-    ) -> Result<Vec<seal::ConfiguredSeal>> {
-        let seals = seals::open_checked(self.plugins, config, used).await?;
-        self.node.check_seals(&seals).await.map_err(|error| {
-            Error::new(format!(
-                "the changed seal cannot decrypt the root key: {error}; if its key is new, restore \
-                 the settings and add that key as a second seal, and else check the KMS"
-            ))
-        })?;
-        Ok(seals)
-    }
+fn needs_restart(key: &str) {
+    tracing::warn!("reload cannot change {key}; restart the server to apply the change");
 }
 
 /// Returns the keys whose values differ between two configurations, and which a reload ignores.
@@ -172,28 +129,12 @@ fn changes_that_need_a_restart(old: &Config, new: &Config) -> Vec<&'static str> 
         user_lockout,
         witness
     );
-    // A plugin gets its new settings, or its reload logs why not.
-    let specs = plugins::specs(new).unwrap_or_default();
-    let provider = |stanza: &Stanza, kind| {
-        let is_plugin =
-            specs.iter().any(|it| it.kind == kind && it.name == provider_name(&stanza.label));
-        (stanza.label.clone(), (!is_plugin).then(|| stanza.settings.clone()))
-    };
-    let storage_of = |config: &Config| provider(&config.storage, ProviderKind::Storage);
-    let lock_of =
-        |config: &Config| Some(provider(config.ha_storage.as_ref()?, ProviderKind::HaLock));
-    let (storage, lock) = (storage_of(old) != storage_of(new), lock_of(old) != lock_of(new));
-    let stanzas = [storage.then_some("storage"), lock.then_some("ha_storage")];
+    let lock = (old.ha_storage.is_some() && new.ha_storage.is_none()).then_some("ha_storage");
     let registration_of = |config: &Config| {
         (config.pod_registration.clone(), config.consul_registration.as_ref().map(Stanza::flat))
     };
     let pod = (registration_of(old) != registration_of(new)).then_some("service_registration");
-    let kms_of = |config: &Config| {
-        let stanzas = config.programs.iter().filter(|it| it.kind == "kms").cloned();
-        Vec::from_iter(stanzas.map(|it| (it.name, it.file, it.args, it.env, it.rights)))
-    };
-    let kms = (kms_of(old) != kms_of(new)).then_some("plugin \"kms\"");
-    keys.into_iter().chain(stanzas).chain([pod, kms]).flatten().collect()
+    keys.into_iter().chain([lock, pod]).flatten().collect()
 }
 
 /// Loads the configuration from the files that the options name.

@@ -1,53 +1,144 @@
-//! Opens the seals of the configuration, at the start and on SIGHUP.
+//! Opens the seals of a configuration: for a check, at the start and on SIGHUP.
+//!
+//! Only an error in the configuration fails. A seal whose KMS is down opens with a later call.
 
-use config::{Config, SealStanza};
-use plugin_api::Settings;
-use plugin_host::Runtime;
-use seal::{AutoSeal, ConfiguredSeal, HealthChecks, SHAMIR, SealName, WrapMode};
+use std::sync::Arc;
+
+use config::{Config, SealStanza, Stanza};
+use node::Node;
+use plugin_api::{ErrorKind, Seal, Settings};
+use plugin_host::{Catalog, Change, ProviderKind, Reload, Runtime};
+use seal::{AutoSeal, ConfiguredSeal, HealthChecks, Reopen, SHAMIR, SealName, WrapMode};
 
 use crate::{
     error::{Error, Result},
     providers::open_error,
+    startup::files,
 };
 
-/// Opens all seals. Disabled ones are needed for the migration to another seal.
+/// Opens all seals anew, and leaves those of a running server alone. Disabled ones are needed for
+/// the migration to another seal.
 pub async fn open(plugins: &Runtime, config: &Config) -> Result<Vec<ConfiguredSeal>> {
-    let mut seals: Vec<ConfiguredSeal> = Vec::new();
-    for (stanza, name) in config.seals.iter().zip(names(config)?) {
-        let seal = match stanza.stanza.label.as_str() {
-            SHAMIR => ConfiguredSeal::shamir(),
-            _ => ConfiguredSeal::auto(provider(plugins, stanza).await?),
-        };
-        let (priority, is_disabled) = (stanza.priority, stanza.disabled);
-        seals.push(ConfiguredSeal { name, priority, is_disabled, ..seal });
+    names(config)?;
+    let mut seals = Vec::new();
+    for stanza in &config.seals {
+        seals.push(open_one(plugins, stanza).await?);
     }
     Ok(seals)
 }
 
-/// Opens all seals for a reload. Fails if an enabled seal with other settings than in `used` cannot
-/// wrap and unwrap a secret. An unchanged seal may be down, so that the others can still be changed.
-pub(crate) async fn open_checked(
-    plugins: &Runtime,
-    config: &Config,
-    used: &[SealStanza],
-) -> Result<Vec<ConfiguredSeal>> {
-    let seals = open(plugins, config).await?;
-    for (seal, SealStanza { stanza, .. }) in seals.iter().zip(&config.seals) {
-        let is_same = |old: &SealStanza| {
-            !old.disabled
-                && old.stanza.label == stanza.label
-                && old.stanza.settings == stanza.settings
-        };
-        if let Some(provider) = &seal.provider
-            && !seal.is_disabled
-            && !used.iter().any(is_same)
-            && let Err(error) = provider.probe().await
-        {
-            let problem = format!("the seal \"{}\" does not work: {error}", seal.name);
-            return Err(Error::at(&stanza.location, problem));
-        }
+/// Opens one seal like [`open`].
+pub async fn open_one(plugins: &Runtime, seal: &SealStanza) -> Result<ConfiguredSeal> {
+    let stanza = &seal.stanza;
+    let mut provider = None;
+    if stanza.label != SHAMIR {
+        let opened = plugins.seal(&stanza.label, Settings::new(stanza.flat())).await;
+        provider = Some(opened.map_err(|error| open_error(stanza, &error))?);
     }
-    Ok(seals)
+    configured(&plugins.catalog(), seal, provider)
+}
+
+/// Opens the seals of a starting server, and puts them into service.
+pub(crate) async fn start(plugins: &Arc<Runtime>, config: &Config) -> Result<Vec<ConfiguredSeal>> {
+    let mut reload = Reload::new(plugins, plugins.catalog());
+    let seals = NewSeals::open(&mut reload, config, &[]).await?;
+    reload.commit();
+    Ok(seals.watched(plugins))
+}
+
+/// The seals of a configuration, before the node uses them.
+pub(crate) struct NewSeals<'c> {
+    stanzas: &'c [SealStanza],
+    all: Vec<ConfiguredSeal>,
+    /// The seals that are new, or whose stanza or code has changed.
+    changed: Vec<SealName>,
+}
+
+impl<'c> NewSeals<'c> {
+    /// Opens the seals whose settings or code have changed. The others keep their instances.
+    pub(crate) async fn open(
+        reload: &mut Reload<'_>,
+        config: &'c Config,
+        used: &[SealStanza],
+    ) -> Result<Self> {
+        let mut seals = Self { stanzas: &config.seals, all: Vec::new(), changed: Vec::new() };
+        for (seal, name) in config.seals.iter().zip(names(config)?) {
+            let stanza = &seal.stanza;
+            let mut provider = None;
+            if stanza.label != SHAMIR {
+                let opened = reload.seal(&seal.name, &stanza.label, Settings::new(stanza.flat()));
+                let (opened, change) = opened.await.map_err(|error| open_error(stanza, &error))?;
+                provider = Some(opened);
+
+                let is_same = |old: &SealStanza| {
+                    old.name == seal.name
+                        && old.disabled == seal.disabled
+                        && old.stanza.flat() == stanza.flat()
+                };
+                if change != Change::None || !used.iter().any(is_same) {
+                    seals.changed.push(name);
+                }
+            }
+            seals.all.push(configured(reload.catalog(), seal, provider)?);
+        }
+        Ok(seals)
+    }
+
+    pub(crate) fn differ_from(&self, used: &[SealStanza]) -> bool {
+        !self.changed.is_empty() || self.stanzas != used
+    }
+
+    /// Checks that each changed seal works, and unwraps the stored key if the old seal still does.
+    /// An unchanged seal may be down, so that the others can still be changed.
+    pub(crate) async fn check(&self, node: &Node) -> Result {
+        for (seal, SealStanza { stanza, .. }) in self.all.iter().zip(self.stanzas) {
+            let name = &seal.name;
+            let is_checked = !seal.is_disabled && self.changed.contains(name);
+            let Some(provider) = seal.provider.as_ref().filter(|_| is_checked) else { continue };
+
+            let refusal = |problem: String| Error::at(&stanza.location, problem);
+            if let Err(error) = provider.probe().await {
+                return Err(refusal(format!("the seal \"{name}\" does not work: {error}")));
+            }
+            if let Err(error) = node.check_seal_replacement(name, provider).await {
+                return Err(refusal(format!(
+                    "the changed seal cannot decrypt the root key: {error}; if its key is new, \
+                     restore the settings and add that key as a second seal, and else check the KMS"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Starts the health checks of the seals, and returns the seals for the node.
+    pub(crate) fn watched(mut self, plugins: &Arc<Runtime>) -> Vec<ConfiguredSeal> {
+        for (seal, stanza) in
+            self.all.iter_mut().zip(self.stanzas).filter(|(it, _)| !it.is_disabled)
+        {
+            if let (Some(provider), Some(checks)) = (&mut seal.provider, stanza.health_checks) {
+                provider.reopen_with(reopen(Arc::clone(plugins), stanza.stanza.clone()));
+                let config::HealthChecks { interval, interval_unhealthy, timeout } = checks;
+                provider.watch(HealthChecks { interval, interval_unhealthy, timeout });
+            }
+        }
+        self.all
+    }
+}
+
+fn reopen(plugins: Arc<Runtime>, stanza: Stanza) -> Reopen {
+    Arc::new(move || {
+        let plugins = Arc::clone(&plugins);
+        let stanza = stanza.clone();
+        Box::pin(async move {
+            if !files::can_open_again(&stanza) {
+                return Ok(None);
+            }
+            let opened = plugins.seal(&stanza.label, Settings::new(stanza.flat())).await;
+            opened
+                .map(Some)
+                .map_err(|it| plugin_api::Error::new(ErrorKind::ConfigInvalid, it.to_string()))
+        })
+    })
 }
 
 /// Returns the names of the seals. Fails if one is invalid or occurs twice.
@@ -65,20 +156,21 @@ pub fn names(config: &Config) -> Result<Vec<SealName>> {
     Ok(names)
 }
 
-async fn provider(plugins: &Runtime, seal: &SealStanza) -> Result<AutoSeal> {
-    let stanza = &seal.stanza;
-    let opened = plugins.seal(&stanza.label, Settings::new(stanza.flat())).await;
-    let opened = opened.map_err(|error| open_error(stanza, &error))?;
-    // The wrap modes are those of Vault, so that Vault can unwrap the keys, too.
-    let wrapping = match stanza.label.as_str() {
-        label if plugins.is_program(label) => WrapMode::Whole,
-        "awskms" | "azurekeyvault" | "gcpckms" => WrapMode::Envelope,
+fn configured(
+    catalog: &Catalog,
+    seal: &SealStanza,
+    provider: Option<Arc<dyn Seal>>,
+) -> Result<ConfiguredSeal> {
+    let label = &seal.stanza.label;
+    let wrapping = match catalog.declaration(ProviderKind::Seal, label).wrap_mode {
+        _ if catalog.is_program(ProviderKind::Seal, label) => WrapMode::Whole,
+        plugin_api::WrapMode::Envelope => WrapMode::Envelope,
         _ => WrapMode::Direct,
     };
-    let auto = AutoSeal::named(&seal.name, &stanza.label, opened, wrapping);
-    if let Some(checks) = seal.health_checks.filter(|_| !seal.disabled) {
-        let config::HealthChecks { interval, interval_unhealthy, timeout } = checks;
-        auto.watch(HealthChecks { interval, interval_unhealthy, timeout });
-    }
-    Ok(auto)
+    Ok(ConfiguredSeal {
+        name: SealName::new(&seal.name).map_err(|error| Error::at(&seal.stanza.location, error))?,
+        priority: seal.priority,
+        is_disabled: seal.disabled,
+        provider: provider.map(|opened| AutoSeal::named(&seal.name, label, opened, wrapping)),
+    })
 }

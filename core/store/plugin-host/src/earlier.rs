@@ -79,7 +79,7 @@ impl Provider for EarlierProvider {
             let message = self.contract.single_node(self.name());
             return Err(Error::new(ErrorKind::ConfigInvalid, message));
         }
-        let mut opened = self.adapter.open(settings).await?;
+        let mut opened = ha_enabled::AcceptsHaEnabled(self.adapter.clone()).open(settings).await?;
         opened.storage = opened.storage.map(|adapter| Arc::new(EarlierStorage { adapter }) as _);
         Ok(opened)
     }

@@ -1,6 +1,6 @@
-//! The setting `ha_enabled` for plugins that always offer their HA lock.
+//! The setting `ha_enabled` for plugins that do not know it.
 //!
-//! Operators write `ha_enabled = true` in each stanza that provides the HA lock, as in Vault. Some
+//! Operators write `ha_enabled` to turn the HA lock of a stanza on or off, as in Vault. Some
 //! plugins need the setting. Others refuse it, because they must refuse unknown settings.
 
 use std::sync::Arc;
@@ -15,7 +15,7 @@ pub(crate) fn is_set(settings: &Settings) -> bool {
     settings.clone().take_bool(NAME) == Ok(Some(true))
 }
 
-/// A provider that accepts `ha_enabled = true` if its plugin offers an HA lock without the setting.
+/// A provider that applies `ha_enabled` itself if its plugin refuses the setting.
 pub(crate) struct AcceptsHaEnabled(pub(crate) Arc<dyn Provider>);
 
 #[async_trait]
@@ -26,11 +26,12 @@ impl Provider for AcceptsHaEnabled {
 
     async fn open(&self, mut settings: Settings) -> Result<Opened> {
         let refused = match self.0.open(settings.clone()).await {
-            Err(error) if error.kind == ErrorKind::ConfigInvalid && is_set(&settings) => error,
+            Err(error) if error.kind == ErrorKind::ConfigInvalid => error,
             result => return result,
         };
-        settings.take(NAME);
+        let Ok(Some(is_enabled)) = settings.take_bool(NAME) else { return Err(refused) };
         match self.0.open(settings).await {
+            Ok(opened) if !is_enabled => Ok(Opened { ha_lock: None, ..opened }),
             Ok(opened) if opened.ha_lock.is_some() => Ok(opened),
             Ok(opened) => {
                 if let Some(storage) = opened.storage {

@@ -1,27 +1,26 @@
 //! The open providers of a running server, their status, and their replacement by a reload.
 //!
-//! ```text
-//! stanza ──▶ catalog ──▶ open ──▶ slot ◀── calls
-//!                                  ▲
-//! reload: load ─▶ open ─▶ check ───┘ replace the plugin, wait for its calls, close it
-//! ```
+//! Each stanza has its own instance, and the rules are the same for bundled providers and plugins.
 //!
-//! - `slot.rs`: replaces an open plugin while calls are running.
-//! - `storage.rs`, `ha_lock.rs`, `seal.rs`: implement the contracts by calls of the current plugin.
+//! - `source.rs`: the code and settings of a stanza. `reload.rs`: applies their changes.
+//! - `storage.rs`, `ha_lock.rs`, `seal.rs`: implement the contracts by calls of the open instance.
+//! - `slot.rs`: replaces a storage while calls are running. `seen.rs`: identifies a broken one's data.
 //! - `metrics.rs`: statistics about calls. `failures.rs`: log lines about failed calls.
-//! - `reload.rs`: loads and checks a new version. `seen.rs`: identifies the data of a broken storage.
 //! - `status.rs`: `sys/plugins/runtime`.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use jiff::Timestamp;
 use parking_lot::Mutex;
-use plugin_api::{HaLock, Properties, Provider, Seal, Settings, Storage, Transport};
+use plugin_api::{ErrorKind, HaLock, Op, Properties, Provider, Seal, Settings, Storage, Transport};
 
 use crate::{
-    Catalog, EarlierContract, Error, LoadedPlugin, PluginSpec, ProviderKind,
+    Catalog, Error, LoadedPlugin, PluginSpec, ProviderKind,
     runtime::{
-        ha_lock::ReloadableHaLock, metrics::ProviderMetrics, seal::ReloadableSeal,
+        ha_lock::ReloadableHaLock,
+        metrics::ProviderMetrics,
+        seal::retrying::{Rejections, RetryingSeal},
+        source::Source,
         storage::ReloadableStorage,
     },
 };
@@ -33,19 +32,22 @@ mod reload;
 mod seal;
 mod seen;
 mod slot;
+mod source;
 mod status;
 mod storage;
 
-pub use crate::runtime::reload::{Change, ReloadRequest, ReloadResult};
+pub use crate::runtime::reload::{Change, Reload};
 
-/// Opens the providers of a server and replaces their plugins.
+/// Time after which a seal continues to open in the background.
+const SEAL_OPEN_WAIT: Duration = Duration::from_secs(10);
+
+/// Opens the providers of a server, and keeps track of those in use.
 pub struct Runtime {
     catalog: Mutex<Catalog>,
     open: Mutex<Vec<Arc<OpenProvider>>>,
-    /// Plugins that a reload loaded but could not use. The next reload may use them.
-    spare: Mutex<Vec<(PluginSpec, LoadedPlugin)>>,
-    /// Held during a reload, so that reloads run one after the other.
-    reloading: tokio::sync::Mutex<()>,
+    /// The last file that a reload has loaded for each plugin, even if the reload was refused.
+    last_loaded: Mutex<Vec<(PluginSpec, LoadedPlugin)>>,
+    rejections: Arc<Rejections>,
 }
 
 /// An open storage, with the HA lock of the same provider if it has one.
@@ -56,9 +58,10 @@ pub struct OpenedStorage {
     pub ha_lock: Option<Arc<dyn HaLock>>,
 }
 
-/// An open provider. Its plugin may be replaced.
+/// The provider of one stanza.
 struct OpenProvider {
     kind: ProviderKind,
+    /// The name of a seal, or the label of another stanza.
     name: String,
     contract: Contract,
     metrics: Arc<ProviderMetrics>,
@@ -68,33 +71,38 @@ struct OpenProvider {
 enum Contract {
     Storage(Arc<ReloadableStorage>),
     HaLock(Arc<ReloadableHaLock>),
-    Seal(Arc<ReloadableSeal>),
+    Seal(Arc<dyn Seal>),
 }
 
 struct ProviderState {
-    /// Settings that the current version of the plugin was opened with.
-    settings: Settings,
-    /// Number of the plugin version in use. It starts at 1 and grows with each replacement.
+    source: Source,
+    /// Number of the instance in use. It starts at 1 and grows with each replacement.
     generation: u64,
     opened_at: Timestamp,
-    /// Why the last reload of the plugin failed, if it did.
+    /// Why the last reload has not replaced the instance.
     reload_error: Option<String>,
 }
 
 impl OpenProvider {
-    /// Reports whether a plugin is open. There is none after a reload that could open neither the
-    /// new nor the old version.
-    fn has_plugin(&self) -> bool {
-        match &self.contract {
-            Contract::Storage(storage) => storage.slot.plugin().is_some(),
-            Contract::HaLock(lock) => lock.plugin().is_some(),
-            Contract::Seal(seal) => seal.slot.plugin().is_some(),
-        }
+    fn new(
+        name: &str,
+        source: Source,
+        contract: Contract,
+        metrics: Arc<ProviderMetrics>,
+    ) -> Arc<Self> {
+        let kind = source.kind;
+        let opened_at = Timestamp::now();
+        let state = ProviderState { source, generation: 1, opened_at, reload_error: None };
+        Arc::new(Self { kind, name: name.to_owned(), contract, metrics, state: Mutex::new(state) })
     }
 
-    /// Reports whether a plugin is open with these settings, or with any if `None`.
-    fn is_opened_with(&self, settings: Option<&Settings>) -> bool {
-        self.has_plugin() && settings.is_none_or(|it| *it == self.state.lock().settings)
+    fn source(&self) -> Source {
+        self.state.lock().source.clone()
+    }
+
+    /// Returns `false` after a reload that could open neither the new nor the old storage.
+    fn has_instance(&self) -> bool {
+        !matches!(&self.contract, Contract::Storage(storage) if storage.slot.plugin().is_none())
     }
 }
 
@@ -104,9 +112,14 @@ impl Runtime {
         Self {
             catalog: Mutex::new(catalog),
             open: Mutex::default(),
-            spare: Mutex::default(),
-            reloading: Default::default(),
+            last_loaded: Mutex::default(),
+            rejections: Arc::default(),
         }
+    }
+
+    /// Returns the providers whose code is loaded.
+    pub fn catalog(&self) -> Catalog {
+        self.catalog.lock().clone()
     }
 
     /// Returns the properties of a storage backend.
@@ -122,81 +135,46 @@ impl Runtime {
         settings: Settings,
         transport: Option<Arc<dyn Transport>>,
     ) -> Result<OpenedStorage, Error> {
-        let catalog = self.catalog.lock().clone();
-        let (opened, ha_lock) = catalog.storage(label, settings.clone(), transport).await?;
+        let catalog = self.catalog();
+        let source = Source::new(&catalog, ProviderKind::Storage, label, settings.clone())?;
+        let (opened, ha_lock) = catalog.storage(label, settings, transport).await?;
+
         let metrics = ProviderMetrics::new(ProviderKind::Storage, label);
-        let bundled = catalog.loaded_as(ProviderKind::Storage, label).is_none();
         let ha_lock = ha_lock.map(|lock| Arc::new(ReloadableHaLock::new(lock, &metrics)));
-        let storage = ReloadableStorage::new(opened, ha_lock.clone(), bundled, &metrics);
+        let is_permanent = source.is_irreplaceable();
+        let storage = ReloadableStorage::new(opened, ha_lock.clone(), is_permanent, &metrics);
         let storage = Arc::new(storage);
         let contract = Contract::Storage(Arc::clone(&storage));
-        self.add(ProviderKind::Storage, label, contract, metrics, settings);
+        self.open.lock().push(OpenProvider::new(label, source, contract, metrics));
         Ok(OpenedStorage { storage, ha_lock: ha_lock.map(|lock| lock as _) })
     }
 
     /// Opens the provider of an `ha_storage` stanza. Fails if the open storage serves only a single
     /// node.
     pub async fn ha_lock(&self, label: &str, settings: Settings) -> Result<Arc<dyn HaLock>, Error> {
-        let catalog = self.catalog.lock().clone();
-        for (spec, loaded) in catalog.loaded() {
-            if let Some(contract) = self.single_node_contract(spec, loaded) {
-                return Err(Error::SingleNode { storage: spec.name.clone(), contract });
-            }
-        }
-        let opened = catalog.ha_lock(label, settings.clone()).await?;
+        self.all().iter().try_for_each(|open| open.source().check_serves_cluster())?;
+
+        let catalog = self.catalog();
+        let source = Source::new(&catalog, ProviderKind::HaLock, label, settings.clone())?;
+        let opened = catalog.ha_lock(label, settings).await?;
+
         let metrics = ProviderMetrics::new(ProviderKind::HaLock, label);
         let lock = Arc::new(ReloadableHaLock::new(opened, &metrics));
-        self.add(
-            ProviderKind::HaLock,
-            label,
-            Contract::HaLock(Arc::clone(&lock)),
-            metrics,
-            settings,
-        );
+        let contract = Contract::HaLock(Arc::clone(&lock));
+        self.open.lock().push(OpenProvider::new(label, source, contract, metrics));
         Ok(lock)
     }
 
-    /// Opens the provider of a `seal` stanza.
+    /// Opens the provider of a `seal` stanza anew, without putting it into service as a [`Reload`]
+    /// does. If its KMS is down or denies access, the seal's calls return that error.
     pub async fn seal(&self, label: &str, settings: Settings) -> Result<Arc<dyn Seal>, Error> {
-        let catalog = self.catalog.lock().clone();
-        let opened = catalog.seal(label, settings.clone()).await?;
-        let metrics = ProviderMetrics::new(ProviderKind::Seal, label);
-        let seal = Arc::new(ReloadableSeal::new(opened, &metrics));
-        // A reload of other seals opens this one again, and nothing may use it afterwards.
-        for earlier in self.open_providers(ProviderKind::Seal, label) {
-            if let Contract::Seal(known) = &earlier.contract
-                && earlier.is_opened_with(Some(&settings))
-            {
-                seal.last_blob.lock().clone_from(&known.last_blob.lock());
-            }
-        }
-        self.add(ProviderKind::Seal, label, Contract::Seal(Arc::clone(&seal)), metrics, settings);
-        Ok(seal)
-    }
-
-    /// Reports whether the provider of a seal is a program of its own.
-    pub fn is_program(&self, label: &str) -> bool {
-        self.catalog.lock().is_program(ProviderKind::Seal, label)
+        self.open_seal(&Source::new(&self.catalog(), ProviderKind::Seal, label, settings)?).await
     }
 
     /// Returns the label, the provider and the current settings of each open instance.
     pub fn in_use(&self) -> Vec<(String, Arc<dyn Provider>, Settings)> {
-        let catalog = self.catalog.lock().clone();
-        let open = self.open.lock().clone();
-        let describe = |open: &Arc<OpenProvider>| {
-            let provider = catalog.find(open.kind, &open.name).ok()?;
-            Some((open.name.clone(), Arc::clone(provider), open.state.lock().settings.clone()))
-        };
-        open.iter().filter_map(describe).collect()
-    }
-
-    /// Closes the seals that are no longer in use.
-    pub fn close_unused_seals(&self) {
-        let is_used = |it: &Arc<OpenProvider>| match &it.contract {
-            Contract::Seal(seal) => Arc::strong_count(seal) > 1,
-            Contract::Storage(_) | Contract::HaLock(_) => true,
-        };
-        self.open.lock().retain(is_used);
+        let sources = self.all().into_iter().map(|open| open.source());
+        sources.map(|it| (it.label, it.provider, it.settings)).collect()
     }
 
     /// Fails if the catalog has no provider with this kind and label.
@@ -204,34 +182,35 @@ impl Runtime {
         self.catalog.lock().find(kind, label).map(drop)
     }
 
-    fn add(
-        &self,
-        kind: ProviderKind,
-        name: &str,
-        contract: Contract,
-        metrics: Arc<ProviderMetrics>,
-        settings: Settings,
-    ) {
-        let opened_at = Timestamp::now();
-        let state = ProviderState { settings, generation: 1, opened_at, reload_error: None };
-        let state = Mutex::new(state);
-        let provider = OpenProvider { kind, name: name.to_owned(), contract, metrics, state };
-        self.open.lock().push(Arc::new(provider));
+    async fn open_seal(&self, source: &Source) -> Result<Arc<dyn Seal>, Error> {
+        let op = Op::within(SEAL_OPEN_WAIT);
+        let error = match RetryingSeal::open(op, source.clone(), self.rejections.clone()).await {
+            Ok(seal) => return Ok(Arc::new(seal)),
+            Err(error) => error,
+        };
+        match self.running_seal(source) {
+            Some((_, exclusive)) if error.kind == ErrorKind::Conflict => Ok(exclusive),
+            _ => Err(Error::Open { kind: source.kind, label: source.label.clone(), source: error }),
+        }
     }
 
-    /// Returns the contract of a plugin that is the open storage and serves only a single node.
-    fn single_node_contract(
-        &self,
-        spec: &PluginSpec,
-        loaded: &LoadedPlugin,
-    ) -> Option<EarlierContract> {
-        let is_open = !self.open_providers(spec.kind, &spec.name).is_empty();
-        loaded.earlier_contract.filter(|_| is_open && spec.kind == ProviderKind::Storage)
+    fn all(&self) -> Vec<Arc<OpenProvider>> {
+        self.open.lock().clone()
     }
 
-    /// Returns the open providers with this kind and name. Several stanzas can use the same seal.
-    fn open_providers(&self, kind: ProviderKind, name: &str) -> Vec<Arc<OpenProvider>> {
-        let open = self.open.lock();
-        open.iter().filter(|it| it.kind == kind && it.name == name).cloned().collect()
+    fn running(&self, kind: ProviderKind, name: &str) -> Option<Arc<OpenProvider>> {
+        self.all().into_iter().find(|it| it.kind == kind && it.name == name)
     }
+
+    fn running_seal(&self, source: &Source) -> Option<(Arc<OpenProvider>, Arc<dyn Seal>)> {
+        self.all().iter().find_map(|open| match &open.contract {
+            Contract::Seal(seal) if open.source() == *source => Some((open.clone(), seal.clone())),
+            _ => None,
+        })
+    }
+}
+
+/// Reports whether a service has answered, but does not accept the credentials for the call.
+const fn is_denial(error: &plugin_api::Error) -> bool {
+    matches!(error.kind, ErrorKind::Unauthenticated | ErrorKind::PermissionDenied)
 }

@@ -46,11 +46,15 @@ fn the_file_of_a_refused_pin_is_read_again() {
         let source = format!("file://{}", file.path().display());
         let seal = hsm.open(&[AES[0], ("pin", &source)]).await.unwrap();
         std::fs::write(&file, "next-pin").unwrap();
+        let early = hsm.open(&[AES[0], ("pin", &source)]).await.unwrap();
+        early.random(op(), 1).await.unwrap_err();
         seal.random(op(), 1).await.unwrap();
         hsm.change(|session| {
             session.set_pin(&AuthPin::from(PIN), &AuthPin::from("next-pin")).unwrap();
         });
+        early.random(op(), 1).await.unwrap_err();
         seal.random(op(), 1).await.unwrap();
+        early.random(op(), 1).await.unwrap();
     });
 }
 

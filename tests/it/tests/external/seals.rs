@@ -160,6 +160,18 @@ async fn the_envelopes_of_several_seals_open_with_and_without_a_plugin() {
 }
 
 #[tokio::test]
+async fn a_reload_replaces_a_plugin_only_if_its_stanza_has_changed() {
+    let (mut server, root) = start(&(local_plugin("envelope") + &local_seal("A"))).await;
+    for (arguments, generation) in [("\nargs =", 1), ("env = [\"A=b\"]\nargs =", 2)] {
+        replace(&server, "args =", arguments);
+        server.reload().await;
+        assert_eq!(data(&root, "sys/plugins/runtime/local").await["generation"], generation);
+    }
+    until("only one process is left", async || plugins_of(&server).len() == 1).await;
+    restart(&mut server, &root).await;
+}
+
+#[tokio::test]
 async fn a_plugin_is_one_of_several_seals_and_survives_its_end() {
     let (mut server, root) = start(&(local_plugin("envelope") + STATIC)).await;
     assert!(plugins_of(&server).is_empty());

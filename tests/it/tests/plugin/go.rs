@@ -224,7 +224,7 @@ async fn signals_reach_the_server_the_wasm_engine_and_each_go_runtime() {
     for order in [[seal.as_str(), &storage], [&storage, &seal]] {
         let mixed = MixedServer::start(&projects, order).await;
         mixed.server.logged("signals work in version 1").await;
-        // The old version wraps a test value after the new one is loaded.
+        // The old version unwraps the stored key after the new one is loaded.
         let log = mixed.load_version(2).await;
         assert!(log.contains("signals work in version 1"), "{log}");
         mixed.server.logged("closed version 1").await;

@@ -10,7 +10,7 @@ use std::{
 };
 
 use logical::Result;
-use seal::{ConfiguredSeal, KeyChange, NextStep, SHAMIR};
+use seal::{AutoSeal, ConfiguredSeal, KeyChange, NextStep, SHAMIR, SealName};
 use tokio::time::timeout;
 
 use crate::{Node, active::Active, background::workers::StepResult, errors::seal_error};
@@ -50,13 +50,23 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
 }
 
 impl Node {
-    /// Checks that the node could unseal again with these seals in its configuration. A sealed
-    /// node accepts any seals, because it has nothing to lose.
-    pub async fn check_seals(&self, seals: &[ConfiguredSeal]) -> seal::Result<()> {
+    /// Checks that `new` can replace the seal with this name. A sealed node accepts any seal,
+    /// because it has nothing to lose.
+    pub async fn check_seal_replacement(
+        &self,
+        name: &SealName,
+        new: &AutoSeal,
+    ) -> seal::Result<()> {
         let Some(unsealed) = self.facts.state.load().unsealed().cloned() else { return Ok(()) };
         // A key that was replaced since the last proof must not count as one that is configured now.
         drop(timeout(PROOF_TIME_MAX, self.seal_proofs.prove_seals(&unsealed.barrier)).await);
-        self.facts.protection.check_key(seals).await
+
+        // The active node may have wrapped the key again since a standby has read the records.
+        let protection = &self.facts.protection;
+        if self.facts.state.load().active().is_none() {
+            drop(timeout(PROOF_TIME_MAX, protection.reload(self.facts.storage.as_ref())).await);
+        }
+        protection.check_replacement(name, new).await
     }
 
     /// Replaces the seals in the configuration. The active node then updates the stored records.

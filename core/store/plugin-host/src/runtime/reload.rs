@@ -1,322 +1,276 @@
-//! Replaces plugins by new versions while the server runs: all that have changed, or none.
+//! Replaces the providers whose code or settings have changed, stanza by stanza.
 //!
-//! First, each new version is opened beside the old one and checked (`storage`, `checks`). Calls go
-//! to the new versions only after all have passed. A storage that can be opened only once cannot be
-//! checked in advance, so its replacement is the last step that may fail.
+//! The caller takes the steps of a [`Reload`] in the order of its methods. Each new instance is
+//! opened beside the old one, and gets no calls until all have passed their checks. A storage that
+//! can be opened only once cannot be checked in advance, so it is the last step that may fail.
 
-mod checks;
+mod ha_lock;
 mod storage;
 
 use std::{sync::Arc, time::Duration};
 
 use jiff::Timestamp;
-use plugin_api::{ErrorKind, HaLock, Op, Provider, Seal, Settings};
+use plugin_api::{ErrorKind, Existing, HaLock, Op, Opened, Placement, Seal, Settings};
 
-use self::storage::{StorageAndLock, StorageReload};
-use crate::{
-    Catalog, Error, LoadedPlugin, PluginSpec, ProviderKind, Runtime,
-    runtime::{Contract, OpenProvider},
+use self::storage::StorageReload;
+use super::{
+    Contract, OpenProvider, is_denial, metrics::ProviderMetrics, seal::MeasuredSeal, source::Source,
 };
+use crate::{Catalog, Error, LoadedPlugin, PluginSpec, ProviderKind, Runtime};
 
-/// Maximum time for which a reload waits for running calls of the old plugin version.
+/// Maximum time for which a reload waits for running calls of the old instance.
 const RUNNING_CALLS_MAX: Duration = Duration::from_secs(30);
-/// Time limit of each call that checks the old or new plugin during a reload.
+/// Time limit of each call that checks the old or new instance during a reload.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// The current configuration of a plugin.
-pub struct ReloadRequest {
-    /// The `plugin` stanza of the plugin to reload.
-    pub spec: PluginSpec,
-    /// Settings of the stanza that uses the plugin, if there is one. If the plugin is open for
-    /// several stanzas, each of them keeps its settings.
-    pub settings: Option<Settings>,
+/// The providers of a new configuration, before they are in use. Only one may exist at a time.
+pub struct Reload<'r> {
+    runtime: &'r Runtime,
+    catalog: Catalog,
+    seals: Vec<Arc<OpenProvider>>,
+    ha_lock: Option<(Arc<OpenProvider>, Source, Arc<dyn HaLock>)>,
+    /// The running providers that this reload would replace.
+    outdated: Vec<Arc<OpenProvider>>,
 }
 
-/// The result of reloading one plugin.
-#[derive(Debug)]
-pub struct ReloadResult {
-    /// Kind of the plugin that the reload result is about.
-    pub kind: ProviderKind,
-    /// Name of the plugin that the reload result is about.
-    pub name: String,
-    /// What the reload of the plugin changed, or why its old version is still used.
-    pub outcome: Result<Change, Error>,
-}
-
-/// The effect of reloading one plugin.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+/// The effect of a reload on one stanza.
+#[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Change {
-    /// The plugin's configuration has not changed.
+    /// The stanza keeps its instance, because nothing has changed.
     None,
-    /// The new plugin version is loaded, but no configuration stanza uses it.
-    Loaded,
-    /// The new version of the plugin has replaced the old one.
-    Replaced {
-        /// Number of the new plugin version. It starts at 1 and grows with each replacement.
-        generation: u64,
-    },
+    /// The stanza gets a new instance.
+    Replaced,
+    /// The stanza keeps its instance, because only a restart can apply the change.
+    NeedsRestart,
+    /// The stanza keeps its instance, because its new settings have failed this check. They may be
+    /// meant for a migration, so the reload continues.
+    Refused(String),
 }
 
-/// A new version of a plugin that gets no calls yet.
-struct Candidate {
-    spec: PluginSpec,
-    loaded: LoadedPlugin,
-    /// Provider that can open the old version again. `None` if the plugin is new.
-    old: Option<Arc<dyn Provider>>,
-    /// One replacement for each stanza that uses the plugin.
-    replacements: Vec<Replacement>,
+impl<'r> Reload<'r> {
+    /// Begins a reload that takes its providers from `catalog`.
+    pub fn new(runtime: &'r Runtime, catalog: Catalog) -> Self {
+        for open in runtime.all() {
+            open.state.lock().reload_error = None;
+        }
+        Self { runtime, catalog, seals: Vec::new(), ha_lock: None, outdated: Vec::new() }
+    }
+
+    /// Returns the providers of the new configuration.
+    pub const fn catalog(&self) -> &Catalog {
+        &self.catalog
+    }
+
+    /// Adds the file of a `plugin` stanza to the catalog. Loads it only if it has changed.
+    pub async fn load(&mut self, spec: PluginSpec) -> Result<(), Error> {
+        let loaded = self.runtime.load(&spec).await.inspect_err(|_| {
+            self.outdated
+                .extend(self.runtime.all().into_iter().filter(|it| it.source().uses(&spec)));
+        })?;
+        self.catalog.replace(spec, loaded);
+        Ok(())
+    }
+
+    /// Returns the provider of a `seal` stanza: the running one, or a new one that the caller must check.
+    pub async fn seal(
+        &mut self,
+        name: &str,
+        label: &str,
+        settings: Settings,
+    ) -> Result<(Arc<dyn Seal>, Change), Error> {
+        let source = Source::new(&self.catalog, ProviderKind::Seal, label, settings)?;
+        if let Some((open, seal)) = self.runtime.running_seal(&source) {
+            self.seals.push(open);
+            return Ok((seal, Change::None));
+        }
+
+        let old = self.runtime.running(ProviderKind::Seal, name);
+        self.outdated.extend(old.clone());
+
+        let metrics = ProviderMetrics::new(ProviderKind::Seal, label);
+        let seal = MeasuredSeal::new(self.runtime.open_seal(&source).await?, &metrics);
+        let seal: Arc<dyn Seal> = Arc::new(seal);
+        let new = OpenProvider::new(name, source, Contract::Seal(Arc::clone(&seal)), metrics);
+        new.state.lock().generation += old.map_or(0, |old| old.state.lock().generation);
+        self.seals.push(new);
+        Ok((seal, Change::Replaced))
+    }
+
+    /// Checks the provider of the `ha_storage` stanza, or checks and replaces that of the `storage`
+    /// stanza. Fails if new code does not pass.
+    pub async fn backend(
+        &mut self,
+        kind: ProviderKind,
+        label: &str,
+        settings: Settings,
+    ) -> Result<Change, Error> {
+        let Some(open) = self.runtime.running(kind, label) else {
+            return Ok(Change::NeedsRestart);
+        };
+        let old = open.source();
+        let new = Source::new(&self.catalog, kind, label, settings)?;
+        if new == old && open.has_instance() {
+            return Ok(Change::None);
+        }
+        if old.is_irreplaceable() || has_other_directory(&old, &new) {
+            return Ok(Change::NeedsRestart);
+        }
+
+        self.outdated.push(Arc::clone(&open));
+        let Err(why) = self.replace(&open, &new).await else { return Ok(Change::Replaced) };
+        if !new.has_code_of(&old) {
+            return Err(Error::Reload { kind, name: new.label, why });
+        }
+        open.state.lock().reload_error = Some(why.clone());
+        Ok(Change::Refused(why))
+    }
+
+    /// Puts the new providers into service. An old seal closes when its last user drops it.
+    pub fn commit(self) {
+        if let Some((open, source, new)) = self.ha_lock
+            && let Contract::HaLock(lock) = &open.contract
+        {
+            lock.replace(Some(new));
+            open.record_replacement(source);
+        }
+
+        let mut all = self.runtime.all();
+        for seal in self.seals.iter().filter(|new| !all.iter().any(|it| Arc::ptr_eq(it, new))) {
+            seal.log_replacement();
+        }
+        all.retain(|it| it.kind != ProviderKind::Seal);
+        all.extend(self.seals);
+        *self.runtime.open.lock() = all;
+        *self.runtime.catalog.lock() = self.catalog;
+    }
+
+    /// Shows in the status of the old providers why the reload is dropped instead of committed.
+    pub fn note_refusal(&self, why: &str) {
+        for open in &self.outdated {
+            open.state.lock().reload_error = Some(why.to_owned());
+        }
+    }
+
+    async fn replace(&mut self, open: &Arc<OpenProvider>, new: &Source) -> Result<(), String> {
+        let service = Service::between(&open.source(), new);
+        if service == Service::MayDiffer {
+            check_tables_exist(new).await?;
+        }
+
+        match &open.contract {
+            Contract::Storage(storage) => {
+                StorageReload::new(self.runtime, open, storage, service).run(new).await?;
+                open.record_replacement(new.clone());
+            }
+            Contract::HaLock(old) => {
+                let opened = new.open().await.map_err(|error| cannot_open(&error))?;
+                let lock = opened.ha_lock.ok_or("the new version provides no HA lock")?;
+                ha_lock::check(old.plugin().as_deref(), lock.as_ref(), service).await?;
+                self.ha_lock = Some((Arc::clone(open), new.clone(), lock));
+            }
+            Contract::Seal(_) => return Err("a seal is no backend".to_owned()),
+        }
+        Ok(())
+    }
 }
 
-/// An open provider, and the new version for it.
-struct Replacement {
-    provider: Arc<OpenProvider>,
-    settings: Settings,
-    new: NewVersion,
+/// Whether a new instance reaches the same service as the old one.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Service {
+    Same,
+    /// The settings or grants have changed.
+    MayDiffer,
 }
 
-/// A new version that has passed its checks.
-enum NewVersion {
-    Storage(StorageAndLock),
-    /// A storage that opens only after the old version is closed.
-    ExclusiveStorage,
-    HaLock(Arc<dyn HaLock>),
-    Seal(Arc<dyn Seal>),
+impl Service {
+    fn between(old: &Source, new: &Source) -> Self {
+        let grants = |it: &Source| it.plugin.as_ref().map(|(spec, _)| spec.grants.clone());
+        if old.settings == new.settings && grants(old) == grants(new) {
+            return Self::Same;
+        }
+        Self::MayDiffer
+    }
+
+    /// Fails unless the reload can be the repair of an old instance that has this error. During an
+    /// outage, nothing distinguishes the data from a copy that was made for a migration.
+    fn check_repair(self, error: &plugin_api::Error) -> Result<(), String> {
+        if self == Self::Same || is_denial(error) {
+            return Ok(());
+        }
+        Err(format!("the old version does not work, so the two cannot be compared: {error}"))
+    }
+}
+
+fn has_other_directory(old: &Source, new: &Source) -> bool {
+    let Some(name) = new.provider.properties().directory_setting else { return false };
+    old.settings.clone().take(name) != new.settings.clone().take(name)
+}
+
+/// Fails if `open` would create tables, which a reload must not do in another database.
+async fn check_tables_exist(new: &Source) -> Result<(), String> {
+    if new.provider.properties().placement != Placement::Shared {
+        return Ok(());
+    }
+    match new.provider.open_existing(new.settings.clone()).await {
+        Ok(Existing::NoTables(_)) => return Err("the new settings select new tables".to_owned()),
+        Ok(Existing::Open(Opened { storage: Some(it), .. })) => storage::close(it.as_ref()).await,
+        Err(error) if !matches!(error.kind, ErrorKind::Conflict | ErrorKind::Unsupported) => {
+            return Err(cannot_open(&error));
+        }
+        _ => (),
+    }
+    Ok(())
 }
 
 impl Runtime {
-    /// Reloads every plugin whose configuration has changed. If one fails, all keep their old
-    /// versions.
-    pub async fn reload(&self, requests: Vec<ReloadRequest>) -> Vec<ReloadResult> {
-        self.reload_if(requests, |_| async { Ok(()) }).await
-    }
+    /// Loads a plugin's file, unless it is loaded already. Native libraries are never unloaded, so
+    /// a second copy would waste memory.
+    async fn load(&self, spec: &PluginSpec) -> Result<LoadedPlugin, Error> {
+        let mut known: Vec<_> = self.all().iter().filter_map(|it| it.source().plugin).collect();
+        known.extend_from_slice(self.catalog().loaded());
+        known.extend_from_slice(&self.last_loaded.lock());
 
-    /// Reloads like [`reload`](Self::reload). Before any plugin changes, `approve` gets a catalog with
-    /// the new versions, and can refuse them all with a reason.
-    pub async fn reload_if<F: Future<Output = Result<(), String>>>(
-        &self,
-        requests: Vec<ReloadRequest>,
-        approve: impl FnOnce(Catalog) -> F,
-    ) -> Vec<ReloadResult> {
-        let _guard = self.reloading.lock().await;
-        let (mut results, mut candidates, mut refusal) = (Vec::new(), Vec::new(), None);
-        for request in requests {
-            let (kind, name) = (request.spec.kind, request.spec.name.clone());
-            let outcome = match self.prepare(request).await {
-                Ok(None) => Ok(Change::None),
-                Ok(Some(candidate)) => {
-                    candidates.push(candidate);
-                    continue;
-                }
-                Err(error) => {
-                    refusal = Some(format!("the plugin {kind} \"{name}\" was refused"));
-                    Err(error)
-                }
-            };
-            results.push(self.record_outcome(kind, name, outcome));
-        }
-        if refusal.is_none() && !candidates.is_empty() {
-            let mut catalog = self.catalog.lock().clone();
-            candidates.iter().for_each(|it| catalog.replace(it.spec.clone(), it.loaded.clone()));
-            refusal = approve(catalog).await.err();
-        }
-        let mut refusal = refusal.map(|why| format!("{why}; a reload changes all plugins or none"));
-        // Only the replacement of a storage can still fail.
-        candidates.sort_by_key(|it| it.spec.kind != ProviderKind::Storage);
-        for candidate in candidates {
-            let (kind, name) = (candidate.spec.kind, candidate.spec.name.clone());
-            let outcome = match &refusal {
-                None => self.apply(candidate).await,
-                Some(why) => Err(self.discard(candidate, why).await),
-            };
-            if outcome.is_err() && refusal.is_none() {
-                refusal = Some(format!("the plugin {kind} \"{name}\" was refused"));
-            }
-            results.push(self.record_outcome(kind, name, outcome));
-        }
-        results
-    }
-
-    fn record_outcome(
-        &self,
-        kind: ProviderKind,
-        name: String,
-        outcome: Result<Change, Error>,
-    ) -> ReloadResult {
-        let error = outcome.as_ref().err().map(ToString::to_string);
-        for provider in self.open_providers(kind, &name) {
-            provider.state.lock().reload_error.clone_from(&error);
-        }
-        ReloadResult { kind, name, outcome }
-    }
-
-    /// Loads, opens and checks the new version of a plugin. Returns `None` if nothing has changed.
-    async fn prepare(&self, request: ReloadRequest) -> Result<Option<Candidate>, Error> {
-        let ReloadRequest { spec, settings } = request;
-        let old = self.catalog.lock().loaded_as(spec.kind, &spec.name).cloned();
-        let open = self.open_providers(spec.kind, &spec.name);
-        let settings = settings.filter(|_| open.len() == 1);
         let tls_digest = spec.tls_digest();
-        let same =
-            old.clone().filter(|(it, it_loaded)| *it == spec && it_loaded.tls_digest == tls_digest);
-        let is_current = |it: &Arc<OpenProvider>| it.is_opened_with(settings.as_ref());
-        if same.is_some() && open.iter().all(is_current) {
-            return Ok(None);
-        }
-        if old.is_none() && !open.is_empty() {
-            return Err(failed(
-                &spec,
-                "a bundled provider of this name is in use; restart the server",
-            ));
-        }
-        let loaded = match same {
-            Some((_, loaded)) => loaded,
-            None => self.load(&spec, &tls_digest).await?,
-        };
-        if let Err(error) = self.check_cluster(&spec, &loaded) {
-            self.keep_spare(spec, loaded);
-            return Err(error);
-        }
-        let old = old.map(|(_, loaded)| loaded.provider);
-        let mut candidate = Candidate { spec, loaded, old, replacements: Vec::new() };
-        for provider in open {
-            let settings = settings.clone();
-            let settings = settings.unwrap_or_else(|| provider.state.lock().settings.clone());
-            match self.open_checked(&candidate.loaded, &provider, &settings).await {
-                Ok(new) => candidate.replacements.push(Replacement { provider, settings, new }),
-                Err(why) => return Err(self.discard(candidate, &why).await),
-            }
-        }
-        Ok(Some(candidate))
-    }
-
-    /// Opens a new version beside the old one. The error says why the old version stays.
-    async fn open_checked(
-        &self,
-        loaded: &LoadedPlugin,
-        provider: &OpenProvider,
-        settings: &Settings,
-    ) -> Result<NewVersion, String> {
-        match (loaded.provider.open(settings.clone()).await, &provider.contract) {
-            (Ok(opened), Contract::Storage(storage)) => {
-                let reload = StorageReload::new(self, provider, storage);
-                reload.check_beside_old(opened).await.map(NewVersion::Storage)
-            }
-            (Ok(opened), Contract::HaLock(lock)) => {
-                let new = opened.ha_lock.ok_or("the new version provides no HA lock")?;
-                checks::ha_lock(lock.plugin().as_deref(), new.as_ref()).await?;
-                Ok(NewVersion::HaLock(new))
-            }
-            (Ok(opened), Contract::Seal(seal)) => {
-                let new = opened.seal.ok_or("the new version provides no seal")?;
-                checks::seal(seal, new.as_ref()).await?;
-                Ok(NewVersion::Seal(new))
-            }
-            (Err(error), Contract::Storage(_)) if error.kind == ErrorKind::Conflict => {
-                Ok(NewVersion::ExclusiveStorage)
-            }
-            (Err(error), _) => Err(cannot_open(&error)),
-        }
-    }
-
-    /// Sends the calls to a new version.
-    async fn apply(&self, candidate: Candidate) -> Result<Change, Error> {
-        let Candidate { spec, loaded, old, replacements } = candidate;
-        let mut change = Change::Loaded;
-        for Replacement { provider, settings, new } in replacements {
-            match (new, &provider.contract) {
-                (NewVersion::Storage(new), Contract::Storage(storage)) => {
-                    StorageReload::new(self, &provider, storage).replace(new).await;
-                }
-                (NewVersion::ExclusiveStorage, Contract::Storage(storage)) => {
-                    let reload = StorageReload::new(self, &provider, storage);
-                    let new = loaded.provider.as_ref();
-                    if let Err(why) = reload.close_and_open(old.as_deref(), new, &settings).await {
-                        let error = failed(&spec, &why);
-                        self.keep_spare(spec, loaded);
-                        return Err(error);
-                    }
-                }
-                (NewVersion::HaLock(new), Contract::HaLock(lock)) => lock.replace(Some(new)),
-                (NewVersion::Seal(new), Contract::Seal(seal)) => {
-                    // Seals have no `close`. The last reference closes the old version.
-                    seal.slot.replace(new, RUNNING_CALLS_MAX).await;
-                }
-                _ => return Err(failed(&spec, "the new version is of another kind")),
-            }
-            change = provider.record_replacement(settings);
-        }
-        self.catalog.lock().replace(spec, loaded);
-        Ok(change)
-    }
-
-    /// Closes a new version that gets no calls. Returns the error with the reason `why`.
-    async fn discard(&self, candidate: Candidate, why: &str) -> Error {
-        for replacement in candidate.replacements {
-            if let NewVersion::Storage((new, _)) = replacement.new {
-                storage::close(new.as_ref()).await;
-            }
-        }
-        let error = failed(&candidate.spec, why);
-        self.keep_spare(candidate.spec, candidate.loaded);
-        error
-    }
-
-    /// Fails if the new version of the storage serves only a single node, but an `ha_storage`
-    /// stanza is in use.
-    fn check_cluster(&self, spec: &PluginSpec, loaded: &LoadedPlugin) -> Result<(), Error> {
-        let has_lock = self.open.lock().iter().any(|it| it.kind == ProviderKind::HaLock);
-        match self.single_node_contract(spec, loaded) {
-            Some(contract) if has_lock => Err(failed(spec, &contract.single_node(&spec.name))),
-            _ => Ok(()),
-        }
-    }
-
-    /// Loads a plugin's file, or reuses the identical plugin from an earlier failed reload. Native
-    /// libraries are never unloaded, so loading the same one again would waste memory.
-    async fn load(&self, spec: &PluginSpec, tls_digest: &[u8; 32]) -> Result<LoadedPlugin, Error> {
-        let spare = {
-            let mut all = self.spare.lock();
-            let index =
-                all.iter().position(|(it, loaded)| it == spec && loaded.tls_digest == *tls_digest);
-            index.map(|index| all.swap_remove(index).1)
-        };
-        if let Some(loaded) = spare {
+        let same = known.into_iter().find(|(it, file)| it == spec && file.tls_digest == tls_digest);
+        if let Some((_, loaded)) = same {
             return Ok(loaded);
         }
-        let loading = spec.clone();
-        // Compiling a component takes seconds.
-        let loaded = tokio::task::spawn_blocking(move || crate::load(&loading)).await;
-        loaded.map_err(|_panicked| failed(spec, "the loader panicked"))?
-    }
 
-    fn keep_spare(&self, spec: PluginSpec, loaded: LoadedPlugin) {
-        let mut spare = self.spare.lock();
-        spare.retain(|(it, _)| (it.kind, &it.name) != (spec.kind, &spec.name));
-        spare.push((spec, loaded));
+        // Compiling a component takes seconds.
+        let loading = spec.clone();
+        let loaded = tokio::task::spawn_blocking(move || crate::load(&loading)).await;
+        let why = "the loader panicked".to_owned();
+        let panicked = Error::Reload { kind: spec.kind, name: spec.name.clone(), why };
+        let loaded = loaded.unwrap_or(Err(panicked))?;
+        tracing::info!(kind = %spec.kind, plugin = spec.name, "plugin loaded");
+
+        let mut last = self.last_loaded.lock();
+        last.retain(|(it, _)| (it.kind, &it.name) != (spec.kind, &spec.name));
+        last.push((spec.clone(), loaded.clone()));
+        Ok(loaded)
     }
 }
 
 impl OpenProvider {
-    /// Records that the plugin was replaced and opened with these settings.
-    fn record_replacement(&self, settings: Settings) -> Change {
+    fn record_replacement(&self, source: Source) {
         let mut state = self.state.lock();
         state.generation += 1;
         state.opened_at = Timestamp::now();
-        state.settings = settings;
-        Change::Replaced { generation: state.generation }
+        state.source = source;
+        drop(state);
+        self.log_replacement();
     }
-}
 
-fn failed(spec: &PluginSpec, why: &str) -> Error {
-    Error::Reload { kind: spec.kind, name: spec.name.clone(), why: why.to_owned() }
+    fn log_replacement(&self) {
+        let generation = self.state.lock().generation;
+        if generation > 1 {
+            tracing::info!(kind = %self.kind, name = self.name, generation, "provider replaced");
+        }
+    }
 }
 
 fn cannot_open(error: &plugin_api::Error) -> String {
     format!("the new version cannot be opened: {error}")
-}
-
-fn unhealthy(why: &str) -> String {
-    format!("the new version is unhealthy: {why}")
 }
 
 fn op() -> Op {

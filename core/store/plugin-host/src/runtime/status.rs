@@ -6,7 +6,7 @@ use plugin_api::Storage;
 use serde_json::{Map, Value, json};
 
 use crate::{
-    Catalog, PluginLimits, PluginSpec, ProviderKind, Runtime, SandboxGrant,
+    Catalog, LoadedPlugin, PluginLimits, PluginSpec, ProviderKind, Runtime, SandboxGrant,
     runtime::{
         Contract, OpenProvider,
         metrics::{CallSummary, LastError},
@@ -17,14 +17,23 @@ impl Runtime {
     /// Returns one JSON object for each open provider and for each loaded plugin that is not open.
     /// The objects contain no secrets.
     pub fn status(&self) -> Vec<Map<String, Value>> {
-        let open = self.open.lock().clone();
-        let catalog = self.catalog.lock().clone();
-        let mut all: Vec<_> =
-            open.iter().map(|it| status(it.kind, &it.name, Some(it), &catalog)).collect();
-        let is_open =
-            |spec: &PluginSpec| open.iter().any(|it| it.kind == spec.kind && it.name == spec.name);
-        for entry in catalog.loaded().iter().filter(|(spec, _)| !is_open(spec)) {
-            all.push(status(entry.0.kind, &entry.0.name, None, &catalog));
+        let open = self.all();
+        let catalog = self.catalog();
+        let mut all = Vec::new();
+        for open in &open {
+            let source = open.source();
+            all.push(status(
+                open.kind,
+                &source.label,
+                source.plugin.as_ref(),
+                Some(open),
+                &catalog,
+            ));
+        }
+        for plugin @ (spec, _) in catalog.loaded() {
+            if !open.iter().any(|it| it.source().uses(spec)) {
+                all.push(status(spec.kind, &spec.name, Some(plugin), None, &catalog));
+            }
         }
         all
     }
@@ -33,10 +42,11 @@ impl Runtime {
 fn status(
     kind: ProviderKind,
     name: &str,
+    loaded: Option<&(PluginSpec, LoadedPlugin)>,
     open: Option<&OpenProvider>,
     catalog: &Catalog,
 ) -> Map<String, Value> {
-    let (loaded, origin) = (catalog.loaded_as(kind, name), catalog.origin(kind, name));
+    let origin = catalog.origin(kind, name);
     let mut all = Map::new();
     let mut add = |name: &str, value: Value| _ = all.insert(name.to_owned(), value);
     add("kind", json!(kind.to_string()));

@@ -24,13 +24,12 @@ pub(super) struct ReloadableStorage {
     pub(super) ha_lock: Option<Arc<ReloadableHaLock>>,
     /// Capabilities of the storage. A reloaded plugin must have the same ones.
     capabilities: Capabilities,
-    /// The storage, if it is linked into the server. It is never replaced, so `clustered` can
-    /// return a reference to it.
-    bundled: Option<Arc<dyn Storage>>,
+    /// The storage, if no reload can replace it. Only then can `clustered` return a reference to it.
+    permanent: Option<Arc<dyn Storage>>,
     /// Test entry from a failed reload that left no version of the plugin open. The old version
     /// wrote it, and the next version must find it.
     pub(super) probe: Mutex<Option<Entry>>,
-    /// Empty for a bundled storage, which is never reloaded.
+    /// Empty for a permanent storage.
     pub(super) seen: Mutex<SeenEntries>,
     get: Arc<OperationMetrics>,
     list: Arc<OperationMetrics>,
@@ -48,13 +47,13 @@ impl ReloadableStorage {
     pub(super) fn new(
         storage: Arc<dyn Storage>,
         ha_lock: Option<Arc<ReloadableHaLock>>,
-        bundled: bool,
+        is_permanent: bool,
         metrics: &Arc<ProviderMetrics>,
     ) -> Self {
         Self {
             capabilities: storage.capabilities(),
             ha_lock,
-            bundled: bundled.then(|| Arc::clone(&storage)),
+            permanent: is_permanent.then(|| Arc::clone(&storage)),
             probe: Mutex::default(),
             seen: Mutex::default(),
             slot: Slot::new(storage),
@@ -87,7 +86,7 @@ impl Storage for ReloadableStorage {
         let current = self.slot.current(op).await?;
         let timer = self.get.start();
         let found = timer.end(current.plugin.get(op, key).await)?;
-        if let Some(entry) = found.as_ref().filter(|_| self.bundled.is_none()) {
+        if let Some(entry) = found.as_ref().filter(|_| self.permanent.is_none()) {
             self.seen.lock().record_entry(key, entry);
         }
         Ok(found)
@@ -108,7 +107,7 @@ impl Storage for ReloadableStorage {
             _ => self.apply.start(),
         };
         let applied = timer.end(current.plugin.apply(op, checks, writes).await);
-        if self.bundled.is_none() {
+        if self.permanent.is_none() {
             self.seen.lock().record_writes(writes, &applied);
         }
         applied
@@ -134,6 +133,6 @@ impl Storage for ReloadableStorage {
     }
 
     fn clustered(&self) -> Option<&dyn ClusteredStorage> {
-        self.bundled.as_deref().and_then(Storage::clustered)
+        self.permanent.as_deref().and_then(Storage::clustered)
     }
 }

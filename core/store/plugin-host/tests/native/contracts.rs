@@ -1,9 +1,7 @@
 //! Tests of the adapter for ABI 0.2: buffers, threads, error kinds, and the limit to a single node.
 
 use plugin_api::{ErrorKind, Settings};
-use plugin_host::{
-    Catalog, EarlierContract, PluginSpec, ProviderKind, ReloadRequest, Runtime, load,
-};
+use plugin_host::{Catalog, EarlierContract, PluginSpec, ProviderKind, Runtime, load};
 use testkit::native::{abi_0_2, c};
 
 use crate::fixtures::{faulty, op, open, spec, storage};
@@ -69,7 +67,6 @@ async fn another_lock_is_refused_at_the_start_and_at_a_reload() {
 
     let cluster = runtime(frozen(ProviderKind::Storage, "abi-0.4/storage.c")).await;
     cluster.ha_lock("tested", Settings::default()).await.unwrap();
-    let request = ReloadRequest { spec: earlier_storage(), settings: None };
-    let error = cluster.reload(vec![request]).await.remove(0).outcome.unwrap_err();
-    assert!(error.to_string().contains(SINGLE_NODE), "{error}");
+    let refused = crate::reloading::reload(&cluster, earlier_storage(), Settings::default()).await;
+    assert!(refused.as_ref().unwrap_err().contains(SINGLE_NODE), "{refused:?}");
 }

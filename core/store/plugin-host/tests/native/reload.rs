@@ -8,11 +8,14 @@ use std::{
     },
 };
 
-use plugin_api::{Bytes, Entry, Settings, Storage};
-use plugin_host::{Catalog, Change, PluginSpec, ProviderKind, ReloadRequest, Runtime};
+use plugin_api::{Bytes, Entry, Storage};
+use plugin_host::{Catalog, Change, PluginSpec, ProviderKind, Reload, Runtime};
 use testkit::native::storage_file;
 
-use crate::fixtures::{everything, op, settings, spec};
+use crate::{
+    fixtures::{everything, op, settings, spec},
+    reloading::reload,
+};
 
 fn runtime(spec: &PluginSpec) -> Runtime {
     let mut catalog = Catalog::default();
@@ -28,11 +31,6 @@ fn new_version(kind: ProviderKind, library: &Path, folder: &Path, text: &str) ->
     let path = folder.join(format!("{text}.so"));
     std::fs::write(&path, bytes).unwrap();
     spec(kind, &path)
-}
-
-async fn reload(runtime: &Runtime, spec: PluginSpec, settings: Settings) -> Result<Change, String> {
-    let mut done = runtime.reload(vec![ReloadRequest { spec, settings: Some(settings) }]).await;
-    done.remove(0).outcome.map_err(|error| error.to_string())
 }
 
 /// Starts a task that writes and reads a storage key until `stop` is set. The task returns the
@@ -76,20 +74,19 @@ async fn storages_that_lock_their_folder_are_replaced() {
             &format!("generation-{generation}"),
         );
         let done = reload(&runtime, next, settings(&path)).await;
-        assert_eq!(done, Ok(Change::Replaced { generation }));
+        assert_eq!(done, Ok(Change::Replaced));
     }
     // The new version cannot be opened, so the old one is opened again.
     let next = new_version(ProviderKind::Storage, &library, folder.path(), "refused");
     let wrong = [("path", data.to_str().unwrap()), ("colour", "blue")];
     let why = reload(&runtime, next, settings(&wrong)).await.unwrap_err();
     assert!(why.contains("keeps its old version") && why.contains("colour"), "{why}");
-    // A change of the settings alone also reopens the plugin.
     let present = new_version(ProviderKind::Storage, &library, folder.path(), "generation-4");
     assert_eq!(reload(&runtime, present.clone(), settings(&path)).await, Ok(Change::None));
     let elsewhere = folder.path().join("elsewhere");
-    let elsewhere = settings(&[("path", elsewhere.to_str().unwrap())]);
-    let why = reload(&runtime, present, elsewhere).await.unwrap_err();
-    assert!(why.contains("does not see the data of the old one"), "{why}");
+    let staged = settings(&[("path", elsewhere.to_str().unwrap())]);
+    assert_eq!(reload(&runtime, present, staged).await, Ok(Change::NeedsRestart));
+    assert!(!elsewhere.exists());
     stop.store(true, Ordering::Relaxed);
     for call in calls {
         assert!(call.await.unwrap() > 0);
@@ -97,7 +94,6 @@ async fn storages_that_lock_their_folder_are_replaced() {
     assert_eq!(storage.get(op(), "kept/key").await.unwrap().unwrap().value, "value");
     let shown = &runtime.status()[0];
     assert_eq!((&shown["generation"], &shown["loader"]), (&4.into(), &"native".into()));
-    assert!(shown["reload_error"].as_str().unwrap().contains("does not see"), "{shown:?}");
     assert!(shown["calls"]["put"]["count"].as_u64().unwrap() > 4);
     assert_eq!(shown["calls"]["put"]["errors"], 0);
     assert_eq!(shown["instances"]["open"], 1);
@@ -168,23 +164,24 @@ async fn a_bad_file_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_plugin_is_replaced_for_all_seals_that_use_it() {
-    let (library, folder) = (everything(), tempfile::tempdir().unwrap());
-    let runtime = runtime(&spec(ProviderKind::Seal, &library));
-    let seals = [
-        runtime.seal("tested", settings(&[])).await.unwrap(),
-        runtime.seal("tested", settings(&[])).await.unwrap(),
-    ];
-    let next = new_version(ProviderKind::Seal, &library, folder.path(), "next");
-    let done = reload(&runtime, next.clone(), settings(&[])).await;
-    assert_eq!(done, Ok(Change::Replaced { generation: 2 }));
-    let shown = runtime.status();
-    let generations: Vec<_> = shown.iter().map(|it| &it["generation"]).collect();
-    assert_eq!(generations, [2, 2]);
-    for seal in seals {
-        assert!(seal.status(op()).await.unwrap().healthy);
+async fn each_seal_stanza_has_its_own_instance() {
+    let folder = tempfile::tempdir().unwrap();
+    let first = spec(ProviderKind::Seal, &everything());
+    let next = new_version(ProviderKind::Seal, &everything(), folder.path(), "next");
+    let runtime = runtime(&first);
+    for (spec, service, generations) in
+        [(&first, "b", [1, 1]), (&first, "c", [1, 2]), (&next, "c", [2, 3]), (&next, "c", [2, 3])]
+    {
+        let mut reload = Reload::new(&runtime, Catalog::default());
+        reload.load(spec.clone()).await.unwrap();
+        reload.seal("a", "tested", settings(&[])).await.unwrap();
+        reload.seal("b", "tested", settings(&[("service", service)])).await.unwrap();
+        reload.commit();
+        assert_eq!(
+            Vec::from_iter(runtime.status().iter().map(|it| it["generation"].clone())),
+            generations
+        );
     }
-    assert_eq!(reload(&runtime, next, settings(&[])).await, Ok(Change::None));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -209,32 +206,26 @@ async fn a_reload_repairs_a_storage_whose_password_is_revoked() {
         let why = reload(&runtime, spec.clone(), with("own", "wrong")).await.unwrap_err();
         assert!(why.contains("a test write of the new version failed"), "{why}");
         let done = reload(&runtime, spec, with("own", "new")).await;
-        assert_eq!(done, Ok(Change::Replaced { generation: 2 }));
+        assert_eq!(done, Ok(Change::Replaced));
         storage.put(op(), "b", Bytes::from_static(b"more")).await.unwrap();
         assert_eq!(storage.list(op(), "", "", 0).await.unwrap().keys, ["a", "b"]);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refusal_keeps_all_plugins() {
-    let specs = [ProviderKind::Seal, ProviderKind::HaLock].map(|kind| spec(kind, &everything()));
-    let mut catalog = Catalog::default();
-    catalog.load(&specs).unwrap();
-    let runtime = Runtime::new(catalog);
-    let _seal = runtime.seal("tested", settings(&[])).await.unwrap();
+async fn the_lock_of_a_storage_plugin_serves_ha_storage_and_keeps_its_service() {
+    let runtime = runtime(&spec(ProviderKind::Storage, &everything()));
     let _lock = runtime.ha_lock("tested", settings(&[("service", "locks")])).await.unwrap();
-    let requests = |service: &str| {
-        let settings = Some(settings(&[("service", service), ("ha_enabled", "true")]));
-        specs.clone().map(|spec| ReloadRequest { spec, settings: settings.clone() }).into()
-    };
-    let shown = |field: &str| Vec::from_iter(runtime.status().iter().map(|it| it[field].clone()));
+    let with = |service| settings(&[("service", service), ("ha_enabled", "true")]);
 
-    runtime.reload(requests("other locks")).await;
-    assert_eq!(shown("generation"), [1, 1]);
-    let errors = format!("{:?}", shown("reload_error"));
-    assert!(errors.contains("does not see the HA locks") && errors.contains("or none"), "{errors}");
-    runtime.reload_if(requests("locks"), |_| async { Err("no".to_owned()) }).await;
-    assert_eq!(shown("generation"), [1, 1]);
-    runtime.reload(requests("locks")).await;
-    assert_eq!(shown("generation"), [2, 2]);
+    let mut reload = Reload::new(&runtime, runtime.catalog());
+    let change = reload.backend(ProviderKind::HaLock, "tested", with("other locks")).await;
+    assert!(
+        matches!(change, Ok(Change::Refused(why)) if why.contains("does not see the HA locks"))
+    );
+
+    reload.backend(ProviderKind::HaLock, "tested", with("locks")).await.unwrap();
+    assert_eq!(runtime.status()[0]["generation"], 1);
+    reload.commit();
+    assert_eq!(runtime.status()[0]["generation"], 2);
 }

@@ -96,3 +96,13 @@ fn digests() {
     }
     assert_eq!(count, 8);
 }
+
+/// Reloads a plugin that no stanza uses. Reports whether its file was loaded again.
+pub(crate) async fn loads_again(runtime: &Runtime, spec: &PluginSpec) -> bool {
+    let provider = || runtime.catalog().loaded().first().unwrap().1.provider.clone();
+    let before = provider();
+    let mut reload = plugin_host::Reload::new(runtime, Catalog::default());
+    reload.load(spec.clone()).await.unwrap();
+    reload.commit();
+    !Arc::ptr_eq(&before, &provider())
+}

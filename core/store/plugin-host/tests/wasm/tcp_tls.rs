@@ -4,9 +4,7 @@ use std::{fs, net::Ipv4Addr, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use plugin_api::Storage;
-use plugin_host::{
-    Change, GrantTls, PluginSpec, ProviderKind, ReloadRequest, SandboxGrant, TcpTls, load,
-};
+use plugin_host::{GrantTls, PluginSpec, ProviderKind, SandboxGrant, TcpTls, load};
 use rustls::{
     SupportedProtocolVersion,
     version::{TLS12, TLS13},
@@ -225,13 +223,10 @@ async fn a_reload_notices_renewed_files_and_the_status_shows_the_settings() {
     let (authority, other) = (Authority::new(), Authority::new());
     let spec = granted("db.example.com:6379", trusting(&authority));
     let runtime = runtime(&spec);
-    let reload = async || {
-        let wanted = ReloadRequest { spec: spec.clone(), settings: None };
-        runtime.reload(vec![wanted]).await.remove(0).outcome.unwrap()
-    };
-    assert_eq!(reload().await, Change::None);
+    let reload = || crate::fixtures::loads_again(&runtime, &spec);
+    assert!(!reload().await);
     fs::copy(other.file("ca.pem"), authority.file("ca.pem")).unwrap();
-    assert_eq!(reload().await, Change::Loaded);
+    assert!(reload().await);
     let shown = json!([{
         "kind": "tcp",
         "name": "db",

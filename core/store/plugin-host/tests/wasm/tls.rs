@@ -8,7 +8,7 @@ use std::{
 };
 
 use plugin_api::Secret;
-use plugin_host::{Change, GrantTls, PluginSpec, ProviderKind, ReloadRequest, load};
+use plugin_host::{GrantTls, PluginSpec, ProviderKind, load};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use rustls::{
     RootCertStore, ServerConfig, SupportedProtocolVersion,
@@ -129,16 +129,13 @@ async fn renewed_files() {
     let tls = GrantTls { ca_file: Some(authority.file("ca.pem")), client: authority.client() };
     let spec = granted("https://kms.example.com", tls);
     let runtime = runtime(&spec);
-    let reload = async || {
-        let wanted = ReloadRequest { spec: spec.clone(), settings: None };
-        runtime.reload(vec![wanted]).await.remove(0).outcome.unwrap()
-    };
-    assert_eq!(reload().await, Change::None);
+    let reload = || crate::fixtures::loads_again(&runtime, &spec);
+    assert!(!reload().await);
     for name in ["ca.pem", "client.pem", "client.key"] {
         fs::copy(other.file(name), authority.file(name)).unwrap();
     }
-    assert_eq!(reload().await, Change::Loaded);
-    assert_eq!(reload().await, Change::None);
+    assert!(reload().await);
+    assert!(!reload().await);
 }
 
 #[test]

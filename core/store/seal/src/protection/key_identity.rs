@@ -5,9 +5,12 @@
 
 use std::sync::Arc;
 
+use plugin_api::ErrorKind;
+
 use super::Protection;
 use crate::{
-    BlobInfo, ConfiguredSeal, Error, Result, SealName, configured::Configuration, records::Records,
+    AutoSeal, BlobInfo, ConfiguredSeal, Error, Result, SealName, configured::Configuration,
+    records::Records,
 };
 
 impl Protection {
@@ -34,25 +37,23 @@ impl Protection {
         Ok(())
     }
 
-    /// Checks that the only seal of a new configuration could unseal the store. Fails if it has
-    /// another key with the ID of the stored one, because its record would not be renewed.
-    pub async fn check_key(&self, seals: &[ConfiguredSeal]) -> Result<()> {
-        let seals = Configuration::new(seals.to_vec());
-        let Some(records) = self.state.lock().records.clone() else { return Ok(()) };
-        let seal = seals.first();
-        let (Some(provider), Some(record)) = (&seal.provider, seals.record(&records, &seal)) else {
-            return Ok(());
-        };
-        if seals.enabled().count() > 1 || !records.others.is_empty() || record.name() != seal.name {
-            return Ok(());
-        }
-        // The operator is replacing a lost key, and will run the rewrap.
-        if self.failures().iter().any(|failure| failure.seal == seal.name) {
+    /// Checks the rule for a changed seal: while the old seal of this name works, the new one must
+    /// unwrap the stored key. A broken seal may get any key, because its own may be lost.
+    pub async fn check_replacement(&self, name: &SealName, new: &AutoSeal) -> Result<()> {
+        let seals = self.configuration();
+        let Some(records) = self.records() else { return Ok(()) };
+        let old = seals.enabled().find(|it| it.name == *name && it.kind() == new.kind());
+        let old = old.and_then(|it| it.provider.as_ref().zip(seals.record(&records, it)));
+        let Some((old, record)) = old else { return Ok(()) };
+        if old.health().failure().is_some() {
             return Ok(());
         }
+
         let blob = record.blob()?;
-        if blob.key_id() == provider.status().await?.key_id {
-            provider.unwrap_blob(&blob).await?;
+        let Ok((stored, _)) = old.unwrap_blob(&blob).await else { return Ok(()) };
+        if new.unwrap_blob(&blob).await?.0 != stored {
+            let message = "the provider unwraps it to another value";
+            return Err(Error::Seal(plugin_api::Error::new(ErrorKind::Corrupt, message)));
         }
         Ok(())
     }
@@ -70,10 +71,7 @@ pub(super) async fn can_unwrap(
     if let Some(&answer) = seals.unwraps.lock().get(&question) {
         return Ok(answer);
     }
-    let answer = match provider.unwrap_blob(blob).await {
-        Err(Error::Seal(error)) if error.retryable => return Err(Error::Seal(error)),
-        unwrapped => unwrapped.is_ok(),
-    };
+    let answer = provider.can_unwrap(blob).await?;
     seals.unwraps.lock().insert(question, answer);
     Ok(answer)
 }

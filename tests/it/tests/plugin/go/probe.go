@@ -131,7 +131,7 @@ func (faultySeal) Status(context.Context) (strongroom.SealStatus, error) {
 	return strongroom.SealStatus{Healthy: true, KeyID: "none"}, nil
 }
 
-func (s faultySeal) Wrap(_ context.Context, plaintext, _ []byte) (strongroom.Blob, error) {
+func (s faultySeal) trySignals() {
 	if s.name == "version 1" {
 		useSignals()
 		// Other goroutines run on threads of the runtime, which have other signal stacks.
@@ -141,10 +141,15 @@ func (s faultySeal) Wrap(_ context.Context, plaintext, _ []byte) (strongroom.Blo
 		log.Print("signals work in ", s.name)
 		strongroom.Count("wraps", 1, strongroom.Label{Name: "seal", Value: s.name})
 	}
+}
+
+func (s faultySeal) Wrap(_ context.Context, plaintext, _ []byte) (strongroom.Blob, error) {
+	s.trySignals()
 	return strongroom.Blob{Ciphertext: slices.Concat([]byte{1}, plaintext), KeyID: "none"}, nil
 }
 
-func (faultySeal) Unwrap(_ context.Context, blob strongroom.Blob, _ []byte) ([]byte, error) {
+func (s faultySeal) Unwrap(_ context.Context, blob strongroom.Blob, _ []byte) ([]byte, error) {
+	s.trySignals()
 	return blob.Ciphertext[1:], nil
 }
 

@@ -1,4 +1,4 @@
-//! Checks and replaces the plugin of a storage.
+//! Checks and replaces the instance of a storage.
 //!
 //! The new version gets calls only if it is healthy and sees the same data. Some storages can be
 //! opened only once, for example because they lock a folder. Then the old version is closed first,
@@ -6,12 +6,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use plugin_api::{Bytes, Entry, HaLock, Opened, Provider, Settings, Storage};
+use plugin_api::{Bytes, Entry, ErrorKind, HaLock, Opened, Storage};
 
-use super::{RUNNING_CALLS_MAX, cannot_open, checks, op, unhealthy};
+use super::{RUNNING_CALLS_MAX, Service, cannot_open, ha_lock, op};
 use crate::{
-    ProviderKind, Runtime,
-    runtime::{OpenProvider, storage::ReloadableStorage},
+    ProviderKind, Runtime, ha_enabled,
+    runtime::{OpenProvider, source::Source, storage::ReloadableStorage},
 };
 
 /// Prefix of the storage key for testing a plugin reload. The old version writes the entry, and the
@@ -24,7 +24,7 @@ const REOPEN_TRIES: u32 = 50;
 const REOPEN_PAUSE: Duration = Duration::from_millis(200);
 
 /// An opened storage, and the HA lock of the same plugin.
-pub(super) type StorageAndLock = (Arc<dyn Storage>, Option<Arc<dyn HaLock>>);
+type StorageAndLock = (Arc<dyn Storage>, Option<Arc<dyn HaLock>>);
 
 /// The reload of an open storage. Errors are texts that say why the old version stays.
 pub(super) struct StorageReload<'r> {
@@ -32,6 +32,7 @@ pub(super) struct StorageReload<'r> {
     storage: &'r ReloadableStorage,
     /// Whether other nodes may write to the storage.
     is_shared: bool,
+    service: Service,
 }
 
 impl<'r> StorageReload<'r> {
@@ -39,19 +40,42 @@ impl<'r> StorageReload<'r> {
         runtime: &Runtime,
         provider: &'r OpenProvider,
         storage: &'r ReloadableStorage,
+        service: Service,
     ) -> Self {
         let has_lock = runtime.open.lock().iter().any(|it| it.kind == ProviderKind::HaLock);
-        Self { provider, storage, is_shared: has_lock || storage.ha_lock.is_some() }
+        Self { provider, storage, is_shared: has_lock || storage.ha_lock.is_some(), service }
+    }
+
+    /// Opens and checks the new version, and sends the calls to it.
+    pub(super) async fn run(&self, new: &Source) -> Result<(), String> {
+        if self.is_shared {
+            new.check_serves_cluster().map_err(|error| error.to_string())?;
+        } else if ha_enabled::is_set(&new.settings)
+            && !ha_enabled::is_set(&self.provider.source().settings)
+        {
+            return Err("a running server cannot enable its HA lock".to_owned());
+        }
+
+        match new.open().await {
+            Ok(opened) => self.replace(self.check_beside_old(opened).await?).await,
+            Err(error) if error.kind == ErrorKind::Conflict => self.close_and_open(new).await?,
+            Err(error) => return Err(cannot_open(&error)),
+        }
+        Ok(())
     }
 
     /// Checks a new version while the old one serves the calls.
-    pub(super) async fn check_beside_old(&self, opened: Opened) -> Result<StorageAndLock, String> {
+    async fn check_beside_old(&self, opened: Opened) -> Result<StorageAndLock, String> {
         let Some(old) = self.storage.slot.plugin() else {
             // An earlier reload closed the old version. Its probe entry is still there.
             let probe = self.storage.probe.lock().clone().map(Probe);
             return self.check_or_close(opened, probe.as_ref(), None).await;
         };
         let probe = self.probe_of_old(old.as_ref()).await;
+        if let (Err(_), Some(new)) = (&probe, &opened.storage) {
+            close(new.as_ref()).await;
+        }
+        let probe = probe?;
         let old_lock = self.storage.ha_lock.as_ref().and_then(|lock| lock.plugin());
         let checked = self.check_or_close(opened, probe.as_ref(), old_lock.as_deref()).await;
         remove(probe.as_ref(), old.as_ref()).await;
@@ -59,7 +83,7 @@ impl<'r> StorageReload<'r> {
     }
 
     /// Sends the calls to a checked version, and closes the old one.
-    pub(super) async fn replace(&self, (new, ha_lock): StorageAndLock) {
+    async fn replace(&self, (new, ha_lock): StorageAndLock) {
         let left_over = self.storage.probe.lock().take().map(Probe);
         remove(left_over.as_ref(), new.as_ref()).await;
         self.storage.replace_ha_lock(ha_lock);
@@ -76,16 +100,10 @@ impl<'r> StorageReload<'r> {
         }
     }
 
-    /// Closes the old version, and then opens and checks the new one. `old_provider` opens the old
-    /// version again if that fails.
-    pub(super) async fn close_and_open(
-        &self,
-        old_provider: Option<&dyn Provider>,
-        new_provider: &dyn Provider,
-        settings: &Settings,
-    ) -> Result<(), String> {
+    /// Closes the old version, and then opens and checks the new one. Reopens the old one if that fails.
+    async fn close_and_open(&self, new: &Source) -> Result<(), String> {
         let probe = self.close_old().await?;
-        let opened = match new_provider.open(settings.clone()).await {
+        let opened = match new.open().await {
             Ok(opened) => self.check_or_close(opened, probe.as_ref(), None).await,
             Err(error) => Err(cannot_open(&error)),
         };
@@ -97,7 +115,7 @@ impl<'r> StorageReload<'r> {
             }
             Err(why) => why,
         };
-        match self.reopen_old(old_provider).await {
+        match self.reopen_old().await {
             Ok(old) => {
                 self.replace(old).await;
                 Err(why)
@@ -113,7 +131,7 @@ impl<'r> StorageReload<'r> {
     async fn close_old(&self) -> Result<Option<Probe>, String> {
         let slot = &self.storage.slot;
         let old = slot.plugin().ok_or("another process uses the data")?;
-        let probe = self.probe_of_old(old.as_ref()).await;
+        let probe = self.probe_of_old(old.as_ref()).await?;
         if slot.take(RUNNING_CALLS_MAX).await.is_none() {
             remove(probe.as_ref(), old.as_ref()).await;
             return Err("calls of the old version do not end, so it cannot be closed".to_owned());
@@ -130,13 +148,12 @@ impl<'r> StorageReload<'r> {
         Ok(probe)
     }
 
-    async fn reopen_old(&self, provider: Option<&dyn Provider>) -> Result<StorageAndLock, String> {
-        let provider = provider.ok_or("it is not a loaded plugin")?;
-        let settings = self.provider.state.lock().settings.clone();
+    async fn reopen_old(&self) -> Result<StorageAndLock, String> {
+        let old = self.provider.source();
         let mut tries = 0;
         loop {
             tries += 1;
-            match provider.open(settings.clone()).await {
+            match old.open().await {
                 Ok(opened) => {
                     let storage = opened.storage.ok_or("it provides no storage")?;
                     return Ok((storage, opened.ha_lock));
@@ -147,18 +164,13 @@ impl<'r> StorageReload<'r> {
         }
     }
 
-    /// Writes a test entry with the old version. Returns `None` if that version is broken: the reload
-    /// may be the repair, for example after the old password was revoked.
-    async fn probe_of_old(&self, old: &dyn Storage) -> Option<Probe> {
-        let written = Probe::write(old).await.inspect_err(|error| {
-            tracing::warn!(
-                plugin = self.provider.name,
-                %error,
-                "the old version of the storage plugin cannot write; checking the new version with \
-                 the entries that were used last"
-            );
-        });
-        written.ok()
+    /// Writes a test entry with the old version. Returns `None` if that version is broken and the
+    /// reload may be the repair, for example after the old password was revoked.
+    async fn probe_of_old(&self, old: &dyn Storage) -> Result<Option<Probe>, String> {
+        match Probe::write(old).await {
+            Ok(probe) => Ok(Some(probe)),
+            Err(error) => self.service.check_repair(&error).map(|()| None),
+        }
     }
 
     /// Returns the new version if it passes all checks, and closes it otherwise.
@@ -188,7 +200,7 @@ impl<'r> StorageReload<'r> {
         if new.capabilities() != self.storage.capabilities() {
             return Err(format!("the new version has other capabilities; {RESTART}"));
         }
-        new.health(op()).await.map_err(|error| unhealthy(&error.to_string()))?;
+        new.health(op()).await.map_err(|error| format!("the new version is unhealthy: {error}"))?;
         let needs_lock = self.storage.ha_lock.is_some();
         if needs_lock && new_lock.is_none() {
             return Err(format!("the new version provides no HA lock; {RESTART}"));
@@ -201,7 +213,7 @@ impl<'r> StorageReload<'r> {
         let own = written.map_err(|it| format!("a test write of the new version failed: {it}"))?;
         remove(Some(&own), new).await;
         match new_lock.filter(|_| needs_lock) {
-            Some(new_lock) => checks::ha_lock(old_lock, new_lock).await,
+            Some(new_lock) => ha_lock::check(old_lock, new_lock, self.service).await,
             None => Ok(()),
         }
     }

@@ -1,0 +1,186 @@
+//! Opens a seal. After a failure, each call tries again, but never with rejected credentials.
+
+use std::{path::Path, sync::Arc, time::SystemTime};
+
+use async_trait::async_trait;
+use parking_lot::Mutex;
+use plugin_api::{Blob, Error, ErrorKind, Op, Result, Seal, SealStatus, Secret};
+use tokio::{task::JoinHandle, time::timeout};
+
+use crate::{
+    SandboxGrant,
+    runtime::{is_denial, source::Source},
+};
+
+#[cfg(test)]
+mod tests;
+
+/// Maximum number of rejected logins that the server remembers.
+const REJECTIONS_MAX: usize = 32;
+
+/// A seal that may not be open yet.
+pub(crate) struct RetryingSeal {
+    source: Source,
+    rejections: Arc<Rejections>,
+    state: tokio::sync::Mutex<State>,
+}
+
+enum State {
+    Closed,
+    /// The attempt is a task, because it may take longer than the call that has started it.
+    Opening(JoinHandle<Result<Instance>>),
+    Open(Arc<Instance>),
+}
+
+struct Instance {
+    login: Login,
+    seal: Arc<dyn Seal>,
+}
+
+/// Identifies the credentials with which a seal was opened.
+#[derive(Clone, PartialEq)]
+struct Login {
+    source: Source,
+    /// Modification times of the files that the settings name.
+    files: Vec<SystemTime>,
+}
+
+type OpenResult = Result<Arc<dyn Seal>>;
+
+/// The rejected logins, each with the result of its `open`. That result stands in for further
+/// attempts: a new instance would try the PIN again, and an HSM locks itself after a few wrong PINs.
+#[derive(Default)]
+pub(crate) struct Rejections(Mutex<Vec<(Login, OpenResult)>>);
+
+impl RetryingSeal {
+    /// Makes the first attempt. Fails unless its error is one that the KMS can cause.
+    pub(in crate::runtime) async fn open(
+        op: Op,
+        source: Source,
+        rejections: Arc<Rejections>,
+    ) -> Result<Self> {
+        let seal = Self { source, rejections, state: State::Closed.into() };
+        match seal.instance(op).await {
+            Err(error) if !error.retryable && !is_denial(&error) => Err(error),
+            _ => Ok(seal),
+        }
+    }
+
+    async fn instance(&self, op: Op) -> Result<Arc<Instance>> {
+        let opening = async {
+            let mut state = self.state.lock().await;
+            loop {
+                match &mut *state {
+                    State::Closed => {
+                        let attempt = attempt(self.source.clone(), Arc::clone(&self.rejections));
+                        *state = State::Opening(tokio::spawn(attempt));
+                    }
+                    State::Opening(attempt) => {
+                        let panicked = |_| Error::new(ErrorKind::Panicked, "the seal has panicked");
+                        let opened = attempt.await.map_err(panicked);
+                        *state = State::Closed;
+                        *state = State::Open(Arc::new(opened??));
+                    }
+                    State::Open(instance) => return Ok(Arc::clone(instance)),
+                }
+            }
+        };
+        let late = |_| Error::new(ErrorKind::Timeout, "the seal is still opening; check its KMS");
+        timeout(op.remaining(), opening).await.map_err(late)?
+    }
+
+    /// Records whether the KMS has accepted the credentials of a call.
+    fn note<T>(&self, instance: &Instance, result: Result<T>) -> Result<T> {
+        match &result {
+            Ok(_) => self.rejections.accept(&instance.seal),
+            Err(error) if is_rejection(error) => {
+                self.rejections.add(&instance.login, Ok(Arc::clone(&instance.seal)));
+                // The next call gets the same instance again, unless a credential file has changed.
+                if let Ok(state @ State::Open(_)) = self.state.try_lock().as_deref_mut() {
+                    *state = State::Closed;
+                }
+            }
+            Err(_) => (),
+        }
+        result
+    }
+}
+
+async fn attempt(source: Source, rejections: Arc<Rejections>) -> Result<Instance> {
+    let login = Login::new(source);
+    if let Some(earlier) = rejections.find(&login) {
+        return Ok(Instance { login, seal: earlier? });
+    }
+
+    let opened = login.source.open().await;
+    if let Some(error) = opened.as_ref().err().filter(|error| is_rejection(error)) {
+        rejections.add(&login, Err(error.clone()));
+    }
+    let absent = || Error::new(ErrorKind::ConfigInvalid, "the provider offers no seal");
+    Ok(Instance { login, seal: opened?.seal.ok_or_else(absent)? })
+}
+
+fn is_rejection(error: &Error) -> bool {
+    error.kind == ErrorKind::Unauthenticated && !error.retryable
+}
+
+impl Login {
+    fn new(source: Source) -> Self {
+        let mut paths = Vec::new();
+        for value in source.settings.clone().into_values().values() {
+            let path = value.trim_start_matches("file://");
+            paths.push(Path::new(path).to_owned());
+            for grant in source.plugin.iter().flat_map(|(spec, _)| &spec.grants) {
+                if let SandboxGrant::Dir { name, path: folder, .. } = grant {
+                    let inside = Path::new(path.trim_start_matches('/'))
+                        .strip_prefix(name.trim_start_matches('/'));
+                    paths.extend(inside.map(|inside| folder.join(inside)));
+                }
+            }
+        }
+
+        let files = paths.iter().flat_map(std::fs::metadata).filter(|it| it.is_file());
+        let files = files.flat_map(|it| it.modified()).collect();
+        Self { source, files }
+    }
+}
+
+impl Rejections {
+    fn find(&self, login: &Login) -> Option<OpenResult> {
+        self.0.lock().iter().find(|(known, _)| known == login).map(|(_, opened)| opened.clone())
+    }
+
+    fn add(&self, login: &Login, opened: OpenResult) {
+        let mut all = self.0.lock();
+        all.retain(|(known, _)| known != login);
+        all.insert(0, (login.clone(), opened));
+        all.truncate(REJECTIONS_MAX);
+    }
+
+    fn accept(&self, seal: &Arc<dyn Seal>) {
+        self.0.lock().retain(|(_, opened)| !opened.as_ref().is_ok_and(|it| Arc::ptr_eq(it, seal)));
+    }
+}
+
+#[async_trait]
+impl Seal for RetryingSeal {
+    async fn status(&self, op: Op) -> Result<SealStatus> {
+        let instance = self.instance(op).await?;
+        // A status can succeed without a login.
+        instance.seal.status(op).await.or_else(|error| self.note(&instance, Err(error)))
+    }
+
+    async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, aad: &[u8]) -> Result<Blob> {
+        let instance = self.instance(op).await?;
+        self.note(&instance, instance.seal.wrap(op, plaintext, aad).await)
+    }
+
+    async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
+        let instance = self.instance(op).await?;
+        self.note(&instance, instance.seal.unwrap(op, blob, aad).await)
+    }
+
+    async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
+        self.instance(op).await?.seal.random(op, length).await
+    }
+}

@@ -1,0 +1,100 @@
+//! Tests of how often a seal is opened.
+
+use std::time::Duration;
+
+use plugin_api::{Opened, Provider, Settings};
+
+use super::*;
+use crate::{Catalog, ProviderKind, Reload, Runtime};
+
+/// A provider whose instances reject each unwrap.
+#[derive(Default)]
+struct Hsm {
+    open_error: Mutex<Option<ErrorKind>>,
+    opens: Mutex<u32>,
+}
+
+#[async_trait]
+impl Provider for Hsm {
+    fn name(&self) -> &str {
+        "hsm"
+    }
+
+    async fn open(&self, _: Settings) -> Result<Opened> {
+        *self.opens.lock() += 1;
+        match *self.open_error.lock() {
+            Some(kind) => Err(Error::new(kind, "failed")),
+            None => Ok(Opened { seal: Some(Arc::new(Self::default())), ..Opened::default() }),
+        }
+    }
+}
+
+#[async_trait]
+impl Seal for Hsm {
+    async fn status(&self, _: Op) -> Result<SealStatus> {
+        Ok(SealStatus { healthy: true, key_id: "key".into(), detail: String::new() })
+    }
+
+    async fn wrap(&self, _: Op, _: &Secret<Vec<u8>>, _: &[u8]) -> Result<Blob> {
+        Ok(Blob::default())
+    }
+
+    async fn unwrap(&self, _: Op, _: &Blob, _: &[u8]) -> Result<Secret<Vec<u8>>> {
+        Err(Error::new(ErrorKind::Unauthenticated, "wrong PIN"))
+    }
+}
+
+fn runtime(open_error: Option<ErrorKind>) -> (Runtime, Arc<Hsm>) {
+    let hsm = Arc::new(Hsm { open_error: open_error.into(), ..Hsm::default() });
+    (Runtime::new(Catalog::new(vec![(ProviderKind::Seal, hsm.clone())])), hsm)
+}
+
+fn op() -> Op {
+    Op::within(Duration::from_secs(60))
+}
+
+#[tokio::test]
+async fn a_wrong_setting_fails_and_an_outage_is_retried() {
+    let (runtime, hsm) = runtime(Some(ErrorKind::ConfigInvalid));
+    assert!(runtime.seal("hsm", Settings::default()).await.is_err());
+
+    for kind in [ErrorKind::Unavailable, ErrorKind::PermissionDenied] {
+        *hsm.open_error.lock() = Some(kind);
+        let seal = runtime.seal("hsm", Settings::default()).await.unwrap();
+        assert_eq!(seal.status(op()).await.unwrap_err().kind, kind);
+        *hsm.open_error.lock() = None;
+        seal.status(op()).await.unwrap();
+    }
+    assert!(runtime.status().is_empty());
+}
+
+#[tokio::test]
+async fn a_rejected_pin_gets_no_new_instance_until_its_file_changes() {
+    for open_error in [Some(ErrorKind::Unauthenticated), None] {
+        let (runtime, hsm) = runtime(open_error);
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let mut settings = Settings::default();
+        settings.set("pin", &format!("file://{}", file.path().display()));
+
+        let first = runtime.seal("hsm", settings.clone()).await.unwrap();
+        for opens in [1, 2] {
+            first.unwrap(op(), &Blob::default(), b"").await.unwrap_err();
+            assert_eq!(*hsm.opens.lock(), opens);
+            let second = runtime.seal("hsm", settings.clone()).await.unwrap();
+            second.unwrap(op(), &Blob::default(), b"").await.unwrap_err();
+            assert_eq!(*hsm.opens.lock(), opens);
+            file.as_file().set_modified(SystemTime::UNIX_EPOCH).unwrap();
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_check_gets_the_running_instance_of_an_exclusive_seal() {
+    let (runtime, hsm) = runtime(None);
+    let mut start = Reload::new(&runtime, runtime.catalog());
+    let (running, _) = start.seal("a", "hsm", Settings::default()).await.unwrap();
+    start.commit();
+
+    *hsm.open_error.lock() = Some(ErrorKind::Conflict);
+    assert!(Arc::ptr_eq(&running, &runtime.seal("hsm", Settings::default()).await.unwrap()));
+}
