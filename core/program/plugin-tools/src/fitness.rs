@@ -168,7 +168,7 @@ fn is_skipped(report: &Report, id: &str) -> bool {
 fn untested(report: &Report, facts: Facts) -> Vec<String> {
     let testable = if is_clustered(report) || facts.is_local { Use::OneNode } else { Use::Cluster };
     let faults = skipped_faults(report, facts, testable);
-    // The file of a plugin declares no placement, but S05 shows whether instances share the data.
+    // A plugin need not declare its placement, but S05 shows whether instances share the data.
     let is_unshared = facts.is_volatile || is_skipped(report, "S05");
     let lines = faults.map(|fault| match fault.remedy {
         ADD_CLUSTER if is_unshared => format!("{}; they need shared data", fault.name),
