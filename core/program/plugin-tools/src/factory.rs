@@ -20,6 +20,7 @@ use crate::{
     log::Log,
     outage::{self, ShellCommand},
     restart::Restart,
+    secrets,
     service::ServiceAddress,
     subject::{RELEASE_TIMEOUT, Subject},
     test_options::TestOptions,
@@ -36,6 +37,9 @@ pub(crate) struct Factory {
     restart: Restart,
     options: TestOptions,
     log: Log,
+    secrets: Vec<String>,
+    /// Blobs of earlier versions of a seal.
+    golden: Vec<seal::Golden>,
     opened: tokio::sync::Mutex<Option<Opened>>,
     /// Whether a second instance of the provider reads the data that the first has written.
     shared: bool,
@@ -49,14 +53,20 @@ impl Factory {
         restart: Restart,
         options: TestOptions,
         log: Log,
+        golden: Vec<seal::Golden>,
     ) -> Result<Self> {
-        log.watch(secrets(&subject));
+        let password_setting = options.password_setting.as_deref();
+        let secrets = secrets::of(&subject.settings, subject.declaration(), password_setting);
+        log.watch(secrets.clone());
+
         let first = subject.open(&[]).await?;
         let mut factory = Self {
             subject,
             restart,
             options,
             log,
+            secrets,
+            golden,
             opened: Some(first.clone()).into(),
             shared: false,
             has_killed: AtomicBool::new(false),
@@ -214,32 +224,10 @@ fn required<T: ?Sized>(what: &str, part: Option<Arc<T>>) -> Result<Arc<T>> {
     })
 }
 
-/// Returns the values of the settings whose names say that they are secret.
-fn secrets(subject: &Subject) -> Vec<String> {
-    const WORDS: [&str; 5] = ["key", "secret", "password", "token", "credential"];
-    let secret = |name: &str| WORDS.iter().any(|word| name.to_lowercase().contains(word));
-    // Settings with these endings name a key or a place, which errors and key IDs must show.
-    const IDS: [&str; 9] = [
-        "_id",
-        "_name",
-        "_label",
-        "_prefix",
-        "_file",
-        "_path",
-        "keyspace",
-        "key_ring",
-        "crypto_key",
-    ];
-    let ids = |name: &str| IDS.iter().any(|ending| name.ends_with(ending));
-    let settings = subject.settings.iter();
-    let secrets = settings.filter(|(name, value)| secret(name) && !ids(name) && value.len() > 7);
-    secrets.map(|(_, value)| value.clone()).collect()
-}
-
 #[async_trait]
 impl Environment for Factory {
     fn secrets(&self) -> Vec<String> {
-        secrets(&self.subject)
+        self.secrets.clone()
     }
 
     fn logs(&self) -> Option<String> {
@@ -401,6 +389,25 @@ impl seal::Factory for Factory {
 
     async fn sample_of_new_process(&self) -> Result<Option<seal::Sample>> {
         self.restart.sample().await.map(Some)
+    }
+
+    fn classifies_errors(&self) -> bool {
+        !self.subject.is_program()
+    }
+
+    fn golden(&self) -> Vec<seal::Golden> {
+        self.golden.clone()
+    }
+
+    async fn disable(&self, disabled: bool) -> Result<bool> {
+        let (flag, line) = match disabled {
+            true => ("disable-command", &self.options.disable_command),
+            false => ("enable-command", &self.options.enable_command),
+        };
+        let Some(line) = line else { return Ok(false) };
+
+        ShellCommand { flag, line }.run().await?;
+        Ok(true)
     }
 
     async fn rotate(&self) -> Result<Option<Arc<dyn Seal>>> {

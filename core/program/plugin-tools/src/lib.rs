@@ -12,6 +12,7 @@
 //! order in which an author uses them.
 
 mod bench;
+mod blobs;
 mod build;
 mod cluster;
 mod doctor;
@@ -30,6 +31,7 @@ mod restart;
 mod runtime;
 mod sdk;
 mod sdk_version;
+mod secrets;
 mod service;
 mod single_node;
 mod subject;

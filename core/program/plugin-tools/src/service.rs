@@ -28,6 +28,12 @@ impl<'a> ServiceAddress<'a> {
         Self { before, host, port, after }
     }
 
+    /// Returns the password of an address with `user:password@`.
+    pub(crate) fn password(&self) -> Option<&'a str> {
+        let user = self.before.split_once("://").map_or(self.before, |(_, user)| user);
+        user.strip_suffix('@')?.split_once(':').map(|(_, password)| password)
+    }
+
     /// Returns the service's `host:port`, with the usual port of the scheme if there is none.
     pub(crate) fn target(&self) -> String {
         let usual = if self.before.starts_with("https://") { "443" } else { "80" };

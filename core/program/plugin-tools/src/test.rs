@@ -3,6 +3,7 @@
 use conformance::{Class, Exception, Options, Report, ha_lock, loaded, seal, storage};
 
 use crate::{
+    blobs,
     cluster::{self, Plan},
     error::{Error, Result},
     factory::Factory,
@@ -19,6 +20,7 @@ use crate::{
 pub fn test(target: &Target, options: &TestOptions) -> Result<Report> {
     let suite_options = suite_options(options)?;
     check_service_flags(options)?;
+    let golden = options.blobs.as_deref().map(blobs::load).transpose()?.unwrap_or_default();
     let log = Log::start();
     runtime::block_on(async {
         let mut subject = Subject::load(target)?;
@@ -31,7 +33,8 @@ pub fn test(target: &Target, options: &TestOptions) -> Result<Report> {
         }
         let about = subject.about.clone();
         check_setting_names(&subject, options)?;
-        let factory = Factory::new(subject, Restart::of(target), options.clone(), log).await;
+        let factory =
+            Factory::new(subject, Restart::of(target), options.clone(), log, golden).await;
         let factory = factory.map_err(|error| {
             Error::new(format!("{} cannot be opened: {error} ({:?})", about.name, error.kind))
         })?;
@@ -70,6 +73,9 @@ fn check_service_flags(options: &TestOptions) -> Result<()> {
         return Err(Error::new(
             "-stop-command and -kill-command need -start-command, and -start-command needs one of them",
         ));
+    }
+    if options.disable_command.is_some() != options.enable_command.is_some() {
+        return Err(Error::new("-disable-command and -enable-command need each other; set both"));
     }
     if options.no_service && (can_end || options.address_setting.is_some()) {
         return Err(Error::new("-no-service contradicts the flags that name a service; remove it"));
@@ -115,7 +121,7 @@ async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Re
         add(ha_lock::run(factory, options).await);
     }
     if seal {
-        add(seal::run(factory, options).await);
+        add(seal_cases(factory, options).await?);
     }
     if factory.is_loaded() {
         add(loaded::run(factory, options).await);
@@ -128,6 +134,20 @@ async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Re
         whole.append(cluster::run(&plan, factory, options).await?);
     }
     Ok(whole)
+}
+
+/// Runs the cases for a seal. If none fails, saves its blobs for the tests of later versions.
+async fn seal_cases(factory: &Factory, options: &Options) -> Result<Report> {
+    let report = seal::run(factory, options).await;
+
+    if let Some(directory) = &factory.options().blobs
+        && report.failures().next().is_none()
+    {
+        let seal =
+            seal::Factory::open(factory).await.map_err(|error| Error::new(error.to_string()))?;
+        blobs::save(directory, &factory.subject().about.version, &*seal).await?;
+    }
+    Ok(report)
 }
 
 async fn copy_case(factory: &Factory, options: &Options) -> Report {

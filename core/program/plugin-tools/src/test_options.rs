@@ -1,6 +1,6 @@
 //! Options of `plugin test`.
 
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 
 use conformance::ProgressLines;
 
@@ -33,6 +33,12 @@ pub struct TestOptions {
     pub start_command: Option<String>,
     /// Shell command that rotates the key of a seal in its service.
     pub rotate_command: Option<String>,
+    /// Shell command that disables the key of a seal in its service.
+    pub disable_command: Option<String>,
+    /// Shell command that enables the key again.
+    pub enable_command: Option<String>,
+    /// Directory with the blobs of each version of a seal.
+    pub blobs: Option<PathBuf>,
     /// Whether the author says that the provider uses no service.
     pub no_service: bool,
     /// Whether three real nodes use the provider during faults, after the other cases.

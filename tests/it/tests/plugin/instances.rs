@@ -38,3 +38,28 @@ fn a_seal_is_restarted_and_rotated() {
     test("-only=K20 -rotate-command=:>rotated")
         .prints(&["older than the rotation cannot be decrypted"]);
 }
+
+#[test]
+fn a_seal_must_decrypt_saved_blobs_and_report_a_disabled_key() {
+    let projects = Projects::new();
+    let derive = "derive(key, \"stream\", s->stream_key);";
+    let change = format!("if (remove(\"changed\") == 0) key[0]++;\n  {derive}");
+    let file = projects.modified("seal", "seal.c", &[(derive, change.as_str())]);
+    let test =
+        |flags: &str| projects.plugin(&format!("test -config=c-seal/test.hcl {flags} {file}"));
+
+    test("-only=K06 -blobs=old").exits(0).prints(&["K06 skip", "saved old/0.1.0.blobs"]);
+    test("-only=K06 -blobs=old").exits(0).prints(&["K06 pass"]);
+
+    std::fs::write(projects.path("changed"), "").unwrap();
+    test("-only=K06 -blobs=old").exits(2).prints(&["a blob of 0.1.0 cannot be decrypted"]);
+
+    std::fs::write(projects.path("old/0.0.1.blobs"), "[").unwrap();
+    test("-only=K06 -blobs=old").exits(1).prints(&["cannot read old/0.0.1.blobs"]);
+
+    test("-disable-command=true").exits(1).prints(&["need each other"]);
+    test("-only=K08 -disable-command=:>off -enable-command=cat<off>on")
+        .exits(2)
+        .prints(&["want Some(PermissionDenied)"]);
+    assert!(projects.path("on").exists());
+}

@@ -46,5 +46,5 @@ fn network_faults_of_a_component() {
     );
     std::fs::write(projects.path("kms.hcl"), config).unwrap();
     let line = format!("test -config=kms.hcl -address-setting=address -only=K {}", file.display());
-    projects.plugin(&line).exits(0).prints(&["K07 pass", " 0 failed"]);
+    projects.plugin(&line).exits(0).prints(&["K07 pass", "K21 pass", "K22 pass", " 0 failed"]);
 }

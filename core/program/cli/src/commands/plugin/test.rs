@@ -84,6 +84,24 @@ const FLAGS: &[Flag] = &[
          With it, the suite tests that older blobs still decrypt.",
     ),
     Flag::new(
+        &["disable-command"],
+        FlagType::Text,
+        "A shell command that disables a seal's key, and waits until the service rejects it. With \
+         it, the suite tests that the seal reports a disabled key. Use a key that nobody else \
+         needs.",
+    ),
+    Flag::new(
+        &["enable-command"],
+        FlagType::Text,
+        "A shell command that enables the key again, and waits until the service accepts it.",
+    ),
+    Flag::new(
+        &["blobs"],
+        FlagType::Text,
+        "A directory with blobs from earlier versions of a seal, which this version must decrypt \
+         with the same key. A run without failures adds the blobs of this version.",
+    ),
+    Flag::new(
         &["no-service"],
         FlagType::Bool,
         "The provider uses no service, for example because its data is in a directory. The verdict \
@@ -175,6 +193,9 @@ fn options(args: &Args) -> Outcome<TestOptions> {
         kill_command: text("kill-command"),
         start_command: text("start-command"),
         rotate_command: text("rotate-command"),
+        disable_command: text("disable-command"),
+        enable_command: text("enable-command"),
+        blobs: text("blobs").map(Into::into),
         no_service: args.flags.is("no-service"),
         cluster: args.flags.is("cluster"),
         progress: ProgressLines::default(),

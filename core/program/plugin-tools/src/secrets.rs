@@ -1,0 +1,84 @@
+//! Selects the values of settings that the conformance suite searches for in errors and log lines.
+
+use std::collections::BTreeMap;
+
+use plugin_api::Declaration;
+
+use crate::service::ServiceAddress;
+
+/// Minimum length of a secret. Shorter ones occur in messages by chance.
+const BYTES_MIN: usize = 8;
+/// Parts of the names of secret settings.
+const SECRET_WORDS: [&str; 7] =
+    ["key", "secret", "password", "passwd", "passphrase", "token", "credential"];
+/// Endings of settings that name a key or a place, which errors and key IDs must show.
+const PUBLIC_ENDINGS: [&str; 9] =
+    ["_id", "_name", "_label", "_prefix", "_file", "_path", "keyspace", "key_ring", "crypto_key"];
+
+/// Returns the values of the secret settings, and the passwords within any setting.
+pub(crate) fn of(
+    settings: &BTreeMap<String, String>,
+    declaration: Declaration,
+    password_setting: Option<&str>,
+) -> Vec<String> {
+    let mut secrets = Vec::new();
+    for (name, value) in settings {
+        let is_secret =
+            declaration.setting(name).map_or_else(|| sounds_secret(name), |it| it.is_secret);
+        if is_secret || password_setting == Some(name.as_str()) {
+            secrets.push(value.as_str());
+        }
+        secrets.extend(passwords_in(value));
+    }
+    secrets.into_iter().filter(|it| it.len() >= BYTES_MIN).map(str::to_owned).collect()
+}
+
+fn sounds_secret(name: &str) -> bool {
+    let name = name.to_lowercase();
+    let has_word = SECRET_WORDS.iter().any(|word| name.contains(word))
+        || name.split('_').any(|word| matches!(word, "pin" | "pass" | "pwd"));
+    has_word && !PUBLIC_ENDINGS.iter().any(|ending| name.ends_with(ending))
+}
+
+/// Returns the passwords in a URL or a connection string.
+fn passwords_in(value: &str) -> impl Iterator<Item = &str> {
+    let parameters = value.split(['?', '&', ';', ' ']).filter_map(|it| it.split_once('='));
+    let named = parameters.filter(|(name, _)| sounds_secret(name)).map(|(_, password)| password);
+    // A parameter such as `sslkey` names a file.
+    let passwords =
+        named.filter(|it| !it.starts_with('/')).chain(ServiceAddress::parse(value).password());
+
+    // The password of a test service is often also its user name, which an error may show.
+    passwords.filter(move |password| value.matches(password).count() == 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use plugin_api::{
+        Declaration,
+        settings::{Setting, optional},
+    };
+
+    #[test]
+    fn secrets_are_declared_or_recognized() {
+        const SETTINGS: &[Setting] = &[optional("login", "").secret(), optional("key", "")];
+        for (name, value, is_found) in [
+            ("login", "hunter2!", true),
+            ("key", "hunter2!", false),
+            ("flagged", "hunter2!", true),
+            ("api_token", "hunter2!", true),
+            ("api_token", "short", false),
+            ("user_pin", "hunter2!", true),
+            ("mapping", "hunter2!", false),
+            ("key_name", "hunter2!", false),
+            ("uri", "mongodb://root:hunter2!@db/x", true),
+            ("uri", "https://db/x?a=b&token=hunter2!", true),
+            ("dsn", "host=db password=hunter2! sslkey=/etc/db.key", true),
+            ("uri", "pg://postgres:postgres@db", false),
+        ] {
+            let settings = [(name.to_owned(), value.to_owned())].into();
+            let found = super::of(&settings, Declaration::new("", SETTINGS), Some("flagged"));
+            assert_eq!(found, Vec::from_iter(is_found.then_some("hunter2!")), "{name} {value}");
+        }
+    }
+}
