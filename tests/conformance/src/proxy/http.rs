@@ -15,6 +15,8 @@ const REQUEST_BYTES_MAX: u64 = 1 << 20;
 #[derive(Default)]
 pub(super) struct Http {
     has_seen_response: bool,
+    /// Whether the service is a forward proxy, through which the provider sends encrypted requests.
+    has_seen_tunnel: bool,
     pub(super) fault: Option<Fault>,
 }
 
@@ -27,7 +29,8 @@ pub(super) struct Fault {
 impl Proxy {
     /// Reports whether the service has sent an HTTP response that the proxy can read.
     pub(crate) fn is_http(&self) -> bool {
-        self.shared.http.lock().has_seen_response
+        let http = self.shared.http.lock();
+        http.has_seen_response && !http.has_seen_tunnel
     }
 
     /// Forwards `passed` messages in a direction. Then drops each further one and responds with
@@ -51,6 +54,7 @@ impl Shared {
 
         let mut http = self.http.lock();
         http.has_seen_response |= direction == Direction::Down;
+        http.has_seen_tunnel |= line.starts_with(b"CONNECT ");
 
         let fault = http.fault.as_mut().filter(|fault| fault.direction == direction)?;
         if fault.messages_left == 0 {
