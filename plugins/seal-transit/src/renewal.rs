@@ -37,6 +37,9 @@ struct History {
 /// Renews the token until the task is aborted.
 pub(crate) async fn run(api: Arc<Api>) {
     let Some(source) = &api.config.token else { return };
+    // The instance of a health check ends sooner, so it sends no renewal and repeats no warning.
+    sleep(PAUSE_MIN).await;
+
     loop {
         let (token, mut history) = (source.get(), History::default());
         loop {

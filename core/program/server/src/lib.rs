@@ -42,6 +42,7 @@ mod self_init;
 pub mod setup;
 mod signals;
 mod snapshot_buckets;
+pub mod startup;
 mod storage_accounts;
 mod storage_health;
 mod systemd;

@@ -23,6 +23,7 @@ use crate::{
     reload::{self, Reload},
     self_init, setup,
     signals::Signals,
+    startup::{Prepared, health::StartCheck},
     storage_health, systemd,
     telemetry::Telemetry,
 };
@@ -83,14 +84,14 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
     key_vault::download_all(&config).await?;
     let listeners = listeners::bind(&config, &shared, generated.as_ref().map(|_| DEV_FLAG)).await?;
     let plugins = plugins::load(&options.providers, &config)?;
-    let peers = listeners::peer_transport(&config)?;
-    let (programs, mut cluster_ports) = (plugins::external(&config)?, Vec::new());
-    if peers.is_some() {
-        // A clustered storage needs its other nodes to open.
-        cluster_ports = listeners::open_cluster_ports(&config, &shared, peers.clone()).await?;
-    }
+    let Prepared { peers, programs, join } = Prepared::read(&config)?;
+    // A clustered storage needs its other nodes to open.
+    let mut cluster_ports = match peers {
+        Some(_) => listeners::open_cluster_ports(&config, &shared, peers.clone()).await?,
+        None => Vec::new(),
+    };
     let (node, storage) = tokio::select! {
-        started = setup::node(&config, &telemetry, &plugins, &programs, peers.clone(), options.commit) => started?,
+        started = setup::node(&config, &telemetry, &plugins, &programs, peers.clone(), join, options.commit) => started?,
         // A storage or plugin that hangs must not delay the end of the process.
         () = signals.stop.received() => return Ok(()),
     };
@@ -114,13 +115,13 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
         node: &node,
         plugins: &plugins,
         programs,
-        seals: config.seals.clone().into(),
+        seals: config.clone().into(),
         renewals: Renewals::start(&config),
         started_with: &config,
         in_effect: config.clone().into(),
     };
     let registrations = Registrations::start(&config, &node);
-    let outcome = run_until_stop(&node, storage.as_ref(), signals, &reload).await;
+    let outcome = run_until_stop(&node, &storage, signals, &reload).await;
     let servers = link_ports.with_servers(servers);
     tokio::join!(registrations.stop(), stop(servers, &shared.backlog, &node, &*storage, &log));
     upkeep.abort();
@@ -182,7 +183,7 @@ async fn prepare_dev(
 /// or a failed self-initialization stops the server.
 async fn run_until_stop(
     node: &Arc<Node>,
-    storage: &dyn Storage,
+    storage: &Arc<dyn Storage>,
     signals: Signals,
     reload: &Reload<'_>,
 ) -> Result {
@@ -196,10 +197,11 @@ async fn run_until_stop(
     });
     let (config, servers) = (reload.started_with, reload.servers);
     let properties = setup::properties(reload.plugins, config);
+    let check = StartCheck::new(reload.options, config, node, reload.plugins, storage);
     let serving = async {
         tokio::select! {
-            () = signals.wait_for_stop(reload) => Ok(()),
-            error = storage_health::wait_for_damage(storage, node) => Err(error),
+            () = signals.wait_for_stop(reload, &check) => Ok(()),
+            error = storage_health::wait_for_damage(storage.as_ref(), node) => Err(error),
             error = self_init::run(node, reload.started_with) => Err(error),
             never = conditions::watch(node, config, properties, servers) => match never {},
             never = crate::peer::renewal::run(node, reload.started_with, reload.servers),

@@ -24,7 +24,7 @@ use tokio::time::sleep;
 
 use crate::{
     error::{Error, Result},
-    join, listeners,
+    listeners,
     logging::ProcessLog,
     plugins, process,
     providers::{is_optional, open_error, provider_name},
@@ -44,11 +44,12 @@ pub(crate) async fn node(
     plugins: &Arc<Runtime>,
     programs: &ExternalPlugins,
     peers: Option<Arc<PeerTransport>>,
+    join: node::JoinSettings,
     commit: &'static str,
 ) -> Result<(Arc<Node>, Arc<dyn Storage>)> {
     let opened = open_storage(plugins, config, peers).await?;
     let storage = Arc::clone(&opened.storage);
-    let started = start(config, telemetry, plugins, programs, opened, commit).await;
+    let started = start(config, telemetry, plugins, programs, opened, join, commit).await;
     if started.is_err()
         && let Err(error) = storage.close().await
     {
@@ -67,6 +68,7 @@ async fn start(
     plugins: &Arc<Runtime>,
     programs: &ExternalPlugins,
     opened: OpenedStorage,
+    join: node::JoinSettings,
     commit: &'static str,
 ) -> Result<(Arc<Node>, Arc<dyn Storage>)> {
     let OpenedStorage { storage, ha_lock } = opened;
@@ -74,10 +76,10 @@ async fn start(
     let layers = layers(config, properties(plugins, config));
     let compared = crate::compared::at_start(config, &storage.capabilities());
     let stack = stack(storage, &layers);
-    let protection = Protection::new(seals::open(plugins, config).await?);
+    let protection = Protection::new(seals::start(plugins, config).await?);
     let settings = NodeSettings {
         commit,
-        join: join::settings(config)?,
+        join,
         programs: Some(Arc::new(programs.clone())),
         ..settings(config, plugins, metrics(config, telemetry))
     };
@@ -159,13 +161,18 @@ async fn open_lock(
     };
     let Some(lock) = lock else { return Ok(None) };
     let capabilities = storage.capabilities();
-    if let Some(problem) = storage_problem(&capabilities).or_else(|| address_problem(config)) {
+    if let Some(problem) = lock_problem(config, &capabilities) {
         return Err(Error::at(&config.storage.location, problem));
     }
     if capabilities.clustered && config.ha_storage.is_none() {
         return Ok(Some(Lock::clustered(lock)));
     }
     Ok(Some(Lock::new(lock, config.ha_lock_ttl)))
+}
+
+/// Returns the reason why a node cannot use an HA lock, if there is one.
+pub fn lock_problem(config: &Config, storage: &Capabilities) -> Option<&'static str> {
+    storage_problem(storage).or_else(|| address_problem(config))
 }
 
 /// Returns the reason why several nodes cannot share a storage, if there is one.

@@ -5,6 +5,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use crate::{
     error::{Error, Result},
     reload::Reload,
+    startup::health::{After, StartCheck},
     systemd,
 };
 
@@ -42,13 +43,17 @@ impl Signals {
         })
     }
 
-    /// Waits for a signal that stops the server, and reloads on each SIGHUP before it.
-    pub(crate) async fn wait_for_stop(mut self, reload: &Reload<'_>) {
+    /// Waits for a signal that stops the server, and reloads on each SIGHUP before it. The check
+    /// pauses during a reload, because it must not open a provider that is being replaced.
+    pub(crate) async fn wait_for_stop(mut self, reload: &Reload<'_>, check: &StartCheck) {
+        let mut after = After::Start;
         loop {
+            let applied = reload.seals.lock().await.clone();
             tokio::select! {
+                never = check.watch(after, applied) => match never {},
                 _ = self.hangup.recv() => tokio::select! {
                     // A plugin that hangs in a reload must not delay the end of the process.
-                    () = systemd::while_reloading(reload.run()) => (),
+                    () = systemd::while_reloading(reload.run()) => after = After::Reload,
                     () = self.stop.received() => return,
                 },
                 () = self.stop.received() => return,

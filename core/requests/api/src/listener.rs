@@ -38,10 +38,22 @@ pub struct Listener {
 }
 
 impl Listener {
+    /// Takes the steps of [`bind`](Self::bind) that have no effect. Blocks the thread.
+    pub fn check(settings: &ListenerSettings) -> Result<()> {
+        Self::load(settings, None).map(drop)
+    }
+
+    fn load(
+        settings: &ListenerSettings,
+        hostname: Option<&str>,
+    ) -> Result<(DefaultHeaders, Option<Tls>)> {
+        let default_headers = DefaultHeaders::new(&settings.headers, hostname)?;
+        Ok((default_headers, settings.tls.clone().map(Tls::load).transpose()?))
+    }
+
     /// Loads the TLS certificates and binds the configured address.
     pub async fn bind(settings: ListenerSettings, shared: SharedState) -> Result<Self> {
-        let default_headers = DefaultHeaders::new(&settings.headers, shared.hostname.as_deref())?;
-        let tls = settings.tls.clone().map(Tls::load).transpose()?;
+        let (default_headers, tls) = Self::load(&settings, shared.hostname.as_deref())?;
         let tls = tls.map(|tls| Arc::new(tls.with_metric(bind_text(&settings.bind))));
         let socket = match &settings.bind {
             Bind::Tcp(address) => Socket::Tcp(tcp("address", address).await?),

@@ -65,6 +65,18 @@ impl DeclaredDevice {
         if is_pipe { Ok(()) } else { record.open(None).map(drop) }
     }
 
+    /// Checks the options without creating anything. Returns the path of the device's file, if any.
+    pub fn inspect(&self) -> Result<Option<std::path::PathBuf>> {
+        let record = self.record();
+        if record.kind != "file" {
+            return record.open(None).map(|_| None);
+        }
+        match record.destination(None)?.0 {
+            Location::Anywhere(path) => Ok(Some(path)),
+            _ => Ok(None),
+        }
+    }
+
     /// Describes what the audit device records, so that nodes can compare their devices. The text
     /// omits the path of the file, which may differ between nodes.
     pub fn summary(&self) -> String {

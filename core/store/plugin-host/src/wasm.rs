@@ -102,7 +102,11 @@ pub(crate) fn check(spec: &PluginSpec, bytes: &[u8]) -> Vec<LoadError> {
     };
     let manifest = manifest(&spec.name, &outline).err();
     let exports = outline.check_exports(spec.kind).err();
-    let grants = grants::Grants::new(spec).err();
+    let telemetry = Arc::new(crate::telemetry::PluginTelemetry::new(&spec.name, 0));
+    let grants = grants::Grants::new(spec)
+        .and_then(|_| http::HttpGrants::new(spec, Arc::clone(&telemetry)))
+        .and_then(|_| tcp::TcpGrants::new(spec, telemetry))
+        .err();
     let components =
         exports.into_iter().chain(grants::missing_imports(&outline, spec)).chain(grants);
     let kind = earlier::check_kind(outline.earlier_contract(), spec.kind).err();

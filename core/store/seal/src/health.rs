@@ -68,6 +68,11 @@ impl Health {
             state.cause().map(|_| state.failing_since.unwrap_or_else(Timestamp::now));
     }
 
+    /// Reports whether a proof follows each test, because the node is unsealed.
+    pub(crate) fn has_proofs(&self) -> bool {
+        self.state.lock().proved.is_some()
+    }
+
     /// Asks for a proof.
     pub(crate) fn doubt(&self) {
         self.state.lock().wants_proof = true;

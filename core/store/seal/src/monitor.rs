@@ -2,6 +2,7 @@
 
 use std::{
     future::pending,
+    pin::pin,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -11,6 +12,7 @@ use std::{
 
 use async_trait::async_trait;
 use crypto::{Secret, random};
+use futures_util::future::{Either, select};
 use metrics::{counter, histogram};
 use plugin_api::{Blob, Error, ErrorKind, Op, Result, Seal, SealStatus};
 use tokio::{
@@ -69,16 +71,31 @@ impl MonitoredSeal {
         }
     }
 
+    /// Returns another instance of the same seal, whose calls count in the same metrics.
+    pub(crate) fn with_instance(&self, provider: Arc<dyn Seal>) -> Self {
+        Self::new(&self.health.name, provider)
+    }
+
     /// Checks the seal provider regularly, until it is dropped.
     pub(crate) fn watch(self: &Arc<Self>, checks: HealthChecks) {
         let (seal, check_now) = (Arc::downgrade(self), Arc::clone(&self.check_now));
         tokio::spawn(async move {
             while let Some(seal) = seal.upgrade() {
                 seal.test(Op::within(checks.timeout)).await;
-                let is_healthy = seal.health.failure().is_none();
+                let health = Arc::clone(&seal.health);
                 drop(seal);
-                let pause = if is_healthy { checks.interval } else { checks.interval_unhealthy };
-                if timeout(pause, check_now.notified()).await.is_ok() {
+
+                let pause = async {
+                    // The proof that follows the test has its result only later.
+                    let first = checks.interval.min(checks.interval_unhealthy);
+                    sleep(first).await;
+                    let whole = match health.failure() {
+                        None => checks.interval,
+                        Some(_) => checks.interval_unhealthy,
+                    };
+                    sleep(whole.saturating_sub(first)).await;
+                };
+                if let Either::Right(_) = select(pin!(pause), pin!(check_now.notified())).await {
                     // The delay leaves the KMS to the servers that now unseal themselves.
                     sleep(CHECK_DELAY).await;
                 }
@@ -86,11 +103,11 @@ impl MonitoredSeal {
         });
     }
 
-    /// Wraps and unwraps a test secret to check the seal provider.
+    /// Wraps a test secret. Also unwraps it, unless a proof with the stored key follows.
     async fn check(&self, op: Op) -> Result<()> {
         let secret = random::secret(32);
         let blob = self.wrap(op, &secret, &[]).await?;
-        if self.unwrap(op, &blob, &[]).await? == secret {
+        if self.health.has_proofs() || self.unwrap(op, &blob, &[]).await? == secret {
             return Ok(());
         }
         let message = "the provider unwrapped a test secret to another value";

@@ -163,6 +163,7 @@ class Azure:
         except (KeyError, ValueError):
             valid = False
         if not valid:
+            self.fault("challenge")
             challenge = f'authorization="https://login.microsoftonline.com/{TENANT}"'
             headers = {"WWW-Authenticate": f'Bearer {challenge}, resource="{resource}"'}
             message = "AKV10000: Request is missing a Bearer or PoP token."

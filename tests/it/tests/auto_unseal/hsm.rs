@@ -7,7 +7,7 @@ use tempfile::TempDir;
 use crate::support::{FILE, TestServer, Variables, free_address, one_recovery_key};
 
 const TOKEN: &str = "token of the tests";
-const PIN: &str = "the-pin-of-the-tests";
+pub(super) const PIN: &str = "the-pin-of-the-tests";
 /// Variable that tells SoftHSM its configuration file.
 const CONFIGURATION: &str = "SOFTHSM2_CONF";
 
@@ -31,6 +31,21 @@ async fn a_server_unseals_itself_with_an_hsm() {
     server.restart().await;
     server.active().await;
     assert!(!server.log().contains(PIN));
+}
+
+/// Reports whether the last login to the token in a folder had a wrong PIN.
+pub(super) fn has_wrong_login(folder: &Path) -> bool {
+    /// SoftHSM's attribute with the token's flags, and its type for numbers.
+    const FLAGS: [u8; 16] = 0x8000_534b_0000_0000_0000_0002_u128.to_be_bytes();
+    const CKF_USER_PIN_COUNT_LOW: u64 = 0x1_0000;
+
+    let token = fs::read_dir(folder.join("tokens")).unwrap().next().unwrap().unwrap().path();
+    testkit::poll::retry(|| {
+        let object = fs::read(token.join("token.object")).unwrap();
+        let flags = object.windows(24).find_map(|it| it.strip_prefix(&FLAGS));
+        let flags = flags.ok_or_else(|| "the token has no flags".to_owned())?;
+        Ok(u64::from_be_bytes(flags.try_into().unwrap()) & CKF_USER_PIN_COUNT_LOW != 0)
+    })
 }
 
 /// Creates a SoftHSM token with an AES key. Returns the environment variable that SoftHSM needs.

@@ -181,6 +181,11 @@ fn the_passphrase_of_a_key_is_read_once_from_standard_input() {
     server.signal("-HUP");
     server.logged("reload finished", 1);
     assert_has(&server.status("-ca-cert=ca.pem"), "it has no host in its subjectAltName");
+
+    // The restart check reaches the PID file only after it has decrypted the key.
+    let config = folder.path().join("server.hcl");
+    fs::write(&config, fs::read_to_string(&config).unwrap() + "\npid_file = \"no/pid\"").unwrap();
+    server.logged("would fail: cannot write the pid_file", 1);
 }
 
 #[test]

@@ -2,7 +2,6 @@
 
 use std::{
     io::{self, ErrorKind},
-    net::SocketAddr,
     time::Duration,
 };
 
@@ -10,7 +9,7 @@ use client::{ApiRequest, Client, ClientSettings};
 use config::{Address, Bind, ListenerStanza};
 use plugin_api::Op;
 use serde_json::Value;
-use tokio::{net::TcpSocket, task::spawn_blocking};
+use tokio::task::spawn_blocking;
 
 use super::{Checked, Outcome, TIMEOUT, limit, system};
 
@@ -86,21 +85,9 @@ pub(super) fn repeated(listeners: &[ListenerStanza], has_cluster_port: bool) -> 
     None
 }
 
-/// Binds the first possible IP address of a host, as a listener does. The socket never listens, so
-/// it does not disturb a server that starts at the same time.
 async fn bind(address: &Address) -> io::Result<()> {
     let address = address.clone();
-    let resolved = spawn_blocking(move || address.resolve()).await?;
-    let open = |address: SocketAddr| {
-        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-        socket.set_reuseaddr(true)?;
-        socket.bind(address)
-    };
-    let mut result = Err(ErrorKind::NotFound.into());
-    for candidate in resolved.map_err(|_| ErrorKind::NotFound)? {
-        result = result.or_else(|_| open(candidate));
-    }
-    result
+    spawn_blocking(move || server::startup::try_bind(&address)).await?
 }
 
 fn refusal(address: &Address, error: &io::Error) -> Outcome {

@@ -7,7 +7,7 @@ use std::{
 
 use config::{Config, LoadedConfig, Pem};
 use plugin_host::Catalog;
-use server::{join, listeners, providers::properties, reload, seals, setup};
+use server::{join, listeners, providers::properties, reload, seals, setup, startup::Requirement};
 
 use super::{Checked, Outcome, Status, address, certificate, disk, limit, provider, system};
 
@@ -124,6 +124,7 @@ pub fn diagnose(options: &DiagnoseOptions, on_start: &dyn Fn(Check)) -> Vec<Find
         run.providers(&catalog, &config);
     }
     run.listeners(&config);
+    Requirement::ALL.into_iter().for_each(|it| run.requirement(it, &config));
     run.findings
 }
 
@@ -163,6 +164,28 @@ impl Run<'_> {
             Err(problem) => problem,
         });
         value
+    }
+
+    /// Adds a failure for a requirement of a start that the more detailed checks have not covered.
+    fn requirement(&mut self, requirement: Requirement, config: &Config) {
+        let check = match requirement {
+            Requirement::Settings => Check::Cluster,
+            Requirement::Plugins => Check::Plugins,
+            Requirement::Listeners => Check::Tls,
+            Requirement::Outputs => Check::System,
+        };
+        let covers = |it: &Finding| {
+            it.outcome.is_failure() || (it.check == check && it.outcome.status != Status::Ok)
+        };
+        if self.findings.iter().any(covers) {
+            return;
+        }
+
+        let config = config.clone();
+        let step = move |_| async move { requirement.check(&config).map_err(Outcome::failure) };
+        if let Err(failure) = limit::within("a disk", limit::TIMEOUT, step) {
+            self.check(check, || failure);
+        }
     }
 
     fn system(&mut self, config: &Config) {

@@ -10,7 +10,7 @@ use server::criteria::local_folder;
 use server::{
     ProviderInfo, plugins,
     providers::{provider_name, remedy},
-    setup::{address_problem, storage_problem},
+    setup::lock_problem,
 };
 
 use super::{Checked, Outcome, TIMEOUT, disk, limit};
@@ -113,7 +113,7 @@ async fn use_storage(
     storage.health(op).await.map_err(failed)?;
     let is_initialized = storage.get(op, KEYRING).await.map_err(failed)?.is_some();
     if (own_lock.is_some() || config.ha_storage.is_some())
-        && let Some(problem) = storage_problem(&storage.capabilities()).or(address_problem(config))
+        && let Some(problem) = lock_problem(config, &storage.capabilities())
     {
         return Err(Outcome::failure(problem));
     }

@@ -20,6 +20,16 @@ impl Node {
         self.facts.observed.replace(source, found);
     }
 
+    /// Starts the proofs of the seals in use, because their files may have changed.
+    pub fn doubt_seals(&self) {
+        self.facts.protection.doubt();
+    }
+
+    /// Returns a copy of the entries that an unseal reads.
+    pub async fn stored_keys(&self) -> logical::Result<seal::StoredKeys> {
+        self.seal_proofs.stored_keys().await
+    }
+
     /// Records whether the cluster refuses to renew this node's certificate.
     pub fn set_renewal_refused(&self, is_refused: bool) {
         let found = is_refused.then(|| Fault::RENEWAL_REFUSED.because(NO_RENEWAL));

@@ -1,18 +1,19 @@
 //! Proves that a seal could unseal: it unwraps the stored root key, which opens the stored keyring.
 //!
 //! A test with a new secret also passes with a key that someone has replaced. So a proof takes the
-//! steps of a real unseal, on a copy of the stored entries.
+//! steps of a real unseal, on a copy of the stored entries, with a new instance of the provider.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use barrier::Barrier;
-use crypto::{Secret, sha256};
+use crypto::{RootKey, Secret, sha256};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use jiff::Timestamp;
+use plugin_api::{ErrorKind, SealStatus};
 
 use super::{Protection, open::open_record};
 use crate::{
-    Error, Result, SealName, StoredKeys,
+    AutoSeal, Error, Result, SealName, StoredKeys,
     health::Health,
     records::{OTHERS, ROOT_KEY, Record, Records},
     seal_key,
@@ -70,21 +71,51 @@ impl Protection {
     /// Returns whether the seal has opened the keys.
     pub async fn prove(&self, seal: &SealName, keys: &StoredKeys, barrier: &Barrier) -> bool {
         let Some((health, _)) = self.watched().remove(seal) else { return true };
-        let mut failure =
-            self.open_copy(seal, keys, barrier).await.err().map(|error| match error {
-                Error::Seal(error) => error.message,
-                error => error.to_string(),
-            });
+        let failure = self.try_seal(seal, keys, barrier).await.err().map(|error| match error {
+            Error::Seal(error) => error.message,
+            error => error.to_string(),
+        });
+
         let has_passed = failure.is_none();
-        let provider = self.providers().into_iter().find(|(name, _)| has_passed && name == seal);
-        if let Some((_, provider)) = provider {
-            // After a rewrap on another node, this one need not wait for its next test.
-            provider.test_again().await;
-            // A provider that has its key in memory knows whether the next start would find it.
-            failure = provider.status().await.ok().filter(|it| !it.healthy).map(|it| it.detail);
-        }
         health.note_proof(failure);
         has_passed
+    }
+
+    async fn try_seal(&self, seal: &SealName, keys: &StoredKeys, barrier: &Barrier) -> Result<()> {
+        let Some((_, running)) = self.providers().into_iter().find(|(name, _)| name == seal) else {
+            return self.open_copy(seal, None, keys, barrier).await.map(drop);
+        };
+        let fresh = running.opened_anew().await?;
+        self.open_copy(seal, fresh.as_ref(), keys, barrier).await?;
+
+        // After a rewrap on another node, this one need not wait for its next test.
+        running.test_again().await;
+
+        // An instance that has its key in memory may know whether the next start would find it.
+        if fresh.is_none()
+            && let Ok(SealStatus { healthy: false, detail, .. }) = running.status().await
+        {
+            return Err(Error::Seal(plugin_api::Error::new(ErrorKind::Unavailable, detail)));
+        }
+        Ok(())
+    }
+
+    /// Fails if a server that starts with these seals could not unseal the keys, even with the help
+    /// of the key holders.
+    pub async fn try_start(self, keys: &StoredKeys) -> Result<()> {
+        self.load(keys.to_storage().await?.as_ref()).await?;
+        let Some(records) = self.records() else { return Ok(()) };
+
+        let opened = match self.is_migrating() {
+            true if records.main.is_shamir() => return Ok(()),
+            true => self.open_main(&records).await,
+            false => self.open(&records).await,
+        };
+        match opened {
+            Ok(unsealed) => open_keyring(keys, &unsealed.root_key).await,
+            Err(Error::NotAuto) => Ok(()),
+            Err(error) => Err(error),
+        }
     }
 
     /// Checks that one seal opens the keys without emergency keys. They may come from a snapshot.
@@ -94,7 +125,7 @@ impl Protection {
         let mut seals: Vec<_> = self.providers().into_iter().map(|(name, _)| name).collect();
         seals.extend(self.records().filter(|it| it.main.is_shamir()).map(|it| it.main.name()));
         let mut running: FuturesUnordered<_> =
-            seals.iter().map(|seal| self.open_copy(seal, keys, barrier)).collect();
+            seals.iter().map(|seal| self.open_copy(seal, None, keys, barrier)).collect();
         let mut result = Ok(());
         while let Some(opened) = running.next().await {
             match opened {
@@ -107,14 +138,21 @@ impl Protection {
     }
 
     /// Unseals a copy of the keys with one seal. Returns `false` if that cannot be tried: the seal
-    /// has no record yet, or the server does not know its unseal key.
-    async fn open_copy(&self, seal: &SealName, keys: &StoredKeys, own: &Barrier) -> Result<bool> {
+    /// has no record yet, or the server does not know its unseal key. `fresh` replaces the running
+    /// instance of the provider.
+    async fn open_copy(
+        &self,
+        seal: &SealName,
+        fresh: Option<&AutoSeal>,
+        keys: &StoredKeys,
+        own: &Barrier,
+    ) -> Result<bool> {
         let (seals, records) = (self.configuration(), self.intact_records(keys).await?);
         let configured = seals.enabled().find(|it| it.name == *seal);
         let root_key = match configured.and_then(|it| Some((it, it.provider.as_ref()?))) {
             Some((configured, provider)) => {
                 let Some(record) = seals.record(&records, configured) else { return Ok(false) };
-                open_record(&records, provider, record).await?.root_key
+                open_record(&records, fresh.unwrap_or(provider), record).await?.root_key
             }
             None => {
                 let Ok(record) = records.find(seal) else { return Ok(false) };
@@ -125,9 +163,7 @@ impl Protection {
                 record.open_shamir(&key).map_err(damaged)?
             }
         };
-        // The barrier's own errors advise a restore, which a running node does not need.
-        let damaged = |_| Error::corrupt("core/keyring", "the stored root key does not open it");
-        Barrier::open(keys.to_storage().await?, &root_key).await.map_err(damaged)?;
+        open_keyring(keys, &root_key).await?;
         Ok(true)
     }
 
@@ -182,4 +218,10 @@ impl Protection {
         }
         all
     }
+}
+
+async fn open_keyring(keys: &StoredKeys, root_key: &RootKey) -> Result<()> {
+    // The barrier's own errors advise a restore, which a running node does not need.
+    let damaged = |_| Error::corrupt("core/keyring", "the stored root key does not open it");
+    Barrier::open(keys.to_storage().await?, root_key).await.map(drop).map_err(damaged)
 }

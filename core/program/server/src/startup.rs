@@ -1,0 +1,174 @@
+//! The steps of a start that have no effect, for the server, its health and `operator diagnose`.
+//!
+//! A start gets what it only reads from [`Prepared`]. Each step with an effect, such as loading a
+//! plugin, has a [`Requirement`] that runs its code up to that effect.
+
+pub(crate) mod files;
+pub(crate) mod health;
+mod rehearsal;
+mod storage;
+
+use std::{io, net::SocketAddr, path::Path, sync::Arc};
+
+use api::{Listener, ListenerSettings};
+use cluster::PeerTransport;
+use config::{Address, Bind, Config};
+use external::ExternalPlugins;
+use node::JoinSettings;
+use plugin_host::PluginSpec;
+use rustix::fs::{Access, access};
+use tokio::net::TcpSocket;
+
+use crate::{Error, Result, join, key_vault, listeners, plugins, seals, setup};
+
+/// What a start derives from its configuration before it opens a provider.
+pub(crate) struct Prepared {
+    /// The transport of a clustered storage.
+    pub(crate) peers: Option<Arc<PeerTransport>>,
+    pub(crate) programs: ExternalPlugins,
+    pub(crate) join: JoinSettings,
+}
+
+impl Prepared {
+    pub(crate) fn read(config: &Config) -> Result<Self> {
+        seals::names(config)?;
+        Ok(Self {
+            peers: listeners::peer_transport(config)?,
+            programs: plugins::external(config)?,
+            join: join::settings(config)?,
+        })
+    }
+}
+
+/// Something that a start needs besides its providers.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Requirement {
+    /// The settings that the parser does not check.
+    Settings,
+    /// The files, checksums and grants of the provider plugins.
+    Plugins,
+    /// The TLS files and the settings of the listeners.
+    Listeners,
+    /// The audit devices and the PID file.
+    Outputs,
+}
+
+impl Requirement {
+    /// All requirements.
+    pub const ALL: [Self; 4] = [Self::Settings, Self::Plugins, Self::Listeners, Self::Outputs];
+
+    /// Returns the error that a start would meet. Blocks the thread, and runs no plugin.
+    pub fn check(self, config: &Config) -> Result {
+        match self {
+            Self::Settings => Prepared::read(config).map(drop),
+            Self::Plugins => check_plugins(config),
+            Self::Listeners => check_listeners(config),
+            Self::Outputs => check_outputs(config),
+        }
+    }
+}
+
+fn check_plugins(config: &Config) -> Result {
+    for spec in plugins::specs(config)? {
+        // The check would create the directory of the cache.
+        let spec = PluginSpec { code_cache: None, ..spec };
+        if let Some(source) = plugin_host::check_file(&spec).into_iter().next() {
+            let PluginSpec { kind, name, path, .. } = spec;
+            return Err(Error::of(plugin_host::Error::Load { kind, name, path, source }));
+        }
+    }
+
+    for (program, checked) in external::check_seals(config).map_err(Error::new)? {
+        if config.seals.iter().any(|seal| seal.stanza.label == program.name) {
+            checked.map_err(Error::new)?;
+        }
+    }
+    Ok(())
+}
+
+fn check_listeners(config: &Config) -> Result {
+    for stanza in &config.listeners {
+        let mut settings = ListenerSettings::from(stanza);
+        let needs_download =
+            stanza.key_vault.as_ref().is_some_and(|it| key_vault::cached(it).is_none());
+        if needs_download || files::of_listener(stanza).iter().any(|it| files::is_pipe(it)) {
+            settings.tls = None;
+        }
+
+        Listener::check(&settings)
+            .map_err(|error| Error::at(&stanza.location, format!("listener: {error}")))?;
+    }
+    Ok(())
+}
+
+fn check_outputs(config: &Config) -> Result {
+    if let Some(path) = &config.pid_file {
+        check_writable("the pid_file", path, 1)?;
+    }
+
+    for stanza in &config.audit {
+        let file = setup::declared_device(stanza).inspect();
+        let file = file.map_err(|error| Error::new(format!("audit {:?}: {error}", stanza.path)))?;
+        file.map_or(Ok(()), |path| check_writable("the audit file", &path, usize::MAX))?;
+    }
+    Ok(())
+}
+
+/// Fails unless a file can be written. The writer creates up to `levels` parts of its path.
+fn check_writable(name: &str, path: &Path, levels: usize) -> Result {
+    let absolute = std::path::absolute(path).unwrap_or_default();
+    let candidates = absolute.ancestors().take(levels.saturating_add(1));
+    let mut results = candidates.map(|it| access(it, Access::WRITE_OK).map_err(io::Error::from));
+
+    let is_missing = |error: &io::Error| error.kind() == io::ErrorKind::NotFound;
+    let problem = match results.find(|result| !result.as_ref().is_err_and(is_missing)) {
+        _ if path.is_dir() => "it is a directory".to_owned(),
+        None => "its directory does not exist".to_owned(),
+        Some(Err(error)) => error.to_string(),
+        Some(Ok(())) => return Ok(()),
+    };
+    Err(Error::new(format!("cannot write {name} {}: {problem}", path.display())))
+}
+
+/// Fails if a listener could not bind its address after the end of the server that runs with `started`.
+fn check_addresses(config: &Config, started: &Config) -> Result {
+    if config.listeners.is_empty() && !started.listeners.is_empty() {
+        return Err(Error::new("the configuration has no listener"));
+    }
+
+    let is_own = |port: u16| {
+        started.listeners.iter().any(|it| {
+            matches!(&it.bind, Bind::Tcp(own) if own.port == port)
+                || it.cluster_address.as_ref().is_some_and(|own| own.port == port)
+        })
+    };
+
+    for stanza in &config.listeners {
+        match &stanza.bind {
+            Bind::Unix(socket) => check_writable("the socket", &socket.path, 1)?,
+            Bind::Tcp(address) => {
+                let port = if is_own(address.port) { 0 } else { address.port };
+                try_bind(&Address { port, ..address.clone() }).map_err(|error| {
+                    Error::at(&stanza.location, format!("cannot listen on {address}: {error}"))
+                })?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Binds the first possible IP address of a host, as a listener does. The socket never listens, so
+/// it does not disturb a server that starts at the same time. Blocks the thread.
+pub fn try_bind(address: &Address) -> io::Result<()> {
+    let open = |address: SocketAddr| {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        socket.set_reuseaddr(true)?;
+        socket.bind(address)
+    };
+
+    let mut result = Err(io::ErrorKind::NotFound.into());
+    for candidate in address.resolve().map_err(|_| io::ErrorKind::NotFound)? {
+        result = result.or_else(|_| open(candidate));
+    }
+    result
+}

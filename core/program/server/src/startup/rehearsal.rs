@@ -1,0 +1,148 @@
+//! Takes the steps of a start beside the running server, without applying anything.
+
+use std::{path::PathBuf, sync::Arc, time::Duration};
+
+use config::{Config, ProgramStanza, SealStanza, Stanza};
+use node::Node;
+use plugin_api::Storage;
+use plugin_host::{Catalog, PluginSpec, ProviderKind, Runtime};
+use seal::Protection;
+use tokio::time::timeout;
+
+use super::{Requirement, check_addresses, files, storage::Directories};
+use crate::{
+    Error, plugins,
+    providers::{open_error, provider_name},
+    seals,
+};
+
+/// Time limit for the storage, and for the seals.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The running server whose start is rehearsed.
+pub(super) struct Rehearsal {
+    /// The paths of `-config`.
+    pub(super) paths: Vec<PathBuf>,
+    /// The providers that are linked into the program.
+    pub(super) providers: Catalog,
+    pub(super) started: Config,
+    pub(super) directories: Directories,
+    pub(super) node: Arc<Node>,
+    pub(super) plugins: Arc<Runtime>,
+    pub(super) storage: Arc<dyn Storage>,
+}
+
+/// The reason why a step has not passed.
+pub(super) enum Finding {
+    Failure(String),
+    /// The step would have an effect, such as running new code.
+    Untested(String),
+}
+
+pub(super) type Step = Result<(), Finding>;
+
+impl From<Error> for Finding {
+    fn from(error: Error) -> Self {
+        Self::Failure(error.to_string())
+    }
+}
+
+impl Finding {
+    pub(super) fn not_applied(Stanza { location, label, .. }: &Stanza) -> Self {
+        Self::Untested(format!(
+            "{location}: only a reload or a start can try the changes of \"{label}\"; send SIGHUP, \
+             or run \"strongroom operator diagnose\""
+        ))
+    }
+}
+
+impl Rehearsal {
+    /// Returns what would keep a server with `config` from serving. Blocks the thread.
+    pub(super) async fn run(&self, config: &Config, applied: &Config) -> Vec<Finding> {
+        let checked = Requirement::ALL.into_iter().try_for_each(|it| it.check(config));
+        if let Err(error) = checked.and_then(|()| check_addresses(config, &self.started)) {
+            return vec![error.into()];
+        }
+
+        let (storage, seals) = tokio::join!(
+            timeout(TIMEOUT, self.try_storage(config, applied)),
+            timeout(TIMEOUT, self.try_seals(config, applied)),
+        );
+        let late =
+            |what| Err(Finding::Untested(format!("{what} does not answer; check its service")));
+        let steps = [
+            storage.unwrap_or_else(|_| late("the storage")),
+            seals.unwrap_or_else(|_| late("a seal")),
+        ];
+        steps.into_iter().filter_map(Result::err).collect()
+    }
+
+    /// Fails unless a start would open a stanza with the code and the grants that are loaded now.
+    pub(super) fn check_loaded(
+        &self,
+        config: &Config,
+        applied: &Config,
+        kind: ProviderKind,
+        stanza: &Stanza,
+    ) -> Step {
+        let name = provider_name(&stanza.label);
+        let is_seal = kind == ProviderKind::Seal;
+
+        // A storage plugin may also serve as the HA lock.
+        let is_meant =
+            |it: &&PluginSpec| it.name == name && (it.kind == ProviderKind::Seal) == is_seal;
+        let code = |it: &PluginSpec| (it.sha256, it.grants.clone());
+        let wanted = plugins::specs(config)?.iter().find(is_meant).map(code);
+        let loaded =
+            self.plugins.catalog().loaded().iter().map(|it| &it.0).find(is_meant).map(code);
+
+        let program = |config: &Config| {
+            let found =
+                config.programs.iter().find(|it| is_seal && it.kind == "kms" && it.name == name);
+            found.map(|it| ProgramStanza { location: stanza.location.clone(), ..it.clone() })
+        };
+        if wanted.is_none() && program(config).is_none() {
+            self.providers.find(kind, name).map_err(|error| open_error(stanza, &error))?;
+        }
+
+        let is_loaded = wanted == loaded && program(config) == program(applied);
+        if is_loaded { Ok(()) } else { Err(Finding::not_applied(stanza)) }
+    }
+
+    /// Opens the seals anew, and unwraps the stored root key.
+    async fn try_seals(&self, config: &Config, applied: &Config) -> Step {
+        let with_provider = || config.seals.iter().filter(|it| it.stanza.label != seal::SHAMIR);
+        with_provider().try_for_each(|it| {
+            self.check_loaded(config, applied, ProviderKind::Seal, &it.stanza)
+        })?;
+
+        let key = |it: &SealStanza| {
+            (it.name.clone(), it.disabled, it.stanza.label.clone(), it.stanza.flat())
+        };
+        let is_applied = config.seals.iter().map(key).eq(applied.seals.iter().map(key));
+        let can_open =
+            |it: &&SealStanza| it.health_checks.is_some() && files::can_open_again(&it.stanza);
+
+        // The node's proofs open the enabled seals in use anew, so this would double the KMS calls.
+        if is_applied && with_provider().any(|it| !it.disabled) {
+            for disabled in with_provider().filter(|it| it.disabled).filter(can_open) {
+                seals::open_one(&self.plugins, disabled).await?;
+            }
+            return Ok(());
+        }
+        if let Some(seal) = with_provider().find(|it| !can_open(it)) {
+            return if is_applied { Ok(()) } else { Err(Finding::not_applied(&seal.stanza)) };
+        }
+
+        let protection = Protection::new(seals::open(&self.plugins, config).await?);
+        if config.witness {
+            return Ok(());
+        }
+        // Other conditions report a storage that fails.
+        let Ok(keys) = self.node.stored_keys().await else { return Ok(()) };
+        let unsealed = protection.try_start(&keys).await;
+        unsealed.map_err(|error| {
+            Finding::Failure(format!("the configured seals cannot unseal: {error}"))
+        })
+    }
+}
