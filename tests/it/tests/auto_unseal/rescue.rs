@@ -213,6 +213,27 @@ async fn unseal_keys_stay_valid_and_schedules_save_again_after_a_rewrap() {
     lab.server.unseal(&keys).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_stays_retired_after_a_restore() {
+    let mut lab = Lab::start(&static_seal(&"07".repeat(32)), Vec::new()).await;
+    let original = fs::read_to_string(lab.server.config()).unwrap();
+    let configure = |lab: &Lab, id: &str| {
+        let text = original.replace("_id = \"a\"", &format!("_id = \"{id}\""));
+        fs::write(lab.server.config(), text).unwrap();
+    };
+    lab.operator("raft snapshot save old.snap", 0, "");
+    for id in ["second", "third"] {
+        configure(&lab, id);
+        lab.restart().await;
+        lab.operator("seals rewrap", 0, "Success!");
+    }
+
+    lab.operator("raft snapshot restore -force old.snap", 0, "");
+    configure(&lab, "second");
+    lab.restart().await;
+    lab.server.logged("the seal has the retired key").await;
+}
+
 fn static_seal(key: &str) -> String {
     format!("seal \"static\" {{\n current_key_id = \"a\"\n current_key = \"{key}\"\n}}\n")
 }

@@ -180,13 +180,7 @@ impl Rounds {
             Some(active) if depth > Depth::Routine => Box::pin(default_issuer(active)).await,
             _ => before.default_issuer.clone(),
         };
-        let found = match &outcomes {
-            Ok(outcomes) => summarize(outcomes),
-            Err(error) => Profile {
-                untried: Some(format!("the node cannot read its mounts: {error}")),
-                ..Profile::default()
-            },
-        };
+        let found = outcomes.as_deref().map_or_else(untried, summarize);
         let results = Profile { default_issuer, asked: before.asked, answered, ..found }.bounded();
         let (mut progress, is_new) = (self.facts.probes.lock(), results != before);
         progress.results = results;
@@ -259,6 +253,11 @@ async fn has_data(active: &Active) -> bool {
         }
     }
     true
+}
+
+fn untried(error: &Error) -> Profile {
+    let untried = Some(format!("the node cannot read its mounts: {error}"));
+    Profile { untried, ..Profile::default() }
 }
 
 fn summarize(outcomes: &[Outcome]) -> Profile {
