@@ -97,6 +97,8 @@ mod pki_revocation;
 #[cfg(test)]
 mod plugin;
 #[cfg(test)]
+mod procedures;
+#[cfg(test)]
 mod recovery;
 #[cfg(test)]
 mod replication;

@@ -59,3 +59,8 @@ pub fn gateway() -> PathBuf {
 pub fn storage_file() -> PathBuf {
     build::provider_library("storage-file")
 }
+
+/// Builds the transit seal that contacts its KMS when it opens.
+pub fn transit_tcp() -> PathBuf {
+    build::library("tests/components/transit-tcp")
+}

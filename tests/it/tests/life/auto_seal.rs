@@ -32,19 +32,6 @@ async fn start_server() -> (TestServer, Client, InitResult) {
 }
 
 #[tokio::test]
-async fn a_server_with_an_auto_seal_unseals_itself() {
-    let (mut server, root, _keys) = start_server().await;
-    for _ in 0..2 {
-        server.restart().await;
-        server.active().await;
-        assert_eq!(data(&root, "kv/a").await, json!({"n": 1}));
-    }
-    server.kill_and_restart().await;
-    server.active().await;
-    assert_eq!(data(&root, "kv/a").await, json!({"n": 1}));
-}
-
-#[tokio::test]
 async fn a_server_that_was_sealed_by_hand_stays_sealed() {
     let (mut server, root, keys) = start_server().await;
     root.write("sys/seal", &json!({})).await.unwrap();

@@ -71,59 +71,6 @@ impl Fixture {
 }
 
 #[tokio::test]
-async fn seals_are_added_replaced_and_migrated() {
-    let first = stanza("first", '1', "");
-    let server = TestServer::with_config(&format!("{first}{FILE}")).await;
-    let keys = server.client(None).init(&one_recovery_key()).await.unwrap();
-    server.active().await;
-    let root = server.client(Some(&keys.root_token));
-    mount_kv(&root).await;
-    root.write("kv/a", &json!({"n": 1})).await.unwrap();
-    let rest = fs::read_to_string(server.config()).unwrap().replace(&first, "");
-    let mut server = Fixture { server, root, token: keys.root_token, rest };
-    let create = ["operator", "seals", "create", "-n=1", "-t=1", "-format=json", "emergency"];
-    let created = server.run(&create);
-    let emergency = created["data"]["keys_base64"][0].as_str().unwrap().to_owned();
-
-    // The key of the first seal is lost.
-    server.configure(&[stanza("second", '2', "")]);
-    server.server.restart().await;
-    server.server.logged("auto unseal failed, retrying").await;
-    let start = std::time::Instant::now();
-    let state = server.run(&["operator", "unseal", "-format=json", "-seal=emergency", &emergency]);
-    let has_timed_out = start.elapsed().as_secs() >= 3;
-    assert!(has_timed_out || !state.to_string().contains("does not work"), "{state}");
-    server.server.active().await;
-    server.has_seals(&["second", "emergency"]).await;
-    server.restart().await;
-
-    // SIGHUP adds and removes seals.
-    server.configure(&[stanza("second", '2', ""), stanza("third", '3', "")]);
-    server.server.reload().await;
-    server.has_seals(&["second", "emergency", "third"]).await;
-    server.configure(&[stanza("third", '3', "")]);
-    server.server.reload().await;
-    server.has_seals(&["third", "emergency"]).await;
-    server.restart().await;
-    server.run(&["operator", "seals", "delete", "emergency"]);
-    server.has_seals(&["third"]).await;
-
-    // The recovery key becomes the unseal key.
-    server.configure(&[stanza("third", '3', " disabled = \"true\"\n")]);
-    server.server.restart().await;
-    let status = server.server.client(None).seal_status().await.unwrap();
-    assert!(status.sealed);
-    server.run(&["operator", "unseal", "-migrate", &keys.recovery_keys[0]]);
-    server.server.active().await;
-    server.has_seals(&["shamir"]).await;
-    server.configure(&[]);
-    server.server.restart().await;
-    server.run(&["operator", "unseal", &keys.recovery_keys[0]]);
-    server.server.active().await;
-    assert_eq!(data(&server.root, "kv/a").await, json!({"n": 1}));
-}
-
-#[tokio::test]
 async fn unnamed_seals_of_one_type_are_migrated_repeatedly() {
     let unnamed = |digit: char, settings: &str| {
         stanza(&digit.to_string(), digit, settings).replace(&format!("name = \"{digit}\""), "")
