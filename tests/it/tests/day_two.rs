@@ -17,6 +17,7 @@ mod keys;
 mod kms;
 mod members;
 mod neighbor;
+mod next_start;
 mod node;
 mod providers;
 mod roles;
@@ -46,7 +47,7 @@ use self::{
     site::{EAST, Site, WEST},
     slips::Slips,
 };
-use crate::support::binary;
+use crate::{procedures::form::Form, support::binary};
 
 /// Time for each awaited event. It is also the longest time for which a report may be wrong.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -86,12 +87,20 @@ const STEPS: [Step; 23] = [
     SLIP,
 ];
 /// The steps that only the long drill has. With these slips, 100 steps include each kind of slip.
-const LONG_STEPS: [Step; 5] =
-    [("drift", Drill::drift), ("move", Drill::move_and_return), SLIP, SLIP, SLIP];
+const LONG_STEPS: [Step; 6] = [
+    ("drift", Drill::drift),
+    ("move", Drill::move_and_return),
+    ("next-start", Drill::endanger_next_start),
+    SLIP,
+    SLIP,
+    SLIP,
+];
 /// The steps that need a file system of their own.
 const STEPS_WITH_MOUNTS: [&str; 2] = ["full-disk", "power"];
 /// The steps that run before the upgrade. The earlier release fails in most of the others.
 const STEPS_BEFORE_UPGRADE: [&str; 4] = ["rekey", "rotate", "switch", "kill"];
+/// The form of the transit seals, by the remainder of the seed.
+const FORMS: [Form; 3] = [Form::Bundled, Form::Native, Form::Wasm];
 /// A seed whose first steps are quick and include a slip with an undo, with or without mounts.
 const SHORT_SEED: u64 = 753_395;
 
@@ -160,6 +169,10 @@ struct Drill {
 
 impl Drill {
     fn start(seed: u64, program: &Path, logs: &Path, is_long: bool) -> Self {
+        let form = FORMS[seed as usize % FORMS.len()];
+        println!("form of the transit seals: {form:?}");
+        let kms = Kms::start(form);
+
         let mut random = Random::new(!seed);
         let database = postgresql::Server::start().unwrap();
         let west = Site::west(program, logs, &mut random);
@@ -167,7 +180,7 @@ impl Drill {
         clients::prepare(&west, &database);
         roles::link(&west, &mut east);
         let clients = Clients::start(west.clients(&[]), seed);
-        let (sites, backups, kms) = ([west, east], [None, None], Kms::start());
+        let sites = [west, east];
         let (primary, answers) = (WEST, Answers::of(&sites[WEST]));
         let slips = Slips::default();
         let mut drill = Self {
@@ -175,7 +188,7 @@ impl Drill {
             sites,
             slips,
             primary,
-            backups,
+            backups: [None, None],
             database,
             kms,
             random,

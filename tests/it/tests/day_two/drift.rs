@@ -16,6 +16,7 @@ use crate::external::{PROBE, program};
 
 /// The path and the digest of an external plugin that is built with Vault's SDK.
 static PLUGIN: LazyLock<(PathBuf, String)> = LazyLock::new(|| program(PROBE));
+const PLUGIN_STANZA: &str = "plugin \"secret\"";
 const PLUGIN_MOUNT: &str = "external/";
 /// The path of an audit device that writes to the `audit_directory`.
 const AUDIT_DEVICE: &str = "second/";
@@ -50,7 +51,7 @@ impl Loss {
     fn cause(self, node: &Node) {
         match self {
             Self::PluginBinary => fs::remove_file(node.plugin()).unwrap(),
-            Self::PluginStanza => drop(node.replace_stanzas("plugin", "")),
+            Self::PluginStanza => drop(node.replace_stanzas(PLUGIN_STANZA, "")),
             Self::AuditDirectory => {
                 // The node would create its log again while the directory is being deleted.
                 let moved = node.machine.home().join("lost");
@@ -206,7 +207,7 @@ impl Node {
         let (directory, log) = (self.audit_directory(), self.machine.dir.join("audit.log"));
         fs::create_dir_all(&directory).unwrap();
         let body = format!(" path = {plugin:?}\n sha256 = {digest:?}");
-        self.replace_stanzas("plugin", &format!("plugin \"secret\" \"probe\" {{\n{body}\n}}"));
+        self.replace_stanzas(PLUGIN_STANZA, &format!("{PLUGIN_STANZA} \"probe\" {{\n{body}\n}}"));
         let body = format!(" options {{ file_path = {log:?} }}");
         self.replace_stanzas("audit", &format!("audit \"file\" \"file\" {{\n{body}\n}}"));
         let directory = format!("audit_directory = {directory:?}\n");

@@ -1,6 +1,6 @@
 //! The steps that change keys, seals and certificates, mostly from `docs/seals/`.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, mem, time::Duration};
 
 use client::{ApiRequest, Client, ClientSettings};
 use conformance::Random;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{
     Drill,
-    kms::Kms,
+    kms::{Kms, SealPlugin},
     node::{call, string},
     require,
     site::{Site, WEST},
@@ -27,6 +27,7 @@ pub(super) struct AutoSeal {
     settings: BTreeMap<&'static str, String>,
     /// The name and the value of the setting that the cluster does not give to new nodes.
     secret: (&'static str, String),
+    plugin: Option<SealPlugin>,
 }
 
 impl AutoSeal {
@@ -34,25 +35,28 @@ impl AutoSeal {
         let name = format!("key{}", hex::encode(random.bytes(4)));
         let settings = [("name", name.clone()), ("current_key_id", name.clone())].into();
         let secret = ("current_key", hex::encode(random.bytes(32)));
-        Self { kind: "static", name, settings, secret }
+        Self { kind: "static", name, settings, secret, plugin: None }
     }
 
     /// Creates a key in the KMS, and returns its seal.
     pub(super) fn transit(kms: &Kms, random: &mut Random) -> Self {
         let name = format!("key{}", hex::encode(random.bytes(4)));
         kms.create_key(&name);
-        let settings = BTreeMap::from([
+        let mut settings = BTreeMap::from([
             ("name", name.clone()),
             ("address", kms.url()),
-            ("tls_ca_cert", kms.ca_file().display().to_string()),
             ("mount_path", "transit/".to_owned()),
             ("key_name", name.clone()),
             ("key_id_prefix", name.clone()),
             ("health_check_interval", format!("{CHECK_INTERVAL:?}")),
             ("health_check_interval_unhealthy", format!("{CHECK_INTERVAL:?}")),
         ]);
+        if kms.plugin.is_none() {
+            settings.insert("tls_ca_cert", kms.ca_file().display().to_string());
+        }
+
         let secret = ("token", format!("file://{}", kms.token_file().display()));
-        Self { kind: "transit", name, settings, secret }
+        Self { kind: kms.provider.label, name, settings, secret, plugin: kms.plugin.clone() }
     }
 
     fn any(kms: &Kms, random: &mut Random) -> Self {
@@ -62,12 +66,14 @@ impl AutoSeal {
     /// Returns the flags for the set-up of a first node.
     pub(super) fn flags(&self) -> Vec<String> {
         let flags = self.settings.iter().map(|(key, value)| format!("-seal-setting={key}={value}"));
-        flags.chain([format!("-seal={}", self.kind), self.secret_flag()]).collect()
+        flags.chain([format!("-seal={}", self.kind)]).chain(self.join_flags()).collect()
     }
 
-    /// Returns the flag for the set-up of a further node.
-    pub(super) fn secret_flag(&self) -> String {
-        format!("-seal-setting={}={}", self.secret.0, self.secret.1)
+    /// Returns the flags for the set-up of a further node.
+    pub(super) fn join_flags(&self) -> Vec<String> {
+        let directory = self.plugin.iter().map(|plugin| plugin.directory.display());
+        let flags = directory.map(|directory| format!("-plugin-directory={directory}"));
+        flags.chain([format!("-seal-setting={}={}", self.secret.0, self.secret.1)]).collect()
     }
 
     /// Returns the parameter `seal` of `sys/peers/config`.
@@ -80,10 +86,6 @@ impl AutoSeal {
         let lines: Vec<_> = settings.map(|(key, value)| format!(" {key} = {value:?}")).collect();
         format!("seal {:?} {{\n{}\n {further}\n}}\n", self.kind, lines.join("\n"))
     }
-}
-
-fn stanza(seal: Option<&AutoSeal>, further: &str) -> String {
-    seal.map(|seal| seal.stanza(further)).unwrap_or_default()
 }
 
 impl Drill {
@@ -131,12 +133,12 @@ impl Drill {
         if !works {
             new.secret.1 = format!("file://{}/missing", site.nodes[0].machine.home().display());
         }
-        site.reload_seals(&(old.stanza("") + &new.stanza("priority = 2")));
+        site.reload_seals(&[(&old, ""), (&new, "priority = 2")]);
         if works {
             site.await_seals(&[&old, &new]);
         }
         let kept = if works { new } else { old };
-        site.reload_seals(&kept.stanza(""));
+        site.reload_seals(&[(&kept, "")]);
         site.await_seals(&[&kept]);
         site.seal = Some(kept);
         if index == WEST {
@@ -167,9 +169,12 @@ impl Site {
     }
 
     pub(super) fn migrate_seal(&mut self, new: Option<AutoSeal>) {
-        let (enabled, old_kind) = (stanza(new.as_ref(), ""), self.seal_kind());
-        self.set_seals(&(stanza(self.seal.as_ref(), "disabled = \"true\"") + &enabled));
-        self.seal = new;
+        let old_kind = self.seal_kind();
+        let old = mem::replace(&mut self.seal, new);
+        let disabled = old.iter().map(|seal| (seal, "disabled = \"true\""));
+        let enabled = Vec::from_iter(self.seal.iter().map(|seal| (seal, "")));
+        self.set_seals(&Vec::from_iter(disabled.chain(enabled.clone())));
+
         println!("  from {old_kind} to {}", self.seal_kind());
         self.standbys_first().into_iter().for_each(|node| self.restart(&[node]));
         for node in &self.nodes {
@@ -181,14 +186,18 @@ impl Site {
         self.set_seals(&enabled);
     }
 
-    fn set_seals(&self, stanzas: &str) {
+    /// Writes the stanzas of these seals, each with further settings, and of their plugin.
+    fn set_seals(&self, seals: &[(&AutoSeal, &str)]) {
+        let plugin = seals.iter().find_map(|(seal, _)| seal.plugin.as_ref());
+        let stanzas: String = seals.iter().map(|(seal, further)| seal.stanza(further)).collect();
         for node in &self.nodes {
-            node.replace_stanzas("seal", stanzas);
+            node.replace_stanzas("plugin \"seal\"", plugin.map_or("", |it| &it.stanza));
+            node.replace_stanzas("seal", &stanzas);
         }
     }
 
-    fn reload_seals(&self, stanzas: &str) {
-        self.set_seals(stanzas);
+    fn reload_seals(&self, seals: &[(&AutoSeal, &str)]) {
+        self.set_seals(seals);
         self.nodes.iter().for_each(|node| node.reload());
     }
 

@@ -13,7 +13,10 @@ use super::{
     node::{RUNTIME, call, string},
     replace_file,
 };
-use crate::support::{FILE, TestServer};
+use crate::{
+    procedures::form::{Form, Provider},
+    support::{FILE, TestServer, free_address},
+};
 
 const POLICY: &str = r#"
 path "transit/encrypt/*" { capabilities = ["update"] }
@@ -23,27 +26,69 @@ path "transit/decrypt/*" { capabilities = ["update"] }
 pub(super) struct Kms {
     server: TestServer,
     keys: InitResult,
+    /// The address of a second listener, which has no TLS.
+    plain_address: String,
+    pub(super) provider: Provider,
+    pub(super) plugin: Option<SealPlugin>,
+}
+
+/// The plugin of the transit seals, which all machines share.
+#[derive(Clone, Eq, PartialEq)]
+pub(super) struct SealPlugin {
+    pub(super) directory: PathBuf,
+    pub(super) stanza: String,
 }
 
 impl Kms {
-    pub(super) fn start() -> Self {
+    pub(super) fn start(form: Form) -> Self {
+        let provider = Provider::transit(form);
         let folder = TempDir::new().unwrap();
         write_certificate(folder.path());
-        let kms = RUNTIME.block_on(async {
-            let server = TestServer::secured(folder, FILE).await;
+        let plain_address = free_address();
+        let listener = format!("address = {plain_address:?}\n tls_disable = true");
+        let config = format!("{FILE}listener \"tcp\" {{\n {listener}\n}}\n");
+        let mut kms = RUNTIME.block_on(async {
+            let server = TestServer::secured(folder, &config).await;
             let keys = server.client(None).init(&InitRequest::shamir(1, 1)).await.unwrap();
             server.unseal(&keys).await;
-            Self { server, keys }
+            Self { server, keys, plain_address, provider, plugin: None }
         });
+
         kms.write("sys/mounts/transit", json!({"type": "transit"}));
         kms.write("sys/policies/acl/seal", json!({ "policy": POLICY }));
         kms.publish_token();
         kms.publish_certificate();
+        kms.plugin = kms.install_plugin();
         kms
     }
 
+    /// Copies the plugin to a directory in which `operator setup` finds it, and a step may change it.
+    fn install_plugin(&mut self) -> Option<SealPlugin> {
+        let source = self.provider.file.take()?;
+        let folder = self.server.folder();
+        let directory = folder.join("plugins");
+        let file = directory.join(source.file_name().unwrap());
+        fs::create_dir(&directory).unwrap();
+        fs::copy(source, &file).unwrap();
+
+        let grants = format!(
+            "grant \"tcp\" \"kms\" {{\n  address = {:?}\n  tls = true\n  ca_file = {:?}\n }}\n \
+             grant \"dir\" {folder:?} {{ path = {folder:?} }}",
+            self.server.address(),
+            self.ca_file()
+        );
+        fs::write(file.with_added_extension("grants"), &grants).unwrap();
+        self.provider.file = Some(file);
+        Some(SealPlugin { directory, stanza: self.provider.plugin_stanza(&grants) })
+    }
+
+    /// Reports whether the seals connect with TLS, which the native plugin lacks.
+    pub(super) fn has_tls(&self) -> bool {
+        self.provider.form != Form::Native
+    }
+
     pub(super) fn url(&self) -> String {
-        self.server.url()
+        if self.has_tls() { self.server.url() } else { format!("http://{}", self.plain_address) }
     }
 
     /// Returns the file from which all seals read their token.

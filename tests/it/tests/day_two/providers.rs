@@ -59,7 +59,9 @@ impl Drill {
         site.await_seal_health(true);
 
         self.kms.replace_certificate();
-        site.await_seal_health(false);
+        if self.kms.has_tls() {
+            site.await_seal_health(false);
+        }
         self.kms.publish_certificate();
         site.await_seal_health(true);
 
@@ -80,9 +82,9 @@ impl Drill {
     }
 
     /// Migrates a site to a transit seal unless it has one. Returns the name of the key.
-    fn ensure_transit_seal(&mut self, site: usize) -> String {
+    pub(super) fn ensure_transit_seal(&mut self, site: usize) -> String {
         let site = &mut self.sites[site];
-        if site.seal_kind() != "transit" {
+        if site.seal_kind() != self.kms.provider.label {
             site.migrate_seal(Some(AutoSeal::transit(&self.kms, &mut self.random)));
         }
         // The previous seal still opens the data until a second commit removes it.
@@ -92,7 +94,7 @@ impl Drill {
     }
 
     /// Waits for the retry of a scheduled snapshot that has failed, which comes after a minute.
-    fn await_schedules(&self) {
+    pub(super) fn await_schedules(&self) {
         within(2 * TIMEOUT, || self.sites.iter().try_for_each(Site::require_duties)).unwrap();
     }
 }

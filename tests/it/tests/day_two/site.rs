@@ -163,7 +163,7 @@ impl Site {
         let node = self.new_machine();
         let mut flags = vec![self.join_flag(&[]), format!("-node-id={}", node.id)];
         flags.extend(self.key_flag(&node));
-        flags.extend(self.seal.as_ref().map(AutoSeal::secret_flag));
+        flags.extend(self.seal.iter().flat_map(AutoSeal::join_flags));
         flags.extend(self.store.as_ref().map(Store::flag));
         node.machine.json(&flags.iter().map(String::as_str).collect::<Vec<_>>());
         self.nodes.push(node);
