@@ -52,8 +52,9 @@ async fn check_in(projects: Projects, kind: &str, lang: Lang) {
     let (test, before) = built.test_commands.split_last().unwrap();
     let start_kms = kms.as_ref().map(|_| format!("python3 {}/kms.py &", built.name));
     assert_eq!(before, start_kms.as_slice());
-    let with_reports = "plugin test -ttl=1s -report=r.json -junit=r.xml";
-    let tested = projects.shell(".", &test.replace("plugin test", with_reports));
+    let network = if kms.is_some() { "-address-setting=address" } else { "" };
+    let with_reports = format!("plugin test -ttl=1s -report=r.json -junit=r.xml {network}");
+    let tested = projects.shell(".", &test.replace("plugin test", &with_reports));
     tested.exits(0).prints(&[" passed, ", " 0 failed; class quick, seed "]);
     let report = fs::read_to_string(projects.path("r.json")).unwrap();
     let report: Value = serde_json::from_str(&report).unwrap();

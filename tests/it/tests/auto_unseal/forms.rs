@@ -37,14 +37,23 @@ async fn transit_and_gcpckms_conform_as_native_libraries() {
 async fn a_cloud_seal_conforms_as_a_component() {
     let azure = Kms::azure().await;
     let url = format!("http://{}", azure.link.address());
+    // The suite moves the grant for the vault to its proxy, so the login needs another origin.
+    let login = url.replace("127.0.0.1", "localhost");
     let seal = format!(
-        "seal \"azure-http\" {{\n vault_url = \"{url}\"\n identity_url = \"{url}\"\n \
+        "seal \"azure-http\" {{\n vault_url = \"{url}\"\n identity_url = \"{login}\"\n \
          key_name = \"{}\"\n}}\n",
         super::kms::AZURE_KEY
     );
-    let grant = format!("grant \"http\" \"azure\" {{ origins = [\"{url}\"] }}");
+    let grant = format!("grant \"http\" \"azure\" {{ origins = [\"{url}\", \"{login}\"] }}");
     let component = repository().join("tests/components/seal-azure-http.wasm");
-    conforms(&component, "azure-http", &grant, &seal, &Variables::new(), "-only=K");
+    conforms(
+        &component,
+        "azure-http",
+        &grant,
+        &seal,
+        &Variables::new(),
+        "-address-setting=vault_url",
+    );
 }
 
 /// Builds a seal as a native library, and runs the seal conformance cases on it.
