@@ -172,13 +172,15 @@ async fn a_standby_reports_a_shared_storage_with_other_data() {
     let active = &cluster[number];
     let standby = &cluster[usize::from(number == 0)].server;
     let is_reported = async || {
-        let report = active.root.send(&ApiRequest::get("sys/connectivity")).await.unwrap();
+        let report =
+            active.root.send(&ApiRequest::get("sys/ha-status/connectivity")).await.unwrap();
         report.check().unwrap().text.contains("a restart of this node")
     };
 
     edit(standby, "ha_enabled", "path = \"other/\"\n ha_enabled");
     standby.until("report its storage", async |_| is_reported().await).await;
-    assert_eq!(standby.client(None).health().await.unwrap().status, 429);
+    let health = ApiRequest::get("sys/health").query("standbyok", "true");
+    assert_eq!(standby.client(None).send(&health).await.unwrap().status, 200);
 
     edit(standby, "path = \"other/\"", "request_timeout = \"9s\"");
     standby.until("accept its storage", async |_| !is_reported().await).await;
