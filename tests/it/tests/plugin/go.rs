@@ -160,7 +160,7 @@ impl<'p> MixedServer<'p> {
             self.reload(&[(&trapping, storage)]).await;
         }
         let log = self.reload(&[("probe = \"version 2\"", "probe = \"nil\"")]).await;
-        assert!(log.contains("cannot be opened: the plugin panicked"), "{log}");
+        assert!(log.contains("seal \"key\": the plugin panicked"), "{log}");
         self.reload(&[("probe = \"nil\"", "probe = \"version 2\"")]).await;
     }
 

@@ -67,6 +67,6 @@ async fn another_lock_is_refused_at_the_start_and_at_a_reload() {
 
     let cluster = runtime(frozen(ProviderKind::Storage, "abi-0.4/storage.c")).await;
     cluster.ha_lock("tested", Settings::default()).await.unwrap();
-    let refused = crate::reloading::reload(&cluster, earlier_storage(), Settings::default()).await;
+    let refused = crate::reload::reload(&cluster, earlier_storage(), Settings::default()).await;
     assert!(refused.as_ref().unwrap_err().contains(SINGLE_NODE), "{refused:?}");
 }

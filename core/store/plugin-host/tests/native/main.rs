@@ -10,6 +10,5 @@ mod empty;
 mod fixtures;
 mod refused;
 mod reload;
-mod reloading;
 mod rust;
 mod telemetry;

@@ -8,14 +8,11 @@ use std::{
     },
 };
 
-use plugin_api::{Bytes, Entry, Storage};
+use plugin_api::{Bytes, Entry, Settings, Storage};
 use plugin_host::{Catalog, Change, PluginSpec, ProviderKind, Reload, Runtime};
 use testkit::native::storage_file;
 
-use crate::{
-    fixtures::{everything, op, settings, spec},
-    reloading::reload,
-};
+use crate::fixtures::{everything, op, settings, spec};
 
 fn runtime(spec: &PluginSpec) -> Runtime {
     let mut catalog = Catalog::default();
@@ -31,6 +28,25 @@ fn new_version(kind: ProviderKind, library: &Path, folder: &Path, text: &str) ->
     let path = folder.join(format!("{text}.so"));
     std::fs::write(&path, bytes).unwrap();
     spec(kind, &path)
+}
+
+/// Reloads a plugin and the `storage` or `ha_storage` stanza that uses it. Each refusal is an error.
+pub(crate) async fn reload(
+    runtime: &Runtime,
+    spec: PluginSpec,
+    settings: Settings,
+) -> Result<Change, String> {
+    let mut reload = Reload::new(runtime, Catalog::default());
+    let change = match reload.load(spec.clone()).await {
+        Ok(()) => reload.backend(spec.kind, &spec.name, settings).await,
+        Err(error) => Err(error),
+    };
+    let change = change.map_err(|it| it.to_string()).inspect_err(|why| reload.note_refusal(why))?;
+    reload.commit();
+    match change {
+        Change::Refused(why) => Err(why),
+        change => Ok(change),
+    }
 }
 
 /// Starts a task that writes and reads a storage key until `stop` is set. The task returns the

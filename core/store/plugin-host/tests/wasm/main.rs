@@ -15,8 +15,6 @@ mod languages;
 mod ledger;
 mod refused;
 mod reload;
-#[path = "../native/reloading.rs"]
-mod reloading;
 mod seal;
 mod storage;
 mod tcp_tls;

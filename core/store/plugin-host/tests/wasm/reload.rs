@@ -2,14 +2,11 @@
 
 use std::{path::Path, time::Duration};
 
-use plugin_api::Bytes;
-use plugin_host::{Change, PluginSpec, ProviderKind};
+use plugin_api::{Bytes, Settings};
+use plugin_host::{Change, PluginSpec, ProviderKind, Reload, Runtime};
 use serde_json::{Value, json};
 
-use crate::{
-    fixtures::{component, op, runtime, settings, spec},
-    reloading::reload,
-};
+use crate::fixtures::{component, op, runtime, settings, spec};
 
 /// Writes a copy of a WASM component with another digest. The copy has one more custom section,
 /// which has no effect.
@@ -20,6 +17,12 @@ fn new_version(first: &PluginSpec, folder: &Path) -> PluginSpec {
     std::fs::write(&path, bytes).unwrap();
     let read = spec(first.kind, &path);
     PluginSpec { path, sha256: read.sha256, ..first.clone() }
+}
+
+async fn reload(runtime: &Runtime, spec: PluginSpec, settings: Settings) -> Result<Change, String> {
+    let mut reload = Reload::new(runtime, runtime.catalog());
+    reload.load(spec).await.unwrap();
+    reload.backend(ProviderKind::Storage, "tested", settings).await.map_err(|it| it.to_string())
 }
 
 #[tokio::test(flavor = "multi_thread")]
