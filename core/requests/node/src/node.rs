@@ -246,6 +246,10 @@ impl Node {
         let config = self.facts.protection.authority().filter(|_| initialized);
         let progress = self.facts.protection.progress();
         let is_removed = self.facts.health_state_of(&state) == HealthState::Removed;
+        // On a sealed node, `migration` tells clients to unseal with the option `migrate`.
+        let is_finishing =
+            state.unsealed().is_some() && self.facts.protection.is_finishing_migration();
+
         NodeSealStatus {
             kind,
             initialized,
@@ -256,7 +260,7 @@ impl Node {
             shares: config.as_ref().map_or(0, |config| config.shares),
             progress: progress.entered,
             nonce: progress.nonce,
-            migration: initialized && self.facts.protection.is_migrating(),
+            migration: is_finishing || (initialized && self.facts.protection.is_migrating()),
             cluster: state.cluster(),
             recovery_seal,
             storage_kind: self.facts.settings.storage_kind.clone(),

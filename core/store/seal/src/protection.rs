@@ -214,6 +214,12 @@ impl Protection {
         self.records().is_some_and(|records| has_no_record(&records))
     }
 
+    /// Reports whether the new seal of a migration has its record, but has not replaced the main
+    /// seal yet. A start may still need the stanza of the previous seal.
+    pub fn is_finishing_migration(&self) -> bool {
+        self.records().is_some_and(|records| records.others.iter().any(|it| it.becomes_main))
+    }
+
     /// Returns the loaded configuration of the main seal, or `None` before initialization.
     pub fn config(&self) -> Option<SealConfig> {
         self.records().map(|records| records.main.config.clone())
