@@ -26,7 +26,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The conditions that warn an operator against a restart.
 const CODES: [&str; 3] = ["restart", "restart-untested", "seal"];
 /// The settings whose change replaces the seal of the whole cluster. Other steps do that.
-const SEAL_IDENTITY: [&str; 2] = ["name", "key_id_prefix"];
+const SEAL_IDENTITY: [&str; 3] = ["name", "key_id_prefix", "current_key_id"];
 
 /// A change of one file.
 struct Change {
