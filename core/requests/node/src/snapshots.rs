@@ -7,7 +7,8 @@
 //! data first, and `losses` warns of the keys and credentials that stop working.
 //!
 //! `schedules` saves automatic snapshots, in a `folder` or in a `bucket`. `key_change` tells when
-//! an extra one is due. `lifecycle::restore` stops the requests for a restore, and loads the new state.
+//! an extra one is due. `control` serves the endpoints.
+//! `lifecycle::restore` stops the requests for a restore, and loads the new state.
 //! `recover` supports the recovery of single objects, and `stopped` the offline restore.
 
 pub(crate) mod archive;

@@ -42,13 +42,30 @@ pub struct SnapshotSchedule {
     pub cloud: CloudSettings,
 }
 
-/// The reason for an automatic snapshot. The name of its file shows it.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+/// The reason for an automatic snapshot. The time in the name of its file shows it, because scripts
+/// and older releases know only one form of name.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum SnapshotKind {
     /// The interval has passed. Only these snapshots count towards `retain`.
     Regular,
     /// The keys or seals have changed. The next snapshot of either kind replaces this one.
     Extra,
+}
+
+impl SnapshotKind {
+    /// Returns the kind of the snapshot that has this time.
+    pub fn of(time: Timestamp) -> Self {
+        if time.subsec_nanosecond() == 999_999_999 { Self::Extra } else { Self::Regular }
+    }
+
+    /// Returns the time of a snapshot that starts now. An extra one gets the last nanosecond of the
+    /// previous second.
+    pub fn time(self, now: Timestamp) -> Timestamp {
+        match self {
+            Self::Regular => now,
+            Self::Extra => Timestamp::new(now.as_second() - 1, 999_999_999).unwrap_or(now),
+        }
+    }
 }
 
 /// The settings of a schedule that a request changes.
@@ -195,39 +212,30 @@ impl SnapshotSchedule {
     pub fn replaced_by(
         &self,
         new: SnapshotKind,
-        older: impl Iterator<Item = (Timestamp, SnapshotKind)>,
-    ) -> Vec<(Timestamp, SnapshotKind)> {
+        older: impl Iterator<Item = Timestamp>,
+    ) -> Vec<Timestamp> {
         let kept = match new {
             SnapshotKind::Regular => self.retain.saturating_sub(1),
             SnapshotKind::Extra => self.retain,
         };
 
         let (mut regular, extra): (Vec<_>, _) =
-            older.partition(|(_, kind)| *kind == SnapshotKind::Regular);
+            older.partition(|time| SnapshotKind::of(*time) == SnapshotKind::Regular);
         regular.sort();
         regular.truncate(regular.len().saturating_sub(kept.try_into().unwrap_or(usize::MAX)));
         [regular, extra].concat()
     }
 
-    /// Returns the name of the file or object for the regular snapshot of this time.
+    /// Returns the name of the file or object for the snapshot of this time.
     pub fn file_name(&self, time: Timestamp) -> String {
-        self.name_of(time, SnapshotKind::Regular)
+        format!("{}-{}.snap", self.file_prefix, time.as_nanosecond())
     }
 
-    /// Returns the name of the file or object for a snapshot. The names sort by time.
-    pub fn name_of(&self, time: Timestamp, kind: SnapshotKind) -> String {
-        let suffix = if kind == SnapshotKind::Extra { "-keys" } else { "" };
-        format!("{}-{}{suffix}.snap", self.file_prefix, time.as_nanosecond())
-    }
-
-    /// Returns the time and the kind for which [`name_of`](Self::name_of) returns this name.
-    pub fn parse_name(&self, name: &str) -> Option<(Timestamp, SnapshotKind)> {
-        let rest = name.strip_prefix(&self.file_prefix)?.strip_prefix('-')?;
+    /// Returns the time of a snapshot, if [`file_name`](Self::file_name) can have created the name.
+    pub fn time_of_file(&self, name: &str) -> Option<Timestamp> {
+        let rest = name.strip_prefix(&self.file_prefix)?;
         // The number has no sign, so that the files of the prefix "a-" do not match the prefix "a".
-        let nanoseconds: u64 = rest.split(['-', '.']).next()?.parse().ok()?;
-        let time = Timestamp::from_nanosecond(nanoseconds.into()).ok()?;
-
-        let mut kinds = [SnapshotKind::Regular, SnapshotKind::Extra].into_iter();
-        Some((time, kinds.find(|kind| self.name_of(time, *kind) == name)?))
+        let time: u64 = rest.strip_prefix('-')?.strip_suffix(".snap")?.parse().ok()?;
+        Timestamp::from_nanosecond(time.into()).ok().filter(|time| self.file_name(*time) == name)
     }
 }

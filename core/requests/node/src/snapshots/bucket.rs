@@ -83,28 +83,27 @@ impl Archives {
         if self.is_in_storage(schedule) == Some(true) {
             tracing::warn!(path_prefix = %schedule.path_prefix, "automatic snapshot: {IN_STORAGE}");
         }
-        let time = active.clock.now();
+        let time = kind.time(active.clock.now());
         let file = snapshot::temporary_file().map_err(super::archive_error)?;
         let file = self.create_snapshot(active, file).await?;
-        let url = bucket.upload(&schedule.name_of(time, kind), file).await?;
+        let url = bucket.upload(&schedule.file_name(time), file).await?;
         Ok(SavedSnapshot { url, time })
     }
 }
 
-/// Deletes the snapshots that the `newest` one of this kind replaces. Objects from before `since`
+/// Deletes the snapshots that the `newest` one replaces. Objects from before `since`
 /// belong to somebody else, such as a Vault server that has used the same names.
 pub(super) async fn delete_old(
     bucket: &dyn SnapshotBucket,
     schedule: &SnapshotSchedule,
     since: Timestamp,
     newest: Timestamp,
-    kind: SnapshotKind,
 ) -> Result<()> {
     let names = bucket.names().await?;
-    let all = names.iter().filter_map(|name| schedule.parse_name(name));
-    let older = all.filter(|(time, _)| (since..newest).contains(time));
-    for (time, kind) in schedule.replaced_by(kind, older) {
-        bucket.delete(&schedule.name_of(time, kind)).await?;
+    let times = names.iter().filter_map(|name| schedule.time_of_file(name));
+    let older = times.filter(|time| (since..newest).contains(time));
+    for time in schedule.replaced_by(SnapshotKind::of(newest), older) {
+        bucket.delete(&schedule.file_name(time)).await?;
     }
     Ok(())
 }

@@ -22,7 +22,6 @@ use crate::active::Active;
 
 pub(super) struct SavedFile {
     pub(super) time: Timestamp,
-    kind: SnapshotKind,
     pub(super) path: PathBuf,
     pub(super) bytes: u64,
 }
@@ -34,7 +33,8 @@ pub(super) async fn newest(
     now: Timestamp,
 ) -> Option<SavedSnapshot> {
     // If the folder cannot be read, the next attempt reports the error.
-    let file = saved_files(schedule, now).await.ok()?.into_iter().rfind(|it| it.kind == kind)?;
+    let files = saved_files(schedule, now).await.ok()?;
+    let file = files.iter().rfind(|file| SnapshotKind::of(file.time) == kind)?;
     Some(SavedSnapshot { url: file.path.display().to_string(), time: file.time })
 }
 
@@ -118,15 +118,38 @@ pub(super) async fn saved_files(
     let mut files = Vec::new();
     let mut folder = fs::read_dir(&schedule.path_prefix).await?;
     while let Some(file) = folder.next_entry().await? {
-        let parsed = file.file_name().to_str().and_then(|name| schedule.parse_name(name));
-        if let Some((time, kind)) = parsed {
-            let bytes = file.metadata().await?.len();
-            files.push(SavedFile { time, kind, path: file.path(), bytes });
+        if let Some(time) = file.file_name().to_str().and_then(|name| schedule.time_of_file(name)) {
+            files.push(SavedFile { time, path: file.path(), bytes: file.metadata().await?.len() });
         }
     }
     files.retain(|file| !is_ahead(file.time, now));
     files.sort_by_key(|file| file.time);
     Ok(files)
+}
+
+/// Returns the files that a new snapshot replaces. Fails if the rest exceeds `local_max_space`.
+fn replaced<'f>(
+    schedule: &SnapshotSchedule,
+    kind: SnapshotKind,
+    older: &'f [SavedFile],
+    new_bytes: u64,
+) -> Result<Vec<&'f SavedFile>> {
+    let times = schedule.replaced_by(kind, older.iter().map(|file| file.time));
+    let (old, kept): (Vec<_>, _) = older.iter().partition(|file| times.contains(&file.time));
+
+    let total = kept.iter().map(|file| file.bytes).sum::<u64>() + new_bytes;
+    if schedule.local_max_space > 0 && total > schedule.local_max_space {
+        let text = format!("local_max_space is too small: {total} bytes are necessary");
+        return Err(Error::invalid(text));
+    }
+    Ok(old)
+}
+
+/// Reports whether the disk can take the next snapshot, which is written before any file is deleted.
+async fn has_room(folder: &Path, bytes: u64) -> bool {
+    let folder = folder.to_owned();
+    let space = spawn_blocking(move || rustix::fs::statvfs(&folder)).await;
+    !matches!(space, Ok(Ok(space)) if space.f_bavail.saturating_mul(space.f_frsize) < bytes)
 }
 
 impl Archives {
@@ -143,28 +166,31 @@ impl Archives {
         let (unfinished, file) = create_unfinished(schedule).await.map_err(failed)?;
         let saved = async {
             // The snapshot must have every change of keys from before its time.
-            let time = active.clock.now();
+            let start = active.clock.now();
             let file = File::from_std(self.create_snapshot(active, file).await?);
             file.sync_all().await.map_err(failed)?;
             let bytes = file.metadata().await.map_err(failed)?.len();
 
-            let older = saved_files(schedule, time).await.map_err(failed)?;
-            let replaced = schedule.replaced_by(kind, older.iter().map(|it| (it.time, it.kind)));
-            let (old, kept): (Vec<_>, _) =
-                older.into_iter().partition(|it| replaced.contains(&(it.time, it.kind)));
-            let total = kept.iter().map(|file| file.bytes).sum::<u64>() + bytes;
-            if schedule.local_max_space > 0 && total > schedule.local_max_space {
-                let text = format!("local_max_space is too small: {total} bytes are necessary");
-                return Err(Error::invalid(text));
+            let older = saved_files(schedule, start).await.map_err(failed)?;
+            let mut time = kind.time(start);
+            let mut old = replaced(schedule, kind, &older, bytes);
+            // An extra snapshot without room deletes what the next regular one would delete.
+            if kind == SnapshotKind::Extra && (old.is_err() || !has_room(folder, bytes).await) {
+                old = replaced(schedule, SnapshotKind::Regular, &older, bytes);
+                // The only file must be a regular one, or another would be due at once.
+                if schedule.retain <= 1 {
+                    time = start;
+                }
             }
+            let old = old?;
 
-            let path = folder.join(schedule.name_of(time, kind));
+            let path = folder.join(schedule.file_name(time));
             let (from, to) = (unfinished.clone(), path.clone());
             // The old files must not disappear before the new one is durable.
             let renamed = spawn_blocking(move || atomic_file::rename(&from, &to)).await;
             renamed.map_err(Error::internal)?.map_err(failed)?;
-            for file in old {
-                fs::remove_file(file.path).await.map_err(failed)?;
+            for file in old.iter().filter(|file| file.path != path) {
+                fs::remove_file(&file.path).await.map_err(failed)?;
             }
             Ok(SavedSnapshot { url: path.display().to_string(), time })
         };
@@ -197,7 +223,7 @@ mod tests {
     #[tokio::test]
     async fn the_files_of_similar_prefixes_are_ignored() {
         let folder = tempfile::tempdir().unwrap();
-        for name in ["a-1.snap", "a--2.snap", "a-1-3.snap", "ab-4.snap", "a-1-5-keys.snap"] {
+        for name in ["a-1.snap", "a--2.snap", "a-1-3.snap", "ab-4.snap"] {
             std::fs::write(folder.path().join(name), "").unwrap();
         }
         let schedule = SnapshotSchedule {

@@ -298,7 +298,7 @@ impl ScheduleState {
         };
 
         let time = saved.time;
-        match kind {
+        match SnapshotKind::of(time) {
             SnapshotKind::Regular => self.history = with_snapshot(&self.history, saved),
             SnapshotKind::Extra => {
                 tracing::info!(
@@ -313,7 +313,7 @@ impl ScheduleState {
         self.store(active, name).await;
 
         let Some(bucket) = bucket else { return Ok(()) };
-        bucket::delete_old(bucket.as_ref(), schedule, self.history.since, time, kind).await
+        bucket::delete_old(bucket.as_ref(), schedule, self.history.since, time).await
     }
 
     /// Stores the history, unless the schedule was changed or deleted in the meantime.

@@ -230,7 +230,7 @@ impl Archives {
         let url = bucket.upload(&schedule.file_name(now), file).await?;
 
         let names = bucket.names().await?;
-        let times = names.iter().filter_map(|name| Some(schedule.parse_name(name)?.0));
+        let times = names.iter().filter_map(|name| schedule.time_of_file(name));
         let mut all = Vec::from_iter(times.filter(|time| *time <= now).map(|time| (time, 0)));
         all.sort();
         for time in retention::expired(&all, u64::MAX) {

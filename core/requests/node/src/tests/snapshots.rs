@@ -248,6 +248,35 @@ async fn old_automatic_snapshots_are_deleted() {
 }
 
 #[tokio::test]
+async fn an_extra_snapshot_has_the_usual_name_and_needs_no_extra_space() {
+    let server = SingleNode::start().await;
+    let active = Arc::clone(server.node.facts.state.load().active().unwrap());
+    for retain in [1, 3] {
+        let folder = tempfile::tempdir().unwrap();
+        let schedule = SnapshotSchedule {
+            interval: 3600,
+            retain,
+            local_max_space: retain << 20,
+            path_prefix: folder.path().to_str().unwrap().to_owned(),
+            ..SnapshotSchedule::default()
+        };
+        let path = |time: i128| folder.path().join(format!("vault-snapshot-{time}.snap"));
+        for time in 1..=retain {
+            File::create(path(time.into())).unwrap().set_len(1 << 20).unwrap();
+        }
+
+        // Only the first change of keys costs a regular snapshot.
+        for _ in 0..retain {
+            let saved = server.node.archives.save_in_folder(&active, &schedule, Extra).await;
+            assert!(path(saved.unwrap().time.as_nanosecond()).exists());
+            assert!((2..=retain).all(|time| path(time.into()).exists()));
+            assert_eq!(std::fs::read_dir(&folder).unwrap().count() as u64, retain);
+        }
+        assert!(schedules::status(&active, "hourly", &schedule).await.unwrap().next.is_some());
+    }
+}
+
+#[tokio::test]
 async fn other_storages_have_no_members() {
     let server = Server::start().await;
     for path in ["configuration", "autopilot/state", "autopilot/configuration"] {
