@@ -1,5 +1,6 @@
 //! Tests of `operator diagnose`.
 
+mod declared;
 mod services;
 
 use std::{
@@ -43,7 +44,7 @@ impl Report {
     }
 
     #[track_caller]
-    fn exits_with(&self, code: i32) -> &Self {
+    pub(crate) fn exits_with(&self, code: i32) -> &Self {
         assert_eq!(self.code, code, "{:#}", self.json);
         self
     }
@@ -55,11 +56,13 @@ fn run(flags: &[&str], variables: &[(&str, String)]) -> Output {
     command.args(["operator", "diagnose"]).args(flags).output().unwrap()
 }
 
-/// Runs the command on a configuration. Without a terminal, it must print nothing to standard error.
+/// Runs the command on a configuration. Without a terminal, standard error may contain only the
+/// progress of a slow compilation.
 pub(crate) fn diagnose(config: &Path, flags: &[&str], variables: &[(&str, String)]) -> Report {
     let config = format!("-config={}", config.display());
     let output = run(&[&[config.as_str(), "-format=json"], flags].concat(), variables);
-    assert_eq!(String::from_utf8_lossy(&output.stderr), "");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(stderr.lines().all(|line| line.starts_with("compiling the plugin")), "{stderr}");
     let json = serde_json::from_slice(&output.stdout).unwrap();
     Report { code: output.status.code().unwrap(), json }
 }

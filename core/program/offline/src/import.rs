@@ -104,8 +104,8 @@ impl Import {
         }
         process::prepare_command(&config);
         let (source, old_config) = source(from)?;
-        destination::check_stanzas(&options.providers, &config, old_config.as_ref())?;
         let catalog = open::catalog(&options.providers, &config)?;
+        destination::check_stanzas(&catalog, &config, old_config.as_ref())?;
         Ok(Self { source, old_config, config, catalog, _log: log })
     }
 

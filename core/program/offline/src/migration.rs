@@ -90,10 +90,12 @@ impl Migration {
         for warning in &config.warnings {
             tracing::warn!("{warning}");
         }
-        open::check_stanzas(&options.providers, &config)?;
+
         let mut catalog = options.providers.clone().tolerating_unknown_settings();
         let specs = plugins::specs(&config.rest)?;
         catalog.load(&specs).map_err(|error| Error::new(error.to_string()))?;
+
+        open::check_stanzas(&catalog, &config)?;
         Ok(Self { config, catalog, log })
     }
 

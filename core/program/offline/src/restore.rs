@@ -62,9 +62,9 @@ impl Restore {
     pub fn load(options: &ServerOptions) -> Result<Self> {
         let env = |name: &str| std::env::var(name).ok();
         let config = reload::load_files(&options.providers, &options.config, &env)?.config;
-        open::check_server(&options.providers, &config)?;
-
         let catalog = open::catalog(&options.providers, &config)?;
+
+        open::check_server(&catalog, &config)?;
         if open::is_unused_folder(&catalog, &config.storage) {
             return Err(Error::at(&config.storage.location, NO_DATA));
         }

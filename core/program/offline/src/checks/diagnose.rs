@@ -120,10 +120,10 @@ pub fn diagnose(options: &DiagnoseOptions, on_start: &dyn Fn(Check)) -> Vec<Find
         true => Some(bundled),
         false => run.prepare(Check::Plugins, loaded, || provider::load(bundled, &config)),
     };
-    if let Some(catalog) = catalog {
-        run.providers(&catalog, &config);
+    if let Some(catalog) = &catalog {
+        run.providers(catalog, &config);
     }
-    run.listeners(&config);
+    run.listeners(catalog.as_ref().unwrap_or(&options.providers), &config);
     Requirement::ALL.into_iter().for_each(|it| run.requirement(it, &config));
     run.findings
 }
@@ -235,7 +235,7 @@ impl Run<'_> {
         if let Some(stanza) = &config.ha_storage {
             self.check(Check::Lock, || provider::lock(catalog, stanza, time));
         }
-        if is_clustered(&self.options.providers, config) {
+        if is_clustered(catalog, config) {
             let config = config.clone();
             let check = move |_| async move { cluster(&config) };
             self.check(Check::Cluster, || limit::run("the disk of a CA file", time, check));
@@ -246,15 +246,25 @@ impl Run<'_> {
         for seal in &config.seals {
             self.check(Check::Seal, || provider::seal(catalog, &seal.stanza, time));
         }
-        if config.seals.is_empty() {
+
+        // After a failure, a second instance could repeat a wrong PIN.
+        let has_passed = |check| {
+            !self.options.skip.contains(&check)
+                && self.findings.iter().all(|it| it.check != check || !it.outcome.is_failure())
+        };
+        if has_passed(Check::Storage)
+            && has_passed(Check::Seal)
+            && let Err(failure) = provider::stored_key(catalog, config, time)
+        {
+            self.check(Check::Seal, || failure);
+        } else if config.seals.is_empty() {
             self.check(Check::Seal, || Outcome::new(Status::Skipped, "no seal is configured"));
         }
     }
 
-    fn listeners(&mut self, config: &Config) {
+    fn listeners(&mut self, catalog: &Catalog, config: &Config) {
         let (time, ca_file) = (self.options.timeout, self.options.ca_file.as_deref());
-        let has_cluster_port =
-            is_clustered(&self.options.providers, config) && !config.disable_clustering;
+        let has_cluster_port = is_clustered(catalog, config) && !config.disable_clustering;
         if config.listeners.is_empty() {
             let problem = "there is no listener, so no client can connect; add a listener stanza";
             self.check(Check::Listener, || Outcome::warning(problem));

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path, sync::Arc, time::Duration};
 
 use config::{Config, PluginStanza, Stanza};
-use plugin_api::{HaLock, Opened, Settings, Storage};
+use plugin_api::{HaLock, Opened, Placement, Settings, Storage};
 use plugin_host::{Catalog, PluginSpec, ProviderKind, SandboxGrant};
 use serde_json::{Map, Value, json};
 
@@ -56,8 +56,10 @@ impl Plan {
                 "needs a stanza that uses {label:?}; add one to -config"
             )));
         }
-        let placement = target.bundled.properties(&config.storage.label).placement;
-        if factory.options().volatile || placement != plugin_api::Placement::Shared {
+        let bundled = target.bundled.properties(&config.storage.label);
+        let declared = is_storage.then(|| factory.subject().declaration().properties);
+        let mut known = declared.into_iter().chain([bundled]);
+        if factory.options().volatile || known.any(|it| it.placement != Placement::Shared) {
             return Err(refused(
                 "needs a storage that three processes share, such as etcd; -volatile, and \
                  in-memory, local and clustered storages do not fit",
