@@ -108,7 +108,7 @@ impl<'a> Api<'a> {
         let call = Call {
             service: "ec2",
             region,
-            url: url.unwrap_or_else(|| aws::EndpointVariant::of_process().url("ec2", region)),
+            url: url.unwrap_or_else(|| aws::url("ec2", region)),
             action: "DescribeInstances",
             parameters: &[("Version", "2016-11-15"), ("InstanceId.1", id)],
         };
@@ -150,16 +150,15 @@ impl<'a> Api<'a> {
         )))
     }
 
-    /// Returns the region for which IAM takes signatures.
-    fn home(&self) -> Result<&'static str> {
-        aws::iam_region(&self.access.partition)
+    /// Returns the region for which IAM takes signatures, and its URL.
+    fn home(&self) -> Result<(&'static str, String)> {
+        aws::iam_endpoint(&self.access.partition)
             .ok_or_else(|| Error::invalid("the partition of the ARN is unknown"))
     }
 
     async fn iam(&self, action: &'static str, parameter: &str, name: &str) -> Result<Bytes> {
-        let region = self.home()?;
-        let url = endpoint(&self.config.iam_endpoint, "iam_endpoint")?;
-        let url = url.unwrap_or_else(|| aws::EndpointVariant::of_process().url("iam", region));
+        let (region, url) = self.home()?;
+        let url = endpoint(&self.config.iam_endpoint, "iam_endpoint")?.unwrap_or(url);
         let parameters = &[("Version", "2010-05-08"), (parameter, name)];
         let call = Call { service: "iam", region, url, action, parameters };
         self.send(&call, &self.credentials().await?).await
@@ -172,7 +171,7 @@ impl<'a> Api<'a> {
             return Ok(credentials);
         }
         let Config { access_key, secret_key, sts_region, sts_endpoint, .. } = self.config;
-        let region = if sts_region.is_empty() { self.home()? } else { sts_region.as_str() };
+        let region = if sts_region.is_empty() { self.home()?.0 } else { sts_region.as_str() };
         let own = match access_key.as_str() {
             "" => self.connection.own_credentials(self.config, region).await?,
             id => Credentials::new(id, secret_key.expose(), None, None, "config/client"),
@@ -186,7 +185,7 @@ impl<'a> Api<'a> {
         parameters
             .extend((!role.external_id.is_empty()).then_some(("ExternalId", &*role.external_id)));
         let url = endpoint(sts_endpoint, "sts_endpoint")?;
-        let url = url.unwrap_or_else(|| aws::EndpointVariant::of_process().url("sts", region));
+        let url = url.unwrap_or_else(|| aws::url("sts", region));
         let call =
             Call { service: "sts", region, url, action: "AssumeRole", parameters: &parameters };
         let assumed = assumed_credentials(&self.send(&call, &own).await?);

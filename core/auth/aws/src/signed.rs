@@ -83,10 +83,7 @@ impl SignedRequest {
         let signature = Signature::parse(&given, &presigned)?;
         check_server_id(&given, &signature, &config.iam_server_id_header_value)?;
         let endpoint = match config::endpoint(&config.sts_endpoint, "sts_endpoint")? {
-            _ if config.use_sts_region_from_client => {
-                // The client has signed the host, so the variables of the server do not apply.
-                cloud::aws::EndpointVariant::default().url("sts", &signature.region)
-            }
+            _ if config.use_sts_region_from_client => cloud::aws::url("sts", &signature.region),
             configured => configured.unwrap_or_else(|| GLOBAL_ENDPOINT.to_owned()),
         };
         let mut headers = forwarded(&given, &signature, config)?;

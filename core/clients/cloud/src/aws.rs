@@ -29,7 +29,7 @@ pub use self::{
     propagation::Propagation,
     stanza::{storage_account, storage_credentials},
 };
-pub use crate::aws_partitions::{EndpointVariant, domains, iam_region, partition_of};
+pub use crate::aws_partitions::{EndpointVariant, domains, iam_endpoint, partition_of, url};
 use crate::{Http, Variables, failed, invalid, reason};
 
 /// Header of the requests to APIs that take a form, such as STS, IAM and EC2.

@@ -63,56 +63,53 @@ pub fn domains() -> impl Iterator<Item = &'static str> {
 impl EndpointVariant {
     /// Returns the variant that the variables of an environment select.
     pub fn of(environment: &dyn Fn(&str) -> Option<String>) -> Self {
-        let is_true = |name| {
-            environment(name).and_then(|it| units::boolean(&it.to_ascii_lowercase())) == Some(true)
-        };
+        let is_true = |name| environment(name).and_then(|it| units::boolean(&it)) == Some(true);
         Self {
             fips: is_true("AWS_USE_FIPS_ENDPOINT"),
             dual_stack: is_true("AWS_USE_DUALSTACK_ENDPOINT"),
         }
     }
 
-    /// Returns the variant that the variables of this process select.
-    pub fn of_process() -> Self {
-        Self::of(&|name| std::env::var(name).ok())
-    }
-
-    /// Returns the URL of a service for a region.
+    /// Returns the URL of a service in a region.
     pub fn url(self, service: &str, region: &str) -> String {
-        let Partition { name: partition, iam_region, domains: [ipv4, both], .. } =
-            *of_region(region);
-        let domain = if self.dual_stack { both } else { ipv4 };
+        let [ipv4, both] = of_region(region).domains;
         let name = format!("{service}{}", if self.fips { "-fips" } else { "" });
 
-        match (service, partition, self.fips, self.dual_stack) {
-            // In GovCloud, these services have no separate endpoints for FIPS.
-            ("iam", "aws-us-gov", ..) => format!("https://iam.us-gov.{domain}"),
-            ("dynamodb" | "ec2" | "sts", "aws-us-gov", _, false) => {
-                format!("https://{service}.{region}.{domain}")
+        match service {
+            // A server may select FIPS for its seal, but few regions have such an endpoint for S3.
+            "s3" => {
+                let infix = if self.dual_stack { ".dualstack" } else { "" };
+                format!("https://s3{infix}.{region}.{ipv4}")
             }
-            ("iam", "aws", _, true) | ("iam", "aws-cn" | "aws-eusc", false, true) => {
-                format!("https://{name}.global.{domain}")
+            _ if self.dual_stack => format!("https://{name}.{region}.{both}"),
+            // In GovCloud, the usual endpoints of these services are those for FIPS.
+            "dynamodb" | "ec2" if region.starts_with("us-gov-") => {
+                format!("https://{service}.{region}.{ipv4}")
             }
-            ("iam", "aws-iso" | "aws-iso-b", _, false) | ("iam", _, false, false)
-                if partition != "aws" =>
-            {
-                format!("https://{name}.{iam_region}.{domain}")
-            }
-            ("iam", ..) => format!("https://{name}.{domain}"),
-            ("s3", _, _, true) => format!("https://{name}.dualstack.{region}.{ipv4}"),
-            _ => format!("https://{name}.{region}.{domain}"),
+            _ => format!("https://{name}.{region}.{ipv4}"),
         }
     }
 }
 
-/// Returns the region for which the IAM of a partition takes signatures.
-pub fn iam_region(partition: &str) -> Option<&'static str> {
-    PARTITIONS.iter().find(|it| it.name == partition).map(|it| it.iam_region)
+/// Returns the standard URL of a service in a region.
+pub fn url(service: &str, region: &str) -> String {
+    EndpointVariant::default().url(service, region)
+}
+
+/// Returns the region for which the IAM of a partition takes signatures, and its URL.
+pub fn iam_endpoint(partition: &str) -> Option<(&'static str, String)> {
+    let region = PARTITIONS.iter().find(|it| it.name == partition)?.iam_region;
+    let endpoint = match partition {
+        "aws" => "https://iam.amazonaws.com".to_owned(),
+        "aws-us-gov" => "https://iam.us-gov.amazonaws.com".to_owned(),
+        _ => url("iam", region),
+    };
+    Some((region, endpoint))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::EndpointVariant;
+    use super::{EndpointVariant, iam_endpoint, partition_of, url};
 
     #[test]
     fn each_partition_has_its_domain() {
@@ -126,13 +123,13 @@ mod tests {
             ("eu-isoe-west-1", "cloud.adc-e.uk", "iam.eu-isoe-west-1"),
             ("us-isof-east-1", "csp.hci.ic.gov", "iam.us-isof-south-1"),
         ] {
-            let url = |service| EndpointVariant::default().url(service, region);
-            assert_eq!(url("s3"), format!("https://s3.{region}.{domain}"));
-            assert_eq!(url("iam"), format!("https://{iam}.{domain}"));
+            assert_eq!(url("s3", region), format!("https://s3.{region}.{domain}"));
+            let (_, endpoint) = iam_endpoint(partition_of(region)).unwrap();
+            assert_eq!(endpoint, format!("https://{iam}.{domain}"));
         }
     }
 
-    /// The hosts are the results of the endpoint rule sets in botocore.
+    /// The hosts are the results of the endpoint rule sets in botocore, except that S3 ignores FIPS.
     #[test]
     fn the_variables_select_the_hosts_of_aws() {
         const FIPS: &[&str] = &["AWS_USE_FIPS_ENDPOINT"];
@@ -140,27 +137,15 @@ mod tests {
         const BOTH: &[&str] = &[FIPS[0], DUAL[0]];
 
         for (region, variables, host) in [
-            ("us-west-2", FIPS, "sts-fips.us-west-2.amazonaws.com"),
+            ("us-west-2", FIPS, "dynamodb-fips.us-west-2.amazonaws.com"),
             ("us-west-2", DUAL, "dynamodb.us-west-2.api.aws"),
             ("us-west-2", BOTH, "ec2-fips.us-west-2.api.aws"),
-            ("us-west-2", DUAL, "s3.dualstack.us-west-2.amazonaws.com"),
-            ("us-west-2", BOTH, "s3-fips.dualstack.us-west-2.amazonaws.com"),
-            ("us-west-2", FIPS, "iam-fips.amazonaws.com"),
-            ("us-west-2", DUAL, "iam.global.api.aws"),
-            ("us-west-2", BOTH, "iam-fips.global.api.aws"),
+            ("eu-west-1", FIPS, "s3.eu-west-1.amazonaws.com"),
+            ("us-west-2", BOTH, "s3.dualstack.us-west-2.amazonaws.com"),
             ("us-gov-east-1", FIPS, "dynamodb.us-gov-east-1.amazonaws.com"),
             ("us-gov-east-1", FIPS, "ec2.us-gov-east-1.amazonaws.com"),
-            ("us-gov-east-1", FIPS, "sts.us-gov-east-1.amazonaws.com"),
             ("us-gov-east-1", FIPS, "ecs-fips.us-gov-east-1.amazonaws.com"),
-            ("us-gov-east-1", FIPS, "s3-fips.us-gov-east-1.amazonaws.com"),
-            ("us-gov-east-1", FIPS, "iam.us-gov.amazonaws.com"),
-            ("us-gov-east-1", BOTH, "iam.us-gov.api.aws"),
-            ("us-gov-east-1", BOTH, "sts-fips.us-gov-east-1.api.aws"),
             ("cn-northwest-1", DUAL, "s3.dualstack.cn-northwest-1.amazonaws.com.cn"),
-            ("cn-northwest-1", DUAL, "iam.global.api.amazonwebservices.com.cn"),
-            ("us-iso-west-1", FIPS, "iam-fips.us-iso-east-1.c2s.ic.gov"),
-            ("us-iso-west-1", DUAL, "iam.api.aws.ic.gov"),
-            ("us-isof-east-1", FIPS, "iam-fips.csp.hci.ic.gov"),
         ] {
             let variant = EndpointVariant::of(&|name| Some(variables.contains(&name).to_string()));
             let service = host.split(['.', '-']).next().unwrap();

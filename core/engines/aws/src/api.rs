@@ -76,9 +76,9 @@ impl<'a> Api<'a> {
         let (region, url) = match endpoint(&self.config.iam_endpoint, "iam_endpoint")? {
             Some(url) => (region, url),
             None => {
-                let home = aws::iam_region(aws::partition_of(&region));
-                let home = home.ok_or_else(|| Error::internal("unknown partition"))?;
-                (home.to_owned(), aws::EndpointVariant::of_process().url("iam", home))
+                let home = aws::iam_endpoint(aws::partition_of(&region));
+                let (region, url) = home.ok_or_else(|| Error::internal("unknown partition"))?;
+                (region.to_owned(), url)
             }
         };
         self.send(&Target { service: "iam", region, url }, action, with).await
@@ -134,7 +134,7 @@ impl<'a> Api<'a> {
         let attempt = async |url: &str, region: &str| {
             let region = if region.is_empty() { self.region() } else { region.to_owned() };
             let url = endpoint(url, "sts_endpoint")?;
-            let url = url.unwrap_or_else(|| aws::EndpointVariant::of_process().url("sts", &region));
+            let url = url.unwrap_or_else(|| aws::url("sts", &region));
             self.send(&Target { service: "sts", region, url }, action, with).await?.ok()
         };
         let mut result = attempt(sts_endpoint, sts_region).await;

@@ -130,12 +130,17 @@ pub fn endpoint_variant(variables: &Variables, service: Option<&str>) -> Endpoin
         value.load(&environment, profiles.as_ref()).map(|(text, _)| text.into_owned())
     };
 
-    let is_ignored = find("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", None)
-        .is_some_and(|it| it.eq_ignore_ascii_case("true"));
+    // The SDK accepts no other spelling, such as `1`.
+    let is_true = |variable| find(variable, None).is_some_and(|it| it.eq_ignore_ascii_case("true"));
+
+    let is_ignored = is_true("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS");
     if service.is_some() && !is_ignored && find("AWS_ENDPOINT_URL", service).is_some() {
         return EndpointVariant::default();
     }
-    EndpointVariant::of(&|variable| find(variable, None))
+    EndpointVariant {
+        fips: is_true("AWS_USE_FIPS_ENDPOINT"),
+        dual_stack: is_true("AWS_USE_DUALSTACK_ENDPOINT"),
+    }
 }
 
 /// Returns the one variant that the SDK uses for all services that issue credentials. The explicit
@@ -338,6 +343,14 @@ fn warn_once(file: &Path, text: &str) {
 #[cfg(test)]
 mod tests {
     use super::{endpoint_variant, login_variant, variables};
+
+    #[test]
+    fn only_the_word_true_selects_a_variant() {
+        for (value, want) in [("TRUE", true), ("1", false)] {
+            let all = variables(&|name| name.starts_with("AWS_USE_").then(|| value.into()));
+            assert_eq!(login_variant(&all).fips, want, "{value}");
+        }
+    }
 
     #[test]
     fn an_explicit_endpoint_wins_only_for_its_service() {

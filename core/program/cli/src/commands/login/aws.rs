@@ -96,7 +96,7 @@ mod signing {
         aws::check_region(region).map_err(|it| failure(it.message))?;
         let url = match region {
             GLOBAL_REGION => "https://sts.amazonaws.com/".to_owned(),
-            _ => format!("{}/", aws::EndpointVariant::default().url("sts", region)),
+            _ => format!("{}/", aws::url("sts", region)),
         };
         let mut headers = vec![FORM];
         headers.extend(text(given, "header_value").map(|it| ("x-vault-aws-iam-server-id", it)));
