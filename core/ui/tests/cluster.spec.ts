@@ -238,7 +238,7 @@ test("two nodes on etcd: a step-down, and a seal that fails @slow", async ({ pag
   await expect(page.getByText("any one node, as long as its storage works")).toBeVisible();
   await expect(page.getByRole("row", { name: /etcd HA lock/ })).toBeVisible();
   await expect(page.getByRole("list", { name: "Seals" })).toContainText(
-    "Auto-unseal with transit, KMS key transit/v1Healthy",
+    /Auto-unseal with transit, KMS key [\w-]+:transit\/v1Healthy/,
   );
 
   await button(page, "Step down").click();

@@ -167,10 +167,14 @@ fn configured(
         plugin_api::WrapMode::Envelope => WrapMode::Envelope,
         _ => WrapMode::Direct,
     };
+    let key_name = seal.stanza.settings.get("key_name").cloned().unwrap_or_default();
+    let auto =
+        |opened| AutoSeal::named(&seal.name, label, opened, wrapping).with_key_name(key_name);
+
     Ok(ConfiguredSeal {
         name: SealName::new(&seal.name).map_err(|error| Error::at(&seal.stanza.location, error))?,
         priority: seal.priority,
         is_disabled: seal.disabled,
-        provider: provider.map(|opened| AutoSeal::named(&seal.name, label, opened, wrapping)),
+        provider: provider.map(auto),
     })
 }

@@ -41,6 +41,7 @@ pub struct AutoSeal {
     /// configured. As long as the provider unwraps it, nobody has replaced the key.
     trusted: Arc<Mutex<Option<BlobInfo>>>,
     reopen: Option<Reopen>,
+    key_name: String,
 }
 
 /// Opens a new instance of a seal's provider. Returns `None` if only the running instance can be used.
@@ -59,7 +60,20 @@ impl AutoSeal {
     /// Creates an auto seal with the given name for log lines and metrics.
     pub fn named(name: &str, kind: &str, seal: Arc<dyn Seal>, wrapping: WrapMode) -> Self {
         let seal = Arc::new(MonitoredSeal::new(name, seal));
-        Self { kind: kind.to_owned(), seal, wrapping, trusted: Arc::default(), reopen: None }
+        Self {
+            kind: kind.to_owned(),
+            seal,
+            wrapping,
+            trusted: Arc::default(),
+            reopen: None,
+            key_name: String::new(),
+        }
+    }
+
+    /// Records this name of the key with each wrapped value.
+    #[must_use]
+    pub fn with_key_name(self, key_name: String) -> Self {
+        Self { key_name, ..self }
     }
 
     /// Makes each proof use a new instance, which has no cached key or login.
@@ -239,17 +253,22 @@ impl AutoSeal {
     ) -> Result<WithDataKey<BlobInfo>> {
         let seal = self.seal.as_ref();
         let is_whole = self.wrapping == WrapMode::Whole;
+        let named = |mut blob: BlobInfo| {
+            blob.key_info.get_or_insert_default().key_name.clone_from(&self.key_name);
+            blob
+        };
+
         if wrapping != WrapMode::Envelope {
             let record = if is_whole { BlobInfo::unpacked } else { BlobInfo::direct };
             match seal.wrap(op(), secret, &[]).await {
                 // An RSA key encrypts only a few more bytes than a root key has.
                 Err(error) if error.kind == ErrorKind::TooLarge => {}
-                wrapped => return Ok((record(wrapped.map_err(Error::Seal)?), None)),
+                wrapped => return Ok((named(record(wrapped.map_err(Error::Seal)?)), None)),
             }
         }
         let (mut blob, data_key) =
             seal_envelope(seal, op(), secret, &[]).await.map_err(Error::Seal)?;
         blob.key_info.get_or_insert_default().is_own_envelope = is_whole;
-        Ok((blob, Some(data_key)))
+        Ok((named(blob), Some(data_key)))
     }
 }

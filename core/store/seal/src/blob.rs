@@ -61,6 +61,10 @@ pub struct BlobKeyInfo {
     /// lacks this field.
     #[prost(bool, tag = "101")]
     pub is_own_envelope: bool,
+    /// Name of the key, for operators. In Vault's format, some key IDs contain only the version.
+    /// Vault lacks this field.
+    #[prost(string, tag = "102")]
+    pub key_name: String,
 }
 
 impl BlobInfo {
@@ -135,6 +139,14 @@ impl BlobInfo {
     /// it.
     pub fn key_id(&self) -> &str {
         self.key_info.as_ref().map_or("", |info| &info.key_id)
+    }
+
+    /// Returns the key ID for operators, which starts with the key's name if the blob has one.
+    pub(crate) fn shown_key_id(&self) -> String {
+        match &self.key_info {
+            Some(info) if !info.key_name.is_empty() => format!("{}:{}", info.key_name, info.key_id),
+            _ => self.key_id().to_owned(),
+        }
     }
 
     /// Returns a key ID that is equal in all regions. The replicas of a multi-Region key of AWS are

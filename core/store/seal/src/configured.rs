@@ -36,6 +36,8 @@ pub(crate) struct Configuration {
     /// Seals that the store had when the configuration was read. Only these can be renamed or
     /// removed by the configuration: later ones come from a node with a newer configuration.
     known: OnceLock<BTreeSet<SealName>>,
+    /// Enabled seals that have had a record since the configuration was read.
+    recorded: Mutex<BTreeSet<SealName>>,
     /// Whether the provider of a seal decrypts a wrapped data key, as far as this was tested.
     pub(crate) unwraps: Mutex<BTreeMap<(SealName, Vec<u8>), bool>>,
     pub(crate) compared: Mutex<BTreeMap<SealName, KeyComparison>>,
@@ -86,14 +88,24 @@ impl Configuration {
         Self {
             seals,
             known: OnceLock::new(),
+            recorded: Mutex::default(),
             unwraps: Mutex::default(),
             compared: Mutex::default(),
         }
     }
 
-    /// Remembers which seals the storage contains when a new configuration is first used.
+    /// Remembers which seals the storage contains.
     pub(crate) fn note_records(&self, records: &Records) {
         self.known.get_or_init(|| records.all().map(Record::name).collect());
+
+        let recorded = self.enabled().filter(|seal| self.record(records, seal).is_some());
+        self.recorded.lock().extend(recorded.map(|seal| seal.name.clone()));
+    }
+
+    /// Reports whether this configuration adds a seal. If the seal has lost its record since the
+    /// configuration was read, a node with a newer configuration may have removed it.
+    pub(crate) fn adds(&self, seal: &ConfiguredSeal) -> bool {
+        !self.recorded.lock().contains(&seal.name)
     }
 
     /// Fails if this configuration could open none of the stored records.

@@ -64,10 +64,9 @@ impl RetiredKeys {
         Ok(false)
     }
 
-    /// Retires the key of `stored`, unless it has also wrapped `new`.
-    pub(crate) async fn retire(&mut self, provider: &AutoSeal, stored: BlobInfo, new: &BlobInfo) {
-        if !self.blobs.contains(&stored) && has_same_key(provider, &stored, new).await == Ok(false)
-        {
+    /// Retires the key that has wrapped `stored`.
+    pub(crate) fn add(&mut self, stored: BlobInfo) {
+        if !self.blobs.contains(&stored) {
             self.blobs.push(stored);
         }
         while self.blobs.len() > KEYS_MAX || self.encoded_len() > BYTES_MAX {
@@ -86,6 +85,10 @@ impl RetiredKeys {
 }
 
 /// Reports whether one key has wrapped both values. `new` comes from the provider's current key.
-async fn has_same_key(provider: &AutoSeal, old: &BlobInfo, new: &BlobInfo) -> Result<bool> {
+pub(crate) async fn has_same_key(
+    provider: &AutoSeal,
+    old: &BlobInfo,
+    new: &BlobInfo,
+) -> Result<bool> {
     Ok(old.global_key_id() == new.global_key_id() && provider.can_unwrap(old).await?)
 }

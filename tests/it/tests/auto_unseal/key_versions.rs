@@ -6,7 +6,7 @@ use client::{ApiRequest, Client};
 use serde_json::json;
 use testkit::poll::retry_async;
 
-use super::kms::Kms;
+use super::kms::{AZURE_KEY, Kms};
 use crate::{
     replication::site::{Site, SiteSettings, Storage},
     support::TestServer,
@@ -36,7 +36,7 @@ async fn a_rewrap_and_a_new_root_key_follow_a_rotation_in_key_vault() {
 
     let version = rotate();
     site.write(REWRAP, json!({})).await;
-    assert_eq!(key_id(&root, "azurekeyvault").await, version);
+    assert_eq!(key_id(&root, "azurekeyvault").await, format!("{AZURE_KEY}:{version}"));
 
     let version = rotate();
     site.write("sys/rotate/root", json!({})).await;

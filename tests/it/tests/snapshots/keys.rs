@@ -131,7 +131,7 @@ async fn the_manual_tells_when_an_old_key_version_may_be_disabled() {
     for file in fs::read_dir(folder).unwrap().map(|file| file.unwrap().path()) {
         let verified = command(&lab.server, "", &["verify", &config], &file).output().unwrap();
         let version = if verified.status.success() { 2 } else { 1 };
-        assert_eq!(key_ids(&lab.server, &file), vec![format!("transit/v{version}"); 3]);
+        assert_eq!(key_ids(&lab.server, &file), vec![format!("seal:transit/v{version}"); 3]);
         versions.push(version);
     }
     versions.sort_unstable();

@@ -13,7 +13,7 @@ use crate::{
     AutoSeal, BlobInfo, Error, Result, SealConfig, SealName,
     configured::Configuration,
     records::{RECOVERY_KEY, Record, Records, Recovery},
-    retired::{OnRetired, RETIRED_KEYS, RetiredKeys},
+    retired::{OnRetired, RETIRED_KEYS, RetiredKeys, has_same_key},
     seal_key, stored,
 };
 
@@ -41,7 +41,7 @@ pub(super) struct Draft<'t> {
     is_atomic: bool,
     /// Whether the stored records are unreadable, so that unchanged ones are written too.
     pub(super) writes_all: bool,
-    /// The retired keys. `None` until a provider wraps something for this draft.
+    /// The retired keys. `None` until the draft needs them.
     retired: Option<RetiredKeys>,
     pub(super) on_retired: OnRetired,
 }
@@ -94,6 +94,15 @@ impl<'t> Draft<'t> {
         })
     }
 
+    /// Returns the retired keys, which the draft then also saves.
+    pub(super) async fn retired_keys(&mut self) -> Result<&mut RetiredKeys> {
+        Ok(match &mut self.retired {
+            Some(retired) => retired,
+            // The list changes only with the records, which the commit checks.
+            unread => unread.insert(RetiredKeys::parse(self.transaction.peek(RETIRED_KEYS).await)?),
+        })
+    }
+
     /// Accepts the key with which a provider has wrapped `new`, and retires the key of the seal's
     /// `stored` root key. Each value that a provider wraps for the records must pass here.
     pub(super) async fn accept_key(
@@ -102,20 +111,18 @@ impl<'t> Draft<'t> {
         stored: Option<BlobInfo>,
         new: &BlobInfo,
     ) -> Result<()> {
-        let retired = match &mut self.retired {
-            Some(retired) => retired,
-            // The list changes only with the records, which the commit checks.
-            unread => unread.insert(RetiredKeys::parse(self.transaction.peek(RETIRED_KEYS).await)?),
-        };
-
-        if self.on_retired == OnRetired::Reinstate {
+        let on_retired = self.on_retired;
+        let retired = self.retired_keys().await?;
+        if on_retired == OnRetired::Reinstate {
             retired.reinstate(provider, new).await;
         } else if retired.is_return(provider, stored.as_ref(), new).await? {
-            return Err(Error::RetiredKey(new.key_id().to_owned()));
+            return Err(Error::RetiredKey(new.shown_key_id()));
         }
 
-        if let Some(stored) = stored {
-            retired.retire(provider, stored, new).await;
+        if let Some(stored) = stored
+            && !has_same_key(provider, &stored, new).await.unwrap_or(true)
+        {
+            retired.add(stored);
         }
         Ok(())
     }

@@ -35,7 +35,7 @@ struct FurtherBlobs {
 /// Returns the IDs of the KMS keys that unwrap a result of [`Protection::wrap`]. One is enough.
 pub fn wrapping_key_ids(wrapped: &[u8]) -> Vec<String> {
     let blobs = decode(wrapped).unwrap_or_default();
-    blobs.iter().map(|blob| blob.key_id().to_owned()).filter(|id| !id.is_empty()).collect()
+    blobs.iter().map(BlobInfo::shown_key_id).filter(|id| !id.is_empty()).collect()
 }
 
 fn decode(wrapped: &[u8]) -> Result<Vec<BlobInfo>> {

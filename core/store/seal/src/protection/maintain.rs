@@ -11,10 +11,10 @@ use super::{
     key_identity::{can_unwrap, seals_with_shared_key},
 };
 use crate::{
-    AutoSeal, ConfiguredSeal, Error, Result, SealConfig, SealName, Split,
+    AutoSeal, BlobInfo, ConfiguredSeal, Error, Result, SealConfig, SealName, Split,
     configured::Configuration,
     records::{ROOT_KEY, Record, Records},
-    retired::OnRetired,
+    retired::{OnRetired, has_same_key},
 };
 
 /// Barrier entry that identifies a root key which a removed seal has protected. The removal writes
@@ -64,6 +64,7 @@ impl Protection {
         let mut draft = Draft::read(storage, transaction).await?;
         self.detect_completed_migration(&draft.records).await?;
         let seals = self.configuration();
+        seals.note_records(&draft.records);
         draft.repair(&root_key)?;
         draft.confirm_verifier(&seals).await;
         // The key holders have chosen the new seal, and no rewrap could finish their migration.
@@ -75,7 +76,9 @@ impl Protection {
             draft.begin_migration(&seals, key, &root_key).await?;
         }
         let has_new_seal = draft.records.others.len() > draft.before.others.len();
-        if !has_new_seal {
+        // A configuration with a retired key is outdated, and may lack the seal that other nodes need.
+        let is_outdated = failures.iter().any(|(_, error)| matches!(error, Error::RetiredKey(_)));
+        if !has_new_seal && !is_outdated {
             let mut reduced = draft.clone();
             reduced.remove_obsolete(&seals).await?;
             if let Some(seal) = removed_seal(&draft.records, &reduced.records)
@@ -133,7 +136,7 @@ async fn update_retirement(
 }
 
 impl Draft<'_> {
-    /// Removes the seals that the configuration no longer has.
+    /// Removes the seals that the configuration no longer has, and retires their keys.
     async fn remove_obsolete(&mut self, seals: &Configuration) -> Result<()> {
         let records = self.records.clone();
         if seals.has_removed(&records, &records.main)
@@ -144,10 +147,30 @@ impl Draft<'_> {
         let removed = records.others.iter().filter(|record| seals.has_removed(&records, record));
         let removed: Vec<SealName> = removed.map(Record::name).collect();
         self.records.others.retain(|record| !removed.contains(&record.name()));
-        match self.records.others.iter().position(|record| record.becomes_main) {
-            Some(successor) => self.promote(successor, seals).await,
-            None => Ok(()),
+        if let Some(successor) = self.records.others.iter().position(|record| record.becomes_main) {
+            self.promote(successor, seals).await?;
         }
+
+        for record in records.all().filter(|record| !record.is_shamir()) {
+            let blob = record.blob()?;
+            if self.records.find(&record.name()).is_err() && !self.uses_key(seals, &blob).await {
+                self.retired_keys().await?.add(blob);
+            }
+        }
+        Ok(())
+    }
+
+    /// Reports whether the key that has wrapped a blob also wraps the record of an enabled seal.
+    async fn uses_key(&self, seals: &Configuration, blob: &BlobInfo) -> bool {
+        for seal in seals.enabled() {
+            if let Some(provider) = &seal.provider
+                && let Some(stored) = seals.blob(&self.records, seal)
+                && has_same_key(provider, blob, &stored).await == Ok(true)
+            {
+                return true;
+            }
+        }
+        false
     }
 
     /// Returns the record of the preferred seal as the successor of the main seal. Returns `None`
@@ -227,6 +250,9 @@ impl Draft<'_> {
         }
         let recovery_key = if is_main { self.recovery_key(Some(provider)).await? } else { None };
         let (blob, key) = provider.protect(root_key, needs_envelope).await?;
+        if seals.adds(seal) {
+            self.retired_keys().await?.reinstate(provider, &blob).await;
+        }
         self.accept_key(provider, seals.blob(&self.records, seal), &blob).await?;
         let blob = blob.encode_to_vec().into();
         self.keys.remove(&seal.name);

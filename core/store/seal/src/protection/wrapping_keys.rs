@@ -74,14 +74,15 @@ impl Protection {
         let retired = RetiredKeys::parse(barrier.get(RETIRED_KEYS).await)?;
         // The status of a plugin may name a cached version.
         let new = provider.wrap(&random::secret(32)).await?;
-        let is_retired = retired.is_return(provider, stored.as_ref(), &new).await?;
+        let is_retired =
+            !seals.adds(seal) && retired.is_return(provider, stored.as_ref(), &new).await?;
         let message = match &stored {
-            _ if is_retired => Some(Error::RetiredKey(new.key_id().to_owned()).to_string()),
+            _ if is_retired => Some(Error::RetiredKey(new.shown_key_id()).to_string()),
             Some(stored) if stored.global_key_id() != new.global_key_id() => Some(format!(
                 "a failover to this node would move the root key from the key {:?} to {:?}; give \
                  all nodes the same key",
-                stored.key_id(),
-                new.key_id()
+                stored.shown_key_id(),
+                new.shown_key_id()
             )),
             _ => None,
         };
@@ -94,7 +95,7 @@ impl Protection {
 }
 
 fn wrapping_keys(records: &Records) -> Vec<WrappingKey> {
-    let id = |blob: BlobInfo| blob.key_id().to_owned();
+    let id = |blob: BlobInfo| blob.shown_key_id();
     let describe = |record: &Record| WrappingKey {
         seal: record.name(),
         kind: record.config.kind.clone(),

@@ -135,8 +135,43 @@ async fn a_new_key_may_repeat_the_ids_of_a_lost_one() {
     store.settle(None).await.unwrap();
     assert_eq!(ids(&store), ["2", "2"]);
 
-    let both = vec![configured("kms", &new), configured("other", &lost)];
-    assert_eq!(follow(&store, both).await, [retired("2")]);
+    assert_eq!(follow(&store, vec![configured("renamed", &lost)]).await, [retired("2")]);
+}
+
+#[tokio::test]
+async fn a_standby_does_not_undo_the_replacement_of_a_seal_but_an_operator_can() {
+    let [old, new, spare] = ["kms", "new", "spare"].map(|name| configured(name, &Kms::new()));
+    let all = vec![old.clone(), new.clone(), spare.clone()];
+    for outdated in [vec![old.clone()], vec![old, spare.clone()], all.clone()] {
+        let store = start(all.clone()).await;
+        store.settle(None).await.unwrap();
+        let standby = Protection::new(outdated);
+        standby.load(store.storage()).await.unwrap();
+        assert_eq!(follow(&store, vec![new.clone(), spare.clone()]).await, []);
+
+        let store = OpenStore { protection: standby, ..store };
+        store.protection.reload(store.storage()).await.unwrap();
+        let found = mismatch(&store).await;
+        store.settle(None).await.unwrap();
+        assert_eq!(store.names(), ["new", "spare"]);
+        assert_eq!(found, Some(true));
+
+        store.protection.configure(all.clone());
+        assert_eq!(mismatch(&store).await, None);
+        assert_eq!(store.settle(None).await.unwrap(), []);
+        assert_eq!(store.names(), ["new", "spare", "kms"]);
+    }
+}
+
+#[tokio::test]
+async fn a_removal_retires_no_key_that_another_seal_uses() {
+    let kms = Kms::new();
+    let store = start(vec![configured("a", &kms), configured("b", &kms)]).await;
+    store.settle(None).await.unwrap();
+
+    assert_eq!(follow(&store, vec![configured("b", &kms)]).await, []);
+    assert_eq!(store.names(), ["b"]);
+    assert!(store.storage.raw(LIST).is_none());
 }
 
 #[tokio::test]
