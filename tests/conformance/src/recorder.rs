@@ -29,6 +29,7 @@ pub(crate) struct Recorder {
     canaries: Canaries,
     samples: Mutex<BTreeMap<&'static str, Vec<Duration>>>,
     leaks: Mutex<Vec<String>>,
+    warning: Mutex<Option<String>>,
 }
 
 /// A provider whose calls are recorded.
@@ -40,7 +41,12 @@ pub(crate) struct RecordedProvider<T: ?Sized> {
 impl Recorder {
     pub(crate) fn new(secrets: Vec<String>) -> Self {
         let canaries = Canaries::new(secrets);
-        Self { canaries, samples: Mutex::default(), leaks: Mutex::default() }
+        Self {
+            canaries,
+            samples: Mutex::default(),
+            leaks: Mutex::default(),
+            warning: Mutex::default(),
+        }
     }
 
     /// Returns a storage whose calls are recorded.
@@ -56,6 +62,16 @@ impl Recorder {
     /// Wraps a seal so that the conformance suite records its calls.
     pub(crate) fn seal(self: &Arc<Self>, inner: Arc<dyn Seal>) -> Arc<dyn Seal> {
         Arc::new(RecordedProvider { inner, recorder: self.clone() })
+    }
+
+    /// Records a mistake that the server tolerates. Only the first one of a case is kept.
+    pub(crate) fn warn(&self, mistake: String) {
+        self.warning.lock().get_or_insert(mistake);
+    }
+
+    /// Removes and returns the warning of the case that has just ended.
+    pub(crate) fn take_warning(&self) -> Option<String> {
+        self.warning.lock().take()
     }
 
     /// Records any secret in the error of an attempt to open the provider.

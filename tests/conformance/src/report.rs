@@ -93,6 +93,8 @@ pub struct Report {
     pub capabilities: Option<Capabilities>,
     /// Results of the conformance cases in the order of their execution.
     pub cases: Vec<Case>,
+    /// Mistakes that the server tolerates, and that fail no case. Each begins with its case ID.
+    pub warnings: Vec<String>,
     /// Latencies of the tested provider, one entry for each function.
     pub latencies: Vec<Latency>,
     /// Uses for which the run shows that the provider is fit. Only `plugin test` fills this.
@@ -112,6 +114,7 @@ impl Report {
             seed: options.seed,
             capabilities: None,
             cases: Vec::new(),
+            warnings: Vec::new(),
             latencies: Vec::new(),
             fitness: Fitness::default(),
             untested_rules: Vec::new(),
@@ -145,6 +148,7 @@ impl Report {
         }
         self.capabilities = self.capabilities.or(other.capabilities);
         self.cases.extend(other.cases);
+        self.warnings.extend(other.warnings);
         self.latencies.extend(other.latencies);
         self.untested_rules.extend(other.untested_rules);
         self.is_partial |= other.is_partial;
@@ -181,6 +185,9 @@ impl fmt::Display for Report {
             } else {
                 writeln!(f, ": {why}")?;
             }
+        }
+        for warning in &self.warnings {
+            writeln!(f, "Warning from {warning}")?;
         }
         for latency in &self.latencies {
             let Latency { call, count, p50, p99 } = latency;

@@ -80,6 +80,7 @@ impl<'a> Runner<'a> {
             }
         };
         self.report.cases.push(Case { id, title, outcome, time: start.elapsed() });
+        self.report.warnings.extend(self.recorder.take_warning().map(|it| format!("{id}: {it}")));
     }
 
     /// Ends the conformance run and returns its report.

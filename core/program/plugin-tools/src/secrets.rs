@@ -12,8 +12,18 @@ const BYTES_MIN: usize = 8;
 const SECRET_WORDS: [&str; 7] =
     ["key", "secret", "password", "passwd", "passphrase", "token", "credential"];
 /// Endings of settings that name a key or a place, which errors and key IDs must show.
-const PUBLIC_ENDINGS: [&str; 9] =
-    ["_id", "_name", "_label", "_prefix", "_file", "_path", "keyspace", "key_ring", "crypto_key"];
+const PUBLIC_ENDINGS: [&str; 10] = [
+    "_id",
+    "_name",
+    "_label",
+    "_prefix",
+    "file",
+    "path",
+    "sslkey",
+    "keyspace",
+    "key_ring",
+    "crypto_key",
+];
 
 /// Returns the values of the secret settings, and the passwords within any setting.
 pub(crate) fn of(
@@ -28,7 +38,9 @@ pub(crate) fn of(
         if is_secret || password_setting == Some(name.as_str()) {
             secrets.push(value.as_str());
         }
-        secrets.extend(passwords_in(value));
+
+        // A password may equal a public setting, such as the name of the test database.
+        secrets.extend(passwords_in(value).filter(|it| settings.values().all(|other| other != it)));
     }
     secrets.into_iter().filter(|it| it.len() >= BYTES_MIN).map(str::to_owned).collect()
 }
@@ -44,7 +56,7 @@ fn sounds_secret(name: &str) -> bool {
 fn passwords_in(value: &str) -> impl Iterator<Item = &str> {
     let parameters = value.split(['?', '&', ';', ' ']).filter_map(|it| it.split_once('='));
     let named = parameters.filter(|(name, _)| sounds_secret(name)).map(|(_, password)| password);
-    // A parameter such as `sslkey` names a file.
+    // A parameter such as `tls_key` can name a file.
     let passwords =
         named.filter(|it| !it.starts_with('/')).chain(ServiceAddress::parse(value).password());
 
@@ -73,7 +85,7 @@ mod tests {
             ("key_name", "hunter2!", false),
             ("uri", "mongodb://root:hunter2!@db/x", true),
             ("uri", "https://db/x?a=b&token=hunter2!", true),
-            ("dsn", "host=db password=hunter2! sslkey=/etc/db.key", true),
+            ("dsn", "host=db password=hunter2! sslkey=client.key tls_key=/etc/db.key", true),
             ("uri", "pg://postgres:postgres@db", false),
         ] {
             let settings = [(name.to_owned(), value.to_owned())].into();

@@ -15,7 +15,7 @@ const REQUEST_BYTES_MAX: u64 = 1 << 20;
 #[derive(Default)]
 pub(super) struct Http {
     has_seen_response: bool,
-    /// Whether the service is a forward proxy, through which the provider sends encrypted requests.
+    /// Whether a connection has switched to another protocol, such as TLS or WebSocket.
     has_seen_tunnel: bool,
     pub(super) fault: Option<Fault>,
 }
@@ -54,7 +54,7 @@ impl Shared {
 
         let mut http = self.http.lock();
         http.has_seen_response |= direction == Direction::Down;
-        http.has_seen_tunnel |= line.starts_with(b"CONNECT ");
+        http.has_seen_tunnel |= line.starts_with(b"CONNECT ") || line.starts_with(b"HTTP/1.1 101");
 
         let fault = http.fault.as_mut().filter(|fault| fault.direction == direction)?;
         if fault.messages_left == 0 {

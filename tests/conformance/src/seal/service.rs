@@ -1,7 +1,8 @@
 //! Conformance cases for a seal whose KMS is unreachable or whose key is disabled.
 
-use std::{sync::Arc, time::Duration};
+use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
+use futures_util::FutureExt as _;
 use plugin_api::{Blob, ErrorKind, Op, Result, Seal, SealStatus, Secret};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -34,14 +35,8 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
         .await;
     suite.case("K16", "blobs can be decrypted after a crash of the service", crashed).await;
     suite.case("K17", "an incomplete answer gives an error, and no wrong result", incomplete).await;
-    suite.case("K21", "HTTP 401, 429 and 5xx give an error with maybe_applied", rejected).await;
-    suite
-        .case(
-            "K22",
-            "open is retryable in an outage, and a refused connection is not maybe_applied",
-            refused,
-        )
-        .await;
+    suite.case("K21", "HTTP 401, 429 and 5xx give an error, and no result", rejected).await;
+    suite.case("K22", "open succeeds or is retryable in an outage", refused).await;
 }
 
 /// Opens the seal through a proxy.
@@ -119,6 +114,9 @@ async fn rejected(cx: &Context<'_>) -> Verdict {
 
     let secret = Secret::new(SECRET.to_vec());
     for status in STATUSES {
+        // The last status is 401, after which a seal need not try its credentials again.
+        wait_until_healthy(&seal).await?;
+
         let blob = cx.wrap(SECRET, b"").await?;
         proxy.respond_after(Direction::Up, 0, status);
         let health = seal.status(http_errors::op()).await;
@@ -129,29 +127,34 @@ async fn rejected(cx: &Context<'_>) -> Verdict {
         if unwrapped.as_ref().is_ok_and(|found| *found == secret) {
             return skip("the seal unwraps without its service");
         }
-        ensure_responded("unwrap", status, unwrapped)?;
-        ensure_unhealthy(cx, health, &format!("after HTTP {status}"))?;
+        ensure_responded(cx, "unwrap", status, unwrapped)?;
+        // A working Vault standby responds to health checks with 429.
+        if status != 429 {
+            ensure_unhealthy(cx, health, &format!("after HTTP {status}"))?;
+        }
         match wrapped {
             // A seal with a public key wraps without its service.
             Ok(blob) => {
                 let what = format!("the blob after HTTP {status}");
                 ensure_decrypts(&cx.seal, &blob, b"", SECRET, &what).await?;
             }
-            failure => ensure_responded("wrap", status, failure)?,
+            failure => ensure_responded(cx, "wrap", status, failure)?,
         }
-
-        wait_until_healthy(&seal).await?;
     }
     Ok(())
 }
 
-/// Fails the case unless the error of a call says that the service has responded.
-fn ensure_responded<T>(what: &str, status: u16, result: Result<T>) -> Verdict {
+/// Fails the case unless a call has failed. Warns if its error hides that the service has responded.
+fn ensure_responded<T>(cx: &Context<'_>, what: &str, status: u16, result: Result<T>) -> Verdict {
     let error = failed_read(what, status, result)?;
     // The flag has no effect on other errors, and a deadline can pass before the response.
-    ensure(error.maybe_applied || error.kind != ErrorKind::Unavailable, || {
-        format!("the error of {what} for HTTP {status} is not marked maybe_applied")
-    })
+    if !error.maybe_applied && error.kind == ErrorKind::Unavailable {
+        cx.recorder.warn(format!(
+            "the error of {what} for HTTP {status} is not marked maybe_applied, so the server \
+             retries too often"
+        ));
+    }
+    Ok(())
 }
 
 async fn refused(cx: &Context<'_>) -> Verdict {
@@ -178,7 +181,9 @@ async fn refused(cx: &Context<'_>) -> Verdict {
             _ => return Ok(()),
         }
     }
-    fail("the error for a refused connection is marked maybe_applied")
+
+    cx.recorder.warn("a refused connection is marked maybe_applied, which delays unsealing".into());
+    Ok(())
 }
 
 /// Fails the case unless the seal opens without its service, or returns a retryable error.
@@ -236,21 +241,38 @@ async fn wait_until(check: impl AsyncFn() -> Verdict) -> Verdict {
 async fn disabled(cx: &Context<'_>) -> Verdict {
     let blob = cx.wrap(SECRET, b"").await?;
     wait_until_healthy(&cx.seal).await?;
-    if !cx.factory.disable(true).await? {
+
+    let disabled = cx.factory.disable(true).await;
+    if matches!(disabled, Ok(false)) {
         return skip(
             "the key cannot be disabled; add -disable-command and -enable-command, or implement \
              Factory::disable",
         );
     }
-    let status = cx.seal.status(op()).await;
-    let unwrapped = cx.seal.unwrap(op(), &blob, b"").await;
-    let wrapped = cx.wrap(SECRET, b"").await;
+
+    // The key must be enabled again in any case. Even a failed command may have disabled it.
+    let calls = timeout(4 * HANG_TIMEOUT, ensure_denied(cx, &blob));
+    let denied = AssertUnwindSafe(calls).catch_unwind().await;
     cx.factory.disable(false).await?;
-    for (what, error) in [("unwrap", unwrapped.err()), ("wrap", wrapped.err())] {
-        let kind = error.map(|error| error.kind);
-        equal(what, kind, Some(ErrorKind::PermissionDenied))?;
-    }
-    ensure_unhealthy(cx, status, "with a disabled key")?;
+
+    disabled?;
+    let Ok(Ok(denied)) = denied else { return fail("a call hangs or panics with a disabled key") };
+    denied?;
+
     wait_until_healthy(&cx.seal).await?;
     ensure_decrypts(&cx.seal, &blob, b"", SECRET, "a blob after the key was enabled again").await
+}
+
+/// Fails the case unless the calls and the status of the seal report a disabled key.
+async fn ensure_denied(cx: &Context<'_>, blob: &Blob) -> Verdict {
+    let status = cx.seal.status(op()).await;
+    let unwrapped = cx.seal.unwrap(op(), blob, b"").await;
+    let wrapped = cx.wrap(SECRET, b"").await;
+
+    for (what, error) in [("unwrap", unwrapped.err()), ("wrap", wrapped.err())] {
+        if error.is_none() || cx.factory.classifies_errors() {
+            equal(what, error.map(|error| error.kind), Some(ErrorKind::PermissionDenied))?;
+        }
+    }
+    ensure_unhealthy(cx, status, "with a disabled key")
 }

@@ -292,7 +292,24 @@ async fn run(fault: Option<Fault>, id: &str) -> Report {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_correct_http_client_passes() {
     for group in ["F", "H", "K"] {
-        assert_conforms(&run(None, group).await, &[]);
+        let report = run(None, group).await;
+        assert_conforms(&report, &[]);
+        assert!(report.warnings.is_empty(), "{report}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn mistakes_that_the_server_tolerates_only_warn() {
+    for (fault, id, words) in [
+        (Fault::TakesErrorForLostLock, "H22", "renew reports a lost lock"),
+        (Fault::IgnoresFailedRelease, "H22", "release returned no error"),
+        (Fault::MarksNoError, "K21", "is not marked maybe_applied"),
+        (Fault::MarksEachError, "K22", "is marked maybe_applied"),
+    ] {
+        let report = run(Some(fault), id).await;
+        assert_conforms(&report, &[]);
+        assert!(matches!(&report.warnings[..], [it] if it.starts_with(id)), "{report}");
+        assert!(report.to_string().contains(words) && report.json().contains(words), "{report}");
     }
 }
 
@@ -304,10 +321,6 @@ async fn each_fault_of_an_http_client_fails_one_case() {
         (Fault::IgnoresThrottledWrite, "F21", "no error for HTTP 429"),
         (Fault::TrustsGateway, "F22", "not marked maybe_applied (HTTP 504"),
         (Fault::TakesErrorForFreeLock, "H22", "a held lock was granted"),
-        (Fault::TakesErrorForLostLock, "H22", "renew returned no error"),
-        (Fault::IgnoresFailedRelease, "H22", "release returned no error"),
-        (Fault::MarksNoError, "K21", "is not marked maybe_applied"),
-        (Fault::MarksEachError, "K22", "is marked maybe_applied"),
         (Fault::BlamesSettings, "K22", "open returned ConfigInvalid"),
         (Fault::QuotesUrl, "Y05", "of open contains secret 0"),
         (Fault::QuotesUrl, "H19", "of open contains secret 0"),

@@ -62,4 +62,9 @@ fn a_seal_must_decrypt_saved_blobs_and_report_a_disabled_key() {
         .exits(2)
         .prints(&["want Some(PermissionDenied)"]);
     assert!(projects.path("on").exists());
+
+    test("-only=K08 -disable-command=false -enable-command=:>again")
+        .exits(2)
+        .prints(&["-disable-command has failed"]);
+    assert!(projects.path("again").exists());
 }

@@ -35,6 +35,8 @@ async fn cut(cx: &Context<'_>) -> Verdict {
         })
     };
 
+    // The service may have closed the idle connection while the folder was filled.
+    wait_until_usable(cx, &storage).await?;
     let before = proxy.received(Direction::Down);
     list(op()).await?;
     for bytes in proxy.cut_positions(before, cx.sized(4, 100)) {
