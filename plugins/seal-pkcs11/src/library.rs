@@ -18,7 +18,10 @@ use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Result};
 use tokio::task::spawn_blocking;
 
-use crate::{error::convert, token::Token};
+use crate::{
+    error::convert,
+    token::{LoginsByToken, Token},
+};
 
 /// The loaded PKCS#11 libraries by their paths. They are never unloaded, because some do not
 /// support this.
@@ -31,6 +34,7 @@ pub(crate) type SharedLibrary = Arc<tokio::sync::Mutex<Library>>;
 pub(crate) struct Library {
     functions: Pkcs11,
     is_initialized: bool,
+    logins: LoginsByToken,
 }
 
 /// Loads a PKCS#11 library, unless it is already loaded.
@@ -47,7 +51,7 @@ pub(crate) fn load(path: &Path) -> Result<SharedLibrary> {
     let functions = Pkcs11::new(&path).map_err(|error| {
         refused(format!("the file is not a PKCS#11 library for this system: {error}"))
     })?;
-    let library = Library { functions, is_initialized: false };
+    let library = Library { functions, is_initialized: false, logins: LoginsByToken::new() };
     Ok(libraries.entry(path).or_insert(Arc::new(library.into())).clone())
 }
 
@@ -71,9 +75,9 @@ impl Library {
         token: &Token,
         task: impl Fn(&Session) -> Result<T>,
     ) -> Result<T> {
-        let attempt = |functions: &Pkcs11| task(&token.log_in(functions)?);
+        let attempt = |it: &mut Self| task(&token.log_in(&it.functions, &mut it.logins)?);
         if self.is_initialized {
-            match attempt(&self.functions) {
+            match attempt(self) {
                 Err(Error {
                     kind: ErrorKind::Unavailable | ErrorKind::PermissionDenied, ..
                 }) => {}
@@ -81,7 +85,7 @@ impl Library {
             }
         }
         self.initialize()?;
-        attempt(&self.functions)
+        attempt(self)
     }
 
     fn initialize(&mut self) -> Result<()> {

@@ -15,25 +15,28 @@ use watched::Credential;
 
 use crate::error::convert;
 
-/// The last PIN that each token has accepted, by serial number and label. Health checks open further
-/// instances of a seal, which learn from here that a PIN has become right or wrong.
-static LAST_ACCEPTED: Mutex<BTreeMap<String, LastLogin>> = Mutex::new(BTreeMap::new());
+/// Maximum number of refused PINs that are remembered for a token.
+const REFUSED_MAX: usize = 32;
+
+/// The logins of all instances of the seal, by serial number and label of the token.
+pub(crate) type LoginsByToken = BTreeMap<String, Logins>;
 
 /// A PKCS#11 token, and the PIN of its user.
 #[derive(Debug)]
 pub(crate) struct Token {
     pub(crate) filter: TokenFilter,
     pub(crate) pin: Credential,
-    last_login: Mutex<LastLogin>,
+    /// The PIN of a changed file replaces this one only after the token has refused it.
+    pin_in_use: Mutex<Secret<String>>,
 }
 
-/// The PIN in use. The PIN of a changed file replaces it only after the token has refused it.
-#[derive(Clone, Debug)]
-struct LastLogin {
-    pin: Secret<String>,
-    /// Whether the PKCS#11 token has refused the PIN. A token locks itself after a few wrong PINs,
-    /// and the server repeats its attempts to unseal.
-    is_refused: bool,
+/// The answers of a token to logins. A token locks itself after a few wrong PINs, and the server
+/// repeats its health checks and its attempts to unseal.
+#[derive(Default)]
+pub(crate) struct Logins {
+    accepted: Option<Secret<String>>,
+    /// The PINs that the token has refused since its PIN last changed.
+    refused: Vec<Secret<String>>,
 }
 
 /// Properties that select a PKCS#11 token. `None` means any value.
@@ -47,59 +50,79 @@ pub(crate) struct TokenFilter {
 
 impl Token {
     pub(crate) fn new(filter: TokenFilter, pin: Credential) -> Self {
-        let last_login = Mutex::new(LastLogin { pin: pin.get(), is_refused: false });
-        Self { filter, pin, last_login }
+        Self { filter, pin_in_use: Mutex::new(pin.get()), pin }
     }
 
     /// Opens a PKCS#11 session and logs in. The end of the session is also the logout.
-    pub(crate) fn log_in(&self, library: &Pkcs11) -> Result<Session> {
-        let mut last = self.last_login.lock();
-        let result = self.try_pin(library, &mut last);
-        if result.as_ref().is_err_and(|error| error.kind == ErrorKind::Unauthenticated) {
-            let pin = self.pin.get();
-            if pin != last.pin {
-                // A login resets the token's count of wrong PINs before other nodes add to it.
-                *last = LastLogin { pin, is_refused: false };
-                return self.try_pin(library, &mut last);
-            }
-        }
-        result
-    }
-
-    fn try_pin(&self, library: &Pkcs11, last: &mut LastLogin) -> Result<Session> {
+    pub(crate) fn log_in(&self, library: &Pkcs11, all: &mut LoginsByToken) -> Result<Session> {
         let (slot, token) = self.filter.find(library)?;
-        if let Some(known) = LAST_ACCEPTED.lock().get(&token).filter(|it| it.pin == last.pin) {
-            last.is_refused = known.is_refused;
-        }
-        if last.is_refused {
-            return Err(pin_refused());
-        }
+        let logins = all.entry(token).or_default();
+        let mut pin = self.pin_in_use.lock();
 
-        // AWS CloudHSM needs read-write sessions.
-        let session = library.open_rw_session(slot).map_err(convert)?;
-        let pin = AuthPin::from(last.pin.expose().as_str());
-        match session.login(UserType::User, Some(&pin)) {
-            Ok(()) => {
-                LAST_ACCEPTED.lock().insert(token, last.clone());
-                Ok(session)
+        match logins.log_in(library, slot, &pin) {
+            Err(error) if error.kind == ErrorKind::Unauthenticated && self.pin.get() != *pin => {
+                *pin = self.pin.get();
+                logins.log_in(library, slot, &pin)
             }
-            // Another plugin in this process may have logged in.
-            Err(Pkcs11Error::Pkcs11(RvError::UserAlreadyLoggedIn, _)) => Ok(session),
-            Err(Pkcs11Error::Pkcs11(RvError::PinIncorrect, _)) => {
-                last.is_refused = true;
-                LAST_ACCEPTED
-                    .lock()
-                    .entry(token)
-                    .and_modify(|it| it.is_refused |= it.pin == last.pin);
-                Err(pin_refused())
-            }
-            Err(error) => Err(convert(error)),
+            result => result,
         }
     }
 }
 
+impl Logins {
+    fn log_in(&mut self, library: &Pkcs11, slot: Slot, pin: &Secret<String>) -> Result<Session> {
+        // A PIN that was staged early may be right after a change in the token.
+        if self.refused.contains(pin) {
+            self.confirm(library, slot);
+        }
+        if self.refused.contains(pin) {
+            return Err(pin_refused());
+        }
+
+        if let Some(session) = self.send(library, slot, pin)? {
+            return Ok(session);
+        }
+        // A login resets the token's count of wrong PINs before other nodes add to it.
+        self.confirm(library, slot);
+        self.refused.insert(0, pin.clone());
+        self.refused.truncate(REFUSED_MAX);
+        Err(pin_refused())
+    }
+
+    /// Logs in with the last accepted PIN, which shows whether the token's PIN has changed.
+    fn confirm(&mut self, library: &Pkcs11, slot: Slot) {
+        if let Some(pin) = self.accepted.clone() {
+            drop(self.send(library, slot, &pin));
+        }
+    }
+
+    /// Returns `None` if the token refuses the PIN.
+    fn send(
+        &mut self,
+        library: &Pkcs11,
+        slot: Slot,
+        pin: &Secret<String>,
+    ) -> Result<Option<Session>> {
+        // AWS CloudHSM needs read-write sessions.
+        let session = library.open_rw_session(slot).map_err(convert)?;
+        match session.login(UserType::User, Some(&AuthPin::from(pin.expose().as_str()))) {
+            Ok(()) => self.accepted = Some(pin.clone()),
+            // Another plugin in this process may have logged in.
+            Err(Pkcs11Error::Pkcs11(RvError::UserAlreadyLoggedIn, _)) => {}
+            Err(Pkcs11Error::Pkcs11(RvError::PinIncorrect, _)) => {
+                if let Some(former) = self.accepted.take_if(|it| it == pin) {
+                    self.refused = vec![former];
+                }
+                return Ok(None);
+            }
+            Err(error) => return Err(convert(error)),
+        }
+        Ok(Some(session))
+    }
+}
+
 impl TokenFilter {
-    /// Returns the slot of the token, and its key in [`LAST_ACCEPTED`].
+    /// Returns the slot of the token, and its key in [`LoginsByToken`].
     fn find(&self, library: &Pkcs11) -> Result<(Slot, String)> {
         let matches = |wanted: &Option<String>, found: &str| {
             wanted.as_deref().is_none_or(|wanted| wanted == found)

@@ -33,8 +33,8 @@ fn a_wrong_pin_is_tried_once() {
         });
         assert_eq!(seal.random(op(), 1).await.unwrap_err(), error);
         assert!(!seal.status(op()).await.unwrap().healthy);
-        let restarted = hsm.open(&settings).await.unwrap();
-        assert!(restarted.status(op()).await.unwrap().healthy);
+        let second = hsm.open(&settings).await.unwrap();
+        assert_eq!(second.random(op(), 1).await.unwrap_err(), error);
     });
 }
 
@@ -52,9 +52,8 @@ fn the_file_of_a_refused_pin_is_read_again() {
         hsm.change(|session| {
             session.set_pin(&AuthPin::from(PIN), &AuthPin::from("next-pin")).unwrap();
         });
-        early.random(op(), 1).await.unwrap_err();
-        seal.random(op(), 1).await.unwrap();
         early.random(op(), 1).await.unwrap();
+        seal.random(op(), 1).await.unwrap();
     });
 }
 
