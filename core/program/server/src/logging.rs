@@ -16,7 +16,7 @@ use tracing_subscriber::{layer::SubscriberExt, util::SubscriberInitExt};
 
 use self::{file::LogFile, outputs::Outputs, queue::Queue};
 pub(crate) use self::{
-    outputs::quietly, queue::dropped_lines, standard_error::queue_standard_error, state::ProcessLog,
+    queue::dropped_lines, standard_error::queue_standard_error, state::ProcessLog,
 };
 use crate::{
     error::{Error, Result},

@@ -4,9 +4,9 @@
 
 use std::sync::Arc;
 
-use config::{Config, SealStanza, Stanza};
+use config::{Config, SealStanza};
 use node::Node;
-use plugin_api::{ErrorKind, Seal, Settings};
+use plugin_api::{ErrorKind, Placement, Seal, Settings};
 use plugin_host::{Catalog, Change, ProviderKind, Reload, Runtime};
 use seal::{AutoSeal, ConfiguredSeal, HealthChecks, Reopen, SHAMIR, SealName, WrapMode};
 
@@ -27,8 +27,7 @@ pub async fn open(plugins: &Runtime, config: &Config) -> Result<Vec<ConfiguredSe
     Ok(seals)
 }
 
-/// Opens one seal like [`open`].
-pub async fn open_one(plugins: &Runtime, seal: &SealStanza) -> Result<ConfiguredSeal> {
+async fn open_one(plugins: &Runtime, seal: &SealStanza) -> Result<ConfiguredSeal> {
     let stanza = &seal.stanza;
     let mut provider = None;
     if stanza.label != SHAMIR {
@@ -97,10 +96,22 @@ impl<'c> NewSeals<'c> {
             let Some(provider) = seal.provider.as_ref().filter(|_| is_checked) else { continue };
 
             let refusal = |problem: String| Error::at(&stanza.location, problem);
-            if let Err(error) = provider.probe().await {
+            // The comparison comes first, because a call of the new seal may close the old one.
+            let compared = node.check_seal_replacement(name, provider).await;
+            let probed = match &compared {
+                // The probe would repeat a wrong PIN, or wait a second time.
+                Err(seal::Error::Seal(it))
+                    if it.retryable || it.kind == ErrorKind::Unauthenticated =>
+                {
+                    Err(seal::Error::Seal(it.clone()))
+                }
+                _ => provider.probe().await,
+            };
+
+            if let Err(error) = probed {
                 return Err(refusal(format!("the seal \"{name}\" does not work: {error}")));
             }
-            if let Err(error) = node.check_seal_replacement(name, provider).await {
+            if let Err(error) = compared {
                 return Err(refusal(format!(
                     "the changed seal cannot decrypt the root key: {error}; if its key is new, \
                      restore the settings and add that key as a second seal, and else check the KMS"
@@ -115,8 +126,9 @@ impl<'c> NewSeals<'c> {
         for (seal, stanza) in
             self.all.iter_mut().zip(self.stanzas).filter(|(it, _)| !it.is_disabled)
         {
-            if let (Some(provider), Some(checks)) = (&mut seal.provider, stanza.health_checks) {
-                provider.reopen_with(reopen(Arc::clone(plugins), stanza.stanza.clone()));
+            let Some(provider) = &mut seal.provider else { continue };
+            provider.reopen_with(reopen(Arc::clone(plugins), stanza.clone()));
+            if let Some(checks) = stanza.health_checks {
                 let config::HealthChecks { interval, interval_unhealthy, timeout } = checks;
                 provider.watch(HealthChecks { interval, interval_unhealthy, timeout });
             }
@@ -125,20 +137,48 @@ impl<'c> NewSeals<'c> {
     }
 }
 
-fn reopen(plugins: Arc<Runtime>, stanza: Stanza) -> Reopen {
+fn reopen(plugins: Arc<Runtime>, stanza: SealStanza) -> Reopen {
     Arc::new(move || {
         let plugins = Arc::clone(&plugins);
         let stanza = stanza.clone();
         Box::pin(async move {
-            if !files::can_open_again(&stanza) {
-                return Ok(None);
-            }
-            let opened = plugins.seal(&stanza.label, Settings::new(stanza.flat())).await;
-            opened
-                .map(Some)
-                .map_err(|it| plugin_api::Error::new(ErrorKind::ConfigInvalid, it.to_string()))
+            let opened = plugin_host::quietly(open_again(&plugins, &stanza)).await;
+            opened.map_err(|it| plugin_api::Error::new(ErrorKind::ConfigInvalid, it.to_string()))
         })
     })
+}
+
+/// Reports whether checks may open a seal. A seal with its key in memory has no KMS to spare.
+pub(crate) fn has_checks(plugins: &Runtime, seal: &SealStanza) -> bool {
+    let declared = plugins.catalog().declaration(ProviderKind::Seal, &seal.stanza.label);
+    seal.health_checks.is_some() || declared.properties.placement == Placement::Memory
+}
+
+/// Opens the provider of a seal beside the running ones. Returns `None` if a check cannot do this
+/// without harm.
+pub(crate) async fn open_again(
+    plugins: &Runtime,
+    seal: &SealStanza,
+) -> Result<Option<Arc<dyn Seal>>, plugin_host::Error> {
+    let label = &seal.stanza.label;
+    let settings = seal.stanza.flat();
+    // A KMS plugin reports a wrong PIN like an outage, so the retries would lock the HSM.
+    let repeats_pin =
+        settings.contains_key("pin") && plugins.catalog().is_program(ProviderKind::Seal, label);
+    if label == SHAMIR
+        || repeats_pin
+        || !has_checks(plugins, seal)
+        || !files::can_open_again(&seal.stanza)
+    {
+        return Ok(None);
+    }
+
+    match plugins.seal(label, Settings::new(settings)).await {
+        Err(plugin_host::Error::Open { source, .. }) if source.kind == ErrorKind::Conflict => {
+            Ok(None)
+        }
+        opened => opened.map(Some),
+    }
 }
 
 /// Returns the names of the seals. Fails if one is invalid or occurs twice.
@@ -156,7 +196,7 @@ pub fn names(config: &Config) -> Result<Vec<SealName>> {
     Ok(names)
 }
 
-fn configured(
+pub(crate) fn configured(
     catalog: &Catalog,
     seal: &SealStanza,
     provider: Option<Arc<dyn Seal>>,

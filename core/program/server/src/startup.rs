@@ -14,9 +14,10 @@ use api::{Listener, ListenerSettings};
 use cluster::PeerTransport;
 use config::{Address, Bind, Config};
 use external::ExternalPlugins;
-use node::JoinSettings;
+use node::{JoinSettings, Node};
 use plugin_host::PluginSpec;
 use rustix::fs::{Access, access};
+use seal::{ConfiguredSeal, Protection, StoredKeys};
 use tokio::net::TcpSocket;
 
 use crate::{Error, Result, join, key_vault, listeners, plugins, seals, setup};
@@ -66,6 +67,12 @@ impl Requirement {
             Self::Outputs => check_outputs(config),
         }
     }
+}
+
+/// Fails if a server that starts with these seals could not unseal the stored keys.
+pub async fn try_unseal(seals: Vec<ConfiguredSeal>, keys: &StoredKeys) -> Result {
+    let unsealed = Protection::new(seals).try_start(keys).await;
+    unsealed.map_err(|error| Error::new(format!("the configured seals cannot unseal: {error}")))
 }
 
 fn check_plugins(config: &Config) -> Result {
@@ -131,7 +138,7 @@ fn check_writable(name: &str, path: &Path, levels: usize) -> Result {
 }
 
 /// Fails if a listener could not bind its address after the end of the server that runs with `started`.
-fn check_addresses(config: &Config, started: &Config) -> Result {
+fn check_addresses(config: &Config, started: &Config, node: &Node) -> Result {
     if config.listeners.is_empty() && !started.listeners.is_empty() {
         return Err(Error::new("the configuration has no listener"));
     }
@@ -143,15 +150,19 @@ fn check_addresses(config: &Config, started: &Config) -> Result {
         })
     };
 
+    let has_cluster_ports = node.has_ha() && !config.disable_clustering;
     for stanza in &config.listeners {
+        let mut all = Vec::from_iter(stanza.cluster_address.as_ref().filter(|_| has_cluster_ports));
         match &stanza.bind {
             Bind::Unix(socket) => check_writable("the socket", &socket.path, 1)?,
-            Bind::Tcp(address) => {
-                let port = if is_own(address.port) { 0 } else { address.port };
-                try_bind(&Address { port, ..address.clone() }).map_err(|error| {
-                    Error::at(&stanza.location, format!("cannot listen on {address}: {error}"))
-                })?;
-            }
+            Bind::Tcp(address) => all.insert(0, address),
+        }
+
+        for address in all {
+            let port = if is_own(address.port) { 0 } else { address.port };
+            try_bind(&Address { port, ..address.clone() }).map_err(|error| {
+                Error::at(&stanza.location, format!("cannot listen on {address}: {error}"))
+            })?;
         }
     }
     Ok(())

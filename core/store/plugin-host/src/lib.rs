@@ -28,6 +28,7 @@ mod load_error;
 #[cfg(all(feature = "native", target_os = "linux"))]
 mod native;
 mod progress;
+mod quiet;
 mod redaction;
 mod report;
 mod runtime;
@@ -52,6 +53,7 @@ pub use crate::{
     load::{check_file, load, load_for},
     load_error::LoadError,
     progress::log_progress,
+    quiet::{is_quiet, quietly},
     redaction::Redaction,
     report::ReportSummary,
     runtime::{Change, OpenedStorage, Reload, Runtime},

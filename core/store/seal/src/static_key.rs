@@ -7,8 +7,8 @@ use async_trait::async_trait;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use crypto::{Aead, Secret, aead::NONCE_BYTES, random};
 use plugin_api::{
-    Blob, Declaration, EnvironmentLookup, Error, ErrorKind, Op, Opened, Provider, Result, Seal,
-    SealStatus, Setting, Settings,
+    Blob, Declaration, EnvironmentLookup, Error, ErrorKind, Op, Opened, Placement, Properties,
+    Provider, Result, Seal, SealStatus, Setting, Settings,
     settings::{optional, required},
 };
 
@@ -94,6 +94,7 @@ impl Provider for StaticProvider {
 
     fn declaration(&self) -> Declaration {
         Declaration::new("A key in a file or an environment variable unseals the server.", SETTINGS)
+            .with_properties(Properties::new(Placement::Memory))
     }
 
     async fn open(&self, mut settings: Settings) -> Result<Opened> {

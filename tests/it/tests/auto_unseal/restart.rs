@@ -9,7 +9,12 @@ use testkit::authority::Authority;
 
 use super::{hsm, kms::Kms};
 use crate::{
-    cluster::{nodes::Cluster, store::StoreKind},
+    cluster::{
+        nodes::Cluster,
+        store::{Store, StoreKind},
+    },
+    diagnose::diagnose,
+    external::seals::local_plugin,
     plugin::projects::plugin_stanza,
     support::{
         FILE, KillOnDrop, RAFT, TestServer, Variables, binary, cluster_listener, free_address,
@@ -75,6 +80,8 @@ fn edit(server: &TestServer, from: &str, to: &str) -> String {
 async fn a_changed_stanza_is_reported_without_a_reload() {
     let seal = static_seal(&"07".repeat(32));
     let audit = "audit \"file\" \"a\" { options { file_path = \"/dev/null/a\" } }\nstorage ";
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let taken = format!("cluster_address = \"{}\" #", taken.local_addr().unwrap());
     let mut cases = Vec::new();
     for (from, to, cause) in [
         (seal.as_str(), "", "seals cannot unseal"),
@@ -82,6 +89,7 @@ async fn a_changed_stanza_is_reported_without_a_reload() {
         ("storage ", "storage { ", "server.hcl:"),
         ("/data\"", "/other\"", "does not lead to the data"),
         ("path = ", "node_id = \"other\" path = ", "node_id"),
+        ("cluster_address", &taken, "cannot listen on"),
         ("storage ", audit, "cannot write the audit file"),
     ] {
         let text = format!("{RAFT}{seal}");
@@ -133,7 +141,8 @@ async fn files_are_read_again_and_new_code_does_not_run() {
     let text = format!(
         "{FILE}{}{}listener \"tcp\" {{\n address = {:?}\n tls_cert_file = {certificate:?}\n tls_key_file = {tls_key:?}\n}}\n",
         plugin(),
-        static_seal(&format!("file://{}", key.display())),
+        static_seal(&format!("file://{}", key.display()))
+            .replace('}', "health_check_enabled = false\n}"),
         free_address()
     );
     let (server, root) = start(&text, Vec::new()).await;
@@ -211,28 +220,53 @@ fn pipes_are_read_only_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rejected_pin_is_not_repeated() {
+async fn a_check_leaves_no_failed_login_and_repeats_no_warning() {
     let folder = TempDir::new().unwrap();
     let variables = hsm::create_token(folder.path());
     let file = folder.path().join("pin");
     fs::write(&file, hsm::PIN).unwrap();
     let seal = hsm::stanza().replace(hsm::PIN, &format!("file://{}", file.display()));
-    let (server, root) =
-        start(&format!("{FILE}{}", seal.replace('}', &format!("{OFTEN}}}"))), variables).await;
+    let seal = seal.replace('}', "generate_key = true\n}");
+    let (server, root) = start(&format!("{FILE}{seal}"), variables).await;
 
     replace(&file, "a-wrong-pin");
     reports(&server, &root, Some("seal")).await;
-
-    // SoftHSM notes a wrong PIN in the token's flags until the next login of the running instance.
-    let failures = async || metric(&root, "vault_seal_decrypt_error").await;
-    for _ in 0..2 {
-        let before = failures().await;
-        server.until("check again", async |_| failures().await > before + 1).await;
-        assert!(!hsm::has_wrong_login(folder.path()));
-    }
+    // Otherwise the nodes that share a token and a PIN file would lock the token together.
+    assert!(!hsm::has_wrong_login(folder.path()));
 
     replace(&file, hsm::PIN);
     reports(&server, &root, None).await;
+    assert_eq!(server.log().matches("generate_key").count(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_kms_plugin_does_not_try_a_new_pin() {
+    let seal = format!("seal \"local\" {{\n key = {:?}\n pin = \"right\"\n}}\n", "A".repeat(32));
+    let (server, root) = start(&format!("{FILE}{}{seal}", local_plugin("plain")), Vec::new()).await;
+    edit(&server, "\"right\"", "\"wrong\"");
+    reports(&server, &root, Some("restart-untested")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_changed_lock_is_untested_and_diagnose_unwraps_the_stored_key() {
+    let store = Store::start(StoreKind::Etcd).await;
+    let seal = static_seal(&"07".repeat(32));
+    let lock = store.stanza("ha_storage");
+    let text = format!("{}{lock}{seal}", store.stanza("storage"));
+    let (server, root) = start(&text, Vec::new()).await;
+
+    edit(&server, &lock, &lock.replace('}', "request_timeout = \"9s\"\n}"));
+    reports(&server, &root, Some("restart-untested")).await;
+    server.reload().await;
+    reports(&server, &root, None).await;
+
+    let report = || diagnose(server.config(), &["-skip=listener,tls,system"], &[]);
+    report().exits_with(0);
+    for wrong in [static_seal(&"08".repeat(32)), String::new()] {
+        let original = edit(&server, &seal, &wrong);
+        report().expect("Check Autounseal Encryption", "fail", "seals cannot unseal");
+        replace(server.config(), original);
+    }
 }
 
 /// Key Vault has the most expensive login: a rejected request, and one for a token.

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use config::{Config, LoadedConfig, Stanza};
 use plugin_api::{ErrorKind, Existing, HaLock, Op, Opened, Placement, Settings, Storage};
-use plugin_host::{Catalog, ProviderKind};
+use plugin_host::{Catalog, ProviderKind, Runtime};
 use serde_json::{Value, json};
 use server::criteria::local_folder;
 use server::{
@@ -176,6 +176,29 @@ pub(super) fn seal(catalog: &Catalog, stanza: &Stanza, time: Duration) -> Outcom
             ))),
             Err(error) => Err(call_failed(&format!("{subject} cannot unwrap"), &error)),
         }
+    })
+}
+
+/// Checks that the seals unwrap the root key in a shared storage. Opening any other storage would
+/// keep a server from starting.
+pub(super) fn stored_key(catalog: &Catalog, config: &Config, time: Duration) -> Checked<()> {
+    if catalog.properties(provider_name(&config.storage.label)).placement != Placement::Shared {
+        return Ok(());
+    }
+
+    let catalog = catalog.clone();
+    let config = config.clone();
+    limit::within("the storage or a seal", time, move |_| async move {
+        // The check of the storage has reported why it does not open.
+        let opened = open(&catalog, ProviderKind::Storage, &config.storage, "").await;
+        let Ok(Opened { storage: Some(storage), .. }) = opened else { return Ok(()) };
+        let keys = seal::StoredKeys::read(storage.as_ref()).await;
+        drop(storage.close().await);
+        let keys = keys.map_err(Outcome::failure)?;
+
+        let seals = server::seals::open(&Runtime::new(catalog), &config).await;
+        let seals = seals.map_err(Outcome::failure)?;
+        server::startup::try_unseal(seals, &keys).await.map_err(Outcome::failure)
     })
 }
 

@@ -14,15 +14,6 @@ use super::{standard_error, state};
 
 type Formatter = Box<dyn Layer<Registry> + Send + Sync>;
 
-tokio::task_local! {
-    static QUIET: ();
-}
-
-/// Runs steps of a start again without repeating their log lines.
-pub(crate) fn quietly<F: Future>(steps: F) -> impl Future<Output = F::Output> {
-    QUIET.scope((), steps)
-}
-
 /// The formatters of all outputs. An event is formatted only for the outputs that want it.
 pub(super) struct Outputs {
     standard_error: Formatter,
@@ -91,8 +82,7 @@ impl Layer<Registry> for Outputs {
 
     fn on_event(&self, event: &Event<'_>, cx: Context<'_, Registry>) {
         // The catalog warns only once of each unknown setting.
-        if QUIET.try_with(|()| !event.metadata().target().starts_with("plugin_host::catalog"))
-            == Ok(true)
+        if plugin_host::is_quiet() && !event.metadata().target().starts_with("plugin_host::catalog")
         {
             return;
         }

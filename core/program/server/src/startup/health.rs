@@ -5,7 +5,7 @@ use std::{convert::Infallible, future::pending, path::PathBuf, sync::Arc, time::
 use config::Config;
 use node::{Fault, Node};
 use plugin_api::Storage;
-use plugin_host::Runtime;
+use plugin_host::{Runtime, quietly};
 use tokio::{
     runtime::Handle,
     sync::oneshot,
@@ -18,7 +18,7 @@ use super::{
     rehearsal::{Finding, Rehearsal},
     storage::Directories,
 };
-use crate::{ServerOptions, logging, reload};
+use crate::{ServerOptions, reload, seals};
 
 /// Time between two comparisons of the files' metadata.
 const POLL_PERIOD: Duration = Duration::from_secs(2);
@@ -102,14 +102,14 @@ async fn watch(rehearsal: &Rehearsal, after: After, applied: &Config) -> Infalli
     let mut period_end = Instant::now() + PERIOD;
 
     let doubt_seals = || {
-        if applied.seals.iter().any(|seal| seal.health_checks.is_some()) {
+        if applied.seals.iter().any(|seal| seals::has_checks(&rehearsal.plugins, seal)) {
             rehearsal.node.doubt_seals();
         }
     };
     let mut found = Vec::new();
     if after == After::Reload {
         doubt_seals();
-        found = logging::quietly(rehearsal.run(&inputs.config, applied)).await;
+        found = quietly(rehearsal.run(&inputs.config, applied)).await;
     }
 
     loop {
@@ -132,7 +132,7 @@ async fn watch(rehearsal: &Rehearsal, after: After, applied: &Config) -> Infalli
             doubt_seals();
         }
         inputs = Inputs::read(rehearsal, &inputs.config);
-        found = logging::quietly(rehearsal.run(&inputs.config, applied)).await;
+        found = quietly(rehearsal.run(&inputs.config, applied)).await;
     }
 }
 

@@ -6,10 +6,9 @@ use config::{Config, ProgramStanza, SealStanza, Stanza};
 use node::Node;
 use plugin_api::Storage;
 use plugin_host::{Catalog, PluginSpec, ProviderKind, Runtime};
-use seal::Protection;
 use tokio::time::timeout;
 
-use super::{Requirement, check_addresses, files, storage::Directories};
+use super::{Requirement, check_addresses, storage::Directories, try_unseal};
 use crate::{
     Error, plugins,
     providers::{open_error, provider_name},
@@ -60,7 +59,9 @@ impl Rehearsal {
     /// Returns what would keep a server with `config` from serving. Blocks the thread.
     pub(super) async fn run(&self, config: &Config, applied: &Config) -> Vec<Finding> {
         let checked = Requirement::ALL.into_iter().try_for_each(|it| it.check(config));
-        if let Err(error) = checked.and_then(|()| check_addresses(config, &self.started)) {
+        if let Err(error) =
+            checked.and_then(|()| check_addresses(config, &self.started, &self.node))
+        {
             return vec![error.into()];
         }
 
@@ -120,29 +121,24 @@ impl Rehearsal {
             (it.name.clone(), it.disabled, it.stanza.label.clone(), it.stanza.flat())
         };
         let is_applied = config.seals.iter().map(key).eq(applied.seals.iter().map(key));
-        let can_open =
-            |it: &&SealStanza| it.health_checks.is_some() && files::can_open_again(&it.stanza);
-
         // The node's proofs open the enabled seals in use anew, so this would double the KMS calls.
-        if is_applied && with_provider().any(|it| !it.disabled) {
-            for disabled in with_provider().filter(|it| it.disabled).filter(can_open) {
-                seals::open_one(&self.plugins, disabled).await?;
+        let has_proofs = is_applied && with_provider().any(|it| !it.disabled);
+
+        let mut opened = Vec::new();
+        for seal in config.seals.iter().filter(|it| it.disabled || !has_proofs) {
+            let provider = seals::open_again(&self.plugins, seal).await;
+            let provider = provider.map_err(|error| open_error(&seal.stanza, &error))?;
+            if provider.is_none() && seal.stanza.label != seal::SHAMIR {
+                return if is_applied { Ok(()) } else { Err(Finding::not_applied(&seal.stanza)) };
             }
-            return Ok(());
+            opened.push(seals::configured(&self.plugins.catalog(), seal, provider)?);
         }
-        if let Some(seal) = with_provider().find(|it| !can_open(it)) {
-            return if is_applied { Ok(()) } else { Err(Finding::not_applied(&seal.stanza)) };
+        if has_proofs || config.witness {
+            return Ok(());
         }
 
-        let protection = Protection::new(seals::open(&self.plugins, config).await?);
-        if config.witness {
-            return Ok(());
-        }
         // Other conditions report a storage that fails.
         let Ok(keys) = self.node.stored_keys().await else { return Ok(()) };
-        let unsealed = protection.try_start(&keys).await;
-        unsealed.map_err(|error| {
-            Finding::Failure(format!("the configured seals cannot unseal: {error}"))
-        })
+        Ok(try_unseal(opened, &keys).await?)
     }
 }

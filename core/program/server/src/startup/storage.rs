@@ -24,6 +24,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(15);
 pub(super) struct Directories {
     /// Real path and inode of the directory with the data, if the backend declares one.
     data: Option<(PathBuf, u64)>,
+    /// The files and directories that the settings name.
     named: Vec<PathBuf>,
 }
 
@@ -35,7 +36,7 @@ impl Directories {
             Some((folder.canonicalize().ok()?, folder.metadata().ok()?.ino()))
         });
 
-        let named = files::of_stanza(&config.storage).into_iter().filter(|it| it.is_dir());
+        let named = files::of_stanza(&config.storage).into_iter().filter(|it| it.exists());
         Self { data, named: named.collect() }
     }
 }
@@ -46,10 +47,12 @@ impl Rehearsal {
         self.check_loaded(config, applied, ProviderKind::Storage, stanza)?;
 
         // A plugin would create a directory that is gone.
-        let is_gone = |it: &PathBuf| self.directories.named.contains(it) && !it.is_dir();
-        if Directories::of(config, &self.plugins).data != self.directories.data
-            || files::of_stanza(stanza).iter().any(is_gone)
-        {
+        let is_gone = |it: &&PathBuf| self.directories.named.contains(it) && !it.exists();
+        if let Some(path) = files::of_stanza(stanza).iter().find(is_gone) {
+            let problem = format!("{} no longer exists", path.display());
+            return Err(Error::at(&stanza.location, problem).into());
+        }
+        if Directories::of(config, &self.plugins).data != self.directories.data {
             return Err(other_data(stanza));
         }
 
@@ -68,7 +71,13 @@ impl Rehearsal {
         }
         if let Some(stanza) = &config.ha_storage {
             self.check_loaded(config, applied, ProviderKind::HaLock, stanza)?;
-            self.open_again(ProviderKind::HaLock, stanza).await?;
+            if let Some(storage) = self.open_again(ProviderKind::HaLock, stanza).await?.storage {
+                drop(storage.close().await);
+            }
+            // A lock may open without its service, and every test of it is a write.
+            if !self.is_in_use(stanza) {
+                return Err(Finding::not_applied(stanza));
+            }
         }
         Ok(())
     }
@@ -93,7 +102,12 @@ impl Rehearsal {
         if !is_in_use && (is_plugin || !can_open) {
             return Err(Finding::not_applied(stanza));
         }
+
+        // A file without a declaration counts as shared, but may repair the data when it opens.
+        let may_be_exclusive =
+            is_plugin && provider.declaration().settings.is_empty() && !self.node.has_ha();
         if !can_open
+            || may_be_exclusive
             || provider.inspect(Settings::new(stanza.flat())).map_err(failure)?.is_some()
             || (is_in_use && provider.properties().placement != Placement::Shared)
         {
@@ -107,7 +121,7 @@ impl Rehearsal {
             }
             Ok(Existing::NoTables(_)) => Ok(Opened::default()),
             Err(error) if matches!(error.kind, ErrorKind::Conflict | ErrorKind::Unsupported) => {
-                Ok(Opened::default())
+                is_in_use.then(Opened::default).ok_or_else(|| Finding::not_applied(stanza))
             }
             // A start waits for the end of an outage.
             Err(error) if error.retryable && is_in_use => {

@@ -103,6 +103,11 @@ impl Protection {
     /// Fails if a server that starts with these seals could not unseal the keys, even with the help
     /// of the key holders.
     pub async fn try_start(self, keys: &StoredKeys) -> Result<()> {
+        // A start cleans up an initialization that has not written the keyring.
+        if !keys.entries.contains_key("core/keyring") && keys.corrupt.is_empty() {
+            return Ok(());
+        }
+
         self.load(keys.to_storage().await?.as_ref()).await?;
         let Some(records) = self.records() else { return Ok(()) };
 
