@@ -19,7 +19,10 @@ use crate::{
     runtime::{
         ha_lock::ReloadableHaLock,
         metrics::ProviderMetrics,
-        seal::retrying::{Rejections, RetryingSeal},
+        seal::{
+            MeasuredSeal,
+            retrying::{Rejections, RetryingSeal},
+        },
         source::Source,
         storage::ReloadableStorage,
     },
@@ -71,7 +74,7 @@ struct OpenProvider {
 enum Contract {
     Storage(Arc<ReloadableStorage>),
     HaLock(Arc<ReloadableHaLock>),
-    Seal(Arc<dyn Seal>),
+    Seal(Arc<MeasuredSeal>),
 }
 
 struct ProviderState {
@@ -168,7 +171,14 @@ impl Runtime {
     /// Opens the provider of a `seal` stanza anew, without putting it into service as a [`Reload`]
     /// does. If its KMS is down or denies access, the seal's calls return that error.
     pub async fn seal(&self, label: &str, settings: Settings) -> Result<Arc<dyn Seal>, Error> {
-        self.open_seal(&Source::new(&self.catalog(), ProviderKind::Seal, label, settings)?).await
+        let source = Source::new(&self.catalog(), ProviderKind::Seal, label, settings)?;
+        match (self.open_seal(&source).await, self.running_seal(&source)) {
+            (Ok(seal), _) => Ok(Arc::new(seal)),
+            (Err(error), Some((_, exclusive))) if error.kind == ErrorKind::Conflict => {
+                Ok(exclusive)
+            }
+            (Err(error), _) => Err(source.open_error(error)),
+        }
     }
 
     /// Returns the label, the provider and the current settings of each open instance.
@@ -182,16 +192,9 @@ impl Runtime {
         self.catalog.lock().find(kind, label).map(drop)
     }
 
-    async fn open_seal(&self, source: &Source) -> Result<Arc<dyn Seal>, Error> {
-        let op = Op::within(SEAL_OPEN_WAIT);
-        let error = match RetryingSeal::open(op, source.clone(), self.rejections.clone()).await {
-            Ok(seal) => return Ok(Arc::new(seal)),
-            Err(error) => error,
-        };
-        match self.running_seal(source) {
-            Some((_, exclusive)) if error.kind == ErrorKind::Conflict => Ok(exclusive),
-            _ => Err(Error::Open { kind: source.kind, label: source.label.clone(), source: error }),
-        }
+    async fn open_seal(&self, source: &Source) -> plugin_api::Result<RetryingSeal> {
+        RetryingSeal::open(Op::within(SEAL_OPEN_WAIT), source.clone(), self.rejections.clone())
+            .await
     }
 
     fn all(&self) -> Vec<Arc<OpenProvider>> {
@@ -202,7 +205,7 @@ impl Runtime {
         self.all().into_iter().find(|it| it.kind == kind && it.name == name)
     }
 
-    fn running_seal(&self, source: &Source) -> Option<(Arc<OpenProvider>, Arc<dyn Seal>)> {
+    fn running_seal(&self, source: &Source) -> Option<(Arc<OpenProvider>, Arc<MeasuredSeal>)> {
         self.all().iter().find_map(|open| match &open.contract {
             Contract::Seal(seal) if open.source() == *source => Some((open.clone(), seal.clone())),
             _ => None,

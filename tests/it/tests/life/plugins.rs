@@ -238,7 +238,7 @@ async fn a_plugin_is_exchanged_while_the_server_serves() {
     server.reload().await;
     let shown = data(&root, "sys/plugins/runtime/filestore").await;
     assert_eq!((&shown["generation"], &shown["sha256"]), (&json!(2), &json!(new)), "{shown:#}");
-    assert!(server.log().contains("provider replaced"), "{}", server.log());
+    assert!(server.log().contains("plugin replaced by its new version"), "{}", server.log());
     assert_eq!(data(&root, "kv/a").await, json!({"n": 1}));
     root.write("kv/b", &json!({"n": 2})).await.unwrap();
 

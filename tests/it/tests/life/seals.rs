@@ -144,6 +144,53 @@ async fn a_seal_plugin_survives_a_refused_reload_and_works_as_one_of_several() {
 }
 
 #[tokio::test]
+async fn an_exclusive_seal_is_replaced_and_survives_a_lost_key() {
+    let source = "tests/it/tests/life/exclusive_seal.c";
+    let library = testkit::native::c(source, &["-Wno-unused-parameter"]).unwrap();
+    let plugin = format!(
+        "plugin \"seal\" \"own\" {{\n path = {library:?}\n sha256 = \"{}\"\n trust = \"full\"\n}}\n",
+        sha256(&library)
+    );
+    let files = tempfile::tempdir().unwrap();
+    let own = |key: &str| {
+        let path = files.path().join(key);
+        fs::write(&path, key).unwrap();
+        format!("seal \"own\" {{ key_file = {path:?} }}\n")
+    };
+
+    let mut server = Fixture::start(&plugin, &own("1")).await;
+    let reload = async |key: &str, expected: &str| {
+        let earlier = server.server.log().len();
+        server.configure(&[own(key)]);
+        server.server.reload().await;
+        let log = server.server.log().split_off(earlier);
+        assert!(log.contains(expected), "{key}: {log}");
+    };
+    reload("2", "cannot decrypt the root key").await;
+    reload("!", "does not work").await;
+    reload("3", "cannot decrypt the root key").await;
+    reload("1-moved", "plugin replaced by its new version").await;
+
+    fs::remove_file(files.path().join("1-moved")).unwrap();
+    reload("4", "plugin replaced by its new version").await;
+    server.run(&["operator", "seals", "rewrap"]);
+    server.restart().await;
+}
+
+#[tokio::test]
+async fn a_staged_storage_change_does_not_hinder_a_new_seal() {
+    let first = stanza("first", '1', "");
+    let mut server = Fixture::start("", &first).await;
+    server.rest = server.rest.replace("/data\"", "/staged\"");
+    server.configure(&[first, stanza("second", '2', "")]);
+
+    server.server.reload().await;
+    server.server.logged("reload cannot change storage; restart the server").await;
+    server.has_seals(&["first", "second"]).await;
+    assert!(!server.server.folder().join("staged").exists());
+}
+
+#[tokio::test]
 async fn a_reload_with_a_seal_that_does_not_work_changes_no_seal() {
     let first = stanza("first", '1', "");
     let server = Fixture::start("", &first).await;

@@ -12,6 +12,8 @@ use crate::{
     seals::NewSeals,
 };
 
+const PLUGIN_KEPT: &str = "cannot replace a plugin, keeping the previous one";
+
 impl Reload<'_> {
     /// Replaces the providers whose settings or code have changed. Returns `false` if one is refused.
     pub(super) async fn replace_providers(&self, config: &Config) -> bool {
@@ -27,9 +29,12 @@ impl Reload<'_> {
                 *used = config;
                 has_backends
             }
+            Err(error) if used.seals == config.seals => {
+                tracing::error!(%error, "{PLUGIN_KEPT}");
+                false
+            }
             Err(error) => {
-                let part = if used.seals == config.seals { "plugins" } else { "the seals" };
-                tracing::error!(%error, "cannot reload {part}, keeping the previous ones");
+                tracing::error!(%error, "cannot reload the seals, keeping the previous ones");
                 false
             }
         }
@@ -77,7 +82,7 @@ impl Reload<'_> {
     }
 }
 
-/// Replaces the HA lock and the storage backend. Returns `false` if new settings fail their check.
+/// Replaces the HA lock and the storage backend. Returns `false` if a plugin's new settings fail.
 async fn replace_backends(reload: &mut plugin_host::Reload<'_>, config: &Config) -> Result<bool> {
     let mut has_passed = true;
     for (key, kind, stanza) in [
@@ -91,11 +96,7 @@ async fn replace_backends(reload: &mut plugin_host::Reload<'_>, config: &Config)
             Change::None | Change::Replaced => (),
             Change::NeedsRestart => needs_restart(key),
             Change::Refused(error) => {
-                tracing::warn!(
-                    %error,
-                    "reload cannot change {key}; correct the stanza, or restart the server to \
-                     apply the change"
-                );
+                tracing::error!(%error, stanza = key, "{PLUGIN_KEPT}");
                 has_passed = false;
             }
         }

@@ -5,16 +5,21 @@
 //! can be opened only once cannot be checked in advance, so it is the last step that may fail.
 
 mod ha_lock;
+mod service;
 mod storage;
 
 use std::{sync::Arc, time::Duration};
 
 use jiff::Timestamp;
 use plugin_api::{ErrorKind, Existing, HaLock, Op, Opened, Placement, Seal, Settings};
+use tokio::time::timeout;
 
-use self::storage::StorageReload;
+use self::{service::Service, storage::StorageReload};
 use super::{
-    Contract, OpenProvider, is_denial, metrics::ProviderMetrics, seal::MeasuredSeal, source::Source,
+    Contract, OpenProvider,
+    metrics::ProviderMetrics,
+    seal::{MeasuredSeal, retrying::Handover},
+    source::Source,
 };
 use crate::{Catalog, Error, LoadedPlugin, PluginSpec, ProviderKind, Runtime};
 
@@ -28,6 +33,8 @@ pub struct Reload<'r> {
     runtime: &'r Runtime,
     catalog: Catalog,
     seals: Vec<Arc<OpenProvider>>,
+    /// The exclusive seals that make way for their replacements.
+    handovers: Vec<(Arc<OpenProvider>, Arc<Handover>)>,
     ha_lock: Option<(Arc<OpenProvider>, Source, Arc<dyn HaLock>)>,
     /// The running providers that this reload would replace.
     outdated: Vec<Arc<OpenProvider>>,
@@ -42,7 +49,7 @@ pub enum Change {
     Replaced,
     /// The stanza keeps its instance, because only a restart can apply the change.
     NeedsRestart,
-    /// The stanza keeps its instance, because its new settings have failed this check. They may be
+    /// The plugin keeps its instance, because its new settings have failed this check. They may be
     /// meant for a migration, so the reload continues.
     Refused(String),
 }
@@ -53,7 +60,14 @@ impl<'r> Reload<'r> {
         for open in runtime.all() {
             open.state.lock().reload_error = None;
         }
-        Self { runtime, catalog, seals: Vec::new(), ha_lock: None, outdated: Vec::new() }
+        Self {
+            runtime,
+            catalog,
+            seals: Vec::new(),
+            handovers: Vec::new(),
+            ha_lock: None,
+            outdated: Vec::new(),
+        }
     }
 
     /// Returns the providers of the new configuration.
@@ -72,6 +86,9 @@ impl<'r> Reload<'r> {
     }
 
     /// Returns the provider of a `seal` stanza: the running one, or a new one that the caller must check.
+    ///
+    /// If the provider allows only one instance, the first call of the new seal closes the old one.
+    /// The old seal opens again if the reload is dropped.
     pub async fn seal(
         &mut self,
         name: &str,
@@ -79,7 +96,9 @@ impl<'r> Reload<'r> {
         settings: Settings,
     ) -> Result<(Arc<dyn Seal>, Change), Error> {
         let source = Source::new(&self.catalog, ProviderKind::Seal, label, settings)?;
-        if let Some((open, seal)) = self.runtime.running_seal(&source) {
+        if let Some((open, seal)) = self.runtime.running_seal(&source)
+            && !self.handovers.iter().any(|(it, _)| Arc::ptr_eq(it, &open))
+        {
             self.seals.push(open);
             return Ok((seal, Change::None));
         }
@@ -87,9 +106,20 @@ impl<'r> Reload<'r> {
         let old = self.runtime.running(ProviderKind::Seal, name);
         self.outdated.extend(old.clone());
 
+        let mut opened = self.runtime.open_seal(&source).await;
+        if opened.as_ref().is_err_and(|error| error.kind == ErrorKind::Conflict)
+            && let Some(old) = &old
+            && let Contract::Seal(exclusive) = &old.contract
+            && !self.seals.iter().any(|kept| Arc::ptr_eq(kept, old))
+        {
+            let (successor, handover) = exclusive.seal.successor(source.clone());
+            self.handovers.push((Arc::clone(old), handover));
+            opened = Ok(successor);
+        }
+
+        let opened = opened.map_err(|error| source.open_error(error))?;
         let metrics = ProviderMetrics::new(ProviderKind::Seal, label);
-        let seal = MeasuredSeal::new(self.runtime.open_seal(&source).await?, &metrics);
-        let seal: Arc<dyn Seal> = Arc::new(seal);
+        let seal = Arc::new(MeasuredSeal::new(opened, &metrics));
         let new = OpenProvider::new(name, source, Contract::Seal(Arc::clone(&seal)), metrics);
         new.state.lock().generation += old.map_or(0, |old| old.state.lock().generation);
         self.seals.push(new);
@@ -97,7 +127,7 @@ impl<'r> Reload<'r> {
     }
 
     /// Checks the provider of the `ha_storage` stanza, or checks and replaces that of the `storage`
-    /// stanza. Fails if new code does not pass.
+    /// stanza. Fails if a new plugin file does not pass.
     pub async fn backend(
         &mut self,
         kind: ProviderKind,
@@ -118,10 +148,14 @@ impl<'r> Reload<'r> {
 
         self.outdated.push(Arc::clone(&open));
         let Err(why) = self.replace(&open, &new).await else { return Ok(Change::Replaced) };
+        open.state.lock().reload_error = Some(why.clone());
+        if new.plugin.is_none() {
+            tracing::warn!(%kind, name = label, error = why, "the provider keeps its old settings");
+            return Ok(Change::NeedsRestart);
+        }
         if !new.has_code_of(&old) {
             return Err(Error::Reload { kind, name: new.label, why });
         }
-        open.state.lock().reload_error = Some(why.clone());
         Ok(Change::Refused(why))
     }
 
@@ -152,9 +186,10 @@ impl<'r> Reload<'r> {
     }
 
     async fn replace(&mut self, open: &Arc<OpenProvider>, new: &Source) -> Result<(), String> {
-        let service = Service::between(&open.source(), new);
-        if service == Service::MayDiffer {
-            check_tables_exist(new).await?;
+        let old = open.source();
+        let service = Service::between(&old, new);
+        if new.settings != old.settings {
+            check_tables_exist(new, service).await?;
         }
 
         match &open.contract {
@@ -174,49 +209,25 @@ impl<'r> Reload<'r> {
     }
 }
 
-/// Whether a new instance reaches the same service as the old one.
-#[derive(Clone, Copy, Eq, PartialEq)]
-enum Service {
-    Same,
-    /// The settings or grants have changed.
-    MayDiffer,
-}
-
-impl Service {
-    fn between(old: &Source, new: &Source) -> Self {
-        let grants = |it: &Source| it.plugin.as_ref().map(|(spec, _)| spec.grants.clone());
-        if old.settings == new.settings && grants(old) == grants(new) {
-            return Self::Same;
-        }
-        Self::MayDiffer
-    }
-
-    /// Fails unless the reload can be the repair of an old instance that has this error. During an
-    /// outage, nothing distinguishes the data from a copy that was made for a migration.
-    fn check_repair(self, error: &plugin_api::Error) -> Result<(), String> {
-        if self == Self::Same || is_denial(error) {
-            return Ok(());
-        }
-        Err(format!("the old version does not work, so the two cannot be compared: {error}"))
-    }
-}
-
 fn has_other_directory(old: &Source, new: &Source) -> bool {
     let Some(name) = new.provider.properties().directory_setting else { return false };
     old.settings.clone().take(name) != new.settings.clone().take(name)
 }
 
 /// Fails if `open` would create tables, which a reload must not do in another database.
-async fn check_tables_exist(new: &Source) -> Result<(), String> {
+async fn check_tables_exist(new: &Source, service: Service) -> Result<(), String> {
     if new.provider.properties().placement != Placement::Shared {
         return Ok(());
     }
-    match new.provider.open_existing(new.settings.clone()).await {
+
+    // The service of a staged change may not run yet, and the new seals wait for this step.
+    let opening = timeout(CHECK_TIME_MAX, new.provider.open_existing(new.settings.clone()));
+    let late = |_| Err(plugin_api::Error::new(ErrorKind::Timeout, "its service does not respond"));
+    match opening.await.unwrap_or_else(late) {
         Ok(Existing::NoTables(_)) => return Err("the new settings select new tables".to_owned()),
         Ok(Existing::Open(Opened { storage: Some(it), .. })) => storage::close(it.as_ref()).await,
-        Err(error) if !matches!(error.kind, ErrorKind::Conflict | ErrorKind::Unsupported) => {
-            return Err(cannot_open(&error));
-        }
+        // A conflict means that another server uses the data, so closing the old instance is useless.
+        Err(error) if service == Service::MayDiffer => return Err(cannot_open(&error)),
         _ => (),
     }
     Ok(())
@@ -263,8 +274,14 @@ impl OpenProvider {
 
     fn log_replacement(&self) {
         let generation = self.state.lock().generation;
-        if generation > 1 {
-            tracing::info!(kind = %self.kind, name = self.name, generation, "provider replaced");
+        let Source { kind, label, plugin, .. } = self.source();
+        match plugin {
+            _ if generation == 1 => (),
+            // Scripts wait for this line.
+            Some(_) => {
+                tracing::info!(%kind, plugin = label, generation, "plugin replaced by its new version")
+            }
+            None => tracing::info!(%kind, name = self.name, generation, "provider replaced"),
         }
     }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use plugin_api::{Blob, Op, Result, Seal, SealStatus, Secret};
 
+use self::retrying::RetryingSeal;
 use crate::runtime::{
     failures::Access,
     metrics::{OperationMetrics, ProviderMetrics},
@@ -14,7 +15,7 @@ use crate::runtime::{
 
 /// A seal with statistics about its calls.
 pub(super) struct MeasuredSeal {
-    seal: Arc<dyn Seal>,
+    pub(super) seal: RetryingSeal,
     status: Arc<OperationMetrics>,
     wrap: Arc<OperationMetrics>,
     unwrap: Arc<OperationMetrics>,
@@ -22,7 +23,7 @@ pub(super) struct MeasuredSeal {
 }
 
 impl MeasuredSeal {
-    pub(super) fn new(seal: Arc<dyn Seal>, metrics: &Arc<ProviderMetrics>) -> Self {
+    pub(super) fn new(seal: RetryingSeal, metrics: &Arc<ProviderMetrics>) -> Self {
         Self {
             seal,
             status: metrics.operation("status", Access::Reads),

@@ -39,6 +39,10 @@ impl Source {
         self.provider.open(self.settings.clone()).await
     }
 
+    pub(super) fn open_error(&self, source: plugin_api::Error) -> Error {
+        Error::Open { kind: self.kind, label: self.label.clone(), source }
+    }
+
     pub(super) fn has_code_of(&self, other: &Self) -> bool {
         let code = |it: &Self| match &it.plugin {
             Some((_, loaded)) => Some(Arc::as_ptr(&loaded.provider).cast::<()>()),

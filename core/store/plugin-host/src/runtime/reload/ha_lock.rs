@@ -30,10 +30,14 @@ pub(super) async fn check(
     if let Err(error) = old.acquire(op(), &key, &owner, LOCK_TTL).await {
         return service.check_repair(&error);
     }
+
+    // A slow service also denies the lock, so only a renewal proves that it is the same one.
+    let is_unknown = service == Service::MayDiffer
+        && !matches!(new.renew(op(), &key, &owner, LOCK_TTL).await, Ok(Some(_)));
     let taken = new.acquire(Op::within(CONTENTION_TIME), &key, &rival, LOCK_TTL).await;
     // A test lock that is not released expires.
     drop(old.release(op(), &key, &owner).await);
-    if let Ok(Some(_)) = taken {
+    if is_unknown || matches!(taken, Ok(Some(_))) {
         drop(new.release(op(), &key, &rival).await);
         return Err(
             "the new version does not see the HA locks of the old one; check its settings, \

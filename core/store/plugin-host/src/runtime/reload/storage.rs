@@ -211,11 +211,23 @@ impl<'r> StorageReload<'r> {
         }
         let written = Probe::write(new).await;
         let own = written.map_err(|it| format!("a test write of the new version failed: {it}"))?;
+        let checked = self.check_is_no_replica(&own).await;
         remove(Some(&own), new).await;
+        checked?;
+
         match new_lock.filter(|_| needs_lock) {
             Some(new_lock) => ha_lock::check(old_lock, new_lock, self.service).await,
             None => Ok(()),
         }
+    }
+
+    /// Checks that the old version sees a test entry of the new one. A replica that is prepared for
+    /// a migration receives the writes of the old version, but sends none back.
+    async fn check_is_no_replica(&self, Probe(entry): &Probe) -> Result<(), String> {
+        let old = self.storage.slot.plugin().filter(|_| self.service == Service::MayDiffer);
+        let Some(old) = old else { return Ok(()) };
+        let found = expect_entry(old.as_ref(), &Probe::key(&entry.value), entry).await;
+        found.map_err(|_| "the old version does not see the writes of the new one".to_owned())
     }
 
     /// Checks that the new version has the last write of this node. Other nodes may have replaced any

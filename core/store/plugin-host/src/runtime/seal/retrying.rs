@@ -1,11 +1,19 @@
 //! Opens a seal. After a failure, each call tries again, but never with rejected credentials.
 
-use std::{path::Path, sync::Arc, time::SystemTime};
+use std::{
+    path::Path,
+    sync::{Arc, Weak},
+    time::{Duration, SystemTime},
+};
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use plugin_api::{Blob, Error, ErrorKind, Op, Result, Seal, SealStatus, Secret};
-use tokio::{task::JoinHandle, time::timeout};
+use tokio::{
+    sync::{OnceCell, OwnedMutexGuard},
+    task::JoinHandle,
+    time::{sleep, timeout},
+};
 
 use crate::{
     SandboxGrant,
@@ -17,12 +25,23 @@ mod tests;
 
 /// Maximum number of rejected logins that the server remembers.
 const REJECTIONS_MAX: usize = 32;
+/// Number of further attempts after a conflict. A dropped instance closes in the background.
+const CONFLICT_RETRIES: u32 = 50;
+const CONFLICT_PAUSE: Duration = Duration::from_millis(100);
 
 /// A seal that may not be open yet.
 pub(crate) struct RetryingSeal {
     source: Source,
     rejections: Arc<Rejections>,
-    state: tokio::sync::Mutex<State>,
+    state: Arc<tokio::sync::Mutex<State>>,
+    handover: Weak<Handover>,
+}
+
+/// Keeps an exclusive seal closed from the first call of its successor until this value is dropped.
+/// Calls of the old seal wait meanwhile.
+pub(crate) struct Handover {
+    old: Arc<tokio::sync::Mutex<State>>,
+    closed: OnceCell<OwnedMutexGuard<State>>,
 }
 
 enum State {
@@ -59,21 +78,41 @@ impl RetryingSeal {
         source: Source,
         rejections: Arc<Rejections>,
     ) -> Result<Self> {
-        let seal = Self { source, rejections, state: State::Closed.into() };
+        let first = attempt(source.clone(), Arc::clone(&rejections));
+        let state = State::Opening(tokio::spawn(crate::quiet::inherit(first)));
+        let seal =
+            Self { source, rejections, state: Arc::new(state.into()), handover: Weak::new() };
         match seal.instance(op).await {
             Err(error) if !error.retryable && !is_denial(&error) => Err(error),
             _ => Ok(seal),
         }
     }
 
+    /// Returns a seal whose first call closes this one, and opens `source` in its place.
+    pub(in crate::runtime) fn successor(&self, source: Source) -> (Self, Arc<Handover>) {
+        let handover = Arc::new(Handover { old: Arc::clone(&self.state), closed: OnceCell::new() });
+        let rejections = Arc::clone(&self.rejections);
+        let state = Arc::new(State::Closed.into());
+        (Self { source, rejections, state, handover: Arc::downgrade(&handover) }, handover)
+    }
+
     async fn instance(&self, op: Op) -> Result<Arc<Instance>> {
         let opening = async {
+            if let Some(handover) = self.handover.upgrade() {
+                let close = || async {
+                    let mut old = Arc::clone(&handover.old).lock_owned().await;
+                    *old = State::Closed;
+                    old
+                };
+                handover.closed.get_or_init(close).await;
+            }
+
             let mut state = self.state.lock().await;
             loop {
                 match &mut *state {
                     State::Closed => {
-                        let attempt = attempt(self.source.clone(), Arc::clone(&self.rejections));
-                        *state = State::Opening(tokio::spawn(attempt));
+                        let attempt = reopen(self.source.clone(), Arc::clone(&self.rejections));
+                        *state = State::Opening(tokio::spawn(crate::quiet::inherit(attempt)));
                     }
                     State::Opening(attempt) => {
                         let panicked = |_| Error::new(ErrorKind::Panicked, "the seal has panicked");
@@ -104,6 +143,18 @@ impl RetryingSeal {
         }
         result
     }
+}
+
+/// Opens a seal whose earlier instance may still have exclusive access.
+async fn reopen(source: Source, rejections: Arc<Rejections>) -> Result<Instance> {
+    for _ in 0..CONFLICT_RETRIES {
+        match attempt(source.clone(), Arc::clone(&rejections)).await {
+            Err(error) if error.kind == ErrorKind::Conflict => rejections.close(&source.label),
+            opened => return opened,
+        }
+        sleep(CONFLICT_PAUSE).await;
+    }
+    attempt(source, rejections).await
 }
 
 async fn attempt(source: Source, rejections: Arc<Rejections>) -> Result<Instance> {
@@ -155,6 +206,14 @@ impl Rejections {
         all.retain(|(known, _)| known != login);
         all.insert(0, (login.clone(), opened));
         all.truncate(REJECTIONS_MAX);
+    }
+
+    /// Drops the rejected instances of a provider. Their logins stay rejected.
+    fn close(&self, label: &str) {
+        let message = "the credentials were rejected; change the stanza, or a file that it names";
+        for (_, opened) in self.0.lock().iter_mut().filter(|(it, _)| it.source.label == label) {
+            *opened = Err(Error::new(ErrorKind::Unauthenticated, message));
+        }
     }
 
     fn accept(&self, seal: &Arc<dyn Seal>) {

@@ -1,0 +1,87 @@
+//! Decides how much a reload must prove about the service behind a new storage backend or HA lock.
+
+use std::collections::BTreeMap;
+
+use crate::runtime::{is_denial, source::Source};
+
+/// Settings that belong to a login, although they are not secret.
+const LOGIN: [&str; 5] =
+    ["client_id", "credentials_file", "tls_cert_file", "tls_key_file", "username"];
+/// Endings of the names of secret settings that hold only a credential. Others may hold an address.
+const CREDENTIALS: [&str; 5] = ["credentials", "key", "password", "secret", "token"];
+
+/// What is known about the service of a new instance before it opens.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(super) enum Service {
+    /// Only credentials have changed.
+    Same,
+    /// The settings may select a copy of the data, or another lock service.
+    MayDiffer,
+    /// A plugin file need not declare its credentials, so any change may be a repair.
+    OfPlugin,
+}
+
+impl Service {
+    pub(super) fn between(old: &Source, new: &Source) -> Self {
+        if old.plugin.is_some() && new.plugin.is_some() {
+            Self::OfPlugin
+        } else if without_credentials(old) == without_credentials(new) {
+            Self::Same
+        } else {
+            Self::MayDiffer
+        }
+    }
+
+    /// Fails unless the reload can be the repair of an old instance that has this error. Without
+    /// that instance, nothing distinguishes the data from a copy that was made for a migration.
+    pub(super) fn check_repair(self, error: &plugin_api::Error) -> Result<(), String> {
+        if self == Self::OfPlugin || (self == Self::Same && is_denial(error)) {
+            return Ok(());
+        }
+        Err(format!(
+            "the old version does not work, so the two cannot be compared, and only rejected \
+             credentials may change: {error}"
+        ))
+    }
+}
+
+fn without_credentials(source: &Source) -> BTreeMap<String, String> {
+    let declaration = source.provider.declaration();
+    let is_credential = |name: &str| {
+        declaration.setting(name).is_some_and(|it| it.is_secret)
+            && CREDENTIALS.iter().any(|ending| name.to_lowercase().ends_with(ending))
+    };
+
+    let mut settings = source.settings.clone().into_values();
+    settings.retain(|name, _| !LOGIN.contains(&name.as_str()) && !is_credential(name));
+    settings.into_iter().map(|(name, value)| (name, without_password(&value))).collect()
+}
+
+/// Removes the password from a URL or a list of parameters. The user stays, because it can select
+/// a schema.
+fn without_password(text: &str) -> String {
+    let mut kept = String::from_iter(
+        text.split_inclusive([' ', '?', '&', ';']).filter(|it| !it.starts_with("password=")),
+    );
+    if let Some((_, rest)) = text.split_once("://")
+        && let Some((login, _)) = rest.split(['/', '?']).next().and_then(|it| it.rsplit_once('@'))
+        && let Some((user, _)) = login.split_once(':')
+    {
+        kept = kept.replacen(&format!("://{login}@"), &format!("://{user}@"), 1);
+    }
+    kept
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_the_password_is_removed() {
+        for (text, kept) in [
+            ("postgres://app:p@ss@db:5432/live", "postgres://app@db:5432/live"),
+            ("postgres://db:5432/live?password=x&user=a@b", "postgres://db:5432/live?user=a@b"),
+            ("host=db password=x dbname=live", "host=db dbname=live"),
+        ] {
+            assert_eq!(super::without_password(text), kept);
+        }
+    }
+}
