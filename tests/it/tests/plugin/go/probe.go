@@ -35,6 +35,9 @@ var (
 	sink    int
 )
 
+// This file exists once the second runtime has loaded.
+var secondVersionMarker = os.Getenv("HOME") + "/second-version"
+
 var failures = map[string]error{
 	"plain":    errors.New("no luck"),
 	"wrapped":  fmt.Errorf("login: %w", strongroom.Errorf(strongroom.Unauthenticated, "no luck")),
@@ -53,6 +56,10 @@ func openProbe(_ context.Context, settings *strongroom.Settings) (strongroom.Ope
 		panic("hunter2")
 	case "signals":
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE, syscall.SIGTERM)
+	case "version 2":
+		if err := os.WriteFile(secondVersionMarker, nil, 0o600); err != nil {
+			return strongroom.Opened{}, err
+		}
 	case "log":
 		slog.With("a", 1).WithGroup("g").Warn("a line", "b", "two words")
 	}
@@ -156,6 +163,10 @@ func (s faultySeal) Unwrap(_ context.Context, blob strongroom.Blob, _ []byte) ([
 func useSignals() {
 	recovered(func() { sink = *nowhere })
 	recovered(func() { sink = 1 / zero })
+	// A health check may call the seal while the second runtime loads, which can lose a SIGURG.
+	if _, err := os.Stat(secondVersionMarker); err != nil {
+		return
+	}
 	// The collector must interrupt the loop with SIGURG, or the loop never ends.
 	var started, collected atomic.Bool
 	go func() {
