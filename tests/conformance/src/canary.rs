@@ -9,11 +9,13 @@ pub(crate) const CANARY: &str = "canary-yellow-4c1d9b70";
 const BASE64_BYTES_MIN: usize = 6;
 
 /// Texts that must not appear in errors and log lines.
+#[derive(Clone)]
 pub struct Canaries {
     secrets: Vec<Canary>,
 }
 
 /// A secret text that must not appear in a provider's errors and log lines.
+#[derive(Clone)]
 struct Canary {
     /// Name of the secret in leak reports, which does not reveal its value.
     name: String,
@@ -24,7 +26,11 @@ impl Canaries {
     /// Collects the texts that must not leak: the suite's marker and the secret settings.
     pub fn new(secrets: Vec<String>) -> Self {
         let settings = secrets.into_iter().filter(|secret| !secret.is_empty()).enumerate();
-        let settings = settings.map(|(n, secret)| (format!("secret {n} of the settings"), secret));
+        Self::named(settings.map(|(n, secret)| (format!("secret {n} of the settings"), secret)))
+    }
+
+    /// Collects the suite's marker, and pairs of a name for reports and a secret that is not empty.
+    pub fn named(settings: impl IntoIterator<Item = (String, String)>) -> Self {
         let own = ("a value".to_owned(), CANARY.to_owned());
         let secrets = std::iter::once(own).chain(settings);
         Self {

@@ -6,7 +6,10 @@ use std::{fmt, sync::Arc};
 use async_trait::async_trait;
 use plugin_api::Result;
 
-use crate::case::{Verdict, skip};
+use crate::{
+    Canaries,
+    case::{Verdict, skip},
+};
 
 /// The conformance suite's access to the log, the service and the clock of the tested provider.
 #[async_trait]
@@ -16,8 +19,13 @@ pub trait Environment: Send + Sync {
         Vec::new()
     }
 
+    /// Returns the texts that must not leak. Override this to name the secrets in reports.
+    fn canaries(&self) -> Canaries {
+        Canaries::new(self.secrets())
+    }
+
     /// Returns the log lines of the provider since the start of the run, or `None` if they are not
-    /// recorded. Lines without a [canary](crate::Canaries) may be left out.
+    /// recorded. Lines without a [canary](Canaries) may be left out.
     fn logs(&self) -> Option<String> {
         None
     }

@@ -34,7 +34,7 @@ pub async fn all(factory: &dyn Factory) -> Report {
 
 /// Runs the selected HA lock conformance cases.
 pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
-    let runner = Runner::new("ha-lock", options, factory.environment().secrets());
+    let runner = Runner::new("ha-lock", options, factory.environment().canaries());
     let mut suite = Suite { factory, runner };
     holding::run(&mut suite).await;
     instances::run(&mut suite).await;

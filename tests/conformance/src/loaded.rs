@@ -50,7 +50,7 @@ pub async fn all(factory: &dyn Factory) -> Report {
 
 /// Runs the selected plugin file conformance cases.
 pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
-    let mut runner = Runner::new("", options, Vec::new());
+    let mut runner = Runner::new("", options, crate::Canaries::named([]));
     let prefix = runner.prefix("A");
     let class = options.class;
     runner.case("A01", "a native library exports only its entry point", symbols(factory)).await;

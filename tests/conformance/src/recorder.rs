@@ -39,8 +39,7 @@ pub(crate) struct RecordedProvider<T: ?Sized> {
 }
 
 impl Recorder {
-    pub(crate) fn new(secrets: Vec<String>) -> Self {
-        let canaries = Canaries::new(secrets);
+    pub(crate) fn new(canaries: Canaries) -> Self {
         Self {
             canaries,
             samples: Mutex::default(),

@@ -10,7 +10,7 @@ use std::{
 use futures_util::FutureExt;
 
 use crate::{
-    Case, CaseOutcome, Class, Options, Random, Report,
+    Canaries, Case, CaseOutcome, Class, Options, Random, Report,
     case::{Stop, Verdict, fail},
     recorder::Recorder,
 };
@@ -31,10 +31,10 @@ pub(crate) struct Runner<'a> {
 }
 
 impl<'a> Runner<'a> {
-    pub(crate) fn new(contract: &'static str, options: &'a Options, secrets: Vec<String>) -> Self {
+    pub(crate) fn new(contract: &'static str, options: &'a Options, canaries: Canaries) -> Self {
         let report = Report::new(contract, options);
         let time_limit = if options.class == Class::Soak { SOAK_TIME } else { CASE_TIME };
-        Self { options, report, recorder: Arc::new(Recorder::new(secrets)), time_limit }
+        Self { options, report, recorder: Arc::new(Recorder::new(canaries)), time_limit }
     }
 
     /// Returns the random seed of a conformance case.
@@ -99,7 +99,8 @@ pub async fn run_case(
     title: &'static str,
     body: impl Future<Output = Result<(), String>>,
 ) -> Report {
-    let mut runner = Runner { time_limit: SOAK_TIME, ..Runner::new("", options, Vec::new()) };
+    let mut runner =
+        Runner { time_limit: SOAK_TIME, ..Runner::new("", options, Canaries::named([])) };
     runner.case(id, title, async { body.await.map_err(Stop::Fail) }).await;
     runner.finish()
 }

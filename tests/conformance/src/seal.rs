@@ -31,7 +31,7 @@ pub async fn all(factory: &dyn Factory) -> Report {
 
 /// Runs the selected seal conformance cases.
 pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
-    let runner = Runner::new("seal", options, factory.environment().secrets());
+    let runner = Runner::new("seal", options, factory.environment().canaries());
     let mut suite = Suite { factory, runner };
     wrapping::run(&mut suite).await;
     nonces::run(&mut suite).await;

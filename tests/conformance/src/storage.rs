@@ -53,7 +53,7 @@ pub async fn all(factory: &dyn Factory) -> Report {
 
 /// Runs the selected storage conformance cases.
 pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
-    let runner = Runner::new("storage", options, factory.environment().secrets());
+    let runner = Runner::new("storage", options, factory.environment().canaries());
     let mut suite = Suite { factory, runner };
     basic::run(&mut suite).await;
     list::run(&mut suite).await;

@@ -110,7 +110,7 @@ async fn run_nodes(
     };
     let survived = survived.await;
     // A failure shows the logs, which must not repeat a secret.
-    nodes.ensure_no_leak(factory.secrets())?;
+    nodes.ensure_no_leak(&factory.canaries())?;
     survived.map_err(|error| Error::new(format!("{error}{}", nodes.log_tails())))
 }
 

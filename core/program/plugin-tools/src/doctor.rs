@@ -5,6 +5,7 @@ mod programs;
 use std::path::Path;
 
 use plugin_host::{Catalog, PluginSpec, ProviderKind, SandboxGrant};
+use serde_json::{Deserializer, Value, json};
 
 use crate::{
     error::Result,
@@ -104,6 +105,14 @@ fn describe(file: &PluginFile) -> Vec<Finding> {
     if let Ok(manifest) = &file.manifest {
         let kinds = manifest.kinds.join(", ");
         findings.push(ok(format!("the manifest says {kinds} \"{}\"", manifest.name)));
+
+        // NUL bytes may follow the JSON value.
+        if let Some(Ok(written)) =
+            Deserializer::from_slice(&file.section).into_iter::<Value>().next()
+            && let Some(declared) = written.get("strongroom:declaration")
+        {
+            findings.extend(unknown_fields(declared, &json!(manifest.declaration)));
+        }
     }
     let Format::Library(library) = &file.format else { return findings };
     if library.has_entry() {
@@ -115,6 +124,24 @@ fn describe(file: &PluginFile) -> Vec<Finding> {
             "it exports {others} more symbols, which the server does not use: build it with \
              -fvisibility=hidden"
         )));
+    }
+    findings
+}
+
+/// Returns a note for each field of a declaration that its parser has dropped.
+fn unknown_fields(written: &Value, parsed: &Value) -> Vec<Finding> {
+    if let (Value::Array(written), Value::Array(parsed)) = (written, parsed) {
+        return written.iter().zip(parsed).flat_map(|(a, b)| unknown_fields(a, b)).collect();
+    }
+
+    let mut findings = Vec::new();
+    for (name, value) in written.as_object().into_iter().flatten().filter(|it| !it.1.is_null()) {
+        match parsed.get(name) {
+            Some(parsed) => findings.extend(unknown_fields(value, parsed)),
+            None => findings.push(note(format!(
+                "the server ignores the unknown field {name:?} of the declaration; check its spelling"
+            ))),
+        }
     }
     findings
 }

@@ -10,7 +10,7 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use conformance::{Environment, Network, ProcessState, ha_lock, loaded, seal, storage};
+use conformance::{Canaries, Environment, Network, ProcessState, ha_lock, loaded, seal, storage};
 use plugin_api::{Error, ErrorKind, HaLock, Op, Opened, Result, Seal, Secret, Storage, Write};
 use plugin_host::{HostVersion, SandboxGrant};
 
@@ -37,7 +37,7 @@ pub(crate) struct Factory {
     restart: Restart,
     options: TestOptions,
     log: Log,
-    secrets: Vec<String>,
+    secrets: Canaries,
     /// Blobs of earlier versions of a seal.
     golden: Vec<seal::Golden>,
     opened: tokio::sync::Mutex<Option<Opened>>,
@@ -57,6 +57,7 @@ impl Factory {
     ) -> Result<Self> {
         let password_setting = options.password_setting.as_deref();
         let secrets = secrets::of(&subject.settings, subject.declaration(), password_setting);
+        let secrets = Canaries::named(secrets);
         log.watch(secrets.clone());
 
         let first = subject.open(&[]).await?;
@@ -226,7 +227,7 @@ fn required<T: ?Sized>(what: &str, part: Option<Arc<T>>) -> Result<Arc<T>> {
 
 #[async_trait]
 impl Environment for Factory {
-    fn secrets(&self) -> Vec<String> {
+    fn canaries(&self) -> Canaries {
         self.secrets.clone()
     }
 

@@ -29,6 +29,8 @@ pub(crate) struct PluginFile {
     pub(crate) format: Format,
     /// The plugin's manifest, or why it cannot be read.
     pub(crate) manifest: Result<Manifest, String>,
+    /// The manifest as the file contains it.
+    pub(crate) section: Vec<u8>,
 }
 
 /// File format of a plugin: native library or WASM component.
@@ -57,8 +59,8 @@ impl PluginFile {
         }
         let bytes = fs::read(shown).map_err(|error| failed(error.to_string()))?;
         let (format, section) = parse(&bytes).map_err(failed)?;
-        let manifest = match (section, &format) {
-            (Some(section), _) => Manifest::parse(&section).map_err(|error| error.to_string()),
+        let manifest = match (&section, &format) {
+            (Some(section), _) => Manifest::parse(section).map_err(|error| error.to_string()),
             (None, Format::Component(component)) => Ok(component.default_manifest(shown)),
             (None, Format::Library(_)) => Err("it has none".to_owned()),
         };
@@ -68,6 +70,7 @@ impl PluginFile {
             digest: digest::sha256(&bytes),
             format,
             manifest,
+            section: section.unwrap_or_default(),
         })
     }
 

@@ -64,8 +64,8 @@ impl Log {
     }
 
     /// Names the secrets of the settings. Call this once, before the provider gets them.
-    pub(crate) fn watch(&self, secrets: Vec<String>) {
-        self.canaries.get_or_init(|| Canaries::new(secrets));
+    pub(crate) fn watch(&self, canaries: Canaries) {
+        self.canaries.get_or_init(|| canaries);
     }
 
     /// Returns the first lines that have contained a secret.

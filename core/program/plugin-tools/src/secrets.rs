@@ -25,24 +25,30 @@ const PUBLIC_ENDINGS: [&str; 10] = [
     "crypto_key",
 ];
 
-/// Returns the values of the secret settings, and the passwords within any setting.
+/// Returns the values of the secret settings, and the passwords within any setting. Each follows
+/// its name for reports.
 pub(crate) fn of(
     settings: &BTreeMap<String, String>,
     declaration: Declaration,
     password_setting: Option<&str>,
-) -> Vec<String> {
+) -> Vec<(String, String)> {
     let mut secrets = Vec::new();
     for (name, value) in settings {
         let is_secret =
             declaration.setting(name).map_or_else(|| sounds_secret(name), |it| it.is_secret);
         if is_secret || password_setting == Some(name.as_str()) {
-            secrets.push(value.as_str());
+            secrets.push((format!("the value of the setting {name:?}"), value.clone()));
         }
 
         // A password may equal a public setting, such as the name of the test database.
-        secrets.extend(passwords_in(value).filter(|it| settings.values().all(|other| other != it)));
+        for password in passwords_in(value).filter(|it| settings.values().all(|other| other != it))
+        {
+            secrets.push((format!("the password in the setting {name:?}"), password.to_owned()));
+        }
     }
-    secrets.into_iter().filter(|it| it.len() >= BYTES_MIN).map(str::to_owned).collect()
+
+    secrets.retain(|(_, secret)| secret.len() >= BYTES_MIN);
+    secrets
 }
 
 fn sounds_secret(name: &str) -> bool {
@@ -90,6 +96,8 @@ mod tests {
         ] {
             let settings = [(name.to_owned(), value.to_owned())].into();
             let found = super::of(&settings, Declaration::new("", SETTINGS), Some("flagged"));
+            assert!(found.iter().all(|(shown, _)| shown.contains(name)));
+            let found = Vec::from_iter(found.into_iter().map(|(_, secret)| secret));
             assert_eq!(found, Vec::from_iter(is_found.then_some("hunter2!")), "{name} {value}");
         }
     }

@@ -136,13 +136,18 @@ async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Re
     Ok(whole)
 }
 
-/// Runs the cases for a seal. If none fails, saves its blobs for the tests of later versions.
+/// Runs the cases for a seal. If they include K06 and none fails, saves its blobs for later versions.
 async fn seal_cases(factory: &Factory, options: &Options) -> Result<Report> {
     let report = seal::run(factory, options).await;
 
     if let Some(directory) = &factory.options().blobs
         && report.failures().next().is_none()
     {
+        if report.cases.iter().all(|case| case.id != "K06") {
+            tracing::warn!("no blobs are saved, because K06 has not run; add it to -only");
+            return Ok(report);
+        }
+
         let seal =
             seal::Factory::open(factory).await.map_err(|error| Error::new(error.to_string()))?;
         blobs::save(directory, &factory.subject().about.version, &*seal).await?;

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{Context, Suite, ensure_decrypts, op};
 use crate::{
     Direction, Proxy,
-    case::{NO_NETWORK, Verdict, ensure, equal, fail, skip, suite_error},
+    case::{NO_NETWORK, Verdict, ensure, fail, skip, suite_error},
     environment::Outage,
     http_errors::{self, STATUSES, TEMPORARY, failed_read, needs_http},
 };
@@ -270,9 +270,18 @@ async fn ensure_denied(cx: &Context<'_>, blob: &Blob) -> Verdict {
     let wrapped = cx.wrap(SECRET, b"").await;
 
     for (what, error) in [("unwrap", unwrapped.err()), ("wrap", wrapped.err())] {
-        if error.is_none() || cx.factory.classifies_errors() {
-            equal(what, error.map(|error| error.kind), Some(ErrorKind::PermissionDenied))?;
-        }
+        let Some(error) = error else {
+            return fail(format!("{what} succeeds with a disabled key, want permission_denied"));
+        };
+        ensure(
+            error.kind == ErrorKind::PermissionDenied || !cx.factory.classifies_errors(),
+            || {
+                format!(
+                    "{what} returns {:?} with a disabled key, want permission_denied",
+                    error.kind
+                )
+            },
+        )?;
     }
     ensure_unhealthy(cx, status, "with a disabled key")
 }

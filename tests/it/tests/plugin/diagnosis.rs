@@ -150,3 +150,10 @@ fn unavailable_imports_end_the_build() {
         .exits(1)
         .prints(&["imports strongroom:plugin/door@0.2.0, which this server does not provide"]);
 }
+
+#[test]
+fn the_doctor_names_an_unknown_field_of_the_declaration() {
+    let projects = Projects::new();
+    let file = projects.modified("seal", "seal.c", &[(r#"secret\":true"#, r#"secert\":true"#)]);
+    projects.plugin(&format!("doctor -load {file}")).exits(0).prints(&["\"secert\"", "it loads"]);
+}

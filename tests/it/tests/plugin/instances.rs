@@ -48,6 +48,7 @@ fn a_seal_must_decrypt_saved_blobs_and_report_a_disabled_key() {
     let test =
         |flags: &str| projects.plugin(&format!("test -config=c-seal/test.hcl {flags} {file}"));
 
+    test("-only=K01 -blobs=old").exits(0).prints(&["no blobs are saved"]);
     test("-only=K06 -blobs=old").exits(0).prints(&["K06 skip", "saved old/0.1.0.blobs"]);
     test("-only=K06 -blobs=old").exits(0).prints(&["K06 pass"]);
 
@@ -60,7 +61,7 @@ fn a_seal_must_decrypt_saved_blobs_and_report_a_disabled_key() {
     test("-disable-command=true").exits(1).prints(&["need each other"]);
     test("-only=K08 -disable-command=:>off -enable-command=cat<off>on")
         .exits(2)
-        .prints(&["want Some(PermissionDenied)"]);
+        .prints(&["unwrap succeeds with a disabled key"]);
     assert!(projects.path("on").exists());
 
     test("-only=K08 -disable-command=false -enable-command=:>again")

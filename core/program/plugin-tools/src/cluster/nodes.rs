@@ -197,8 +197,7 @@ impl Nodes {
 
     /// Fails if a node has written a secret of the settings. Unlike the log of the suite, these logs
     /// also have what a library prints.
-    pub(super) fn ensure_no_leak(&self, secrets: Vec<String>) -> Result<()> {
-        let canaries = Canaries::new(secrets);
+    pub(super) fn ensure_no_leak(&self, canaries: &Canaries) -> Result<()> {
         match self.all.iter().find_map(|node| canaries.found_in(&node.log())) {
             None => Ok(()),
             Some(secret) => Err(Error::new(format!("the log of a node contains {secret}"))),
