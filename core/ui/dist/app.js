@@ -5321,7 +5321,7 @@ function problemOf({
 }) {
   const remedy = "Check the destination, its free space and its credentials";
   if (consecutive_errors > 0) {
-    return `${count(consecutive_errors, "attempt has", "attempts have")} failed; ${last_snapshot_error}. ${remedy}`;
+    return `${count(consecutive_errors, "attempt has", "attempts have")} failed; ${last_snapshot_error}`;
   }
   const age = (Date.now() - Date.parse(last_snapshot_start ?? "")) / 1e3;
   return age > interval * OVERDUE_INTERVALS ? `the last snapshot is ${roughDuration(age)} old; ${remedy}` : "";

@@ -138,6 +138,7 @@ faults! {
     RENEWAL_LATE = Warning "renewal-late";
     RELOAD = Warning "reload";
     RESTART_UNTESTED = Warning "restart-untested";
+    SEAL_MIGRATION = Warning "seal-migration";
     SEAL_KEY = Warning "seal-key";
     PLUGIN = Warning "plugin";
     STANDBY_READS = Warning "standby-reads";

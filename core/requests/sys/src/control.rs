@@ -89,8 +89,8 @@ pub trait Control: Send + Sync {
         Err(Error::unsupported_path())
     }
 
-    /// Wraps the root key under the seals' current keys, and returns the names of these seals.
-    async fn rewrap_seals(&self) -> Result<Vec<String>> {
+    /// Wraps the root key under the seals' current keys. Returns these seals' names, and warnings.
+    async fn rewrap_seals(&self) -> Result<(Vec<String>, Vec<String>)> {
         Err(Error::unsupported_path())
     }
 

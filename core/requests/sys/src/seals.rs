@@ -130,7 +130,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
 }
 
 async fn rewrap(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Rewrapped>> {
-    Reply::new(&Rewrapped { rewrapped: sys.control.rewrap_seals().await? })
+    let (rewrapped, warnings) = sys.control.rewrap_seals().await?;
+    Ok(warnings.into_iter().fold(Reply::new(&Rewrapped { rewrapped })?, Reply::with_warning))
 }
 
 async fn list(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<SealList>> {

@@ -1,9 +1,6 @@
 //! The seals in the configuration, and the rules that assign the stored seal records to them.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::OnceLock,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::Mutex;
 
@@ -33,9 +30,9 @@ pub struct ConfiguredSeal {
 pub(crate) struct Configuration {
     /// The configured seals. The preferred seal comes first, and disabled ones come last.
     seals: Vec<ConfiguredSeal>,
-    /// Seals that the store had when the configuration was read. Only these can be renamed or
-    /// removed by the configuration: later ones come from a node with a newer configuration.
-    known: OnceLock<BTreeSet<SealName>>,
+    /// Seals that the store had when the configuration was read, or that a restore has brought back.
+    /// Only these can be renamed or removed: others come from a node with a newer configuration.
+    known: Mutex<Option<BTreeSet<SealName>>>,
     /// Enabled seals that have had a record since the configuration was read.
     recorded: Mutex<BTreeSet<SealName>>,
     /// Whether the provider of a seal decrypts a wrapped data key, as far as this was tested.
@@ -87,7 +84,7 @@ impl Configuration {
         seals.sort_by_key(|seal| (seal.is_disabled, seal.provider.is_none(), seal.priority));
         Self {
             seals,
-            known: OnceLock::new(),
+            known: Mutex::default(),
             recorded: Mutex::default(),
             unwraps: Mutex::default(),
             compared: Mutex::default(),
@@ -96,10 +93,17 @@ impl Configuration {
 
     /// Remembers which seals the storage contains.
     pub(crate) fn note_records(&self, records: &Records) {
-        self.known.get_or_init(|| records.all().map(Record::name).collect());
+        self.known.lock().get_or_insert_with(|| records.all().map(Record::name).collect());
 
         let recorded = self.enabled().filter(|seal| self.record(records, seal).is_some());
         self.recorded.lock().extend(recorded.map(|seal| seal.name.clone()));
+    }
+
+    /// Lets this configuration rename or remove a stored seal.
+    pub(crate) fn note_known(&self, seal: SealName) {
+        if let Some(known) = self.known.lock().as_mut() {
+            known.insert(seal);
+        }
     }
 
     /// Reports whether this configuration adds a seal. If the seal has lost its record since the
@@ -114,6 +118,9 @@ impl Configuration {
             return Ok(());
         }
         let configured = self.first().kind().to_owned();
+        if configured == records.main.config.kind {
+            return Err(Error::NotConfigured(records.main.name()));
+        }
         Err(Error::KindMismatch { stored: records.main.config.kind.clone(), configured })
     }
 
@@ -167,15 +174,15 @@ impl Configuration {
     /// seal gets the default name, and the disabled seal with that name is dropped.
     pub(crate) fn after_migration(&self, new: &ConfiguredSeal, main: &Record) -> Self {
         let default = SealName::of_kind(new.kind());
-        let (mut seals, mut known) = (self.seals.clone(), self.known.clone());
+        let mut seals = self.seals.clone();
         seals.retain(|seal| !seal.is_disabled || seal.name != default);
         for seal in seals.iter_mut().filter(|seal| seal.name == new.name) {
             seal.name.clone_from(&default);
         }
-        if let Some(names) = known.get_mut() {
-            names.insert(main.name());
-        }
-        Self { known, ..Self::new(seals) }
+
+        let migrated = Self { known: self.known.lock().clone().into(), ..Self::new(seals) };
+        migrated.note_known(main.name());
+        migrated
     }
 
     /// Returns the provider of the main seal, even if it is disabled.
@@ -183,9 +190,9 @@ impl Configuration {
         self.main(records)?.provider.as_ref()
     }
 
-    /// Reports whether the store already had this seal when the configuration was read.
+    /// Reports whether this configuration may rename or remove a stored seal.
     fn knows(&self, record: &Record) -> bool {
-        self.known.get().is_none_or(|known| known.contains(&record.name()))
+        self.known.lock().as_ref().is_none_or(|known| known.contains(&record.name()))
     }
 
     /// Reports whether the seal of a stored record is disabled or was removed from the

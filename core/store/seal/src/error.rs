@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::SealName;
+use crate::{BlobInfo, SealName};
 
 /// Result of a seal operation.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -103,7 +103,10 @@ pub enum Error {
     #[error("the seal \"{0}\" has no unseal keys, because it is not a Shamir seal")]
     NoUnsealKeys(SealName),
     /// The seal to remove is a KMS seal, which only a change of the configuration can remove.
-    #[error("to remove the seal \"{0}\", remove its stanza from the configuration and reload it")]
+    #[error(
+        "to remove the seal \"{0}\", remove its stanza on all nodes and reload them; if no node has \
+         the stanza, restart the nodes one by one"
+    )]
     NotShamir(SealName),
     /// The seal cannot be removed, because no other seal could open the store.
     #[error("no other seal can replace the seal \"{0}\": first add one to the configuration")]
@@ -124,6 +127,9 @@ pub enum Error {
          seals rewrap\""
     )]
     RetiredKey(String),
+    /// The configuration still has a seal that the cluster has removed.
+    #[error("the cluster has removed the seal; remove its stanza on this node, and send SIGHUP")]
+    RemovedSeal,
     /// Unsealing is refused, because a seal migration needs the keys of the previous seal.
     #[error(
         "the seal \"{0}\" is new: to migrate to it, enter the keys of the previous seal with \
@@ -168,6 +174,11 @@ impl Error {
             return Ok(());
         }
         Err(Self::NotApplicable { names: names.join(","), kind: kind.to_owned() })
+    }
+
+    /// Returns the error for a retired key that has wrapped `new`. `stored` is the seal's record.
+    pub(crate) fn retired(stored: Option<&BlobInfo>, new: &BlobInfo) -> Self {
+        stored.map_or(Self::RemovedSeal, |_| Self::RetiredKey(new.shown_key_id()))
     }
 
     pub(crate) fn corrupt(key: &str, reason: &'static str) -> Self {

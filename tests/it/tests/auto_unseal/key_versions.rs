@@ -8,8 +8,9 @@ use testkit::poll::retry_async;
 
 use super::kms::{AZURE_KEY, Kms};
 use crate::{
+    page::Page,
     replication::site::{Site, SiteSettings, Storage},
-    support::TestServer,
+    support::{TestServer, create_token},
 };
 
 const REWRAP: &str = "sys/seals/root-key/rewrap";
@@ -83,8 +84,9 @@ async fn a_standby_with_a_retired_key_is_not_ready_and_does_not_return_to_it() {
     standby.reload().await;
 
     use_second_key(&site[first].server).await;
-    until_shown(&site, report, "the seal-key static fails on the standby").await;
-    until_shown(&site, report, "\"not-ready\"").await;
+    until_shown(&site, report, "is outdated on the standby").await;
+    let text = until_shown(&site, report, "\"not-ready\"").await;
+    assert!(!text.contains("Seal static"), "{text}");
 
     site[first].with_token(&site.token).write("sys/seal", &json!({})).await.unwrap();
     site.logged("cannot update the stored key").await;
@@ -93,4 +95,20 @@ async fn a_standby_with_a_retired_key_is_not_ready_and_does_not_return_to_it() {
     site.write(REWRAP, json!({})).await;
     assert_eq!(key_id(&site.client().await, "static").await, "key-1");
     until_shown(&site, report, "\"state\":\"ready\"").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_policy_of_the_manual_works_on_a_dr_secondary() {
+    let site = |name| SiteSettings { stanzas: stanza(1), ..SiteSettings::new(name, Storage::Raft) };
+    let (west, mut east) = tokio::join!(site("west").start(), site("east").start());
+    let section = Page::read("docs/seals/key-versions.md").lines("Grant access").join("\n");
+    let policy = section.split("```").nth(1).unwrap().trim_start_matches("hcl");
+    west.write("sys/policies/acl/keys", json!({"policy": policy})).await;
+    east.join("dr", &west).await;
+
+    let token = json!({"type": "batch", "no_parent": true, "policies": ["keys"]});
+    east.token = create_token(&west.client().await, token).await;
+    until_shown(&east, "sys/seals", "key-1").await;
+    east.write(REWRAP, json!({})).await;
+    east.client().await.read("sys/verify").await.unwrap();
 }

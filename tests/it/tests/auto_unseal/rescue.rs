@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{kms::Kms, services::Service};
 use crate::support::{
-    FILE, TestServer, Variables, binary, free_address, mount_kv, one_recovery_key,
+    FILE, TestServer, Variables, binary, create_token, free_address, mount_kv, one_recovery_key,
 };
 
 const OFTEN: &str =
@@ -82,6 +82,47 @@ impl Lab {
         self.operator("verify", 0, "Success!");
     }
 
+    /// Restarts without the key of `seal-07` and without snapshots, and unseals with an emergency key.
+    async fn replace_lost_seal(&mut self) {
+        let split = json!({"secret_shares": 1, "secret_threshold": 1});
+        let created = self.root().write("sys/seals/emergency", &split).await.unwrap();
+        let key = created.data().unwrap()["keys"][0].as_str().unwrap();
+
+        let text = fs::read_to_string(self.server.config()).unwrap();
+        let text = text.replace("seal-07", "seal-08").replace(&"07".repeat(32), &"08".repeat(32));
+        fs::write(self.server.config(), text).unwrap();
+        self.server.kill_and_restart().await;
+        for file in fs::read_dir(self.server.folder().join("daily")).into_iter().flatten() {
+            fs::remove_file(file.unwrap().path()).unwrap();
+        }
+
+        self.operator(&format!("unseal -seal=emergency {key}"), 0, "");
+        self.until_only_new_seal().await;
+    }
+
+    async fn until_only_new_seal(&self) {
+        let is_replaced = async |_: &Client| {
+            let reply = self.root().send(&ApiRequest::get("sys/seals")).await.unwrap();
+            reply.text.contains("seal-08") && !reply.text.contains("seal-07")
+        };
+        self.server.until("replace its seal", is_replaced).await;
+    }
+
+    async fn schedule(&self) {
+        let folder = self.server.folder().join("daily");
+        fs::create_dir(&folder).unwrap();
+        let schedule = json!({"interval": "24h", "path_prefix": folder});
+        self.root().write("sys/storage/raft/snapshot-auto/config/daily", &schedule).await.unwrap();
+    }
+
+    async fn until_scheduled(&self, field: &str, part: &str) {
+        let is_shown = async |_: &Client| {
+            let status = self.root().read("sys/storage/raft/snapshot-auto/status/daily").await;
+            status.unwrap().unwrap().data().unwrap()[field].to_string().contains(part)
+        };
+        self.server.until(&format!("report {part}"), is_shown).await;
+    }
+
     async fn restart(&mut self) {
         self.server.kill_and_restart().await;
         self.server.active().await;
@@ -97,12 +138,7 @@ async fn a_replaced_key_protects_nothing_until_an_operator_accepts_it() {
     write("transit/keys/seal", json!({})).await;
     // The second key then has another ID, like a rotated one.
     write("transit/keys/seal/rotate", json!({})).await;
-    let stanza = format!(
-        "seal \"transit\" {{\n address = \"{}\"\n token = \"{}\"\n mount_path = \"transit/\"\n \
-         key_name = \"seal\"\n}}\n",
-        kms.server.url(),
-        kms.token
-    );
+    let stanza = transit_seal(&kms.server, &kms.token);
     let mut lab = Lab::start(&stanza, Vec::new()).await;
     lab.operator("verify", 0, "Success!");
     lab.operator("raft snapshot save old.snap", 0, "");
@@ -232,6 +268,60 @@ async fn a_key_stays_retired_after_a_restore() {
     configure(&lab, "second");
     lab.restart().await;
     lab.server.logged("the seal has the retired key").await;
+    lab.operator("seals rewrap", 0, "to the retired key \"second\"");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_brings_no_seal_back_that_was_removed_before_the_start() {
+    let mut lab = Lab::start(&named_seal("07"), Vec::new()).await;
+    lab.operator("raft snapshot save old.snap", 0, "");
+    lab.replace_lost_seal().await;
+    lab.restart().await;
+
+    lab.operator("raft snapshot restore -force old.snap", 0, "");
+    lab.until_only_new_seal().await;
+    lab.restart().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_schedule_waits_for_the_new_seal_after_an_emergency_unseal() {
+    let mut lab = Lab::start(&named_seal("07"), Vec::new()).await;
+    lab.schedule().await;
+    lab.replace_lost_seal().await;
+
+    lab.until_scheduled("last_snapshot_url", ".snap").await;
+    assert!(!lab.server.log().contains("cannot save a snapshot"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_schedule_names_a_key_that_does_not_encrypt() {
+    let (server, kms) = TestServer::dev().await;
+    kms.write("sys/mounts/transit", &json!({"type": "transit"})).await.unwrap();
+    kms.write("transit/keys/seal", &json!({})).await.unwrap();
+    let allow = async |path: &str| {
+        let policy = format!("path \"transit/{path}/seal\" {{ capabilities = [\"update\"] }}");
+        kms.write("sys/policies/acl/seal", &json!({"policy": policy})).await.unwrap();
+    };
+    allow("+").await;
+    let token = create_token(&kms, json!({"policies": ["seal"]})).await;
+    let lab = Lab::start(&transit_seal(&server, &token), Vec::new()).await;
+
+    allow("decrypt").await;
+    lab.schedule().await;
+    lab.until_scheduled("last_snapshot_error", "the key in its seal stanza").await;
+    assert!(!lab.server.log().contains("Check the destination"));
+}
+
+fn transit_seal(kms: &TestServer, token: &str) -> String {
+    format!(
+        "seal \"transit\" {{\n address = \"{}\"\n token = \"{token}\"\n mount_path = \"transit/\"\n \
+         key_name = \"seal\"\n}}\n",
+        kms.url()
+    )
+}
+
+fn named_seal(byte: &str) -> String {
+    static_seal(&byte.repeat(32)).replace('}', &format!("name = \"seal-{byte}\"\n}}"))
 }
 
 fn static_seal(key: &str) -> String {

@@ -25,7 +25,7 @@ use crate::{
 const OFTEN: &str =
     " health_check_interval = \"300ms\"\n health_check_interval_unhealthy = \"300ms\"\n";
 /// The conditions that the check causes.
-const CODES: [&str; 3] = ["restart", "restart-untested", "seal"];
+const CODES: [&str; 4] = ["restart", "restart-untested", "seal", "seal-migration"];
 
 async fn start(text: &str, variables: Variables) -> (TestServer, Client) {
     let server = TestServer::launch_at(free_address(), text, &cluster_listener(), variables);
@@ -112,7 +112,7 @@ async fn a_changed_stanza_is_reported_without_a_reload() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reload_without_the_seal_is_reported_but_a_staged_migration_is_not() {
+async fn a_reload_without_the_seal_is_a_problem_and_a_staged_migration_a_warning() {
     let seal = static_seal(&"07".repeat(32));
     let (mut server, root) = start(&format!("{FILE}{seal}"), Vec::new()).await;
     let original = edit(&server, &seal, "");
@@ -123,9 +123,22 @@ async fn a_reload_without_the_seal_is_reported_but_a_staged_migration_is_not() {
         server.config(),
         original.replace("current_key_id", "disabled = true\n current_key_id"),
     );
-    reports(&server, &root, None).await;
+    reports(&server, &root, Some("seal-migration")).await;
     server.stop();
     assert!(server.starts().await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_missing_data_directory_is_reported_with_its_full_path() {
+    let storage = RAFT.replace("path = ", "node_id = \"data\" path = ");
+    let (mut server, _) = start(&(storage + &static_seal(&"07".repeat(32))), Vec::new()).await;
+    server.kill_and_restart().await;
+    server.active().await;
+
+    let data = server.folder().join("data");
+    fs::rename(&data, server.folder().join("moved")).unwrap();
+    server.reload().await;
+    server.logged(&format!("{} no longer exists", data.display())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -306,4 +319,46 @@ fn diagnose_has_the_same_requirements() {
         .unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.code() == Some(1) && text.contains("\"xml\""), "{text}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plugin_does_not_repeat_a_rejected_pin() {
+    let flags = ["-Wno-unused-parameter", "-DSHARED"];
+    let library = testkit::native::c("tests/it/tests/life/exclusive_seal.c", &flags).unwrap();
+    let plugin = plugin_stanza("seal", "own", &library, "trust = \"full\"");
+    let folder = TempDir::new().unwrap();
+    let hsm = folder.path().join("hsm");
+    replace(&hsm, "1");
+    let seal = format!("seal \"own\" {{\n device = {hsm:?}\n pin = \"old\"\n{OFTEN}}}\n");
+    let (server, root) = start(&format!("{FILE}{plugin}{seal}"), Vec::new()).await;
+
+    replace(&hsm, "!");
+    let has_checked = async |_: &Client| metric(&root, "vault_seal_encrypt_error").await >= 6;
+    server.until("check its seal", has_checked).await;
+    edit(&server, " pin =", " slot = \"1\"\n pin =");
+    server.logged("a restart of this node is untested").await;
+    // The running instance and a new one may both notice the change.
+    let sent = server.log().matches("the HSM counts a wrong PIN").count();
+    assert!((1..=2).contains(&sent), "{sent}");
+
+    replace(&hsm, "1");
+    edit(&server, "\"old\"", "\"new\"");
+    server.reload().await;
+    reports(&server, &root, None).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_static_seal_whose_file_is_lost_takes_a_new_key() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, [7; 32]).unwrap();
+    let key = format!("file://{}", file.path().display());
+    let (mut server, root) = start(&format!("{FILE}{}", static_seal(&key)), Vec::new()).await;
+    drop(file);
+    reports(&server, &root, Some("seal")).await;
+
+    edit(&server, &key, &"08".repeat(32));
+    server.reload().await;
+    root.write("sys/seals/root-key/rewrap", &json!({})).await.unwrap();
+    server.kill_and_restart().await;
+    server.active().await;
 }

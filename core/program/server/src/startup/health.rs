@@ -138,11 +138,15 @@ async fn watch(rehearsal: &Rehearsal, after: After, applied: &Config) -> Infalli
 
 /// Reports the most serious finding, as a start reports only its first error.
 fn report<'f>(node: &Node, found: impl Iterator<Item = &'f Finding>) {
-    let first = found.min_by_key(|it| matches!(it, Finding::Untested(_)));
+    let first = found.min_by_key(|it| !matches!(it, Finding::Failure(_)));
     let condition = first.map(|finding| match finding {
         Finding::Failure(cause) => Fault::RESTART.because(format!(
             "a restart of this node would fail: {cause}; correct this before you restart it"
         )),
+        Finding::Migration => Fault::SEAL_MIGRATION.because(
+            "after a restart, this node stays sealed until the key holders run \"strongroom operator \
+             unseal -migrate\"; if you plan no seal migration, undo the change of the seal stanzas",
+        ),
         Finding::Untested(cause) => {
             Fault::RESTART_UNTESTED.because(format!("a restart of this node is untested: {cause}"))
         }

@@ -6,6 +6,7 @@ use config::{Config, ProgramStanza, SealStanza, Stanza};
 use node::Node;
 use plugin_api::Storage;
 use plugin_host::{Catalog, PluginSpec, ProviderKind, Runtime};
+use seal::Protection;
 use tokio::time::timeout;
 
 use super::{Requirement, check_addresses, storage::Directories, try_unseal};
@@ -34,6 +35,8 @@ pub(super) struct Rehearsal {
 /// The reason why a step has not passed.
 pub(super) enum Finding {
     Failure(String),
+    /// A start would wait for the key holders to migrate the seal.
+    Migration,
     /// The step would have an effect, such as running new code.
     Untested(String),
 }
@@ -129,7 +132,11 @@ impl Rehearsal {
             let provider = seals::open_again(&self.plugins, seal).await;
             let provider = provider.map_err(|error| open_error(&seal.stanza, &error))?;
             if provider.is_none() && seal.stanza.label != seal::SHAMIR {
-                return if is_applied { Ok(()) } else { Err(Finding::not_applied(&seal.stanza)) };
+                return match is_applied {
+                    true if self.node.seal_status().migration => Err(Finding::Migration),
+                    true => Ok(()),
+                    false => Err(Finding::not_applied(&seal.stanza)),
+                };
             }
             opened.push(seals::configured(&self.plugins.catalog(), seal, provider)?);
         }
@@ -139,6 +146,10 @@ impl Rehearsal {
 
         // Other conditions report a storage that fails.
         let Ok(keys) = self.node.stored_keys().await else { return Ok(()) };
-        Ok(try_unseal(opened, &keys).await?)
+        try_unseal(opened.clone(), &keys).await?;
+
+        let next = Protection::new(opened);
+        let is_migrating = next.load(self.storage.as_ref()).await.is_ok() && next.is_migrating();
+        if is_migrating { Err(Finding::Migration) } else { Ok(()) }
     }
 }

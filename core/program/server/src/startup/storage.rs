@@ -48,7 +48,11 @@ impl Rehearsal {
 
         // A plugin would create a directory that is gone.
         let is_gone = |it: &&PathBuf| self.directories.named.contains(it) && !it.exists();
-        if let Some(path) = files::of_stanza(stanza).iter().find(is_gone) {
+        // A setting such as `node_id` may name a directory by chance, so absolute paths come first.
+        if let Some(path) =
+            files::of_stanza(stanza).iter().filter(is_gone).min_by_key(|it| it.is_relative())
+        {
+            let path = std::path::absolute(path).unwrap_or_else(|_| path.clone());
             let problem = format!("{} no longer exists", path.display());
             return Err(Error::at(&stanza.location, problem).into());
         }

@@ -67,8 +67,8 @@ pub(crate) async fn watch(proofs: Weak<SealProofs>, barrier: &Barrier) {
 /// Returns a warning for each seal whose key is not the stored one.
 pub(super) fn key_conditions(facts: &Facts) -> Vec<Condition> {
     let mut keys = facts.protection.key_mismatches();
-    // The active node stores its key, unless that is retired.
-    keys.retain(|key| key.is_retired || facts.as_standby().is_some());
+    // The active node stores its key, unless that is retired. A standby's readiness has a retired key.
+    keys.retain(|key| key.is_retired == facts.as_standby().is_none());
     keys.iter().map(|it| Fault::SEAL_KEY.about(format!("Seal {}", it.seal), &it.message)).collect()
 }
 
@@ -116,8 +116,8 @@ impl SealProofs {
     }
 
     /// Stores the keys in memory again for each provider, and for each Shamir seal that fails its
-    /// proof. Returns the names of these seals. Fails if a seal still does not work.
-    pub(crate) async fn rewrap_seals(&self, active: &Active) -> Result<Vec<String>> {
+    /// proof. Returns the names of these seals, and warnings. Fails if a seal still does not work.
+    pub(crate) async fn rewrap_seals(&self, active: &Active) -> Result<(Vec<String>, Vec<String>)> {
         let barrier = &active.barrier;
         let keys = self.stored_keys().await?;
         let failed = self.prove(&self.protection.names(), &keys, barrier).await;
@@ -131,13 +131,16 @@ impl SealProofs {
         self.protection.repair_records(&keys, &transaction).map_err(seal_error)?;
         barrier.repair_keyring(&transaction).await.map_err(translate)?;
         active.commit(transaction).await?;
+
+        let mut warnings = Vec::new();
         let mut refusals = Vec::new();
         for seal in &seals {
             let transaction = active.begin();
             match self.protection.rewrap(seal, self.storage.as_ref(), barrier, &transaction).await {
-                Ok(()) => {
+                Ok(warning) => {
                     active.commit(transaction).await?;
-                    tracing::warn!(%seal, "an operator has rewrapped the root key for this seal");
+                    tracing::warn!(%seal, warning, "an operator has rewrapped the root key for this seal");
+                    warnings.extend(warning);
                 }
                 Err(error) => refusals.push((seal.clone(), error.to_string())),
             }
@@ -147,7 +150,7 @@ impl SealProofs {
             refusals.extend(failures.into_iter().map(|it| (it.seal, it.cause)));
         }
         if refusals.is_empty() {
-            return Ok(seals.iter().map(SealName::to_string).collect());
+            return Ok((seals.iter().map(SealName::to_string).collect(), warnings));
         }
         let describe =
             |(seal, cause)| format!("the seal \"{seal}\" still does not work: {cause}; ");

@@ -97,6 +97,8 @@ impl Node {
             return Err(interrupted());
         }
 
+        self.facts.protection.expect_restore(&losses.keys).await;
+
         let is_primary = Kind::ALL.into_iter().any(|kind| active.roles.is_primary(kind));
         let of_primary = is_primary.then(|| OF_PRIMARY.to_owned());
         for warning in undo.into_iter().chain(losses.warnings).chain(of_primary) {

@@ -41,6 +41,10 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
             RETRY
         }
     };
+    if pause >= RETRY {
+        active.schedules.has_updated_seals.send_replace(true);
+    }
+
     // The records may also have come with a restore or a rollback.
     node.facts.protection.doubt();
     let protection = Arc::clone(&node.facts.protection);

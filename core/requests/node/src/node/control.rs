@@ -103,7 +103,7 @@ impl Control for NodeControl {
         hold::release(&node.facts, &active).await
     }
 
-    async fn rewrap_seals(&self) -> Result<Vec<String>> {
+    async fn rewrap_seals(&self) -> Result<(Vec<String>, Vec<String>)> {
         let (node, active) = self.active()?;
         node.seal_proofs.rewrap_seals(&active).await
     }

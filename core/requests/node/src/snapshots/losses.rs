@@ -65,6 +65,8 @@ pub(crate) struct Losses {
     pub(crate) warnings: Vec<String>,
     /// Whether the same keys unseal before and after it.
     pub(crate) keeps_keys: bool,
+    /// The seal records and the keyring of the snapshot.
+    pub(crate) keys: StoredKeys,
 }
 
 impl Archives {
@@ -102,14 +104,18 @@ impl Archives {
             warnings.push(OTHER_KEYS.to_owned());
         } else {
             // The keys of a new cluster protect nothing, so they are no loss.
-            return Ok(Losses { warnings: vec![OTHER_KEYS.to_owned()], keeps_keys });
+            return Ok(Losses {
+                warnings: vec![OTHER_KEYS.to_owned()],
+                keeps_keys,
+                keys: found.keys,
+            });
         }
 
         if rejects_losses && !warnings.is_empty() {
             // The CLI of release 0.3.0 recognizes the start of this text.
             return Err(Error::invalid(format!("reject_losses is set: {}", warnings.join(" "))));
         }
-        Ok(Losses { warnings, keeps_keys })
+        Ok(Losses { warnings, keeps_keys, keys: found.keys })
     }
 
     async fn changed_keys(&self, active: &Active, saved: &StoredKeys) -> Vec<String> {

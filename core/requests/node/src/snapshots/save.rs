@@ -30,7 +30,7 @@ impl Archives {
         let ended = blocking(move || writer.end()).await?;
         let checksums = Secret::new(ended.checksums().as_bytes().to_vec());
         let key = self.combined_key(active).await?;
-        let sealed = self.protection.wrap(key.as_ref(), &checksums).await.map_err(seal_error)?;
+        let sealed = self.protection.wrap(key.as_ref(), &checksums).await.map_err(cannot_wrap)?;
         let sealed = super::checksums::add_copy(&active.barrier, checksums.expose(), sealed)?;
         blocking(move || ended.finish(&sealed)).await
     }
@@ -114,8 +114,18 @@ async fn add(mut writer: Writer, keys: &mut StoredKeys, batch: Batch) -> Result<
 }
 
 fn unusable(cause: seal::Error) -> Error {
-    let public = format!("no snapshot was created, because no seal opens it: {cause}; {RESCUE}");
-    Error { public: public.into(), ..seal_error(cause) }
+    not_created("no seal opens it", cause, RESCUE)
+}
+
+fn cannot_wrap(cause: seal::Error) -> Error {
+    let remedy = "if the key is retired, configure the one that \"strongroom operator seals list\" \
+                  shows, and send SIGHUP; otherwise repair the access to the key";
+    not_created("the active node cannot encrypt with the key in its seal stanza", cause, remedy)
+}
+
+fn not_created(reason: &str, cause: seal::Error, remedy: &str) -> Error {
+    let public = format!("no snapshot was created, because {reason}: {cause}; {remedy}").into();
+    Error { public, source: Some(Box::new(cause.clone())), ..seal_error(cause) }
 }
 
 fn interrupted() -> Error {

@@ -10,7 +10,7 @@ use std::{
 };
 
 use jiff::Timestamp;
-use logical::{Result, duration, is_ahead};
+use logical::{Error, Result, duration, is_ahead};
 use metrics::gauge;
 use mount::TransactionView;
 use parking_lot::Mutex;
@@ -19,7 +19,7 @@ use sys::{
     SnapshotSchedule,
 };
 use tokio::{
-    sync::Notify,
+    sync::{Notify, watch},
     task::{AbortHandle, JoinSet},
     time::{sleep, timeout},
 };
@@ -38,6 +38,9 @@ const PERIOD: Duration = Duration::from_secs(5);
 const SETTLE: Duration = Duration::from_secs(5);
 /// Pause after a failed attempt to save a scheduled snapshot.
 const RETRY: Duration = Duration::from_secs(60);
+/// Maximum time for which a new active node waits for the update of its seals before a snapshot.
+const SEALS_WAIT_MAX: Duration = Duration::from_secs(30);
+const REMEDY: &str = "Check the destination, its free space and its credentials";
 
 /// What an activation knows about the schedules.
 #[derive(Default)]
@@ -45,6 +48,8 @@ pub(crate) struct Schedules {
     states: Mutex<BTreeMap<String, ScheduleState>>,
     /// Signal that a schedule was written or deleted.
     pub(crate) changed: Notify,
+    /// Whether this activation has updated the seal records as far as it can.
+    pub(crate) has_updated_seals: watch::Sender<bool>,
     key_change: LastKeyChange,
     /// Start of the last snapshot that was created for a client.
     pub(crate) last_download: Mutex<Option<Timestamp>>,
@@ -80,12 +85,10 @@ impl Schedules {
 
     /// Returns a condition for each schedule that fails or is overdue.
     pub(crate) fn conditions(&self, now: Timestamp) -> Vec<Condition> {
-        const REMEDY: &str = "Check the destination, its free space and its credentials";
         let condition = |(name, state): (&String, &ScheduleState)| {
             let (subject, age) = (format!("Schedule {name}"), state.age(now));
             if state.errors > 0 {
-                let message =
-                    format!("the last attempt has failed; {}. {REMEDY}", state.last_error);
+                let message = format!("the last attempt has failed; {}", state.last_error);
                 return Some(Fault::BACKUP.about(subject, message));
             }
             let interval = state.schedule.interval;
@@ -204,6 +207,11 @@ async fn follow(
         state.store(&active, &name).await;
     }
     active.hold().work_released().await;
+
+    // After an emergency unseal or a restore, only the updated records may open a snapshot.
+    let mut updated = active.schedules.has_updated_seals.subscribe();
+    drop(timeout(SEALS_WAIT_MAX, updated.wait_for(|is_done| *is_done)).await);
+
     loop {
         let Some(archives) = archives.upgrade() else { return };
         if let Some(kind) = state.due(&archives, &active).await {
@@ -211,7 +219,7 @@ async fn follow(
             match catch_panic(state.save(&archives, &active, &name, kind)).await {
                 Ok(()) => (state.errors, state.last_error) = (0, String::new()),
                 Err(error) => {
-                    let error = error.with_cause();
+                    let error = with_remedy(&error);
                     let schedule = name.as_str();
                     match state.retry {
                         Some(_) => tracing::error!(
@@ -229,6 +237,14 @@ async fn follow(
 
         drop(archives);
         sleep(PERIOD).await;
+    }
+}
+
+/// Describes a failed attempt. The text of a seal's failure has its cause and its own remedy.
+fn with_remedy(error: &Error) -> String {
+    match error.chain::<seal::Error>().next() {
+        Some(_) => error.to_string(),
+        None => format!("{}. {REMEDY}", error.with_cause()),
     }
 }
 

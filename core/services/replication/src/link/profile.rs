@@ -128,6 +128,7 @@ impl Failure {
         let noun = match kind.as_str() {
             "outage" => return format!("{who} cannot serve: {cause}"),
             "standby" => return format!("{who} has a standby, {subject}, that differs: {cause}"),
+            "seal-key" => return format!("the seal \"{subject}\" is outdated on {who}: {cause}"),
             "audit" => "audit device",
             "database" => "database connection",
             "ldap" => "LDAP server of",

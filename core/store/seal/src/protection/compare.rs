@@ -21,6 +21,17 @@ impl Protection {
         Some(crypto::hash::sha256_hex(&wrapped.concat()))
     }
 
+    /// Notes the seals that the restore of `saved` brings back. They do not come from a newer
+    /// configuration, so [`maintain`](Self::maintain) removes those that have no stanza.
+    pub async fn expect_restore(&self, saved: &StoredKeys) {
+        let present = self.seals();
+        for key in saved.wrapping_keys().await.unwrap_or_default() {
+            if present.iter().all(|seal| seal.name != key.seal) {
+                self.configuration().note_known(key.seal);
+            }
+        }
+    }
+
     /// Returns a sentence for each seal, and for the recovery keys, that other keys would open after
     /// the restore of `saved`. Keys count as changed unless they are shown to be the same.
     pub async fn changes_by(

@@ -116,7 +116,7 @@ impl<'t> Draft<'t> {
         if on_retired == OnRetired::Reinstate {
             retired.reinstate(provider, new).await;
         } else if retired.is_return(provider, stored.as_ref(), new).await? {
-            return Err(Error::RetiredKey(new.shown_key_id()));
+            return Err(Error::retired(stored.as_ref(), new));
         }
 
         if let Some(stored) = stored

@@ -77,7 +77,9 @@ impl Protection {
         }
         let has_new_seal = draft.records.others.len() > draft.before.others.len();
         // A configuration with a retired key is outdated, and may lack the seal that other nodes need.
-        let is_outdated = failures.iter().any(|(_, error)| matches!(error, Error::RetiredKey(_)));
+        let is_outdated = failures
+            .iter()
+            .any(|(_, error)| matches!(error, Error::RetiredKey(_) | Error::RemovedSeal));
         if !has_new_seal && !is_outdated {
             let mut reduced = draft.clone();
             reduced.remove_obsolete(&seals).await?;

@@ -27,14 +27,15 @@ impl Protection {
     }
 
     /// Adds a new record of a seal to a transaction, under the key that the seal has now. Only an
-    /// operator may ask for this, because the owner of that key can then open the storage.
+    /// operator may ask for this, because the owner of that key can then open the storage. Returns a
+    /// warning if the key was retired.
     pub async fn rewrap(
         &self,
         name: &SealName,
         storage: &dyn Storage,
         barrier: &Barrier,
         transaction: &Transaction,
-    ) -> Result<()> {
+    ) -> Result<Option<String>> {
         let (seals, root_key) = (self.configuration(), transaction.root_key()?);
         let (_, checks) = Records::read_entries(storage).await?;
         let keys = StoredKeys::read(storage).await?;
@@ -48,11 +49,21 @@ impl Protection {
         if let Some(recovery) = &mut draft.records.recovery {
             recovery.key.take_if(|key| BlobInfo::decode_stored(RECOVERY_KEY, key).is_err());
         }
+
+        let mut warning = None;
         let configured = seals.enabled().find(|seal| seal.name == *name);
         match configured.and_then(|seal| Some((seal, seal.provider.as_ref()?))) {
             Some((seal, provider)) => {
                 let provider = with_current_version(provider).await;
+                let retired = draft.retired_keys().await?.clone();
                 draft.wrap_for(&seals, seal, &provider, &root_key).await?;
+
+                let before = seals.blob(&draft.before, seal);
+                if let Some(new) = seals.blob(&draft.records, seal)
+                    && retired.is_return(&provider, before.as_ref(), &new).await == Ok(true)
+                {
+                    warning = Some(return_warning(name, before, &new));
+                }
             }
             None => {
                 let records = &draft.records;
@@ -61,8 +72,19 @@ impl Protection {
             }
         }
         self.maintain_after(transaction);
-        draft.save(self, None)
+        draft.save(self, None)?;
+        Ok(warning)
     }
+}
+
+fn return_warning(seal: &SealName, before: Option<BlobInfo>, new: &BlobInfo) -> String {
+    let from = before.map(|it| format!(" from the key {:?}", it.shown_key_id()));
+    format!(
+        "The seal \"{seal}\" has returned{} to the retired key {:?}. If you did not intend this, \
+         correct the seal stanzas of the active node, send SIGHUP, and rewrap again.",
+        from.unwrap_or_default(),
+        new.shown_key_id()
+    )
 }
 
 /// Returns an instance of a provider that has the current version of its key. A plugin may look that

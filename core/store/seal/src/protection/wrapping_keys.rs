@@ -77,7 +77,7 @@ impl Protection {
         let is_retired =
             !seals.adds(seal) && retired.is_return(provider, stored.as_ref(), &new).await?;
         let message = match &stored {
-            _ if is_retired => Some(Error::RetiredKey(new.shown_key_id()).to_string()),
+            _ if is_retired => Some(Error::retired(stored.as_ref(), &new).to_string()),
             Some(stored) if stored.global_key_id() != new.global_key_id() => Some(format!(
                 "a failover to this node would move the root key from the key {:?} to {:?}; give \
                  all nodes the same key",

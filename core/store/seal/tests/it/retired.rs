@@ -36,11 +36,13 @@ async fn follow(store: &OpenStore, seals: Vec<ConfiguredSeal>) -> Vec<Error> {
     store.maintain(None).await.unwrap().failures.into_iter().map(|it| it.1).collect()
 }
 
-async fn rewrap(store: &OpenStore) {
+async fn rewrap(store: &OpenStore) -> Option<String> {
     let transaction = store.barrier.begin();
     let name = SealName::new("kms").unwrap();
-    store.protection.rewrap(&name, store.storage(), &store.barrier, &transaction).await.unwrap();
+    let warning =
+        store.protection.rewrap(&name, store.storage(), &store.barrier, &transaction).await;
     transaction.commit().await.unwrap();
+    warning.unwrap()
 }
 
 /// Returns whether the provider's key is retired, or `None` if it is the stored one.
@@ -79,7 +81,8 @@ async fn only_a_rewrap_returns_to_a_retired_key() {
         }
         assert_eq!(ids(&store), ["b", "b"]);
 
-        rewrap(&store).await;
+        assert!(rewrap(&store).await.unwrap().contains(r#"key "b" to the retired key "a""#));
+        assert_eq!(rewrap(&store).await, None);
         assert_eq!(ids(&store), ["a", "a"]);
         assert_eq!(mismatch(&store).await, None);
         assert_eq!(follow(&store, next).await, [retired("b")]);
@@ -145,6 +148,8 @@ async fn a_standby_does_not_undo_the_replacement_of_a_seal_but_an_operator_can()
     for outdated in [vec![old.clone()], vec![old, spare.clone()], all.clone()] {
         let store = start(all.clone()).await;
         store.settle(None).await.unwrap();
+        // A single stanza counts as the renamed main seal.
+        let remedy = if outdated.len() > 1 { "remove its stanza" } else { "configure the key" };
         let standby = Protection::new(outdated);
         standby.load(store.storage()).await.unwrap();
         assert_eq!(follow(&store, vec![new.clone(), spare.clone()]).await, []);
@@ -152,6 +157,7 @@ async fn a_standby_does_not_undo_the_replacement_of_a_seal_but_an_operator_can()
         let store = OpenStore { protection: standby, ..store };
         store.protection.reload(store.storage()).await.unwrap();
         let found = mismatch(&store).await;
+        assert!(store.protection.key_mismatches()[0].message.contains(remedy));
         store.settle(None).await.unwrap();
         assert_eq!(store.names(), ["new", "spare"]);
         assert_eq!(found, Some(true));
