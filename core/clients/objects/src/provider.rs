@@ -1,16 +1,22 @@
 //! The provider that opens a storage in a bucket.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use plugin_api::{
-    Declaration, EnvironmentLookup, Opened, Provider, Result, Settings, duration, key::check_key,
-    settings::invalid,
+    Declaration, EnvironmentLookup, Existing, Opened, Provider, Result, Settings, duration,
+    key::check_key, settings::invalid,
 };
 
 use crate::{
     Bucket, Cloud,
-    storage::{Holder, ObjectStorage, Options, TTL_MAX, send_timeout},
+    storage::{Holder, ObjectStorage, Options, ServiceCheck, TTL_MAX, send_timeout},
 };
 
 /// Shortest time to live of the lease. GCS takes one write of an object per second.
@@ -26,12 +32,23 @@ pub struct ObjectProvider {
     cloud: Cloud,
     environment: EnvironmentLookup,
     holder: Arc<Holder>,
+    has_opened: AtomicBool,
 }
 
 impl ObjectProvider {
     /// Creates a provider that reads environment variables with this function.
     pub fn new(cloud: Cloud, environment: EnvironmentLookup) -> Self {
-        Self { cloud, environment, holder: Arc::new(Holder::new()) }
+        Self { cloud, environment, holder: Arc::new(Holder::new()), has_opened: false.into() }
+    }
+
+    async fn connect(&self, mut settings: Settings, check: ServiceCheck) -> Result<Opened> {
+        let (cloud, options) = (self.cloud, options(self.cloud, &mut settings)?);
+        let (environment, timeout) = (self.environment.clone(), send_timeout(options.ttl));
+        let bucket = Bucket::with_send_timeout(cloud, &mut settings, environment, timeout).await?;
+        settings.finish()?;
+        let storage =
+            ObjectStorage::open(cloud, bucket, options, self.holder.clone(), check).await?;
+        Ok(Opened { storage: Some(Arc::new(storage)), ..Opened::default() })
     }
 }
 
@@ -54,13 +71,19 @@ impl Provider for ObjectProvider {
     }
 
     /// Opens the storage. If a server has ended without closing it, waits until its lease expires.
-    async fn open(&self, mut settings: Settings) -> Result<Opened> {
-        let (cloud, options) = (self.cloud, options(self.cloud, &mut settings)?);
-        let (environment, timeout) = (self.environment.clone(), send_timeout(options.ttl));
-        let bucket = Bucket::with_send_timeout(cloud, &mut settings, environment, timeout).await?;
-        settings.finish()?;
-        let storage = ObjectStorage::open(cloud, bucket, options, self.holder.clone()).await?;
-        Ok(Opened { storage: Some(Arc::new(storage)), ..Opened::default() })
+    async fn open(&self, settings: Settings) -> Result<Opened> {
+        let opened = self.connect(settings, ServiceCheck::AtOpen).await?;
+        self.has_opened.store(true, Ordering::Relaxed);
+        Ok(opened)
+    }
+
+    /// Opens the storage. Beside a server's own instance, as for its restart check, this only reads.
+    async fn open_existing(&self, settings: Settings) -> Result<Existing> {
+        let check = match self.has_opened.load(Ordering::Relaxed) {
+            true => ServiceCheck::AtFirstWrite,
+            false => ServiceCheck::AtOpen,
+        };
+        self.connect(settings, check).await.map(Existing::Open)
     }
 }
 

@@ -61,6 +61,13 @@ pub(crate) struct Options {
     pub(crate) parallel: usize,
 }
 
+/// The time at which a storage tests the conditional writes of its service.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum ServiceCheck {
+    AtOpen,
+    AtFirstWrite,
+}
+
 pub(crate) struct ObjectStorage {
     remote: Remote,
     names: Names,
@@ -83,6 +90,7 @@ impl ObjectStorage {
         bucket: Bucket,
         Options { root, ttl, parallel }: Options,
         holder: Arc<Holder>,
+        check: ServiceCheck,
     ) -> Result<Self> {
         let (remote, op) = (Remote::new(bucket, parallel), Op::within(OPEN_TIMEOUT));
         let has_plain_data = remote.has_objects(op, &format!("{root}{CORE}")).await?;
@@ -97,8 +105,11 @@ impl ObjectStorage {
         };
         let names = Names::new(&root, layout);
         let lease = Arc::new(Lease::observe(remote.unlimited(), &names, holder, ttl).await?);
-        let may_be_foreign = has_plain_data && layout != Layout::Marked;
-        lease.check_service(Op::within(OPEN_TIMEOUT), may_be_foreign).await?;
+        if check == ServiceCheck::AtOpen {
+            let may_be_foreign = has_plain_data && layout != Layout::Marked;
+            lease.check_service(Op::within(OPEN_TIMEOUT), may_be_foreign).await?;
+        }
+
         let basic = Capabilities::basic();
         Ok(Self {
             capabilities: basic.with_entry_limits(names.key_bytes_max(), basic.max_value_bytes),

@@ -7,7 +7,7 @@ use std::{
 
 use bytes::Bytes;
 use conformance::Proxy;
-use plugin_api::{ErrorKind, Op, Storage};
+use plugin_api::{ErrorKind, Op, Provider, Settings, Storage};
 use serde_json::json;
 use testkit::objects::{BUCKET, Cloud, Service};
 use testkit::poll::until;
@@ -154,4 +154,23 @@ async fn a_damaged_lease_has_a_remedy() {
     let service = Service::start(Cloud::Gcs);
     service.put(BUCKET, "!!owner", b"{");
     refusal(open(Cloud::Gcs, &service, &[]).await, ErrorKind::Corrupt, "delete this object");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_check_beside_a_running_storage_only_reads() {
+    let service = Service::start(Cloud::Gcs);
+    let server = provider(Cloud::Gcs, &[]);
+    let settings = |path| Settings::new(with(service.settings(BUCKET), &[("path", path)]));
+    let running = server.open(settings("used")).await.unwrap().storage.unwrap();
+    put(&*running, "k", "v").await.unwrap();
+
+    let missing = json!({"method": "PUT", "status": 501, "code": "NotImplemented"});
+    service.set_faults(&json!({"refuse": missing}));
+    for path in ["used", "empty"] {
+        server.open_existing(settings(path)).await.unwrap();
+    }
+
+    // A reload and an offline command still test the service.
+    assert!(server.open(settings("used")).await.is_err());
+    assert!(provider(Cloud::Gcs, &[]).open_existing(settings("empty")).await.is_err());
 }
