@@ -89,7 +89,7 @@ impl<'c> NewSeals<'c> {
 
     /// Checks that each changed seal works, and unwraps the stored key if the old seal still does.
     /// An unchanged seal may be down, so that the others can still be changed.
-    pub(crate) async fn check(&self, node: &Node) -> Result {
+    pub(crate) async fn check(&self, catalog: &Catalog, node: &Node) -> Result {
         for (seal, SealStanza { stanza, .. }) in self.all.iter().zip(self.stanzas) {
             let name = &seal.name;
             let is_checked = !seal.is_disabled && self.changed.contains(name);
@@ -111,7 +111,14 @@ impl<'c> NewSeals<'c> {
             if let Err(error) = probed {
                 return Err(refusal(format!("the seal \"{name}\" does not work: {error}")));
             }
-            if let Err(error) = compared {
+
+            // The running instance still has a key whose file is lost.
+            let has_lost_key = has_key_in_memory(catalog, &stanza.label)
+                && node
+                    .seal_backends()
+                    .iter()
+                    .any(|it| it.name == name.as_str() && it.unhealthy_since.is_some());
+            if !has_lost_key && let Err(error) = compared {
                 return Err(refusal(format!(
                     "the changed seal cannot decrypt the root key: {error}; if its key is new, \
                      restore the settings and add that key as a second seal, and else check the KMS"
@@ -150,8 +157,11 @@ fn reopen(plugins: Arc<Runtime>, stanza: SealStanza) -> Reopen {
 
 /// Reports whether checks may open a seal. A seal with its key in memory has no KMS to spare.
 pub(crate) fn has_checks(plugins: &Runtime, seal: &SealStanza) -> bool {
-    let declared = plugins.catalog().declaration(ProviderKind::Seal, &seal.stanza.label);
-    seal.health_checks.is_some() || declared.properties.placement == Placement::Memory
+    seal.health_checks.is_some() || has_key_in_memory(&plugins.catalog(), &seal.stanza.label)
+}
+
+fn has_key_in_memory(catalog: &Catalog, label: &str) -> bool {
+    catalog.declaration(ProviderKind::Seal, label).properties.placement == Placement::Memory
 }
 
 /// Opens the provider of a seal beside the running ones. Returns `None` if a check cannot do this
@@ -167,6 +177,7 @@ pub(crate) async fn open_again(
         settings.contains_key("pin") && plugins.catalog().is_program(ProviderKind::Seal, label);
     if label == SHAMIR
         || repeats_pin
+        || plugins.would_repeat_pin(label, Settings::new(settings.clone()))
         || !has_checks(plugins, seal)
         || !files::can_open_again(&seal.stanza)
     {

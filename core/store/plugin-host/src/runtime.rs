@@ -181,6 +181,12 @@ impl Runtime {
         }
     }
 
+    /// Reports whether [`seal`](Self::seal) would send a PIN that was rejected with other settings.
+    pub fn would_repeat_pin(&self, label: &str, settings: Settings) -> bool {
+        let source = Source::new(&self.catalog(), ProviderKind::Seal, label, settings);
+        source.is_ok_and(|source| self.rejections.would_repeat_pin(source))
+    }
+
     /// Returns the label, the provider and the current settings of each open instance.
     pub fn in_use(&self) -> Vec<(String, Arc<dyn Provider>, Settings)> {
         let sources = self.all().into_iter().map(|open| open.source());

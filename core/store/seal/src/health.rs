@@ -68,6 +68,11 @@ impl Health {
             state.cause().map(|_| state.failing_since.unwrap_or_else(Timestamp::now));
     }
 
+    /// Reports whether the running instance has failed its last test.
+    pub(crate) fn has_failed_test(&self) -> bool {
+        self.state.lock().failed_test.is_some()
+    }
+
     /// Reports whether a proof follows each test, because the node is unsealed.
     pub(crate) fn has_proofs(&self) -> bool {
         self.state.lock().proved.is_some()

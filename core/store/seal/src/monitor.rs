@@ -52,8 +52,6 @@ pub struct HealthChecks {
 pub(crate) struct MonitoredSeal {
     provider: Arc<dyn Seal>,
     pub(crate) health: Arc<Health>,
-    /// Whether the last test has failed.
-    has_failed: AtomicBool,
     /// Whether the last call to the seal provider did not reach its service.
     is_unreachable: AtomicBool,
     /// Signal that requests a health check of the seal before the next one is due.
@@ -65,7 +63,6 @@ impl MonitoredSeal {
         Self {
             provider,
             health: Arc::new(Health::new(name)),
-            has_failed: AtomicBool::new(false),
             is_unreachable: AtomicBool::new(false),
             check_now: Arc::default(),
         }
@@ -117,13 +114,12 @@ impl MonitoredSeal {
     /// Checks the provider, and records the result.
     async fn test(&self, op: Op) {
         let failure = self.check(op).await.err().map(|error| error.message);
-        self.has_failed.store(failure.is_some(), Ordering::Relaxed);
         self.health.note_test(failure);
     }
 
     /// Repeats a test that has failed.
     pub(crate) async fn test_again(&self, op: Op) {
-        if self.has_failed.load(Ordering::Relaxed) {
+        if self.health.has_failed_test() {
             self.test(op).await;
         }
     }

@@ -1,5 +1,5 @@
-/* An insecure seal that allows one instance, and closes slowly. Its only setting names a file.
- * The first byte of that file is the key, and "!" stands for a wrong PIN. */
+/* An insecure seal that allows one instance, and closes slowly. Its first setting names a file.
+ * The first byte of that file is the key, and "!" stands for a wrong PIN. -DSHARED allows more instances. */
 #define _DEFAULT_SOURCE
 #include <stdatomic.h>
 #include <stdio.h>
@@ -26,6 +26,7 @@ static int32_t read_key(uint64_t *key) {
   if (!file) return SR_PERMISSION_DENIED;
   *key = (uint64_t)fgetc(file);
   fclose(file);
+  if (*key == '!') fputs("the HSM counts a wrong PIN\n", stderr);
   return *key == '!' ? SR_UNAUTHENTICATED : SR_OK;
 }
 
@@ -48,10 +49,12 @@ static void unwrap(void *h, const sr_blob *blob, sr_bytes aad, const sr_call *ca
 
 static void open_(const sr_setting *settings, size_t n, const sr_call *call) {
   sr_opened out = { .struct_size = sizeof out, .interfaces = SR_SEAL };
+#ifndef SHARED
   if (atomic_flag_test_and_set(&is_open)) {
     answer(call, SR_CONFLICT, NULL);
     return;
   }
+#endif
   snprintf(path, sizeof path, "%.*s", (int)settings->value.len, (const char *)settings->value.ptr);
   answer(call, SR_OK, &out);
 }

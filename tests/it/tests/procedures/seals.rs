@@ -211,3 +211,32 @@ pub(super) async fn rotated_token_file(form: Form) {
     fs::write(&file, kms.create_token().await).unwrap();
     lab.expect_secret().await;
 }
+
+/// A seal that cannot open again is only reported, as long as its running instance works.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deleted_token_file_is_only_reported() {
+    // The plugin reads the file for each request, so its running instance would fail too.
+    let mut kms = Kms::start(Form::Bundled).await;
+    let file = kms.files.path().join("token");
+    let token = mem::replace(&mut kms.token, format!("file://{}", file.display()));
+    fs::write(&file, &token).unwrap();
+    let mut lab = Lab::start(&kms.config(&[("a", "")])).await;
+
+    fs::remove_file(&file).unwrap();
+    lab.await_seal_health(false).await;
+    lab.operator(&format!("raft snapshot save {}", file.with_extension("snap").display()));
+    lab.root.write("sys/rotate/root", &json!({})).await.unwrap();
+    let rekey = lab.operator("rekey -target=recovery -init -n=1 -t=1 -format=json");
+    let nonce = rekey["nonce"].as_str().unwrap();
+    let done =
+        lab.operator(&format!("rekey -target=recovery -format=json -nonce={nonce} {}", lab.key));
+    done["keys"][0].as_str().unwrap().clone_into(&mut lab.key);
+
+    kms.token = token;
+    lab.reload(&kms.config(&[("b", "")])).await;
+    assert!(lab.server.log().contains("the changed seal cannot decrypt the root key"));
+
+    lab.reload(&kms.config(&[("a", "")])).await;
+    lab.await_seal_health(true).await;
+    lab.expect_cold_start().await;
+}

@@ -48,7 +48,7 @@ impl Reload<'_> {
                 reload.load(spec).await.map_err(Error::of)?;
             }
             let seals = NewSeals::open(&mut reload, config, &used.seals).await?;
-            seals.check(self.node).await?;
+            seals.check(reload.catalog(), self.node).await?;
             Ok::<_, Error>((seals, replace_backends(&mut reload, config).await?))
         };
         let prepared = steps.await;

@@ -45,7 +45,11 @@ impl Protection {
         let old = seals.enabled().find(|it| it.name == *name && it.kind() == new.kind());
         let old = old.and_then(|it| it.provider.as_ref().zip(seals.record(&records, it)));
         let Some((old, record)) = old else { return Ok(()) };
-        if old.health().failure().is_some() {
+
+        // A proof also fails if only new instances cannot log in, so the running one decides.
+        if old.health().has_failed_test()
+            || (old.health().failure().is_some() && !old.status().await.is_ok_and(|it| it.healthy))
+        {
             return Ok(());
         }
 

@@ -60,7 +60,9 @@ struct Instance {
 #[derive(Clone, PartialEq)]
 struct Login {
     source: Source,
-    /// Modification times of the files that the settings name.
+    /// The value of a plugin's setting such as `pin` or `user_pin_file`, for each that it has.
+    pins: Vec<String>,
+    /// Modification times of the files that the PINs name, or without a PIN, that any setting names.
     files: Vec<SystemTime>,
 }
 
@@ -133,8 +135,14 @@ impl RetryingSeal {
         match &result {
             Ok(_) => self.rejections.accept(&instance.seal),
             Err(error) if is_rejection(error) => {
-                self.rejections.add(&instance.login, Ok(Arc::clone(&instance.seal)));
-                // The next call gets the same instance again, unless a credential file has changed.
+                // An instance may renew a token, but a plugin may send its PIN with each call.
+                let stand_in = match instance.login.pins.is_empty() {
+                    true => Ok(Arc::clone(&instance.seal)),
+                    false => Err(error.clone()),
+                };
+                self.rejections.add(&instance.login, stand_in);
+
+                // The next call gets that result, unless a credential file has changed.
                 if let Ok(state @ State::Open(_)) = self.state.try_lock().as_deref_mut() {
                     *state = State::Closed;
                 }
@@ -177,8 +185,13 @@ fn is_rejection(error: &Error) -> bool {
 
 impl Login {
     fn new(source: Source) -> Self {
+        let settings = source.settings.clone().into_values();
+        let is_pin = |name: &str| source.plugin.is_some() && name.split('_').any(|it| it == "pin");
+        let pins = settings.iter().filter(|(name, _)| is_pin(name));
+        let pins: Vec<_> = pins.map(|(_, value)| value.clone()).collect();
+
         let mut paths = Vec::new();
-        for value in source.settings.clone().into_values().values() {
+        for value in settings.values().filter(|it| pins.is_empty() || pins.contains(it)) {
             let path = value.trim_start_matches("file://");
             paths.push(Path::new(path).to_owned());
             for grant in source.plugin.iter().flat_map(|(spec, _)| &spec.grants) {
@@ -192,11 +205,18 @@ impl Login {
 
         let files = paths.iter().flat_map(std::fs::metadata).filter(|it| it.is_file());
         let files = files.flat_map(|it| it.modified()).collect();
-        Self { source, files }
+        Self { source, pins, files }
     }
 }
 
 impl Rejections {
+    pub(in crate::runtime) fn would_repeat_pin(&self, source: Source) -> bool {
+        let new = Login::new(source);
+        !new.pins.is_empty()
+            && self.find(&new).is_none()
+            && self.0.lock().iter().any(|(old, _)| old.pins == new.pins && old.files == new.files)
+    }
+
     fn find(&self, login: &Login) -> Option<OpenResult> {
         self.0.lock().iter().find(|(known, _)| known == login).map(|(_, opened)| opened.clone())
     }
