@@ -182,9 +182,12 @@ impl Runtime {
     }
 
     /// Reports whether [`seal`](Self::seal) would send a PIN that was rejected with other settings.
+    /// A stanza in use is judged only by its own logins.
     pub fn would_repeat_pin(&self, label: &str, settings: Settings) -> bool {
         let source = Source::new(&self.catalog(), ProviderKind::Seal, label, settings);
-        source.is_ok_and(|source| self.rejections.would_repeat_pin(source))
+        source.is_ok_and(|source| {
+            self.running_seal(&source).is_none() && self.rejections.would_repeat_pin(source)
+        })
     }
 
     /// Returns the label, the provider and the current settings of each open instance.

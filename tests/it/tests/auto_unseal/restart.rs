@@ -341,8 +341,10 @@ async fn a_plugin_does_not_repeat_a_rejected_pin() {
     let sent = server.log().matches("the HSM counts a wrong PIN").count();
     assert!((1..=2).contains(&sent), "{sent}");
 
-    replace(&hsm, "1");
+    // The check tries the next PIN before the HSM knows it.
     edit(&server, "\"old\"", "\"new\"");
+    server.logged("a restart of this node would fail").await;
+    replace(&hsm, "1");
     server.reload().await;
     reports(&server, &root, None).await;
 }

@@ -33,7 +33,7 @@ const CHANGES_MAX: u32 = 30;
 /// The check whether a running server could start again.
 pub(crate) struct StartCheck(Option<Arc<Rehearsal>>);
 
-/// The configuration, and the state of its files.
+/// The configuration, and the state of its files and of a seal migration.
 struct Inputs {
     /// The configuration that was last readable.
     config: Config,
@@ -41,6 +41,7 @@ struct Inputs {
     sources: Stamps,
     of_seals: Stamps,
     others: Stamps,
+    is_migrating: bool,
 }
 
 /// The event after which a watch begins.
@@ -118,6 +119,9 @@ async fn watch(rehearsal: &Rehearsal, after: After, applied: &Config) -> Infalli
 
         while Instant::now() < due && !inputs.has_new_sources(rehearsal) {
             sleep(POLL_PERIOD).await;
+            if inputs.is_migrating != rehearsal.node.seal_status().migration {
+                break;
+            }
             if changes < CHANGES_MAX && inputs.has_new_files() {
                 changes += 1;
                 break;
@@ -164,7 +168,8 @@ impl Inputs {
 
         let of_seals = seal_stamps(&config);
         let others = files::stamps(files::of_config(&config));
-        Self { config, unreadable, sources, of_seals, others }
+        let is_migrating = rehearsal.node.seal_status().migration;
+        Self { config, unreadable, sources, of_seals, others, is_migrating }
     }
 
     fn has_new_sources(&self, rehearsal: &Rehearsal) -> bool {

@@ -127,21 +127,28 @@ impl Rehearsal {
         // The node's proofs open the enabled seals in use anew, so this would double the KMS calls.
         let has_proofs = is_applied && with_provider().any(|it| !it.disabled);
 
+        let as_running = || match self.node.seal_status().migration {
+            true => Err(Finding::Migration),
+            false => Ok(()),
+        };
+
         let mut opened = Vec::new();
         for seal in config.seals.iter().filter(|it| it.disabled || !has_proofs) {
             let provider = seals::open_again(&self.plugins, seal).await;
             let provider = provider.map_err(|error| open_error(&seal.stanza, &error))?;
             if provider.is_none() && seal.stanza.label != seal::SHAMIR {
                 return match is_applied {
-                    true if self.node.seal_status().migration => Err(Finding::Migration),
-                    true => Ok(()),
+                    true => as_running(),
                     false => Err(Finding::not_applied(&seal.stanza)),
                 };
             }
             opened.push(seals::configured(&self.plugins.catalog(), seal, provider)?);
         }
-        if has_proofs || config.witness {
+        if config.witness {
             return Ok(());
+        }
+        if has_proofs {
+            return as_running();
         }
 
         // Other conditions report a storage that fails.

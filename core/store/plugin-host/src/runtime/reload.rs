@@ -106,6 +106,8 @@ impl<'r> Reload<'r> {
         let old = self.runtime.running(ProviderKind::Seal, name);
         self.outdated.extend(old.clone());
 
+        // A health check may have tried the new credentials before the KMS knew them.
+        self.runtime.rejections.forget(&source);
         let mut opened = self.runtime.open_seal(&source).await;
         if opened.as_ref().is_err_and(|error| error.kind == ErrorKind::Conflict)
             && let Some(old) = &old

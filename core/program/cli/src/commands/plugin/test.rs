@@ -99,7 +99,7 @@ const FLAGS: &[Flag] = &[
         &["blobs"],
         FlagType::Text,
         "A directory with blobs from earlier versions of a seal, which this version must decrypt \
-         with the same key. A run without failures adds the blobs of this version.",
+         with the same key. A passing run with K06 adds the blobs of this version.",
     ),
     Flag::new(
         &["no-service"],

@@ -2,7 +2,10 @@
 
 use std::{
     path::Path,
-    sync::{Arc, Weak},
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
     time::{Duration, SystemTime},
 };
 
@@ -54,6 +57,7 @@ enum State {
 struct Instance {
     login: Login,
     seal: Arc<dyn Seal>,
+    is_rejected: AtomicBool,
 }
 
 /// Identifies the credentials with which a seal was opened.
@@ -122,6 +126,9 @@ impl RetryingSeal {
                         *state = State::Closed;
                         *state = State::Open(Arc::new(opened??));
                     }
+                    State::Open(instance) if instance.is_rejected.load(Ordering::Relaxed) => {
+                        *state = State::Closed;
+                    }
                     State::Open(instance) => return Ok(Arc::clone(instance)),
                 }
             }
@@ -143,9 +150,7 @@ impl RetryingSeal {
                 self.rejections.add(&instance.login, stand_in);
 
                 // The next call gets that result, unless a credential file has changed.
-                if let Ok(state @ State::Open(_)) = self.state.try_lock().as_deref_mut() {
-                    *state = State::Closed;
-                }
+                instance.is_rejected.store(true, Ordering::Relaxed);
             }
             Err(_) => (),
         }
@@ -168,7 +173,7 @@ async fn reopen(source: Source, rejections: Arc<Rejections>) -> Result<Instance>
 async fn attempt(source: Source, rejections: Arc<Rejections>) -> Result<Instance> {
     let login = Login::new(source);
     if let Some(earlier) = rejections.find(&login) {
-        return Ok(Instance { login, seal: earlier? });
+        return Ok(Instance { login, seal: earlier?, is_rejected: false.into() });
     }
 
     let opened = login.source.open().await;
@@ -176,18 +181,23 @@ async fn attempt(source: Source, rejections: Arc<Rejections>) -> Result<Instance
         rejections.add(&login, Err(error.clone()));
     }
     let absent = || Error::new(ErrorKind::ConfigInvalid, "the provider offers no seal");
-    Ok(Instance { login, seal: opened?.seal.ok_or_else(absent)? })
+    Ok(Instance { login, seal: opened?.seal.ok_or_else(absent)?, is_rejected: false.into() })
 }
 
 fn is_rejection(error: &Error) -> bool {
     error.kind == ErrorKind::Unauthenticated && !error.retryable
 }
 
+/// Reports whether a setting is a PIN. A pinned certificate is none.
+fn is_pin(name: &str) -> bool {
+    let has = |word: &str| name.split('_').any(|it| it == word);
+    has("pin") && !["tls", "cert", "sha256"].into_iter().any(has)
+}
+
 impl Login {
     fn new(source: Source) -> Self {
         let settings = source.settings.clone().into_values();
-        let is_pin = |name: &str| source.plugin.is_some() && name.split('_').any(|it| it == "pin");
-        let pins = settings.iter().filter(|(name, _)| is_pin(name));
+        let pins = settings.iter().filter(|(name, _)| source.plugin.is_some() && is_pin(name));
         let pins: Vec<_> = pins.map(|(_, value)| value.clone()).collect();
 
         let mut paths = Vec::new();
@@ -215,6 +225,11 @@ impl Rejections {
         !new.pins.is_empty()
             && self.find(&new).is_none()
             && self.0.lock().iter().any(|(old, _)| old.pins == new.pins && old.files == new.files)
+    }
+
+    /// Gives a stanza one more attempt.
+    pub(in crate::runtime) fn forget(&self, source: &Source) {
+        self.0.lock().retain(|(login, _)| login.source != *source);
     }
 
     fn find(&self, login: &Login) -> Option<OpenResult> {

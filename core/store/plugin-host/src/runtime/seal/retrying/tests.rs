@@ -98,3 +98,9 @@ async fn a_check_gets_the_running_instance_of_an_exclusive_seal() {
     *hsm.open_error.lock() = Some(ErrorKind::Conflict);
     assert!(Arc::ptr_eq(&running, &runtime.seal("hsm", Settings::default()).await.unwrap()));
 }
+
+#[test]
+fn a_pinned_certificate_is_no_pin() {
+    assert!(["pin", "user_pin_file"].into_iter().all(is_pin));
+    assert!(!["tls_pin", "pin_sha256", "ping"].into_iter().any(is_pin));
+}
