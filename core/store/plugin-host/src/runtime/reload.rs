@@ -107,7 +107,7 @@ impl<'r> Reload<'r> {
         self.outdated.extend(old.clone());
 
         // A health check may have tried the new credentials before the KMS knew them.
-        self.runtime.rejections.forget(&source);
+        self.runtime.rejections.allow_retry(source.clone());
         let mut opened = self.runtime.open_seal(&source).await;
         if opened.as_ref().is_err_and(|error| error.kind == ErrorKind::Conflict)
             && let Some(old) = &old

@@ -75,7 +75,11 @@ type OpenResult = Result<Arc<dyn Seal>>;
 /// The rejected logins, each with the result of its `open`. That result stands in for further
 /// attempts: a new instance would try the PIN again, and an HSM locks itself after a few wrong PINs.
 #[derive(Default)]
-pub(crate) struct Rejections(Mutex<Vec<(Login, OpenResult)>>);
+pub(crate) struct Rejections {
+    logins: Mutex<Vec<(Login, OpenResult)>>,
+    /// The logins that have had their second attempt.
+    retried: Mutex<Vec<Login>>,
+}
 
 impl RetryingSeal {
     /// Makes the first attempt. Fails unless its error is one that the KMS can cause.
@@ -188,10 +192,12 @@ fn is_rejection(error: &Error) -> bool {
     error.kind == ErrorKind::Unauthenticated && !error.retryable
 }
 
-/// Reports whether a setting is a PIN. A pinned certificate is none.
+/// Reports whether a setting is a PIN. A pinned certificate is none, but a smart card has one.
 fn is_pin(name: &str) -> bool {
     let has = |word: &str| name.split('_').any(|it| it == word);
-    has("pin") && !["tls", "cert", "sha256"].into_iter().any(has)
+    let is_pinning =
+        ["tls", "cert", "sha256"].into_iter().any(has) && !has("key") && !has("client");
+    has("pin") && !is_pinning
 }
 
 impl Login {
@@ -224,20 +230,36 @@ impl Rejections {
         let new = Login::new(source);
         !new.pins.is_empty()
             && self.find(&new).is_none()
-            && self.0.lock().iter().any(|(old, _)| old.pins == new.pins && old.files == new.files)
+            && self
+                .logins
+                .lock()
+                .iter()
+                .any(|(old, _)| old.pins == new.pins && old.files == new.files)
     }
 
-    /// Gives a stanza one more attempt.
-    pub(in crate::runtime) fn forget(&self, source: &Source) {
-        self.0.lock().retain(|(login, _)| login.source != *source);
+    /// Gives a rejected login a second attempt. It gets no third, because log rotation sends SIGHUP.
+    pub(in crate::runtime) fn allow_retry(&self, source: Source) {
+        let login = Login::new(source);
+        let mut retried = self.retried.lock();
+        if retried.contains(&login) || self.find(&login).is_none() {
+            return;
+        }
+
+        self.logins.lock().retain(|(known, _)| *known != login);
+        retried.insert(0, login);
+        retried.truncate(REJECTIONS_MAX);
     }
 
     fn find(&self, login: &Login) -> Option<OpenResult> {
-        self.0.lock().iter().find(|(known, _)| known == login).map(|(_, opened)| opened.clone())
+        self.logins
+            .lock()
+            .iter()
+            .find(|(known, _)| known == login)
+            .map(|(_, opened)| opened.clone())
     }
 
     fn add(&self, login: &Login, opened: OpenResult) {
-        let mut all = self.0.lock();
+        let mut all = self.logins.lock();
         all.retain(|(known, _)| known != login);
         all.insert(0, (login.clone(), opened));
         all.truncate(REJECTIONS_MAX);
@@ -246,13 +268,16 @@ impl Rejections {
     /// Drops the rejected instances of a provider. Their logins stay rejected.
     fn close(&self, label: &str) {
         let message = "the credentials were rejected; change the stanza, or a file that it names";
-        for (_, opened) in self.0.lock().iter_mut().filter(|(it, _)| it.source.label == label) {
+        for (_, opened) in self.logins.lock().iter_mut().filter(|(it, _)| it.source.label == label)
+        {
             *opened = Err(Error::new(ErrorKind::Unauthenticated, message));
         }
     }
 
     fn accept(&self, seal: &Arc<dyn Seal>) {
-        self.0.lock().retain(|(_, opened)| !opened.as_ref().is_ok_and(|it| Arc::ptr_eq(it, seal)));
+        self.logins
+            .lock()
+            .retain(|(_, opened)| !opened.as_ref().is_ok_and(|it| Arc::ptr_eq(it, seal)));
     }
 }
 

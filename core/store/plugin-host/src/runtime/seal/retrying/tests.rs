@@ -101,6 +101,18 @@ async fn a_check_gets_the_running_instance_of_an_exclusive_seal() {
 
 #[test]
 fn a_pinned_certificate_is_no_pin() {
-    assert!(["pin", "user_pin_file"].into_iter().all(is_pin));
+    assert!(["pin", "user_pin_file", "tls_key_pin", "client_cert_pin"].into_iter().all(is_pin));
     assert!(!["tls_pin", "pin_sha256", "ping"].into_iter().any(is_pin));
+}
+
+#[tokio::test]
+async fn reloads_retry_a_rejected_login_only_once() {
+    let (runtime, hsm) = runtime(Some(ErrorKind::Unauthenticated));
+    runtime.seal("hsm", Settings::default()).await.unwrap();
+
+    for _ in 0..3 {
+        let mut refused = Reload::new(&runtime, runtime.catalog());
+        refused.seal("a", "hsm", Settings::default()).await.unwrap();
+        assert_eq!(*hsm.opens.lock(), 2);
+    }
 }
