@@ -27,6 +27,7 @@ mod load;
 mod load_error;
 #[cfg(all(feature = "native", target_os = "linux"))]
 mod native;
+mod own_thread;
 mod progress;
 mod quiet;
 mod redaction;
@@ -52,6 +53,7 @@ pub use crate::{
     kind::ProviderKind,
     load::{check_file, load, load_for},
     load_error::LoadError,
+    own_thread::on_own_thread,
     progress::log_progress,
     quiet::{is_quiet, quietly},
     redaction::Redaction,

@@ -5,11 +5,9 @@ use std::{convert::Infallible, future::pending, path::PathBuf, sync::Arc, time::
 use config::Config;
 use node::{Fault, Node};
 use plugin_api::Storage;
-use plugin_host::{Runtime, quietly};
+use plugin_host::{Runtime, on_own_thread, quietly};
 use tokio::{
-    runtime::Handle,
     sync::oneshot,
-    task::spawn_blocking,
     time::{Instant, sleep},
 };
 
@@ -92,7 +90,7 @@ impl StartCheck {
         };
 
         // A disk that hangs blocks only this thread.
-        spawn_blocking(move || Handle::current().block_on(watching));
+        on_own_thread(watching).await;
         pending().await
     }
 }

@@ -2,13 +2,12 @@
 
 use std::{
     future::poll_fn,
-    panic::resume_unwind,
     pin::Pin,
     task::Poll,
     time::{Duration, Instant},
 };
 
-use tokio::{runtime::Handle, task::spawn_blocking};
+use crate::on_own_thread;
 
 /// Maximum time that a WASM guest may compute on a server thread before it is moved to its own
 /// thread. The guest can be moved only when it yields.
@@ -30,12 +29,5 @@ pub(crate) async fn finish<T: Send + 'static>(
     if let Some(answer) = ended.await {
         return answer;
     }
-    match spawn_blocking(move || Handle::current().block_on(call)).await {
-        Ok(answer) => answer,
-        Err(error) => match error.try_into_panic() {
-            Ok(panic) => resume_unwind(panic),
-            // The runtime is shutting down.
-            Err(_cancelled) => std::future::pending().await,
-        },
-    }
+    on_own_thread(call).await
 }
