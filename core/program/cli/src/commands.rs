@@ -32,7 +32,7 @@ mod transit;
 #[cfg(test)]
 mod tests;
 
-use terminal::command::{Command, Group};
+use terminal::{Command, Group};
 
 const FAMILIES: &[&[Command]] = &[
     server::COMMANDS,

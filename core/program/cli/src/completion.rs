@@ -7,10 +7,7 @@
 pub(crate) mod names;
 mod words;
 
-use terminal::{
-    command::Command,
-    flags::{Flag, FlagType},
-};
+use terminal::{Command, Flag, FlagType};
 
 use crate::commands;
 
@@ -105,7 +102,7 @@ fn members(group: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
 
 /// Returns the flags of a command, once for each of their names.
 fn flags(command: &Command) -> impl Iterator<Item = (&'static str, &'static Flag)> {
-    command.all_flags().flatten().flat_map(|flag| flag.names.iter().map(move |name| (*name, flag)))
+    command.all_flags().flatten().flat_map(|flag| flag.names().map(move |name| (name, flag)))
 }
 
 /// Returns the first sentence of a flag's help text.

@@ -1,9 +1,6 @@
 //! Help texts, made from the list of commands.
 
-use terminal::{
-    command::{Command, Group},
-    flags::{Flag, FlagType},
-};
+use terminal::{Command, Flag, FlagType, Group};
 
 use crate::commands;
 
@@ -86,7 +83,7 @@ pub(crate) fn describe_flag(flag: &Flag) -> (String, String) {
         FlagType::List => "=<text,…>",
         FlagType::Pairs => "=<name=value>",
     };
-    let names: Vec<String> = flag.names.iter().map(|name| format!("-{name}{hint}")).collect();
+    let names: Vec<String> = flag.names().map(|name| format!("-{name}{hint}")).collect();
     let mut help = flag.help.to_owned();
     if !flag.variable.is_empty() {
         let name = flag.variable;

@@ -1,8 +1,7 @@
 //! The man page, made from the list of commands.
 
 use terminal::{
-    command::Command,
-    flags::Flag,
+    Command, Flag,
     globals::{DETAILED, FIELD, FORMAT, HTTP},
 };
 
@@ -33,7 +32,7 @@ fn section(command: &Command) -> String {
     let mut text = format!("{}\n.PP\n{}", usage.trim_end(), paragraphs(command.about));
     text.extend(command.flags.iter().copied().flatten().map(option));
     let shared = command.globals.groups().iter().filter(|(heading, _)| *heading != "HTTP options");
-    let output = shared.flat_map(|(_, flags)| *flags).map(|flag| format!(", \\-{}", flag.name()));
+    let output = shared.flat_map(|(_, flags)| *flags).map(|flag| format!(", \\-{}", flag.name));
     if !command.globals.groups().is_empty() {
         text.push_str(&format!(".PP\nShared flags: HTTP options{}.\n", output.collect::<String>()));
     }

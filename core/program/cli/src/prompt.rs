@@ -2,10 +2,7 @@
 
 use std::io::{IsTerminal, stdin};
 
-use terminal::{
-    failure::{Failure, Outcome},
-    out, pairs,
-};
+use terminal::{Failure, Outcome, out, pairs};
 
 /// Returns the text that a pipe or a file provides as standard input. Returns `None` for a terminal
 /// and for an empty text.

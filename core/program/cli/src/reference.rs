@@ -1,8 +1,7 @@
 //! Generates the manual's reference of the commands, and checks the manual against them.
 
 use terminal::{
-    command::Command,
-    flags::Flag,
+    Command, Flag,
     globals::{DETAILED, FIELD, FORMAT, HTTP},
 };
 use testkit::manual::{check_generated, escape, user_pages};
@@ -34,7 +33,7 @@ fn section(command: &Command) -> String {
     text += &flags(command.flags.iter().copied().flatten());
     let shared = command.globals.groups().iter().flat_map(|(heading, flags)| match *heading {
         "HTTP options" => vec!["the HTTP flags".to_owned()],
-        _ => flags.iter().map(|flag| format!("`-{}`", flag.name())).collect(),
+        _ => flags.iter().map(|flag| format!("`-{}`", flag.name)).collect(),
     });
     let shared: Vec<String> = shared.collect();
     if !shared.is_empty() {
@@ -77,7 +76,7 @@ fn unknown_word(example: &str) -> Option<String> {
     let is_wrapper = commands::WRAPPERS.contains(&command.name);
     let own = rest.iter().take_while(|word| !is_wrapper || word.starts_with('-'));
     let mut names = own.filter_map(|word| word.strip_prefix('-')?.split('=').next());
-    let exists = |name: &str| command.all_flags().flatten().any(|flag| flag.names.contains(&name));
+    let exists = |name: &str| command.all_flags().flatten().any(|flag| flag.is_named(name));
     names.find(|name| !matches!(*name, "" | "h") && !exists(name)).map(str::to_owned)
 }
 

@@ -2,12 +2,7 @@
 
 use rustix::process::{Resource, Signal, getrlimit};
 use server::Catalog;
-use terminal::{
-    command::{Command, Group},
-    failure::Failure,
-    flags::{self, FlagType, FlagValues},
-    out, stdout, warnings,
-};
+use terminal::{Command, Failure, FlagType, FlagValues, Group, flags, out, stdout, warnings};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
@@ -105,7 +100,7 @@ fn with_end_of_flags(command: &Command, words: &[String]) -> Vec<String> {
             break;
         }
         let name = word.trim_start_matches('-');
-        let flag = command.all_flags().flatten().find(|flag| flag.names.contains(&name));
+        let flag = command.all_flags().flatten().find(|flag| flag.is_named(name));
         index += if flag.is_some_and(|flag| flag.kind != FlagType::Bool) { 2 } else { 1 };
     }
     words
@@ -138,7 +133,7 @@ fn nearest_command(group: &str, word: &str) -> Option<&'static str> {
 /// Warns of each duration flag whose fraction of a second is lost.
 fn warn_of_rounding(command: &Command, flags: &FlagValues) {
     for flag in command.all_flags().flatten().filter(|flag| flag.kind == FlagType::Ttl) {
-        let name = flag.name();
+        let name = flag.name;
         let given = flags.text(name).and_then(|text| hcl::units::duration(text).ok());
         if given.is_some_and(|duration| duration.subsec_nanos() > 0) {
             let used = flags.ttl(name).unwrap_or_default();
@@ -150,7 +145,7 @@ fn warn_of_rounding(command: &Command, flags: &FlagValues) {
 /// Warns of each flag that would restrict the result, but is empty. Vault accepts these flags.
 fn warn_of_empty_limits(command: &Command, flags: &FlagValues) {
     for flag in command.all_flags().flatten() {
-        let name = flag.name();
+        let name = flag.name;
         // An empty -wait is an error.
         let is_limit = (flag.kind == FlagType::Ttl && name != "wait")
             || matches!((command.name, name), ("token create", "use-limit" | "role"));

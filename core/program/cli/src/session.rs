@@ -12,13 +12,7 @@ use std::{cell::RefCell, convert::Infallible, env, sync::Once};
 
 use client::{ApiRequest, Client, ClientSettings, Method, Reply, Transfer, settings::PREFIXES};
 use serde_json::Value;
-use terminal::{
-    api_path,
-    args::Args,
-    failure::{Failure, Outcome},
-    node_file::NodeFile,
-    out, pasted, warnings,
-};
+use terminal::{Args, Failure, Outcome, api_path, node_file::NodeFile, out, pasted, warnings};
 
 use crate::token_file;
 

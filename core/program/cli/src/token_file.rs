@@ -8,10 +8,7 @@ use std::{env, fs, io, path::PathBuf};
 
 use atomic_file::{DirectorySync, Draft};
 use client::{ClientSettings, Token};
-use terminal::{
-    failure::{Failure, Outcome},
-    out, pairs, pasted,
-};
+use terminal::{Failure, Outcome, out, pairs, pasted};
 
 use crate::token_helper::TokenHelper;
 

@@ -10,10 +10,7 @@ use std::{
 
 use client::{ApiRequest, Client, Method, NodeSealStatus, Reply, Token, Transfer};
 use serde_json::Value;
-use terminal::{
-    failure::{Failure, Outcome},
-    pairs, pasted,
-};
+use terminal::{Failure, Outcome, pairs, pasted};
 
 use super::{
     Wizard,

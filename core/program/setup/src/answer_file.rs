@@ -3,12 +3,7 @@
 use std::collections::BTreeMap;
 
 use hcl::{Body, Item, Value};
-use terminal::{
-    durations,
-    failure::{Failure, Outcome},
-    flags::FlagType,
-    pairs,
-};
+use terminal::{Failure, FlagType, Outcome, durations, pairs};
 
 use super::{
     answers::{AnswerValue, GivenAnswer},

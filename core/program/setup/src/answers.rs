@@ -2,12 +2,7 @@
 
 use std::{collections::BTreeMap, fmt::Display, time::Duration};
 
-use terminal::{
-    args::Args,
-    durations,
-    failure::{Failure, Outcome},
-    flags::FlagType,
-};
+use terminal::{Args, Failure, FlagType, Outcome, durations};
 
 use super::{
     answer_file,

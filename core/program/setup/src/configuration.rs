@@ -2,10 +2,7 @@
 
 use std::{fmt::Write, path::Path};
 
-use terminal::{
-    failure::{Failure, Outcome},
-    node_file::NodeFile,
-};
+use terminal::{Failure, Outcome, node_file::NodeFile};
 
 use super::{
     files::{self, Readers},

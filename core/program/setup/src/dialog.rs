@@ -7,10 +7,7 @@ use std::{
 };
 
 use cliclack::{log, termwrap};
-use terminal::{
-    failure::{Failure, Outcome},
-    out, pasted,
-};
+use terminal::{Failure, Outcome, out, pasted};
 
 use super::{interrupt, theme::WizardTheme};
 

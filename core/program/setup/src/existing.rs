@@ -4,7 +4,7 @@
 use std::fs;
 
 use server::peer::Credential;
-use terminal::failure::{Failure, Outcome};
+use terminal::{Failure, Outcome};
 
 use super::{
     Wizard, configuration, files,

@@ -9,10 +9,7 @@ use std::{
 };
 
 use atomic_file::Draft;
-use terminal::{
-    failure::{Failure, Outcome},
-    pairs,
-};
+use terminal::{Failure, Outcome, pairs};
 
 /// A user and a group, by their IDs.
 #[derive(Clone, Copy)]

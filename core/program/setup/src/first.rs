@@ -8,7 +8,7 @@ use std::{
 use client::{Client, InitRequest, NodeSealStatus, Token};
 use serde_json::json;
 use server::peer;
-use terminal::failure::{Failure, Outcome};
+use terminal::{Failure, Outcome};
 
 use super::{
     Wizard, configuration,

@@ -10,10 +10,7 @@ use std::{
     thread,
 };
 
-use terminal::{
-    failure::{Failure, Outcome},
-    out,
-};
+use terminal::{Failure, Outcome, out};
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Exit code of a cancelled run, as shells report Ctrl-C.

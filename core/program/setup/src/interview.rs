@@ -27,7 +27,7 @@ use super::{
     },
     unseal,
 };
-use terminal::failure::{Failure, Outcome};
+use terminal::{Failure, Outcome};
 
 /// Free space below which a new Raft node fails: it creates its log, and keeps a reserve of 128 MiB.
 const RAFT_FREE_MIB_MIN: u64 = 256;

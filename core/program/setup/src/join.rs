@@ -6,7 +6,7 @@ use client::{Client, ClientSettings};
 use config::Config;
 use serde_json::Value;
 use server::peer::{self, Admission, Credential, Patience, SharedSettings};
-use terminal::failure::{Failure, Outcome};
+use terminal::{Failure, Outcome};
 
 use super::{
     Wizard, configuration, files,

@@ -13,7 +13,7 @@ use std::{
 use client::InitResult;
 use offline::checks;
 use serde::{Deserialize, Serialize};
-use terminal::failure::{Failure, Outcome};
+use terminal::{Failure, Outcome};
 
 use super::{
     files::{self, Readers},

@@ -7,10 +7,7 @@ use std::{
 };
 
 use server::peer::{Enrollment, PeerFolder};
-use terminal::{
-    failure::{Failure, Outcome},
-    node_file,
-};
+use terminal::{Failure, Outcome, node_file};
 
 use super::{
     answers::Answers,

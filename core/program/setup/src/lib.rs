@@ -29,14 +29,7 @@ mod service;
 mod theme;
 mod unseal;
 
-use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    format::Format,
-    globals::{self, Globals},
-};
+use terminal::{Args, Arguments, Command, Failure, Flag, Format, Globals, Outcome, globals};
 use tokio::runtime::{self, Runtime};
 
 use self::{
@@ -49,9 +42,8 @@ use self::{
     rejoin::Rejoin,
 };
 
-const ANSWERS: &[Flag] = &[Flag::new(
-    &["answers"],
-    FlagType::Text,
+const ANSWERS: &[Flag] = &[Flag::text(
+    "answers",
     "A file with answers, in HCL or JSON. Its keys are the names of the flags with underscores. \
      Flags override the file.",
 )];

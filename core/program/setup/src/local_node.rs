@@ -7,7 +7,7 @@ use std::{
 
 use client::{ApiRequest, Client, ClientSettings, NodeSealStatus, Reply};
 use serde_json::Value;
-use terminal::failure::{Failure, Outcome};
+use terminal::{Failure, Outcome};
 use tokio::time::timeout;
 
 use super::{Wizard, files, layout::SERVICE, plan::Plan, service::Service};

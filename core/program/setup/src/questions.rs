@@ -1,6 +1,6 @@
 //! The table of questions. Each row is a prompt, a flag and a key of the answer file.
 
-use terminal::flags::{Flag, FlagType};
+use terminal::{Flag, FlagType};
 
 /// A question of the wizard.
 pub(super) struct Question {
@@ -29,7 +29,7 @@ macro_rules! questions {
             &Question { flag: $flag, kind: FlagType::$kind, prompt: $prompt, help: $help };)*
         pub(super) const ALL: &[&Question] = &[$($name),*];
         pub(super) const FLAGS: &[Flag] =
-            &[$(Flag::new(&[$flag], FlagType::$kind, concat!($help $(, " ", $more)?))),*];
+            &[$(Flag::new($flag, FlagType::$kind, concat!($help $(, " ", $more)?))),*];
     };
 }
 

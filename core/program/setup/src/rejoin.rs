@@ -2,7 +2,7 @@
 
 use client::NodeSealStatus;
 use server::peer::{self, Credential, Standing};
-use terminal::failure::{Failure, Outcome};
+use terminal::{Failure, Outcome};
 
 use super::{
     Wizard, configuration, files,

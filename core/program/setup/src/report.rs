@@ -7,8 +7,7 @@ use client::NodeSealStatus;
 use crypto::pgp::PgpKey;
 use serde_json::{Map, Value, json};
 use terminal::{
-    failure::{Failure, Outcome},
-    out,
+    Failure, Outcome, out,
     show::{self, Document, Format},
     stdout::{self, Content},
 };

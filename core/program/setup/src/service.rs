@@ -12,7 +12,7 @@ use std::{
 };
 
 use rustix::process::{Pid, Signal, kill_process};
-use terminal::failure::{Failure, Outcome};
+use terminal::{Failure, Outcome};
 
 use super::{
     files,

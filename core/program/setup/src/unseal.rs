@@ -8,7 +8,7 @@ use std::{
 
 use client::{NodeSealStatus, StatusCode};
 use serde_json::{Value, json};
-use terminal::{failure::Outcome, pairs, pasted};
+use terminal::{Outcome, pairs, pasted};
 
 use super::{
     Wizard,

@@ -14,8 +14,9 @@ use crate::{api_path, durations};
 /// A flag of a command.
 #[derive(Debug)]
 pub struct Flag {
-    /// The name of the flag and its aliases, without dashes.
-    pub names: &'static [&'static str],
+    /// The main name, without dashes. The flag's value is looked up by this name.
+    pub name: &'static str,
+    aliases: &'static [&'static str],
     /// Type of the flag's value.
     pub kind: FlagType,
     /// Description of the flag for the help text.
@@ -44,8 +45,44 @@ pub enum FlagType {
 
 impl Flag {
     /// Creates a flag without an environment variable.
-    pub const fn new(names: &'static [&'static str], kind: FlagType, help: &'static str) -> Self {
-        Self { names, kind, help, variable: "" }
+    pub const fn new(name: &'static str, kind: FlagType, help: &'static str) -> Self {
+        Self { name, aliases: &[], kind, help, variable: "" }
+    }
+
+    /// Creates a switch, which needs no value.
+    pub const fn boolean(name: &'static str, help: &'static str) -> Self {
+        Self::new(name, FlagType::Bool, help)
+    }
+
+    /// Creates a flag that takes any text.
+    pub const fn text(name: &'static str, help: &'static str) -> Self {
+        Self::new(name, FlagType::Text, help)
+    }
+
+    /// Creates a flag that takes an integer.
+    pub const fn number(name: &'static str, help: &'static str) -> Self {
+        Self::new(name, FlagType::Number, help)
+    }
+
+    /// Creates a flag that takes a duration.
+    pub const fn duration(name: &'static str, help: &'static str) -> Self {
+        Self::new(name, FlagType::Ttl, help)
+    }
+
+    /// Creates a flag that takes a comma-separated list.
+    pub const fn list(name: &'static str, help: &'static str) -> Self {
+        Self::new(name, FlagType::List, help)
+    }
+
+    /// Creates a flag that takes `name=value` pairs.
+    pub const fn pairs(name: &'static str, help: &'static str) -> Self {
+        Self::new(name, FlagType::Pairs, help)
+    }
+
+    /// Sets further names of the flag.
+    pub const fn with_aliases(mut self, aliases: &'static [&'static str]) -> Self {
+        self.aliases = aliases;
+        self
     }
 
     /// Sets the environment variable that provides the flag's default value.
@@ -54,9 +91,14 @@ impl Flag {
         self
     }
 
-    /// Returns the flag's main name, by which its value is looked up.
-    pub fn name(&self) -> &'static str {
-        self.names.first().copied().unwrap_or_default()
+    /// Returns the main name, and then the aliases.
+    pub fn names(&self) -> impl Iterator<Item = &'static str> + use<> {
+        std::iter::once(self.name).chain(self.aliases.iter().copied())
+    }
+
+    /// Reports whether `name` is the main name or an alias.
+    pub fn is_named(&self, name: &str) -> bool {
+        self.names().any(|own| own == name)
     }
 }
 
@@ -141,7 +183,7 @@ pub fn parse(
             arguments.push(word.clone());
             continue;
         };
-        let flag = known.iter().flat_map(|flags| flags.iter()).find(|f| f.names.contains(&name));
+        let flag = known.iter().flat_map(|flags| flags.iter()).find(|f| f.is_named(name));
         let Some(flag) = flag else {
             if arguments.is_empty() {
                 let hint = suggestion(known, name);
@@ -161,7 +203,7 @@ pub fn parse(
         check(flag.kind, &value).map_err(|expected| {
             format!("invalid value {value:?} for flag -{name}: must be {expected}")
         })?;
-        given.values.push((flag.name(), value));
+        given.values.push((flag.name, value));
     }
     Ok((given, arguments))
 }
@@ -177,7 +219,7 @@ pub fn nearest<'k>(name: &str, known: impl Iterator<Item = &'k str>) -> Option<&
 
 /// Returns a new line that suggests a flag for an unknown one; empty if no flag is similar.
 pub(crate) fn suggestion(known: &[&'static [Flag]], name: &str) -> String {
-    let names = known.iter().copied().flatten().flat_map(|flag| flag.names.iter().copied());
+    let names = known.iter().copied().flatten().flat_map(Flag::names);
     let meant = nearest(name, names.chain(["help"]));
     meant.map(|meant| format!("\nDid you mean -{meant}?")).unwrap_or_default()
 }

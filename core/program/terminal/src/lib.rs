@@ -1,16 +1,16 @@
 //! What all commands of the program share: their declaration, flags, input, output and failures.
 //!
-//! A [`Command`](command::Command) is data: its name, its help text, its flags, and the function
+//! A [`Command`] is data: its name, its help text, its flags, and the function
 //! that runs it. The function prints its result with [`show`].
 
 pub mod api_path;
-pub mod args;
-pub mod command;
+mod args;
+mod command;
 pub mod durations;
 pub mod exports;
-pub mod failure;
+mod failure;
 pub mod flags;
-pub mod format;
+mod format;
 pub mod globals;
 pub mod node_file;
 pub mod out;
@@ -21,3 +21,12 @@ pub mod show;
 pub mod stdout;
 pub mod unseal_keys;
 pub mod warnings;
+
+pub use crate::{
+    args::Args,
+    command::{Arguments, Command, Group},
+    failure::{Failure, Outcome},
+    flags::{Flag, FlagType, FlagValues},
+    format::Format,
+    globals::Globals,
+};

@@ -3,21 +3,16 @@
 use client::ApiRequest;
 use serde_json::{Map, Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, pairs,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs,
     show::{self, Document, table, text},
 };
 
 use crate::{commands::mounts, session::Session};
 
 const ENABLE: &[Flag] = &[
-    Flag::new(&["description"], FlagType::Text, "A description of the device."),
-    Flag::new(&["local"], FlagType::Bool, "Do not replicate the device to other clusters."),
-    Flag::new(&["path"], FlagType::Text, "The path of the device. The default is its type."),
+    Flag::text("description", "A description of the device."),
+    Flag::boolean("local", "Do not replicate the device to other clusters."),
+    Flag::text("path", "The path of the device. The default is its type."),
 ];
 
 pub(super) const COMMANDS: &[Command] = &[

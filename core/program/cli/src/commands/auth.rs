@@ -2,42 +2,28 @@
 
 use client::ApiRequest;
 use serde_json::{Map, Value};
-use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    durations,
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out,
-};
+use terminal::{Args, Arguments, Command, Failure, Flag, Globals, Outcome, durations, out};
 
 use crate::{
     commands::{lacking, mounts},
     session::Session,
 };
 
-const TOKEN_TYPE: &[Flag] = &[Flag::new(
-    &["token-type"],
-    FlagType::Text,
+const TOKEN_TYPE: &[Flag] = &[Flag::text(
+    "token-type",
     "The type of token to issue: default-service, default-batch, service or batch.",
 )];
-const VERSION: &[Flag] = &[Flag::new(
-    &["version"],
-    FlagType::Number,
-    "The mount's \"version\" option, for plugins that use it.",
-)];
+const VERSION: &[Flag] =
+    &[Flag::number("version", "The mount's \"version\" option, for plugins that use it.")];
 const LOCKOUT: &[Flag] = &[
-    Flag::new(
-        &["user-lockout-counter-reset-duration"],
-        FlagType::Ttl,
+    Flag::duration(
+        "user-lockout-counter-reset-duration",
         "The time after which the failed login counter resets.",
     ),
-    Flag::new(&["user-lockout-disable"], FlagType::Bool, "Never lock out users."),
-    Flag::new(&["user-lockout-duration"], FlagType::Ttl, "How long a user is locked out."),
-    Flag::new(
-        &["user-lockout-threshold"],
-        FlagType::Number,
+    Flag::boolean("user-lockout-disable", "Never lock out users."),
+    Flag::duration("user-lockout-duration", "How long a user is locked out."),
+    Flag::number(
+        "user-lockout-threshold",
         "The number of failed logins after which a user is locked out.",
     ),
 ];

@@ -1,12 +1,6 @@
 //! `auth help`: how to log in with an auth method.
 
-use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    globals::Globals,
-    out,
-};
+use terminal::{Args, Arguments, Command, Failure, Globals, Outcome, out};
 
 pub(super) const COMMANDS: &[Command] = &[Command {
     name: "auth help",

@@ -9,15 +9,7 @@ use client::ApiRequest;
 use config::LogFormat;
 use jiff::Timestamp;
 use serde_json::json;
-use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    durations,
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out,
-};
+use terminal::{Args, Arguments, Command, Failure, Flag, Globals, Outcome, durations, out};
 
 use self::{
     bundle::Bundle,
@@ -44,29 +36,19 @@ pub(super) const COMMANDS: &[Command] = &[Command {
         ("Record only the metrics:", "strongroom debug -target=metrics -duration=10m"),
     ],
     flags: &[&[
-        Flag::new(&["duration"], FlagType::Text, "Duration of the recording. The default is 2m."),
-        Flag::new(
-            &["interval"],
-            FlagType::Text,
+        Flag::text("duration", "Duration of the recording. The default is 2m."),
+        Flag::text(
+            "interval",
             "Time between samples of host, requests and server-status. The default is 30s.",
         ),
-        Flag::new(
-            &["metrics-interval"],
-            FlagType::Text,
-            "Time between samples of the metrics. The default is 10s.",
-        ),
-        Flag::new(
-            &["target"],
-            FlagType::List,
+        Flag::text("metrics-interval", "Time between samples of the metrics. The default is 10s."),
+        Flag::list(
+            "target",
             "What to record: config, host, log, metrics, requests or server-status. May be repeated. \
              The default is all.",
         ),
-        Flag::new(&["output"], FlagType::Text, "Path of the archive, which must not exist."),
-        Flag::new(
-            &["compress"],
-            FlagType::Bool,
-            "With -compress=false, the output is a directory.",
-        ),
+        Flag::text("output", "Path of the archive, which must not exist."),
+        Flag::boolean("compress", "With -compress=false, the output is a directory."),
         monitor::LOG_FORMAT,
     ]],
     globals: Globals::Http,

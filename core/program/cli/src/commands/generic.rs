@@ -3,12 +3,7 @@
 use client::{ApiRequest, Method, Reply, StatusCode, Token, reply::IGNORED_WARNING};
 use serde_json::{Map, Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, pairs, pasted,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs, pasted,
     show::{self, Format, Secret, text},
     stdout::{self, Content},
 };
@@ -24,7 +19,7 @@ use crate::{
 pub(super) const WRITTEN: &str = "Success! Data written to";
 pub(super) const DELETED: &str = "Success! Data deleted (if it existed) at";
 
-const FORCE: &[Flag] = &[Flag::new(&["force", "f"], FlagType::Bool, "Write without data.")];
+const FORCE: &[Flag] = &[Flag::boolean("force", "Write without data.").with_aliases(&["f"])];
 /// Statuses with which a server refuses a request for help.
 const NO_HELP: [StatusCode; 2] = [StatusCode::NOT_FOUND, StatusCode::METHOD_NOT_ALLOWED];
 

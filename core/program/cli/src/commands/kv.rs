@@ -17,49 +17,30 @@ mod write;
 use client::{ApiRequest, Reply};
 use serde_json::Value;
 use terminal::{
-    api_path,
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, api_path, out,
     show::{Secret, table, text},
     warnings,
 };
 
 use crate::session::Session;
 
-const MOUNT: &[Flag] = &[Flag::new(
-    &["mount"],
-    FlagType::Text,
-    "The mount path. The argument is then relative to the mount.",
-)];
-const CAS: &[Flag] = &[Flag::new(
-    &["cas"],
-    FlagType::Number,
+const MOUNT: &[Flag] =
+    &[Flag::text("mount", "The mount path. The argument is then relative to the mount.")];
+const CAS: &[Flag] = &[Flag::number(
+    "cas",
     "Write only if this is the current version. 0 means that the secret must not exist.",
 )];
-const VERSION: &[Flag] = &[Flag::new(
-    &["version"],
-    FlagType::Number,
-    "The version of the secret. The default is the latest.",
-)];
-const VERSIONS: &[Flag] =
-    &[Flag::new(&["versions"], FlagType::List, "The versions of the secret. May be repeated.")];
+const VERSION: &[Flag] =
+    &[Flag::number("version", "The version of the secret. The default is the latest.")];
+const VERSIONS: &[Flag] = &[Flag::list("versions", "The versions of the secret. May be repeated.")];
 const PATCH: &[Flag] = &[
-    Flag::new(
-        &["method"],
-        FlagType::Text,
+    Flag::text(
+        "method",
         "The method: patch (the server merges the data) or rw (this client reads the secret and \
          writes the merged data). The default is patch, falling back to rw if the server rejects \
          that.",
     ),
-    Flag::new(
-        &["remove-data"],
-        FlagType::List,
-        "A key to remove from the secret. May be repeated.",
-    ),
+    Flag::list("remove-data", "A key to remove from the secret. May be repeated."),
 ];
 
 pub(super) const COMMANDS: &[Command] = &[

@@ -3,28 +3,20 @@
 //! A flag is ignored with a warning if the command still does what the user expects. Otherwise it is
 //! refused. The help text of the flag is also the text of the warning or error.
 
-use terminal::{
-    args::Args,
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    out,
-};
+use terminal::{Args, Failure, Flag, FlagType, Outcome, out};
 
-pub(super) const SNAPSHOT_ID: &[Flag] = &[Flag::new(
-    &["snapshot-id"],
-    FlagType::Text,
+pub(super) const SNAPSHOT_ID: &[Flag] = &[Flag::text(
+    "snapshot-id",
     "Not supported: the server loads no snapshots for reading. Restore the snapshot to a test copy.",
 )];
 
 pub(super) const CONSUL: &[Flag] = &[
-    Flag::new(
-        &["consul-auto"],
-        FlagType::Bool,
+    Flag::boolean(
+        "consul-auto",
         "Not supported: the command does not search Consul for nodes. Name one with -address.",
     ),
-    Flag::new(
-        &["consul-service"],
-        FlagType::Text,
+    Flag::text(
+        "consul-service",
         "Not supported: the command does not search Consul for nodes. Name one with -address.",
     ),
 ];
@@ -32,67 +24,42 @@ pub(super) const CONSUL: &[Flag] = &[
 const ONLY_FOR_CLIENTS: &str = "Has no effect: only client commands use this flag.";
 
 pub(super) const SERVER: &[Flag] = &[
-    Flag::new(
-        &["exit-on-core-shutdown"],
-        FlagType::Bool,
+    Flag::boolean(
+        "exit-on-core-shutdown",
         "Has no effect: the server has no core that shuts down apart from its process.",
     ),
-    Flag::new(&["experiment"], FlagType::List, "Has no effect: the server has no experiments."),
-    Flag::new(&["pprof-dump-dir"], FlagType::Text, "Has no effect: the server writes no profiles."),
-    Flag::new(
-        &["dev-cluster-json"],
-        FlagType::Text,
+    Flag::list("experiment", "Has no effect: the server has no experiments."),
+    Flag::text("pprof-dump-dir", "Has no effect: the server writes no profiles."),
+    Flag::text(
+        "dev-cluster-json",
         "Has no effect: no such file is written. -dev-nodes prints the addresses and the root token.",
     ),
-    Flag::new(
-        &["dev-ha", "dev-transactional"],
-        FlagType::Bool,
-        "Has no effect beyond that of -dev. For a cluster, use -dev-nodes.",
-    ),
-    Flag::new(
-        &["dev-latency", "dev-latency-jitter"],
-        FlagType::Text,
-        "Has no effect: the storage backend is never delayed.",
-    ),
-    Flag::new(&["address"], FlagType::Text, ONLY_FOR_CLIENTS),
-    Flag::new(&["ca-cert"], FlagType::Text, ONLY_FOR_CLIENTS),
-    Flag::new(&["ca-path"], FlagType::Text, ONLY_FOR_CLIENTS),
-    Flag::new(&["client-cert"], FlagType::Text, ONLY_FOR_CLIENTS),
-    Flag::new(&["client-key"], FlagType::Text, ONLY_FOR_CLIENTS),
-    Flag::new(&["tls-server-name"], FlagType::Text, ONLY_FOR_CLIENTS),
-    Flag::new(&["tls-skip-verify"], FlagType::Bool, ONLY_FOR_CLIENTS),
-    Flag::new(&["non-interactive"], FlagType::Bool, ONLY_FOR_CLIENTS),
+    Flag::boolean("dev-ha", "Has no effect beyond that of -dev. For a cluster, use -dev-nodes.")
+        .with_aliases(&["dev-transactional"]),
+    Flag::text("dev-latency", "Has no effect: the storage backend is never delayed.")
+        .with_aliases(&["dev-latency-jitter"]),
+    Flag::text("address", ONLY_FOR_CLIENTS),
+    Flag::text("ca-cert", ONLY_FOR_CLIENTS),
+    Flag::text("ca-path", ONLY_FOR_CLIENTS),
+    Flag::text("client-cert", ONLY_FOR_CLIENTS),
+    Flag::text("client-key", ONLY_FOR_CLIENTS),
+    Flag::text("tls-server-name", ONLY_FOR_CLIENTS),
+    Flag::boolean("tls-skip-verify", ONLY_FOR_CLIENTS),
+    Flag::boolean("non-interactive", ONLY_FOR_CLIENTS),
 ];
 
 pub(super) const MOUNT: &[Flag] = &[
-    Flag::new(
-        &["identity-token-key"],
-        FlagType::Text,
-        "Has no effect: mounts get no identity tokens of their own.",
-    ),
-    Flag::new(
-        &["override-pinned-version"],
-        FlagType::Bool,
-        "Has no effect: plugin versions are not pinned.",
-    ),
-    Flag::new(
-        &["trim-request-trailing-slashes"],
-        FlagType::Bool,
+    Flag::text("identity-token-key", "Has no effect: mounts get no identity tokens of their own."),
+    Flag::boolean("override-pinned-version", "Has no effect: plugin versions are not pinned."),
+    Flag::boolean(
+        "trim-request-trailing-slashes",
         "Has no effect: a trailing slash is never removed.",
     ),
 ];
 
 pub(super) const ENGINE: &[Flag] = &[
-    Flag::new(
-        &["allowed-managed-keys"],
-        FlagType::List,
-        "Has no effect: the server has no managed keys.",
-    ),
-    Flag::new(
-        &["delegated-auth-accessors"],
-        FlagType::List,
-        "Has no effect: engines cannot delegate logins.",
-    ),
+    Flag::list("allowed-managed-keys", "Has no effect: the server has no managed keys."),
+    Flag::list("delegated-auth-accessors", "Has no effect: engines cannot delegate logins."),
 ];
 
 /// Returns an error if the command line uses one of the flags.
@@ -108,8 +75,8 @@ pub(super) fn warn(args: &Args, flags: &[Flag]) {
 /// Returns a message for each flag that asks for its feature. `false` and an empty value do not.
 fn used(args: &Args, flags: &[Flag]) -> impl Iterator<Item = String> {
     let is_used = move |flag: &&Flag| match flag.kind {
-        FlagType::Bool => args.flags.is(flag.name()),
-        _ => args.flags.non_empty(flag.name()).is_some(),
+        FlagType::Bool => args.flags.is(flag.name),
+        _ => args.flags.non_empty(flag.name).is_some(),
     };
-    flags.iter().filter(is_used).map(|flag| format!("-{}: {}", flag.name(), flag.help))
+    flags.iter().filter(is_used).map(|flag| format!("-{}: {}", flag.name, flag.help))
 }

@@ -4,31 +4,23 @@ mod prefix;
 
 use client::{ApiRequest, StatusCode};
 use serde_json::{Map, Value, json};
-use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    durations,
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, show,
-};
+use terminal::{Args, Arguments, Command, Failure, Flag, Globals, Outcome, durations, out, show};
 
 use crate::session::Session;
 
-const INCREMENT: &[Flag] = &[Flag::new(
-    &["increment", "i"],
-    FlagType::Ttl,
+const INCREMENT: &[Flag] = &[Flag::duration(
+    "increment",
     "The requested lease TTL, counted from now. The server may grant less.",
-)];
+)
+.with_aliases(&["i"])];
 const REVOKE: &[Flag] = &[
-    Flag::new(
-        &["force", "f"],
-        FlagType::Bool,
+    Flag::boolean(
+        "force",
         "Delete the leases even if their secrets cannot be revoked. Requires -prefix.",
-    ),
-    Flag::new(&["prefix"], FlagType::Bool, "Revoke all leases whose IDs begin with the argument."),
-    Flag::new(&["sync"], FlagType::Bool, "Wait until the leases are revoked."),
+    )
+    .with_aliases(&["f"]),
+    Flag::boolean("prefix", "Revoke all leases whose IDs begin with the argument."),
+    Flag::boolean("sync", "Wait until the leases are revoked."),
 ];
 
 pub(super) const COMMANDS: &[Command] = &[

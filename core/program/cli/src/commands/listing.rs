@@ -2,10 +2,7 @@
 
 use client::ApiRequest;
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::Outcome,
-    globals::Globals,
+    Args, Arguments, Command, Globals, Outcome,
     show::{self, Secret},
 };
 

@@ -1,12 +1,6 @@
 //! `version` and `print token`: commands that send no request.
 
-use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    globals::Globals,
-    out,
-};
+use terminal::{Args, Arguments, Command, Failure, Globals, Outcome, out};
 
 use crate::session::Session;
 

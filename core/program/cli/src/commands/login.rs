@@ -18,12 +18,7 @@ mod userpass;
 use client::Token;
 use serde_json::Value;
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out,
     show::{self, Format, Secret},
     stdout::{self, Content},
 };
@@ -32,17 +27,16 @@ use self::attempt::Attempt;
 use crate::token_file;
 
 const FLAGS: &[Flag] = &[
-    Flag::new(
-        &["method"],
-        FlagType::Text,
+    Flag::text(
+        "method",
         "The auth method type: token, approle, aws, azure, cert, github, jwt, kubernetes, ldap, \
          oidc, radius or userpass. The default is token. \"strongroom auth help TYPE\" explains \
          the arguments.",
     ),
-    Flag::new(&["path"], FlagType::Text, "The path of the auth method. The default is its type."),
-    Flag::new(&["no-print"], FlagType::Bool, "Print nothing."),
-    Flag::new(&["no-store"], FlagType::Bool, "Do not store the token."),
-    Flag::new(&["token-only"], FlagType::Bool, "Print only the token, and do not store it."),
+    Flag::text("path", "The path of the auth method. The default is its type."),
+    Flag::boolean("no-print", "Print nothing."),
+    Flag::boolean("no-store", "Do not store the token."),
+    Flag::boolean("token-only", "Print only the token, and do not store it."),
 ];
 
 pub(super) const COMMANDS: &[Command] = &[Command {

@@ -10,13 +10,7 @@ use std::{
 use client::{ApiRequest, Transfer};
 use serde_json::Value;
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    format::Format,
-    globals::Globals,
-    out,
+    Args, Arguments, Command, Failure, Flag, Format, Globals, Outcome, out,
     show::{self, table},
     stdout::{self, Content},
 };
@@ -27,7 +21,7 @@ use crate::session::Session;
 const RECONNECT_AFTER: Duration = Duration::from_hours(23);
 
 pub(super) const LOG_FORMAT: Flag =
-    Flag::new(&["log-format"], FlagType::Text, "Log format: standard (default) or json.");
+    Flag::text("log-format", "Log format: standard (default) or json.");
 
 pub(super) const COMMANDS: &[Command] = &[
     Command {
@@ -38,11 +32,7 @@ pub(super) const COMMANDS: &[Command] = &[
                 stopped. The level may be more detailed than that of the server's own log.",
         examples: &[("Stream a more detailed log:", "strongroom monitor -log-level=debug")],
         flags: &[&[
-            Flag::new(
-                &["log-level"],
-                FlagType::Text,
-                "Log level: trace, debug, info (default), warn or error.",
-            ),
+            Flag::text("log-level", "Log level: trace, debug, info (default), warn or error."),
             LOG_FORMAT,
         ]],
         globals: Globals::Http,

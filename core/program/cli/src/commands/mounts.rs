@@ -6,11 +6,7 @@ use std::{thread, time::Duration};
 use client::ApiRequest;
 use serde_json::{Map, Value, json};
 use terminal::{
-    api_path,
-    args::Args,
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    out,
+    Args, Failure, Flag, Outcome, api_path, out,
     show::{self, Document, table, text},
 };
 
@@ -22,62 +18,46 @@ const MOVE_STEP: Duration = Duration::from_secs(1);
 
 /// Flags for mount settings that can be changed later.
 pub(super) const TUNE: &[Flag] = &[
-    Flag::new(
-        &["allowed-response-headers"],
-        FlagType::List,
+    Flag::list(
+        "allowed-response-headers",
         "A response header that the mount may set. May be repeated.",
     ),
-    Flag::new(
-        &["audit-non-hmac-request-keys"],
-        FlagType::List,
+    Flag::list(
+        "audit-non-hmac-request-keys",
         "A request field that audit devices log in plaintext. May be repeated.",
     ),
-    Flag::new(
-        &["audit-non-hmac-response-keys"],
-        FlagType::List,
+    Flag::list(
+        "audit-non-hmac-response-keys",
         "A response field that audit devices log in plaintext. May be repeated.",
     ),
-    Flag::new(&["default-lease-ttl"], FlagType::Ttl, "The default lease TTL."),
-    Flag::new(&["description"], FlagType::Text, "A description of the mount."),
-    Flag::new(
-        &["listing-visibility"],
-        FlagType::Text,
+    Flag::duration("default-lease-ttl", "The default lease TTL."),
+    Flag::text("description", "A description of the mount."),
+    Flag::text(
+        "listing-visibility",
         "unauth: clients without a token see the mount in the UI; hidden: they do not.",
     ),
-    Flag::new(&["max-lease-ttl"], FlagType::Ttl, "The maximum lease TTL."),
-    Flag::new(&["options"], FlagType::Pairs, "A mount option. May be repeated."),
-    Flag::new(
-        &["passthrough-request-headers"],
-        FlagType::List,
+    Flag::duration("max-lease-ttl", "The maximum lease TTL."),
+    Flag::pairs("options", "A mount option. May be repeated."),
+    Flag::list(
+        "passthrough-request-headers",
         "A request header that the mount receives. May be repeated.",
     ),
-    Flag::new(&["plugin-version"], FlagType::Text, "The version of the plugin."),
+    Flag::text("plugin-version", "The version of the plugin."),
 ];
 
 /// Flags for settings that are fixed when a mount is enabled.
 pub(super) const ENABLE: &[Flag] = &[
-    Flag::new(
-        &["external-entropy-access"],
-        FlagType::Bool,
-        "Accepted for compatibility; has no effect.",
-    ),
-    Flag::new(&["force-no-cache"], FlagType::Bool, "Accepted for compatibility; has no effect."),
-    Flag::new(&["local"], FlagType::Bool, "Do not replicate the mount to other clusters."),
-    Flag::new(&["path"], FlagType::Text, "The mount path. The default is its type."),
-    Flag::new(
-        &["plugin-name"],
-        FlagType::Text,
-        "The type of the mount, if the argument is \"plugin\".",
-    ),
-    Flag::new(&["seal-wrap"], FlagType::Bool, "Accepted for compatibility; has no effect."),
+    Flag::boolean("external-entropy-access", "Accepted for compatibility; has no effect."),
+    Flag::boolean("force-no-cache", "Accepted for compatibility; has no effect."),
+    Flag::boolean("local", "Do not replicate the mount to other clusters."),
+    Flag::text("path", "The mount path. The default is its type."),
+    Flag::text("plugin-name", "The type of the mount, if the argument is \"plugin\"."),
+    Flag::boolean("seal-wrap", "Accepted for compatibility; has no effect."),
 ];
 
 /// Flag for the version of the key-value secrets engine.
-pub(super) const VERSION: &[Flag] = &[Flag::new(
-    &["version"],
-    FlagType::Number,
-    "The version of the secrets engine: 1 or 2 for kv.",
-)];
+pub(super) const VERSION: &[Flag] =
+    &[Flag::number("version", "The version of the secrets engine: 1 or 2 for kv.")];
 
 /// Order in which the JSON fields of a mount are printed.
 const INFO: [&str; 14] = [

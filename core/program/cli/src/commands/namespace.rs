@@ -3,12 +3,7 @@
 use client::{ApiRequest, Method};
 use serde_json::{Map, Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out,
     show::{self, Format, Secret},
     stdout::{self, Content},
 };
@@ -17,16 +12,12 @@ use crate::session::Session;
 
 const NAMESPACES: &str = "sys/namespaces";
 
-const METADATA: &[Flag] = &[Flag::new(
-    &["custom-metadata"],
-    FlagType::Pairs,
+const METADATA: &[Flag] = &[Flag::pairs(
+    "custom-metadata",
     "A custom metadata key and value. Metadata is not secret. May be repeated.",
 )];
-const REMOVE: &[Flag] = &[Flag::new(
-    &["remove-custom-metadata"],
-    FlagType::List,
-    "A custom metadata key to remove. May be repeated.",
-)];
+const REMOVE: &[Flag] =
+    &[Flag::list("remove-custom-metadata", "A custom metadata key to remove. May be repeated.")];
 
 pub(super) const COMMANDS: &[Command] = &[
     Command {

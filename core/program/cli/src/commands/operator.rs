@@ -21,11 +21,7 @@ mod verify;
 use client::ApiRequest;
 use serde_json::{Map, Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::Outcome,
-    globals::Globals,
-    out,
+    Args, Arguments, Command, Globals, Outcome, out,
     show::{self, Document, Format, table, text},
 };
 

@@ -7,10 +7,7 @@ mod verify;
 
 use client::{ApiRequest, Reply};
 use serde_json::Value;
-use terminal::{
-    command::Command,
-    failure::{Failure, Outcome},
-};
+use terminal::{Command, Failure, Outcome};
 use x509::Certificate;
 
 use crate::session::Session;

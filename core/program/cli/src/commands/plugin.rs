@@ -14,11 +14,7 @@ mod test;
 use std::path::PathBuf;
 
 use plugin_tools::Target;
-use terminal::{
-    args::Args,
-    command::Command,
-    flags::{Flag, FlagType},
-};
+use terminal::{Args, Command, Flag};
 
 pub(super) const COMMANDS: &[Command] = &[
     new::COMMAND,
@@ -35,9 +31,8 @@ pub(super) const COMMANDS: &[Command] = &[
     catalog::RELOAD,
 ];
 
-const CONFIG: Flag = Flag::new(
-    &["config"],
-    FlagType::Text,
+const CONFIG: Flag = Flag::text(
+    "config",
     "A server configuration file with the plugin's settings, grants and limits.",
 );
 

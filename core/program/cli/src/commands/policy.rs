@@ -7,11 +7,7 @@ use std::path::Path;
 use client::ApiRequest;
 use serde_json::{Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    globals::Globals,
-    out, pairs,
+    Args, Arguments, Command, Failure, Globals, Outcome, out, pairs,
     show::{self, Document},
 };
 

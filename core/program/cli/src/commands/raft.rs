@@ -6,12 +6,7 @@ mod take_over;
 use client::ApiRequest;
 use serde_json::{Map, Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, pairs,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs,
     show::{self, Document, Format, Secret, table, text},
 };
 
@@ -96,33 +91,19 @@ pub(super) const COMMANDS: &[Command] = &[
 ];
 
 const JOIN: &[Flag] = &[
-    Flag::new(
-        &["auto-join-scheme"],
-        FlagType::Text,
-        "With a hostname: https or http. The default is https.",
-    ),
-    Flag::new(
-        &["auto-join-port"],
-        FlagType::Number,
-        "With a hostname: the API port. The default is 8200.",
-    ),
-    Flag::new(
-        &["leader-ca-cert"],
-        FlagType::Text,
+    Flag::text("auto-join-scheme", "With a hostname: https or http. The default is https."),
+    Flag::number("auto-join-port", "With a hostname: the API port. The default is 8200."),
+    Flag::text(
+        "leader-ca-cert",
         "The CA certificate of the cluster's API, in PEM. @ca.pem reads a file.",
     ),
-    Flag::new(
-        &["leader-client-cert"],
-        FlagType::Text,
+    Flag::text(
+        "leader-client-cert",
         "The client certificate that the new server presents to the cluster, in PEM or as @file.",
     ),
-    Flag::new(
-        &["leader-client-key"],
-        FlagType::Text,
-        "The private key of this certificate, in PEM or as @file.",
-    ),
-    Flag::new(&["retry"], FlagType::Bool, "Keep retrying until the join succeeds."),
-    Flag::new(&["non-voter"], FlagType::Bool, "Join as a permanent non-voter."),
+    Flag::text("leader-client-key", "The private key of this certificate, in PEM or as @file."),
+    Flag::boolean("retry", "Keep retrying until the join succeeds."),
+    Flag::boolean("non-voter", "Join as a permanent non-voter."),
 ];
 
 /// Opens the session of a command that also works on a DR secondary, with `-dr-token`.

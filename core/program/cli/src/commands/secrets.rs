@@ -2,13 +2,7 @@
 
 use client::ApiRequest;
 use serde_json::Value;
-use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::Outcome,
-    globals::Globals,
-    out,
-};
+use terminal::{Args, Arguments, Command, Globals, Outcome, out};
 
 use crate::{
     commands::{lacking, mounts},

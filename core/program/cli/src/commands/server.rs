@@ -13,12 +13,7 @@ use client::ClientSettings;
 use config::{Address, Bind, Config, LogFileSettings, LogFormat, LogLevel};
 use server::{DevKv, DevNode, DevOptions, DevServer, DevTls, ServerOptions};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, pasted,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pasted,
     stdout::{self, Content},
 };
 
@@ -56,109 +51,78 @@ pub(super) const COMMANDS: &[Command] = &[Command {
 }];
 
 const FLAGS: &[Flag] = &[
-    Flag::new(
-        &["config"],
-        FlagType::List,
+    Flag::list(
+        "config",
         "A configuration file (HCL or JSON), or a directory of them. May be repeated.",
     )
     .or_variable("CONFIG_PATH"),
-    Flag::new(
-        &["hold"],
-        FlagType::Bool,
+    Flag::boolean(
+        "hold",
         "Make no changes to external systems, such as databases, until \"strongroom operator hold \
          release\".",
     ),
-    Flag::new(&["log-level"], FlagType::Text, "Log level: trace, debug, info, warn or error.")
+    Flag::text("log-level", "Log level: trace, debug, info, warn or error.")
         .or_variable("LOG_LEVEL"),
-    Flag::new(&["log-format"], FlagType::Text, "Log format: standard or json.")
-        .or_variable("LOG_FORMAT"),
-    Flag::new(
-        &["log-file"],
-        FlagType::Text,
-        "Also write the log to this file, or to vault.log in this directory.",
-    ),
-    Flag::new(
-        &["log-rotate-duration"],
-        FlagType::Text,
+    Flag::text("log-format", "Log format: standard or json.").or_variable("LOG_FORMAT"),
+    Flag::text("log-file", "Also write the log to this file, or to vault.log in this directory."),
+    Flag::text(
+        "log-rotate-duration",
         "The time after which the log file is rotated. The default is 24h.",
     ),
-    Flag::new(
-        &["log-rotate-bytes"],
-        FlagType::Text,
+    Flag::text(
+        "log-rotate-bytes",
         "The size at which the log file is rotated. The default is no limit.",
     ),
-    Flag::new(
-        &["log-rotate-max-files"],
-        FlagType::Text,
+    Flag::text(
+        "log-rotate-max-files",
         "The number of rotated log files to keep. The default, 0, keeps all; -1 keeps none.",
     ),
-    Flag::new(
-        &["recovery"],
-        FlagType::Bool,
+    Flag::boolean(
+        "recovery",
         "Start in recovery mode: the server stays sealed and serves no clients. The key holders \
          create a recovery token, which repairs stored entries with sys/raw.",
     ),
-    Flag::new(
-        &["dev"],
-        FlagType::Bool,
+    Flag::boolean(
+        "dev",
         "Start a dev server: in memory, initialized and unsealed, with the KV secrets engine at \
          secret/. All data is lost when it stops.",
     ),
-    Flag::new(
-        &["dev-root-token-id"],
-        FlagType::Text,
-        "The root token of a dev server. The default is random.",
-    )
-    .or_variable("DEV_ROOT_TOKEN_ID"),
-    Flag::new(
-        &["dev-listen-address"],
-        FlagType::Text,
+    Flag::text("dev-root-token-id", "The root token of a dev server. The default is random.")
+        .or_variable("DEV_ROOT_TOKEN_ID"),
+    Flag::text(
+        "dev-listen-address",
         "The address on which a dev server listens. The default is 127.0.0.1:8200.",
     )
     .or_variable("DEV_LISTEN_ADDRESS"),
-    Flag::new(
-        &["dev-no-store-token"],
-        FlagType::Bool,
-        "Do not store the root token in the CLI's token file.",
-    ),
-    Flag::new(
-        &["dev-tls"],
-        FlagType::Bool,
+    Flag::boolean("dev-no-store-token", "Do not store the root token in the CLI's token file."),
+    Flag::boolean(
+        "dev-tls",
         "Start a dev server with TLS. It issues a new certificate at each start, and prints which \
          CA certificate clients must trust.",
     ),
-    Flag::new(
-        &["dev-tls-cert-dir"],
-        FlagType::Text,
+    Flag::text(
+        "dev-tls-cert-dir",
         "The directory for the -dev-tls certificate. The default is a temporary directory.",
     ),
-    Flag::new(
-        &["dev-tls-san"],
-        FlagType::List,
+    Flag::list(
+        "dev-tls-san",
         "An additional SAN (hostname or IP address) for the -dev-tls certificate. May be repeated.",
     ),
-    Flag::new(
-        &["dev-kv-v1"],
-        FlagType::Bool,
-        "Mount KV version 1 at secret/ instead of version 2.",
-    ),
-    Flag::new(&["dev-no-kv"], FlagType::Bool, "Mount nothing at secret/."),
-    Flag::new(
-        &["dev-plugin-dir"],
-        FlagType::Text,
+    Flag::boolean("dev-kv-v1", "Mount KV version 1 at secret/ instead of version 2."),
+    Flag::boolean("dev-no-kv", "Mount nothing at secret/."),
+    Flag::text(
+        "dev-plugin-dir",
         "A directory of Vault plugins, which a dev server registers under their file names. They \
          run confined, with access to the network.",
     ),
-    Flag::new(
-        &["dev-nodes"],
-        FlagType::Number,
+    Flag::number(
+        "dev-nodes",
         "Start a dev cluster of 3 to 9 Raft nodes. The first node listens on -dev-listen-address, \
          which must be a loopback address, and each additional node 10 ports higher. Each node \
          also uses the port after its own.",
     ),
-    Flag::new(
-        &["dev-node-dir"],
-        FlagType::Text,
+    Flag::text(
+        "dev-node-dir",
         "Restart a stopped node of a running dev cluster from its directory.",
     ),
 ];
@@ -168,7 +132,7 @@ const DEV_FLAGS: [&str; 3] = ["dev", "dev-tls", "dev-ha"];
 
 fn run(args: &Args) -> Outcome {
     lacking::warn(args, lacking::SERVER);
-    let is_dev = |flag: &Flag| flag.name().starts_with("dev") && args.flags.has(flag.name());
+    let is_dev = |flag: &Flag| flag.name.starts_with("dev") && args.flags.has(flag.name);
     if args.flags.is("recovery") && FLAGS.iter().chain(lacking::SERVER).any(is_dev) {
         return Err(Failure::local("-recovery cannot be used with a development server"));
     }
@@ -214,7 +178,7 @@ fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Outcome 
 fn run_dev_node(args: &Args, folder: &Path) -> Outcome {
     let is_allowed =
         |name: &str| name.starts_with("log-") || ["dev", "dev-node-dir"].contains(&name);
-    let mut names = FLAGS.iter().map(Flag::name);
+    let mut names = FLAGS.iter().map(|flag| flag.name);
     if let Some(name) = names.find(|name| args.flags.has(name) && !is_allowed(name)) {
         return Err(Failure::Local(format!(
             "-dev-node-dir cannot be used with -{name}, because the node has its configuration in \

@@ -1,12 +1,6 @@
 //! `completion` and `man-page`: commands that print files for the shell and for `man`.
 
-use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    globals::Globals,
-    out,
-};
+use terminal::{Args, Arguments, Command, Failure, Globals, Outcome, out};
 
 use crate::{completion, man_page};
 

@@ -13,12 +13,7 @@ use ::offline::snapshot_keys::{KmsKey, SnapshotKeys};
 use client::{ApiRequest, Method, Transfer};
 use serde_json::{Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::{self, Globals},
-    out, pairs,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, globals, out, pairs,
     show::{self, Document, table, text::printable},
 };
 
@@ -69,9 +64,8 @@ const SAVE: Command = Command {
     run: save,
 };
 
-pub(crate) const REJECT_LOSSES: Flag = Flag::new(
-    &["reject-losses"],
-    FlagType::Bool,
+pub(crate) const REJECT_LOSSES: Flag = Flag::boolean(
+    "reject-losses",
     "Change nothing if the present data cannot be saved first, or if a restore would discard \
      current keys, credentials or leases.",
 );
@@ -99,14 +93,12 @@ const RESTORE: Command = Command {
         ),
     ],
     flags: &[&[
-        Flag::new(
-            &["force"],
-            FlagType::Bool,
+        Flag::boolean(
+            "force",
             "Accept a snapshot from another cluster. All servers then need that cluster's keys.",
         ),
-        Flag::new(
-            &["test-copy"],
-            FlagType::Bool,
+        Flag::boolean(
+            "test-copy",
             "With -force: the restored cluster makes no changes to external systems, and does not \
          resume replication. Without this flag, it acts as the original.",
         ),
@@ -119,17 +111,12 @@ const RESTORE: Command = Command {
 };
 
 const DETAILS: &[Flag] = &[
-    Flag::new(
-        &["details"],
-        FlagType::Bool,
-        "Also print the number and size of the entries, by key prefix.",
-    ),
-    Flag::new(
-        &["depth"],
-        FlagType::Number,
+    Flag::boolean("details", "Also print the number and size of the entries, by key prefix."),
+    Flag::number(
+        "depth",
         "The number of key segments by which -details groups. The default is 2; 0 prints each key.",
     ),
-    Flag::new(&["filter"], FlagType::Text, "Limit -details to keys with this prefix."),
+    Flag::text("filter", "Limit -details to keys with this prefix."),
 ];
 
 const INSPECT: Command = Command {

@@ -9,13 +9,7 @@ use client::{ApiRequest, Reply};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use terminal::{
-    api_path,
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, pairs, pasted,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, api_path, out, pairs, pasted,
     show::{self, text},
     stdout::{self, Content},
     warnings,
@@ -25,62 +19,37 @@ use self::target::Target;
 use crate::session::Session;
 
 const FLAGS: &[Flag] = &[
-    Flag::new(
-        &["mode"],
-        FlagType::Text,
-        "ca for a certificate, or otp for a one-time password. The default is otp.",
-    ),
-    Flag::new(
-        &["role"],
-        FlagType::Text,
+    Flag::text("mode", "ca for a certificate, or otp for a one-time password. The default is otp."),
+    Flag::text(
+        "role",
         "The role. With otp, the default is the only role that matches the host's address.",
     ),
-    Flag::new(
-        &["mount-point"],
-        FlagType::Text,
-        "The mount path of the SSH secrets engine. The default is ssh.",
-    ),
-    Flag::new(&["no-exec"], FlagType::Bool, "Print the credential instead of connecting."),
-    Flag::new(&["ssh-executable"], FlagType::Text, "The ssh binary to run. The default is ssh.")
+    Flag::text("mount-point", "The mount path of the SSH secrets engine. The default is ssh."),
+    Flag::boolean("no-exec", "Print the credential instead of connecting."),
+    Flag::text("ssh-executable", "The ssh binary to run. The default is ssh.")
         .or_variable("SSH_EXECUTABLE"),
-    Flag::new(
-        &["strict-host-key-checking"],
-        FlagType::Text,
-        "The value for ssh's StrictHostKeyChecking option.",
-    )
-    .or_variable("SSH_STRICT_HOST_KEY_CHECKING"),
-    Flag::new(
-        &["user-known-hosts-file"],
-        FlagType::Text,
-        "The value for ssh's UserKnownHostsFile option.",
-    )
-    .or_variable("SSH_USER_KNOWN_HOSTS_FILE"),
-    Flag::new(
-        &["private-key-path"],
-        FlagType::Text,
-        "With ca: your private key file. The default is ~/.ssh/id_rsa.",
-    ),
-    Flag::new(
-        &["public-key-path"],
-        FlagType::Text,
+    Flag::text("strict-host-key-checking", "The value for ssh's StrictHostKeyChecking option.")
+        .or_variable("SSH_STRICT_HOST_KEY_CHECKING"),
+    Flag::text("user-known-hosts-file", "The value for ssh's UserKnownHostsFile option.")
+        .or_variable("SSH_USER_KNOWN_HOSTS_FILE"),
+    Flag::text("private-key-path", "With ca: your private key file. The default is ~/.ssh/id_rsa."),
+    Flag::text(
+        "public-key-path",
         "With ca: the public key file to sign. The default is the private key's path with .pub.",
     ),
-    Flag::new(
-        &["valid-principals"],
-        FlagType::Text,
+    Flag::text(
+        "valid-principals",
         "With ca: the principals in the certificate, separated by commas. The default is the \
          username.",
     ),
-    Flag::new(
-        &["host-key-mount-point"],
-        FlagType::Text,
+    Flag::text(
+        "host-key-mount-point",
         "The mount path of the secrets engine that signs host keys. Its issuer replaces your known \
          hosts, and other hosts are rejected.",
     )
     .or_variable("SSH_HOST_KEY_MOUNT_POINT"),
-    Flag::new(
-        &["host-key-hostnames"],
-        FlagType::Text,
+    Flag::text(
+        "host-key-hostnames",
         "The hosts for which this issuer is trusted, separated by commas. The default is *.",
     )
     .or_variable("SSH_HOST_KEY_HOSTNAMES"),
@@ -124,7 +93,7 @@ fn run(args: &Args) -> Outcome {
 
 /// Returns the value of a flag, else of its environment variable.
 fn setting(args: &Args, name: &str) -> Option<String> {
-    let flag = FLAGS.iter().find(|flag| flag.name() == name)?;
+    let flag = FLAGS.iter().find(|flag| flag.name == name)?;
     let given = args.flags.non_empty(name).map(str::to_owned);
     given.or_else(|| pasted::variable(flag.variable)).filter(|text| !text.is_empty())
 }

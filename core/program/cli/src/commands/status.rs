@@ -6,11 +6,7 @@
 use client::{ApiRequest, Reply};
 use serde_json::{Map, Value};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    globals::Globals,
-    out,
+    Args, Arguments, Command, Failure, Globals, Outcome, out,
     show::{self, Document, Format, table, text},
     warnings,
 };

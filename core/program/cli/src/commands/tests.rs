@@ -1,7 +1,7 @@
 //! Tests of the command lines and help texts of all commands.
 
 use server::Catalog;
-use terminal::failure::Failure;
+use terminal::Failure;
 
 use super::{GROUPS, all, find};
 use crate::help;
@@ -250,7 +250,7 @@ fn command_names_and_flags_are_unique() {
     assert_eq!(names.len(), count);
     for command in all() {
         let flags = command.all_flags().flat_map(|flags| flags.iter());
-        let mut flags: Vec<&str> = flags.flat_map(|flag| flag.names.iter().copied()).collect();
+        let mut flags: Vec<&str> = flags.flat_map(|flag| flag.names()).collect();
         let count = flags.len();
         flags.sort_unstable();
         flags.dedup();

@@ -6,11 +6,7 @@ mod manage;
 use client::ApiRequest;
 use serde_json::{Map, Value};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome,
     show::{self, Secret},
     stdout::{self, Content},
 };
@@ -18,82 +14,51 @@ use terminal::{
 use crate::session::Session;
 
 const CREATE: &[Flag] = &[
-    Flag::new(&["display-name"], FlagType::Text, "A display name for the token in audit logs."),
-    Flag::new(
-        &["entity-alias"],
-        FlagType::Text,
-        "The entity alias to associate with the token. Requires -role.",
-    ),
-    Flag::new(
-        &["explicit-max-ttl"],
-        FlagType::Ttl,
-        "The maximum TTL, which renewals cannot extend.",
-    ),
-    Flag::new(&["id"], FlagType::Text, "The ID of the new token. The default is random."),
-    Flag::new(
-        &["metadata"],
-        FlagType::Pairs,
-        "A key and value to store with the token. May be repeated.",
-    ),
-    Flag::new(
-        &["no-default-policy"],
-        FlagType::Bool,
-        "Create the token without the \"default\" policy.",
-    ),
-    Flag::new(
-        &["orphan"],
-        FlagType::Bool,
+    Flag::text("display-name", "A display name for the token in audit logs."),
+    Flag::text("entity-alias", "The entity alias to associate with the token. Requires -role."),
+    Flag::duration("explicit-max-ttl", "The maximum TTL, which renewals cannot extend."),
+    Flag::text("id", "The ID of the new token. The default is random."),
+    Flag::pairs("metadata", "A key and value to store with the token. May be repeated."),
+    Flag::boolean("no-default-policy", "Create the token without the \"default\" policy."),
+    Flag::boolean(
+        "orphan",
         "Create an orphan token, which remains valid when your token is revoked.",
     ),
-    Flag::new(
-        &["period"],
-        FlagType::Ttl,
+    Flag::duration(
+        "period",
         "Create a periodic token with this TTL after each renewal. It can be renewed indefinitely.",
     ),
-    Flag::new(
-        &["policy"],
-        FlagType::List,
+    Flag::list(
+        "policy",
         "A policy for the token. May be repeated. The default is your token's policies.",
     ),
-    Flag::new(
-        &["renewable"],
-        FlagType::Bool,
-        "Whether the token can be renewed. The default is true.",
-    ),
-    Flag::new(&["role"], FlagType::Text, "The token role to create the token with."),
-    Flag::new(&["ttl"], FlagType::Ttl, "The token's TTL."),
-    Flag::new(&["type"], FlagType::Text, "The token type: service or batch."),
-    Flag::new(
-        &["use-limit"],
-        FlagType::Number,
+    Flag::boolean("renewable", "Whether the token can be renewed. The default is true."),
+    Flag::text("role", "The token role to create the token with."),
+    Flag::duration("ttl", "The token's TTL."),
+    Flag::text("type", "The token type: service or batch."),
+    Flag::number(
+        "use-limit",
         "The maximum number of times the token can be used. 0 means no limit.",
     ),
 ];
-const ACCESSOR: &[Flag] =
-    &[Flag::new(&["accessor"], FlagType::Bool, "Treat the argument as a token accessor.")];
-const INCREMENT: &[Flag] = &[Flag::new(
-    &["increment", "i"],
-    FlagType::Ttl,
+const ACCESSOR: &[Flag] = &[Flag::boolean("accessor", "Treat the argument as a token accessor.")];
+const INCREMENT: &[Flag] = &[Flag::duration(
+    "increment",
     "The requested TTL, counted from now. The server may grant less.",
-)];
-const FULFILLED: &[Flag] = &[Flag::new(
-    &["fail-if-not-fulfilled"],
-    FlagType::Bool,
+)
+.with_aliases(&["i"])];
+const FULFILLED: &[Flag] = &[Flag::boolean(
+    "fail-if-not-fulfilled",
     "Exit with 1 if the server grants less than -increment. The token is still renewed.",
 )];
 const REVOKE: &[Flag] = &[
-    Flag::new(&["self"], FlagType::Bool, "Revoke your current token."),
-    Flag::new(
-        &["mode"],
-        FlagType::Text,
+    Flag::boolean("self", "Revoke your current token."),
+    Flag::text(
+        "mode",
         "orphan: keep the child tokens; path: revoke all tokens whose creation path begins with the argument.",
     ),
-    Flag::new(
-        &["entity"],
-        FlagType::Text,
-        "Revoke all tokens of the entity with this name or ID. Requires sudo.",
-    ),
-    Flag::new(&["dry-run"], FlagType::Bool, "With -entity, list the tokens and revoke nothing."),
+    Flag::text("entity", "Revoke all tokens of the entity with this name or ID. Requires sudo."),
+    Flag::boolean("dry-run", "With -entity, list the tokens and revoke nothing."),
 ];
 
 pub(super) const COMMANDS: &[Command] = &[

@@ -4,13 +4,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use client::{ApiRequest, Reply};
 use keypair::{Digest, PublicKey};
 use serde_json::{Map, Value};
-use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    globals::Globals,
-    out, pairs,
-};
+use terminal::{Args, Arguments, Command, Failure, Globals, Outcome, out, pairs};
 
 use crate::session::{Session, denial};
 

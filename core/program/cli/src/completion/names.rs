@@ -9,13 +9,7 @@ use std::{collections::BTreeSet, sync::mpsc, thread, time::Duration};
 use client::ApiRequest;
 use serde_json::Value;
 use server::Catalog;
-use terminal::{
-    api_path,
-    args::Args,
-    flags::{self, FlagType},
-    format::Format,
-    out, pairs,
-};
+use terminal::{Args, FlagType, Format, api_path, flags, out, pairs};
 
 use crate::{
     commands::kv::folder::KV_TYPES,
@@ -75,7 +69,7 @@ impl Query {
         let known: Vec<_> = command.all_flags().collect();
         let flag_with_value = |word: &str| {
             let name = word.strip_prefix('-')?.trim_start_matches('-');
-            let flag = command.all_flags().flatten().find(|flag| flag.names.contains(&name));
+            let flag = command.all_flags().flatten().find(|flag| flag.is_named(name));
             flag.filter(|flag| flag.kind != FlagType::Bool)
         };
         let mut flag = before.last().and_then(|last| flag_with_value(last));
@@ -93,7 +87,7 @@ impl Query {
         let wanted = match flag {
             // These flags belong to the program that `run` starts.
             Some(_) if command.name == "run" && !arguments.is_empty() => return None,
-            Some(flag) => of_flag(command.name, flag.name())?,
+            Some(flag) => of_flag(command.name, flag.name)?,
             None => of_argument(command.name, &arguments)?,
         };
         let args = Args { flags, arguments, format: Format::Table, providers: providers.clone() };

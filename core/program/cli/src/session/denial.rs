@@ -7,9 +7,7 @@ use std::cell::Cell;
 
 use client::{ApiRequest, Method, Reply, StatusCode};
 use terminal::{
-    failure::Failure,
-    flags::FlagValues,
-    pasted,
+    Failure, FlagValues, pasted,
     show::text::{printable, shell_word},
 };
 

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use config::Address;
 use offline::checks;
-use terminal::failure::{Failure, Outcome};
+use terminal::{Failure, Outcome};
 
 use super::Interview;
 use crate::{

@@ -8,7 +8,7 @@ use server::{
     peer::{Provider, SharedSettings},
 };
 use tempfile::NamedTempFile;
-use terminal::{failure::Outcome, pairs};
+use terminal::{Outcome, pairs};
 
 use super::Interview;
 use crate::{

@@ -4,10 +4,7 @@ use std::time::Duration;
 
 use config::Config;
 use server::peer::{Credential, Provider, SharedSettings};
-use terminal::{
-    failure::{Failure, Outcome},
-    pairs,
-};
+use terminal::{Failure, Outcome, pairs};
 
 use super::{Interview, certificate, sentence};
 use crate::{

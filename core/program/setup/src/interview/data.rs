@@ -4,7 +4,7 @@ use std::{fs::File, path::Path};
 
 use serde_json::Value;
 use server::peer::SharedSettings;
-use terminal::{failure::Outcome, pairs};
+use terminal::{Outcome, pairs};
 
 use super::Interview;
 use crate::{

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use crypto::pgp::PgpKey;
-use terminal::{failure::Outcome, pgp_key, unseal_keys::SHARES_DEFAULT};
+use terminal::{Outcome, pgp_key, unseal_keys::SHARES_DEFAULT};
 
 use super::Interview;
 use crate::{

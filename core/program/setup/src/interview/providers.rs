@@ -4,7 +4,7 @@ use std::path::Path;
 
 use offline::checks;
 use server::{Placement, ProviderInfo, ProviderKind, Setting, peer::Provider};
-use terminal::failure::{Failure, Outcome};
+use terminal::{Failure, Outcome};
 
 use super::{Interview, sentence};
 use crate::{

@@ -1,14 +1,14 @@
 //! Tests of the flag parser.
 
-use super::{Flag, FlagType, parse};
+use super::{Flag, parse};
 
 const FLAGS: &[Flag] = &[
-    Flag::new(&["force", "f"], FlagType::Bool, ""),
-    Flag::new(&["path"], FlagType::Text, ""),
-    Flag::new(&["cas"], FlagType::Number, ""),
-    Flag::new(&["ttl"], FlagType::Ttl, ""),
-    Flag::new(&["versions"], FlagType::List, ""),
-    Flag::new(&["metadata"], FlagType::Pairs, ""),
+    Flag::boolean("force", "").with_aliases(&["f"]),
+    Flag::text("path", ""),
+    Flag::number("cas", ""),
+    Flag::duration("ttl", ""),
+    Flag::list("versions", ""),
+    Flag::pairs("metadata", ""),
 ];
 
 /// Parses a command line and compares its flags, written as `name=value`, and its arguments.

@@ -11,7 +11,7 @@ use atomic_file::{DirectorySync, Draft};
 use flate2::{Compression, write::GzEncoder};
 use serde_json::Value;
 use tempfile::TempDir;
-use terminal::failure::{Failure, Outcome};
+use terminal::{Failure, Outcome};
 
 /// Endings of the name of an archive.
 const EXTENSIONS: [&str; 2] = [".tar.gz", ".tgz"];

@@ -5,7 +5,7 @@ use std::{cell::RefCell, error::Error, io::Write, time::Duration};
 use client::{ApiRequest, Client, Transfer};
 use jiff::Timestamp;
 use serde_json::{Value, json};
-use terminal::failure::{Failure, Outcome};
+use terminal::{Failure, Outcome};
 use tokio::{
     signal::unix::{SignalKind, signal},
     sync::watch,

@@ -4,13 +4,7 @@ use client::{ApiRequest, Reply, StatusCode};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use terminal::{
-    api_path,
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, api_path, out,
     show::{self, Document, Format, text::printable},
     warnings,
 };
@@ -18,31 +12,17 @@ use terminal::{
 use crate::session::Session;
 
 const FLAGS: &[Flag] = &[
-    Flag::new(
-        &["mount"],
-        FlagType::Text,
-        "The mount path. Both arguments are then relative to the mount.",
-    ),
-    Flag::new(&["overwrite"], FlagType::Bool, "Replace existing secrets. Their history is lost."),
-    Flag::new(
-        &["dry-run"],
-        FlagType::Bool,
-        "Check everything and list the affected secrets, but change nothing.",
-    ),
-    Flag::new(
-        &["in-steps"],
-        FlagType::Bool,
+    Flag::text("mount", "The mount path. Both arguments are then relative to the mount."),
+    Flag::boolean("overwrite", "Replace existing secrets. Their history is lost."),
+    Flag::boolean("dry-run", "Check everything and list the affected secrets, but change nothing."),
+    Flag::boolean(
+        "in-steps",
         "Use several commits for a folder that does not fit into one. Each secret is still \
          transferred atomically.",
     ),
-    Flag::new(
-        &["after"],
-        FlagType::Text,
-        "Resume after this name, as printed by an interrupted run.",
-    ),
-    Flag::new(
-        &["newest"],
-        FlagType::Number,
+    Flag::text("after", "Resume after this name, as printed by an interrupted run."),
+    Flag::number(
+        "newest",
         "Transfer only this many of the most recent versions. A move destroys the others.",
     ),
 ];

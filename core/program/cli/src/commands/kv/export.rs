@@ -10,12 +10,7 @@ use atomic_file::{DirectorySync, Draft};
 use client::{ApiRequest, Reply, reply::IGNORED_WARNING};
 use serde_json::Value;
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, pairs,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs,
     show::text::printable,
     stdout::{self, Content},
     warnings,
@@ -29,8 +24,7 @@ use crate::{
     session::Session,
 };
 
-const FLAGS: &[Flag] =
-    &[Flag::new(&["overwrite"], FlagType::Bool, "Replace the file if it exists.")];
+const FLAGS: &[Flag] = &[Flag::boolean("overwrite", "Replace the file if it exists.")];
 
 pub(super) const EXPORT: Command = Command {
     name: "kv export",

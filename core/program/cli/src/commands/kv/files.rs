@@ -4,17 +4,10 @@ use std::{collections::BTreeSet, fmt};
 
 use serde::de::{Deserializer, IgnoredAny, MapAccess, Visitor};
 use serde_json::{Map, Value};
-use terminal::{
-    args::Args,
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-};
+use terminal::{Args, Failure, Flag, Outcome};
 
-pub(super) const TYPE: &[Flag] = &[Flag::new(
-    &["type"],
-    FlagType::Text,
-    "The file format: json or env. Detected automatically by default.",
-)];
+pub(super) const TYPE: &[Flag] =
+    &[Flag::text("type", "The file format: json or env. Detected automatically by default.")];
 
 /// The keys and values of a secret.
 pub(super) type Data = Map<String, Value>;

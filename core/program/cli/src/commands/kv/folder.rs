@@ -6,13 +6,7 @@
 
 use client::{ApiRequest, Reply, StatusCode};
 use serde_json::Value;
-use terminal::{
-    api_path,
-    args::Args,
-    failure::{Failure, Outcome},
-    out,
-    show::text::shell_word,
-};
+use terminal::{Args, Failure, Outcome, api_path, out, show::text::shell_word};
 
 use super::{SecretPath, below};
 use crate::{commands::generic, session::Session};

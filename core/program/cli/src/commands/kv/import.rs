@@ -3,13 +3,7 @@
 use client::{ApiRequest, Reply, StatusCode};
 use serde_json::Value;
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, pairs,
-    show::text::printable,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs, show::text::printable,
 };
 
 use crate::{
@@ -23,17 +17,12 @@ use crate::{
 };
 
 const FLAGS: &[Flag] = &[
-    Flag::new(&["overwrite"], FlagType::Bool, "Replace the data of existing secrets."),
-    Flag::new(
-        &["merge"],
-        FlagType::Bool,
+    Flag::boolean("overwrite", "Replace the data of existing secrets."),
+    Flag::boolean(
+        "merge",
         "Merge the file's keys into existing secrets, keeping their other keys.",
     ),
-    Flag::new(
-        &["dry-run"],
-        FlagType::Bool,
-        "Print the names of the keys that would change, but write nothing.",
-    ),
+    Flag::boolean("dry-run", "Print the names of the keys that would change, but write nothing."),
 ];
 
 pub(super) const IMPORT: Command = Command {

@@ -3,12 +3,7 @@
 use client::{ApiRequest, Method};
 use serde_json::{Map, Value};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out,
     show::{self, Format},
 };
 
@@ -24,28 +19,16 @@ use crate::{
 };
 
 const SETTINGS: &[Flag] = &[
-    Flag::new(&["cas-required"], FlagType::Bool, "Reject write requests without -cas."),
-    Flag::new(
-        &["custom-metadata"],
-        FlagType::Pairs,
+    Flag::boolean("cas-required", "Reject write requests without -cas."),
+    Flag::pairs(
+        "custom-metadata",
         "A custom metadata key and value. Metadata is not secret. May be repeated.",
     ),
-    Flag::new(
-        &["delete-version-after"],
-        FlagType::Ttl,
-        "Delete each version of the secret after this time.",
-    ),
-    Flag::new(
-        &["max-versions"],
-        FlagType::Number,
-        "The number of versions to keep. 0 means the mount's setting.",
-    ),
+    Flag::duration("delete-version-after", "Delete each version of the secret after this time."),
+    Flag::number("max-versions", "The number of versions to keep. 0 means the mount's setting."),
 ];
-const REMOVE: &[Flag] = &[Flag::new(
-    &["remove-custom-metadata"],
-    FlagType::List,
-    "A custom metadata key to remove. May be repeated.",
-)];
+const REMOVE: &[Flag] =
+    &[Flag::list("remove-custom-metadata", "A custom metadata key to remove. May be repeated.")];
 
 pub(super) const GET: Command = Command {
     name: "kv metadata get",

@@ -2,9 +2,7 @@
 
 use client::ApiRequest;
 use terminal::{
-    args::Args,
-    failure::{Failure, Outcome},
-    out,
+    Args, Failure, Outcome, out,
     show::{self, Format, Secret},
 };
 

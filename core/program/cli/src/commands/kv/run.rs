@@ -8,14 +8,7 @@ use std::{collections::BTreeMap, env, io::ErrorKind, os::unix::process::CommandE
 
 use client::{ApiRequest, ClientSettings};
 use serde_json::Value;
-use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, pairs, warnings,
-};
+use terminal::{Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs, warnings};
 
 use crate::{
     commands::kv::{SecretPath, dotenv, export::data_of, files::Data},
@@ -30,25 +23,18 @@ const CANNOT_EXECUTE: u8 = 126;
 const NOT_FOUND: u8 = 127;
 
 const FLAGS: &[Flag] = &[
-    Flag::new(
-        &["path"],
-        FlagType::Text,
+    Flag::text(
+        "path",
         "The path of a KV secret. May be repeated; if keys conflict, the last secret wins.",
     ),
-    Flag::new(
-        &["mount"],
-        FlagType::Text,
-        "The mount path. Each -path is then relative to the mount.",
-    ),
-    Flag::new(&["prefix"], FlagType::Text, "A prefix for each environment variable name."),
-    Flag::new(
-        &["upcase"],
-        FlagType::Bool,
+    Flag::text("mount", "The mount path. Each -path is then relative to the mount."),
+    Flag::text("prefix", "A prefix for each environment variable name."),
+    Flag::boolean(
+        "upcase",
         "Convert keys to uppercase, and replace anything but ASCII letters and digits with _.",
     ),
-    Flag::new(
-        &["pass-token"],
-        FlagType::Bool,
+    Flag::boolean(
+        "pass-token",
         "Also pass your token, server address and namespace to the command.",
     ),
 ];

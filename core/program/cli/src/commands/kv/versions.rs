@@ -3,10 +3,7 @@
 
 use client::ApiRequest;
 use serde_json::{Value, json};
-use terminal::{
-    args::Args,
-    failure::{Failure, Outcome},
-};
+use terminal::{Args, Failure, Outcome};
 
 use crate::{
     commands::{

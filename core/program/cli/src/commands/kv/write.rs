@@ -3,9 +3,7 @@
 use client::{ApiRequest, Reply, StatusCode};
 use serde_json::{Map, Value, json};
 use terminal::{
-    args::Args,
-    failure::{Failure, Outcome},
-    pairs,
+    Args, Failure, Outcome, pairs,
     show::{self, Format, Secret},
 };
 

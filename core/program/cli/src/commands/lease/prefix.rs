@@ -8,7 +8,7 @@ use std::{
 
 use client::{ApiRequest, Reply};
 use serde_json::Value;
-use terminal::failure::{Failure, Outcome};
+use terminal::{Failure, Outcome};
 use tokio::time::sleep;
 
 use crate::{progress::Progress, session::Session};

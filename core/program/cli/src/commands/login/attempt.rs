@@ -2,12 +2,7 @@
 
 use client::ApiRequest;
 use serde_json::{Map, Value};
-use terminal::{
-    args::Args,
-    failure::{Failure, Outcome},
-    pairs, pasted,
-    show::Secret,
-};
+use terminal::{Args, Failure, Outcome, pairs, pasted, show::Secret};
 
 use crate::{prompt, session::Session};
 

@@ -32,10 +32,7 @@ mod signing {
     use serde_json::{Map, Value, json};
 
     use super::super::Attempt;
-    use terminal::{
-        failure::{Failure, Outcome},
-        show::Secret,
-    };
+    use terminal::{Failure, Outcome, show::Secret};
 
     const BODY: &str = "Action=GetCallerIdentity&Version=2011-06-15";
     /// The region for which the global endpoint of STS takes signatures.

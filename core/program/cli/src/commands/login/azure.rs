@@ -33,10 +33,7 @@ mod machine {
     use serde_json::{Map, Value};
 
     use super::super::Attempt;
-    use terminal::{
-        failure::{Failure, Outcome},
-        show::Secret,
-    };
+    use terminal::{Failure, Outcome, show::Secret};
 
     /// The parameters of a login, and their names in the metadata of a machine.
     const NAMES: [(&str, &str); 4] = [

@@ -1,6 +1,6 @@
 //! `login -method=github`.
 
-use terminal::{failure::Outcome, pairs, pasted, show::Secret};
+use terminal::{Outcome, pairs, pasted, show::Secret};
 
 use super::{Method, attempt::Attempt};
 

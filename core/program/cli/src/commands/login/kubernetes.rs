@@ -1,11 +1,7 @@
 //! `login -method=kubernetes`: logs in with the pod's service account token.
 
 use serde_json::Value;
-use terminal::{
-    failure::{Failure, Outcome},
-    pairs,
-    show::Secret,
-};
+use terminal::{Failure, Outcome, pairs, show::Secret};
 
 use super::{Attempt, Method};
 

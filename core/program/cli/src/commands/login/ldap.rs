@@ -1,6 +1,6 @@
 //! `login -method=ldap`.
 
-use terminal::{failure::Outcome, show::Secret};
+use terminal::{Outcome, show::Secret};
 
 use super::{
     Method,

@@ -4,12 +4,7 @@ use std::io::{IsTerminal, stdin};
 
 use client::{ApiRequest, Token};
 use serde_json::{Map, Value, json};
-use terminal::{
-    failure::{Failure, Outcome},
-    out,
-    show::Secret,
-    warnings,
-};
+use terminal::{Failure, Outcome, out, show::Secret, warnings};
 
 use super::attempt::Attempt;
 use crate::{prompt, session::Session};

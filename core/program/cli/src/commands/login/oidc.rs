@@ -9,12 +9,7 @@ use std::{
 
 use client::{ApiRequest, Reply};
 use serde_json::{Map, Value, json};
-use terminal::{
-    failure::{Failure, Outcome},
-    out,
-    show::Secret,
-    warnings,
-};
+use terminal::{Failure, Outcome, out, show::Secret, warnings};
 use url::Url;
 
 use self::listener::{Listener, Redirect};

@@ -3,8 +3,7 @@
 use client::{ApiRequest, Reply, Token};
 use serde_json::{Map, Value};
 use terminal::{
-    failure::{Failure, Outcome},
-    pairs, pasted,
+    Failure, Outcome, pairs, pasted,
     show::{self, Secret},
 };
 

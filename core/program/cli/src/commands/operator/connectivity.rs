@@ -9,15 +9,7 @@ use std::{
 
 use client::ApiRequest;
 use serde_json::{Value, json};
-use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    durations,
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    show,
-};
+use terminal::{Args, Arguments, Command, Failure, Flag, Globals, Outcome, durations, show};
 
 use self::report::Report;
 use crate::{progress::Progress, session::Session};
@@ -46,15 +38,13 @@ pub(super) const COMMAND: Command = Command {
         ("Test it once, for monitoring:", "strongroom operator connectivity -wait=0 -format=json"),
     ],
     flags: &[&[
-        Flag::new(
-            &["wait"],
-            FlagType::Ttl,
+        Flag::duration(
+            "wait",
             "How long to wait for transient problems to clear, such as a new member that is not a \
              voter yet. The default is 30s.",
         ),
-        Flag::new(
-            &["forget"],
-            FlagType::Text,
+        Flag::text(
+            "forget",
             "The address of a decommissioned node, in a cluster on a shared storage backend. The \
              cluster no longer expects this node.",
         ),

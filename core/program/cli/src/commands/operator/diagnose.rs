@@ -6,12 +6,7 @@ use client::{Client, ClientSettings};
 use offline::checks::{self, Check, DiagnoseOptions, Finding, Status};
 use serde_json::{Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    durations,
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::{self, Globals},
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, durations, globals,
     node_file::NodeFile,
     out,
     show::{self, Document},
@@ -27,25 +22,22 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(5);
 const COLUMNS: usize = 80;
 
 const FLAGS: &[Flag] = &[
-    Flag::new(
-        &["config"],
-        FlagType::List,
+    Flag::list(
+        "config",
         "A configuration file, or a directory of them, as for \"server\". May be repeated. The \
          default is the node that \"operator setup\" has created on this machine.",
     ),
-    Flag::new(
-        &["skip"],
-        FlagType::List,
+    Flag::list(
+        "skip",
         "A check to skip: system, storage, disk, lock, cluster, autounseal, listener, tls or \
          confinement. May be repeated.",
     ),
-    Flag::new(
-        &["ca-cert"],
-        FlagType::Text,
+    Flag::text(
+        "ca-cert",
         "The CA file that clients use. The listener certificates must chain to it.",
     ),
-    Flag::new(&["timeout"], FlagType::Text, "The timeout for each check. The default is 30s."),
-    Flag::new(&["debug"], FlagType::Bool, "Also print the duration of each check."),
+    Flag::text("timeout", "The timeout for each check. The default is 30s."),
+    Flag::boolean("debug", "Also print the duration of each check."),
 ];
 
 pub(crate) const COMMAND: Command = Command {

@@ -3,12 +3,7 @@
 use client::ApiRequest;
 use serde_json::json;
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, pairs, pgp_key,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs, pgp_key,
     show::{self, Document, Format, data, table, text},
     stdout::{self, Content},
 };
@@ -20,36 +15,28 @@ use crate::{prompt, session::Session};
 const OTP_LENGTH: usize = 26;
 
 const FLAGS: &[Flag] = &[
-    Flag::new(&["init"], FlagType::Bool, "Start root token generation."),
-    Flag::new(&["status"], FlagType::Bool, "Print the progress."),
-    Flag::new(&["cancel"], FlagType::Bool, "Cancel the operation."),
-    Flag::new(
-        &["decode"],
-        FlagType::Text,
+    Flag::boolean("init", "Start root token generation."),
+    Flag::boolean("status", "Print the progress."),
+    Flag::boolean("cancel", "Cancel the operation."),
+    Flag::text(
+        "decode",
         "Decode this token with the one-time password. With -, the token is read from standard \
          input.",
     ),
-    Flag::new(
-        &["dr-token"],
-        FlagType::Bool,
+    Flag::boolean(
+        "dr-token",
         "Generate a DR operation token on a DR secondary, using that cluster's keys.",
     ),
-    Flag::new(
-        &["recovery-token"],
-        FlagType::Bool,
+    Flag::boolean(
+        "recovery-token",
         "Generate a recovery token for a server that was started with -recovery.",
     ),
-    Flag::new(&["generate-otp"], FlagType::Bool, "Print a new one-time password for -otp."),
-    Flag::new(
-        &["otp"],
-        FlagType::Text,
+    Flag::boolean("generate-otp", "Print a new one-time password for -otp."),
+    Flag::text(
+        "otp",
         "The one-time password that encrypts the token. By default, -init creates one.",
     ),
-    Flag::new(
-        &["pgp-key"],
-        FlagType::Text,
-        "A file with the PGP public key that encrypts the token.",
-    ),
+    Flag::text("pgp-key", "A file with the PGP public key that encrypts the token."),
     key_holder::NONCE,
 ];
 

@@ -3,11 +3,7 @@
 use client::ApiRequest;
 use serde_json::json;
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::Outcome,
-    globals::Globals,
-    out,
+    Args, Arguments, Command, Globals, Outcome, out,
     show::{self, Document},
 };
 

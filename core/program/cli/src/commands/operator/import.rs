@@ -12,57 +12,37 @@ use std::{
 use crypto::Secret;
 use offline::import::{Import, ImportOptions, ImportState, Imported, Unseal, UnsealKeys};
 use server::ServerOptions;
-use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, pasted,
-};
+use terminal::{Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pasted};
 
 use crate::{commands::server::log_flags, progress::Progress, prompt};
 
 const FLAGS: &[Flag] = &[
-    Flag::new(
-        &["from"],
-        FlagType::Text,
+    Flag::text(
+        "from",
         "A Vault or OpenBao Raft snapshot, or the file or directory with its configuration.",
     ),
-    Flag::new(
-        &["config"],
-        FlagType::List,
-        "The new server's configuration file or directory. May be repeated.",
-    ),
-    Flag::new(
-        &["dry-run"],
-        FlagType::Bool,
+    Flag::list("config", "The new server's configuration file or directory. May be repeated."),
+    Flag::boolean(
+        "dry-run",
         "Convert everything and print the report, but write nothing to the destination.",
     ),
-    Flag::new(
-        &["test-copy"],
-        FlagType::Bool,
+    Flag::boolean(
+        "test-copy",
         "Import as a test copy. The new server revokes no leases and rotates no passwords in \
          external systems until \"strongroom operator hold release\".",
     ),
-    Flag::new(
-        &["skip"],
-        FlagType::Text,
-        "Skip this mount or item, and everything under its path. May be repeated.",
-    ),
-    Flag::new(
-        &["keys-file"],
-        FlagType::Text,
+    Flag::text("skip", "Skip this mount or item, and everything under its path. May be repeated."),
+    Flag::text(
+        "keys-file",
         "The file with the unseal keys: one per line, or the output of \"vault operator init\". \
          \"-\" is standard input. Without this flag, the command prompts for the keys.",
     ),
-    Flag::new(
-        &["work-dir"],
-        FlagType::Text,
+    Flag::text(
+        "work-dir",
         "The directory for two temporary files with encrypted data. The default is TMPDIR, or else \
          /var/tmp.",
     ),
-    Flag::new(&["log-level"], FlagType::Text, "Log level: trace, debug, info, warn or error.")
+    Flag::text("log-level", "Log level: trace, debug, info, warn or error.")
         .or_variable("LOG_LEVEL"),
 ];
 

@@ -3,12 +3,7 @@
 use client::{ApiRequest, InitRequest, InitResult, Reply};
 use serde_json::{Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    pgp_key,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, pgp_key,
     show::{self, Document},
     stdout::{self, Content},
     unseal_keys::{self, SHARES_DEFAULT, THRESHOLD_DEFAULT},
@@ -17,28 +12,21 @@ use terminal::{
 use crate::{commands::lacking, session::Session};
 
 const FLAGS: &[Flag] = &[
-    Flag::new(
-        &["recovery-pgp-keys"],
-        FlagType::List,
-        "Files with PGP public keys, one for each recovery key.",
-    ),
-    Flag::new(
-        &["recovery-shares"],
-        FlagType::Number,
+    Flag::list("recovery-pgp-keys", "Files with PGP public keys, one for each recovery key."),
+    Flag::number(
+        "recovery-shares",
         "The number of recovery keys for a server with auto-unseal. The default is 5.",
     ),
-    Flag::new(
-        &["recovery-threshold"],
-        FlagType::Number,
+    Flag::number(
+        "recovery-threshold",
         "The number of recovery keys required to authorize an operation. The default is 3.",
     ),
-    Flag::new(
-        &["root-token-pgp-key"],
-        FlagType::Text,
+    Flag::text(
+        "root-token-pgp-key",
         "A file with the PGP public key that encrypts the root token.",
     ),
-    Flag::new(&["status"], FlagType::Bool, "Only print whether the server is initialized."),
-    Flag::new(&["stored-shares"], FlagType::Number, "Accepted for compatibility; has no effect."),
+    Flag::boolean("status", "Only print whether the server is initialized."),
+    Flag::number("stored-shares", "Accepted for compatibility; has no effect."),
 ];
 
 pub(super) const COMMAND: Command = Command {

@@ -3,18 +3,14 @@
 use client::{ApiRequest, Reply};
 use serde_json::{Map, Value, json};
 use terminal::{
-    args::Args,
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    out, pairs, pasted,
+    Args, Failure, Flag, Outcome, out, pairs, pasted,
     show::{data, text},
 };
 
 use crate::{prompt, session::Session};
 
-pub(super) const NONCE: Flag = Flag::new(
-    &["nonce"],
-    FlagType::Text,
+pub(super) const NONCE: Flag = Flag::text(
+    "nonce",
     "The operation's nonce. Required to cancel, or if the key is not entered interactively.",
 );
 

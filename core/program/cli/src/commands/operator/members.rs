@@ -3,10 +3,7 @@
 use client::ApiRequest;
 use serde_json::{Map, Value};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::Outcome,
-    globals::Globals,
+    Args, Arguments, Command, Globals, Outcome,
     show::{self, Document, table, text},
 };
 

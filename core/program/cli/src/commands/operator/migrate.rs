@@ -1,14 +1,7 @@
 //! `operator migrate`: copies the data of a stopped server to another storage.
 
 use offline::migration::{CopyOptions, Migration, PARALLEL, PARALLEL_MAX};
-use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out,
-};
+use terminal::{Args, Arguments, Command, Failure, Flag, Globals, Outcome, out};
 
 use crate::{commands::server::log_flags, progress::Progress};
 
@@ -26,39 +19,27 @@ const UNMARKED: &str = "Success! Servers can use the source. Stop those of the d
     The source lacks all changes since the migration, including revocations.";
 
 const FLAGS: &[Flag] = &[
-    Flag::new(
-        &["config"],
-        FlagType::Text,
-        "The file with the storage_source and storage_destination stanzas.",
-    ),
-    Flag::new(
-        &["reset"],
-        FlagType::Bool,
+    Flag::text("config", "The file with the storage_source and storage_destination stanzas."),
+    Flag::boolean(
+        "reset",
         "Delete the incomplete copy in the destination, and copy nothing. Other data is never deleted.",
     ),
-    Flag::new(
-        &["mark-source"],
-        FlagType::Bool,
+    Flag::boolean(
+        "mark-source",
         "After a migration, mark the source so that no server can use it, and copy nothing.",
     ),
-    Flag::new(
-        &["unmark-source"],
-        FlagType::Bool,
-        "Remove the marker set by -mark-source, and copy nothing.",
-    ),
-    Flag::new(
-        &["start"],
-        FlagType::Text,
+    Flag::boolean("unmark-source", "Remove the marker set by -mark-source, and copy nothing."),
+    Flag::text(
+        "start",
         "Copy only this key and the keys after it. The destination must already have the others. \
          Without this flag, the command continues where it was interrupted.",
     ),
-    Flag::new(
-        &["max-parallel"],
-        FlagType::Number,
+    Flag::number(
+        "max-parallel",
         "The number of concurrent calls to each storage backend, from 1 to 1024. The default is \
          32.",
     ),
-    Flag::new(&["log-level"], FlagType::Text, "Log level: trace, debug, info, warn or error.")
+    Flag::text("log-level", "Log level: trace, debug, info, warn or error.")
         .or_variable("LOG_LEVEL"),
 ];
 

@@ -3,12 +3,7 @@
 use client::ApiRequest;
 use serde_json::{Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, pasted,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pasted,
     show::{self, Format, table, text},
     stdout::{self, Content},
 };
@@ -29,20 +24,14 @@ pub(super) const CREATE: Command = Command {
         ("Use it on the new machine:", "strongroom operator setup -join=JOIN_TOKEN"),
     ],
     flags: &[&[
-        Flag::new(
-            &["ttl"],
-            FlagType::Ttl,
-            "The join token's TTL. The default and the maximum are 15 minutes.",
-        ),
-        Flag::new(
-            &["join-address"],
-            FlagType::List,
+        Flag::duration("ttl", "The join token's TTL. The default and the maximum are 15 minutes."),
+        Flag::list(
+            "join-address",
             "An address at which the new node reaches the cluster, such as a load balancer. The \
              default is the addresses of the nodes.",
         ),
-        Flag::new(
-            &["node-id"],
-            FlagType::Text,
+        Flag::text(
+            "node-id",
             "The only node that may use the join token. It may already belong to the cluster.",
         ),
     ]],
@@ -61,7 +50,7 @@ pub(super) const LIST: Command = Command {
         ("List the join tokens:", "strongroom operator peer list"),
         ("List the enrolled nodes and their certificates:", "strongroom operator peer list -nodes"),
     ],
-    flags: &[&[Flag::new(&["nodes"], FlagType::Bool, "List the enrolled nodes instead.")]],
+    flags: &[&[Flag::boolean("nodes", "List the enrolled nodes instead.")]],
     globals: Globals::Format,
     arguments: Arguments::Exactly(0),
     run: list,
@@ -80,9 +69,8 @@ pub(super) const REVOKE: Command = Command {
             "strongroom operator peer revoke -node node-3",
         ),
     ],
-    flags: &[&[Flag::new(
-        &["node"],
-        FlagType::Bool,
+    flags: &[&[Flag::boolean(
+        "node",
         "Treat ID as an enrolled node, and stop issuing certificates to it.",
     )]],
     globals: Globals::Http,

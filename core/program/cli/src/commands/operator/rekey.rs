@@ -5,12 +5,7 @@ mod show;
 use client::{ApiRequest, Reply};
 use serde_json::json;
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, pgp_key,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pgp_key,
     show::{Secret, data, text},
     stdout::{self, Content},
     unseal_keys::{SHARES_DEFAULT, THRESHOLD_DEFAULT},
@@ -20,42 +15,31 @@ use super::key_holder::{self, Members, is};
 use crate::session::Session;
 
 const FLAGS: &[Flag] = &[
-    Flag::new(&["init"], FlagType::Bool, "Start a rekey."),
-    Flag::new(&["status"], FlagType::Bool, "Print the progress."),
-    Flag::new(&["cancel"], FlagType::Bool, "Cancel the operation."),
-    Flag::new(
-        &["verify"],
-        FlagType::Bool,
+    Flag::boolean("init", "Start a rekey."),
+    Flag::boolean("status", "Print the progress."),
+    Flag::boolean("cancel", "Cancel the operation."),
+    Flag::boolean(
+        "verify",
         "With -init: the old keys remain valid until enough new keys have been verified. \
          Otherwise: verify a new key.",
     ),
-    Flag::new(
-        &["target"],
-        FlagType::Text,
+    Flag::text(
+        "target",
         "The keys to replace: barrier (the unseal keys) or recovery. The default is barrier.",
     ),
-    Flag::new(
-        &["key-shares", "n"],
-        FlagType::Number,
-        "The number of new key shares. The default is 5.",
-    ),
-    Flag::new(
-        &["key-threshold", "t"],
-        FlagType::Number,
-        "The new key threshold. The default is 3.",
-    ),
-    Flag::new(
-        &["pgp-keys"],
-        FlagType::List,
+    Flag::number("key-shares", "The number of new key shares. The default is 5.")
+        .with_aliases(&["n"]),
+    Flag::number("key-threshold", "The new key threshold. The default is 3.").with_aliases(&["t"]),
+    Flag::list(
+        "pgp-keys",
         "Files with PGP public keys, one for each new key. The new keys are printed encrypted.",
     ),
-    Flag::new(
-        &["backup"],
-        FlagType::Bool,
+    Flag::boolean(
+        "backup",
         "Store a backup of the encrypted new keys on the server. Requires -pgp-keys.",
     ),
-    Flag::new(&["backup-retrieve"], FlagType::Bool, "Print the server's backup of the keys."),
-    Flag::new(&["backup-delete"], FlagType::Bool, "Delete the server's backup of the keys."),
+    Flag::boolean("backup-retrieve", "Print the server's backup of the keys."),
+    Flag::boolean("backup-delete", "Delete the server's backup of the keys."),
     key_holder::NONCE,
 ];
 

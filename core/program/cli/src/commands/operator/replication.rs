@@ -23,12 +23,7 @@ use std::{
 use client::{ApiRequest, Client, Reply, StatusCode, Token};
 use serde_json::Value;
 use terminal::{
-    args::Args,
-    command::Command,
-    durations,
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    out, pairs, pasted,
+    Args, Command, Failure, Flag, Outcome, durations, out, pairs, pasted,
     show::{self, Document, Secret},
 };
 
@@ -48,26 +43,22 @@ pub(crate) const COMMANDS: &[Command] = &[
     moving::COMMAND,
 ];
 
-const KIND: Flag = Flag::new(
-    &["kind"],
-    FlagType::Text,
+const KIND: Flag = Flag::text(
+    "kind",
     "The replication type: dr (disaster recovery) or performance. Required only if ambiguous.",
 );
-const YES: Flag = Flag::new(&["yes"], FlagType::Bool, "Do not prompt for confirmation.");
-const REJECT_LOSSES: Flag = Flag::new(
-    &["reject-losses"],
-    FlagType::Bool,
+const YES: Flag = Flag::boolean("yes", "Do not prompt for confirmation.");
+const REJECT_LOSSES: Flag = Flag::boolean(
+    "reject-losses",
     "Fail if the data that the command replaces cannot be saved first.",
 );
-pub(in crate::commands) const DR_TOKEN: Flag = Flag::new(
-    &["dr-token"],
-    FlagType::Text,
+pub(in crate::commands) const DR_TOKEN: Flag = Flag::text(
+    "dr-token",
     "The operation token for a DR secondary, instead of your token. @FILE reads it from a file, \
      and - reads it from standard input.",
 );
-const CLUSTER_ADDRESS: Flag = Flag::new(
-    &["primary-cluster-addr"],
-    FlagType::Text,
+const CLUSTER_ADDRESS: Flag = Flag::text(
+    "primary-cluster-addr",
     "The address at which secondaries reach the cluster port, such as a load balancer. The \
      default is the cluster_addr of the nodes.",
 );

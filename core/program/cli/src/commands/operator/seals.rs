@@ -3,11 +3,7 @@
 use client::ApiRequest;
 use serde_json::{Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::Outcome,
-    globals::Globals,
-    out, pgp_key,
+    Args, Arguments, Command, Globals, Outcome, out, pgp_key,
     show::{self, Format, table, text},
     stdout::{self, Content},
     unseal_keys::{self, SHARES_DEFAULT, THRESHOLD_DEFAULT},

@@ -2,23 +2,15 @@
 
 use client::{ApiRequest, Reply};
 use serde_json::{Value, json};
-use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    pairs, pasted,
-};
+use terminal::{Args, Arguments, Command, Failure, Flag, Globals, Outcome, pairs, pasted};
 
 use crate::{commands::status, prompt, session::Session};
 
 const FLAGS: &[Flag] = &[
-    Flag::new(&["migrate"], FlagType::Bool, "Use the key for a seal migration."),
-    Flag::new(&["reset"], FlagType::Bool, "Discard the unseal keys submitted so far."),
-    Flag::new(
-        &["seal"],
-        FlagType::Text,
+    Flag::boolean("migrate", "Use the key for a seal migration."),
+    Flag::boolean("reset", "Discard the unseal keys submitted so far."),
+    Flag::text(
+        "seal",
         "The name of the seal to which the key belongs. The default is the main seal.",
     ),
 ];

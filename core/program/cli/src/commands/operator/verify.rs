@@ -4,11 +4,7 @@ use client::ApiRequest;
 use serde_json::Value;
 use server::VerifyReport;
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    globals::Globals,
-    out,
+    Args, Arguments, Command, Failure, Globals, Outcome, out,
     show::{self, Document, table},
 };
 

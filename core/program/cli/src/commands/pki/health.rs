@@ -10,12 +10,7 @@ mod upkeep;
 
 use serde_json::Value;
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out,
     show::{self, Document, table, text::printable},
 };
 
@@ -39,16 +34,14 @@ pub(super) const COMMAND: Command = Command {
         ("Write a file with the default settings:", "strongroom pki health-check -list > pki.json"),
     ],
     flags: &[&[
-        Flag::new(&["health-config"], FlagType::Text, "A JSON file with settings for the checks."),
-        Flag::new(
-            &["default-disabled"],
-            FlagType::Bool,
+        Flag::text("health-config", "A JSON file with settings for the checks."),
+        Flag::boolean(
+            "default-disabled",
             "Run only the checks for which the -health-config file sets enabled to true.",
         ),
-        Flag::new(&["list"], FlagType::Bool, "Print the checks with their settings, and run none."),
-        Flag::new(
-            &["return-indicator"],
-            FlagType::Text,
+        Flag::boolean("list", "Print the checks with their settings, and run none."),
+        Flag::text(
+            "return-indicator",
             "The lowest severity that sets the exit code: informational (the default), warning, \
              critical or permission.",
         ),

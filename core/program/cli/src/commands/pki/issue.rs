@@ -3,22 +3,16 @@
 use client::{ApiRequest, Reply, reply::IGNORED_WARNING};
 use serde_json::{Map, Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, pairs, show, warnings,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs, show, warnings,
 };
 
 use super::{Issuer, template, text, texts, with_exit_code_1};
 use crate::session::Session;
 
 const FLAGS: &[Flag] = &[
-    Flag::new(&["issuer_name"], FlagType::Text, "The name of the new issuer."),
-    Flag::new(
-        &["type"],
-        FlagType::Text,
+    Flag::text("issuer_name", "The name of the new issuer."),
+    Flag::text(
+        "type",
         "internal generates a key, and existing uses the key in key_ref. The default is internal.",
     ),
 ];

@@ -2,7 +2,7 @@
 
 use keypair::{KeyKind, PublicKey};
 use serde_json::{Map, Value};
-use terminal::failure::{Failure, Outcome};
+use terminal::{Failure, Outcome};
 use x509::{
     Certificate, GeneralName, KEY_USAGES, Oid,
     der::{self, FIELD_0, SEQUENCE},

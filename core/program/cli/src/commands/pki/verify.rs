@@ -4,12 +4,7 @@ use client::ApiRequest;
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 use terminal::{
-    api_path,
-    args::Args,
-    command::{Arguments, Command},
-    failure::Outcome,
-    flags::{Flag, FlagType},
-    globals::Globals,
+    Args, Arguments, Command, Flag, Globals, Outcome, api_path,
     show::{self, Document, table},
 };
 use x509::{Purpose, Signed, Validation};
@@ -48,20 +43,12 @@ pub(super) const LIST: Command = Command {
         "strongroom pki list-intermediates -use_names pki-root/issuer/default",
     )],
     flags: &[&[
-        Flag::new(
-            &["subject_match"],
-            FlagType::Bool,
-            "Require subject_match. The default is true.",
-        ),
-        Flag::new(&["key_id_match"], FlagType::Bool, "Require key_id_match. The default is true."),
-        Flag::new(
-            &["direct_sign"],
-            FlagType::Bool,
-            "Require signature_match. The default is true.",
-        ),
-        Flag::new(&["indirect_sign"], FlagType::Bool, "Require trust_match. The default is true."),
-        Flag::new(&["path_match"], FlagType::Bool, "Require path_match. The default is false."),
-        Flag::new(&["use_names"], FlagType::Bool, "Print the names of issuers instead of IDs."),
+        Flag::boolean("subject_match", "Require subject_match. The default is true."),
+        Flag::boolean("key_id_match", "Require key_id_match. The default is true."),
+        Flag::boolean("direct_sign", "Require signature_match. The default is true."),
+        Flag::boolean("indirect_sign", "Require trust_match. The default is true."),
+        Flag::boolean("path_match", "Require path_match. The default is false."),
+        Flag::boolean("use_names", "Print the names of issuers instead of IDs."),
     ]],
     globals: Globals::Format,
     arguments: Arguments::AtLeast(1),

@@ -3,11 +3,7 @@
 use plugin_tools::{CallTimes, Latencies};
 use serde_json::{Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::{self, Globals},
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, globals,
     show::{self, Document, table},
 };
 
@@ -20,8 +16,8 @@ const SIZE_MAX: i64 = 1 << 20;
 
 const FLAGS: &[Flag] = &[
     super::CONFIG,
-    Flag::new(&["n"], FlagType::Number, "The number of calls of each kind. The default is 1000."),
-    Flag::new(&["size"], FlagType::Number, "The size of a value in bytes. The default is 1024."),
+    Flag::number("n", "The number of calls of each kind. The default is 1000."),
+    Flag::number("size", "The size of a value in bytes. The default is 1024."),
 ];
 
 pub(super) const COMMAND: Command = Command {

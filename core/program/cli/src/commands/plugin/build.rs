@@ -5,18 +5,12 @@ use std::path::Path;
 use plugin_tools::BuiltPlugin;
 use serde_json::Value;
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::{self, Globals},
-    out,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, globals, out,
     show::{self, Document},
 };
 
-const FLAGS: &[Flag] = &[Flag::new(
-    &["target"],
-    FlagType::Text,
+const FLAGS: &[Flag] = &[Flag::text(
+    "target",
     "For Rust: native (a library, the default) or wasm (a component that runs in a sandbox).",
 )];
 

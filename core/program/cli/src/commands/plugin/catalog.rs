@@ -3,19 +3,13 @@
 use client::ApiRequest;
 use serde_json::{Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out,
     show::{self, Document, Format, Secret, table},
 };
 
 use crate::session::Session;
 
-pub(super) const VERSION: Flag =
-    Flag::new(&["version"], FlagType::Text, "The version of the plugin.");
+pub(super) const VERSION: Flag = Flag::text("version", "The version of the plugin.");
 
 pub(super) const REGISTER: Command = Command {
     name: "plugin register",
@@ -29,18 +23,10 @@ pub(super) const REGISTER: Command = Command {
         "strongroom plugin register -sha256=9f86d0… -command=vault-plugin-secrets-openldap secret ldap",
     )],
     flags: &[&[
-        Flag::new(
-            &["args"],
-            FlagType::List,
-            "Arguments to pass to the plugin, separated by commas.",
-        ),
-        Flag::new(
-            &["command"],
-            FlagType::Text,
-            "The name of the plugin binary. The default is NAME.",
-        ),
-        Flag::new(&["env"], FlagType::List, "An environment variable, as NAME=VALUE."),
-        Flag::new(&["sha256"], FlagType::Text, "The SHA-256 digest of the plugin binary."),
+        Flag::list("args", "Arguments to pass to the plugin, separated by commas."),
+        Flag::text("command", "The name of the plugin binary. The default is NAME."),
+        Flag::list("env", "An environment variable, as NAME=VALUE."),
+        Flag::text("sha256", "The SHA-256 digest of the plugin binary."),
         VERSION,
     ]],
     globals: Globals::Http,
@@ -69,8 +55,8 @@ pub(super) const RELOAD: Command = Command {
             namespace, and has no effect on built-in types.",
     examples: &[("Reload a mount's plugin:", "strongroom plugin reload -mounts=ldap/")],
     flags: &[&[
-        Flag::new(&["mounts"], FlagType::List, "Paths of the mounts, separated by commas."),
-        Flag::new(&["plugin"], FlagType::Text, "The type of the mounts, instead of their paths."),
+        Flag::list("mounts", "Paths of the mounts, separated by commas."),
+        Flag::text("plugin", "The type of the mounts, instead of their paths."),
     ]],
     globals: Globals::Http,
     arguments: Arguments::Exactly(0),

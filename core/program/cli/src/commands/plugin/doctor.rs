@@ -3,19 +3,14 @@
 use plugin_tools::Severity;
 use serde_json::json;
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::{self, Globals},
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, globals,
     show::{self, Document},
 };
 
 const FLAGS: &[Flag] = &[
     super::CONFIG,
-    Flag::new(
-        &["load"],
-        FlagType::Bool,
+    Flag::boolean(
+        "load",
         "Also load a native plugin, or start an external plugin with full trust. This runs its code \
          without confinement.",
     ),

@@ -2,11 +2,7 @@
 
 use serde_json::Value;
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    globals::{self, Globals},
-    out,
+    Args, Arguments, Command, Failure, Globals, Outcome, globals, out,
     show::{self, Document, Format, table},
 };
 

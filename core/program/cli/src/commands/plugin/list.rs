@@ -2,17 +2,13 @@
 
 use serde_json::json;
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::{self, Globals},
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, globals,
     show::{self, Document, table},
 };
 
 use super::running::{self, RUNNING};
 
-const DETAILED: Flag = Flag::new(&["detailed"], FlagType::Bool, "With TYPE, show more columns.");
+const DETAILED: Flag = Flag::boolean("detailed", "With TYPE, show more columns.");
 
 pub(super) const COMMAND: Command = Command {
     name: "plugin list",

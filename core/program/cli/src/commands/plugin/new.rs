@@ -3,35 +3,18 @@
 use std::path::PathBuf;
 
 use plugin_tools::NewPlugin;
-use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out,
-};
+use terminal::{Args, Arguments, Command, Failure, Flag, Globals, Outcome, out};
 
 const FLAGS: &[Flag] = &[
-    Flag::new(
-        &["kind"],
-        FlagType::Text,
+    Flag::text(
+        "kind",
         "The kind of provider: storage, ha-lock or seal, or storage,ha-lock for a storage backend \
          with its own HA lock. The default is storage.",
     ),
-    Flag::new(
-        &["lang"],
-        FlagType::Text,
-        "The language: rust, go, c, python or js. The default is rust.",
-    ),
-    Flag::new(
-        &["name"],
-        FlagType::Text,
-        "The name of the provider. The default is the directory name.",
-    ),
-    Flag::new(
-        &["sdk"],
-        FlagType::Text,
+    Flag::text("lang", "The language: rust, go, c, python or js. The default is rust."),
+    Flag::text("name", "The name of the provider. The default is the directory name."),
+    Flag::text(
+        "sdk",
         "A Strongroom source tree whose SDK a Rust project uses. By default, the SDK is copied to \
          the project's \"sdk\" directory.",
     )

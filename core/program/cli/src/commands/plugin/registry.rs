@@ -4,35 +4,26 @@ use std::path::{Path, PathBuf};
 
 use plugin_tools::RegistryOptions;
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::{self, Globals},
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, globals,
     show::{self, Document},
 };
 
 use crate::progress::Progress;
 
 const REGISTRY: &[Flag] = &[
-    Flag::new(
-        &["ca-cert"],
-        FlagType::Text,
+    Flag::text(
+        "ca-cert",
         "A PEM file with the registry's CA certificate. The default is the system trust store.",
     ),
-    Flag::new(
-        &["plain-http"],
-        FlagType::Bool,
+    Flag::boolean(
+        "plain-http",
         "Connect to the registry without TLS. Others on the network can then read your \
          credentials.",
     ),
 ];
 
-const REPLACE: Flag = Flag::new(
-    &["replace"],
-    FlagType::Bool,
-    "Overwrite a different file that has the plugin's name.",
-);
+const REPLACE: Flag =
+    Flag::boolean("replace", "Overwrite a different file that has the plugin's name.");
 
 pub(super) const PUSH: Command = Command {
     name: "plugin push",

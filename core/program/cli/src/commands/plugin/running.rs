@@ -3,18 +3,15 @@
 use client::ApiRequest;
 use serde_json::{Map, Value};
 use terminal::{
-    args::Args,
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
+    Args, Failure, Flag, Outcome,
     show::{self, Document, table, text},
 };
 
 use crate::session::Session;
 
 /// Flag that makes a plugin command ask a running server instead of reading files.
-pub(super) const RUNNING: Flag = Flag::new(
-    &["running"],
-    FlagType::Bool,
+pub(super) const RUNNING: Flag = Flag::boolean(
+    "running",
     "Ask a running server for its plugins, their calls and their last errors.",
 );
 

@@ -4,13 +4,7 @@ use std::{fs, time::Duration};
 
 use plugin_tools::{ProgressLines, Report, TestOptions};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    durations,
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::{self, Globals},
-    out,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, durations, globals, out,
     show::Format,
 };
 
@@ -18,98 +12,73 @@ use crate::progress::Progress;
 
 const FLAGS: &[Flag] = &[
     super::CONFIG,
-    Flag::new(
-        &["class"],
-        FlagType::Text,
-        "The length of the run: quick, full or soak. The default is quick.",
-    ),
-    Flag::new(&["seed"], FlagType::Text, "The seed of an earlier run, to repeat it."),
-    Flag::new(&["only"], FlagType::List, "The cases (S01) or groups (S) to run."),
-    Flag::new(
-        &["except"],
-        FlagType::Pairs,
+    Flag::text("class", "The length of the run: quick, full or soak. The default is quick."),
+    Flag::text("seed", "The seed of an earlier run, to repeat it."),
+    Flag::list("only", "The cases (S01) or groups (S) to run."),
+    Flag::pairs(
+        "except",
         "A case or group that may fail, and the reason for the report: L07=\"a slow disk\". May be \
          repeated.",
     ),
-    Flag::new(&["report"], FlagType::Text, "Write the report as JSON to this file."),
-    Flag::new(&["junit"], FlagType::Text, "Write the report as JUnit XML to this file."),
-    Flag::new(
-        &["volatile"],
-        FlagType::Bool,
+    Flag::text("report", "Write the report as JSON to this file."),
+    Flag::text("junit", "Write the report as JUnit XML to this file."),
+    Flag::boolean(
+        "volatile",
         "The provider keeps its data in memory: skip the cases that reopen it. Use such a provider \
          only for tests.",
     ),
-    Flag::new(
-        &["ttl"],
-        FlagType::Ttl,
+    Flag::duration(
+        "ttl",
         "The time after which an HA lock expires in the tests. The default is 2s.",
     ),
-    Flag::new(
-        &["address-setting"],
-        FlagType::Text,
+    Flag::text(
+        "address-setting",
         "The setting with the address of the service: host:port, or a URL. With this flag, the suite \
          tests network faults through a proxy, to which a component may then connect as well. For \
          https, the certificate must be valid for localhost or 127.0.0.1.",
     ),
-    Flag::new(
-        &["password-setting"],
-        FlagType::Text,
-        "The setting with the password for the service.",
-    ),
-    Flag::new(
-        &["max-connections"],
-        FlagType::Number,
-        "The maximum number of connections that the provider opens.",
-    ),
-    Flag::new(
-        &["stop-command"],
-        FlagType::Text,
+    Flag::text("password-setting", "The setting with the password for the service."),
+    Flag::number("max-connections", "The maximum number of connections that the provider opens."),
+    Flag::text(
+        "stop-command",
         "A shell command that stops the provider's service gracefully, and waits for it to exit.",
     ),
-    Flag::new(
-        &["kill-command"],
-        FlagType::Text,
+    Flag::text(
+        "kill-command",
         "A shell command that kills the provider's service. With it, the suite tests that data and \
          locks survive a crash. Use a service that nobody else needs.",
     ),
-    Flag::new(
-        &["start-command"],
-        FlagType::Text,
+    Flag::text(
+        "start-command",
         "A shell command that starts the service again, with its data, and then exits.",
     ),
-    Flag::new(
-        &["rotate-command"],
-        FlagType::Text,
+    Flag::text(
+        "rotate-command",
         "A shell command that rotates a seal's key, and waits until the new version is in use. \
          With it, the suite tests that older blobs still decrypt.",
     ),
-    Flag::new(
-        &["disable-command"],
-        FlagType::Text,
+    Flag::text(
+        "disable-command",
         "A shell command that disables a seal's key, and waits until the service rejects it. With \
          it, the suite tests that the seal reports a disabled key. Use a key that nobody else \
          needs.",
     ),
-    Flag::new(
-        &["enable-command"],
-        FlagType::Text,
+    Flag::text(
+        "enable-command",
         "A shell command that enables the key again, and waits until the service accepts it.",
     ),
-    Flag::new(
-        &["blobs"],
-        FlagType::Text,
+    Flag::text(
+        "blobs",
         "A directory with blobs from earlier versions of a seal, which this version must decrypt \
          with the same key. A passing run with K06 adds the blobs of this version.",
     ),
-    Flag::new(
-        &["no-service"],
-        FlagType::Bool,
+    Flag::boolean(
+        "no-service",
         "The provider uses no service, for example because its data is in a directory. The verdict \
          then does not require service fault tests.",
     ),
-    Flag::new(
-        &["cluster"],
-        FlagType::Bool,
+    Flag::boolean(
+        "cluster",
         "Also run three nodes with the stanzas of -config, inject faults, and check that their \
          clients see a consistent state. The storage backend must be empty, and is emptied \
          afterward. No server may use the HA lock.",

@@ -4,12 +4,7 @@ use client::ApiRequest;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, pairs,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs,
     show::{self, Document, table, text::printable},
 };
 
@@ -19,20 +14,15 @@ use crate::session::Session;
 const DENIED: u8 = 3;
 
 const FLAGS: &[Flag] = &[
-    Flag::new(&["accessor"], FlagType::Text, "Explain for the token with this accessor."),
-    Flag::new(&["entity"], FlagType::Text, "Explain for the entity with this name."),
-    Flag::new(&["entity-id"], FlagType::Text, "Explain for the entity with this ID."),
-    Flag::new(
-        &["policy"],
-        FlagType::List,
+    Flag::text("accessor", "Explain for the token with this accessor."),
+    Flag::text("entity", "Explain for the entity with this name."),
+    Flag::text("entity-id", "Explain for the entity with this ID."),
+    Flag::list(
+        "policy",
         "Explain for a token with these policies, optionally combined with an entity. May be \
          repeated.",
     ),
-    Flag::new(
-        &["who"],
-        FlagType::Bool,
-        "List the policies, entities and groups that can access the path.",
-    ),
+    Flag::boolean("who", "List the policies, entities and groups that can access the path."),
 ];
 
 pub(super) const EXPLAIN: Command = Command {

@@ -4,11 +4,7 @@
 use client::ApiRequest;
 use serde_json::{Map, Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::Outcome,
-    flags::{Flag, FlagType},
-    globals::Globals,
+    Args, Arguments, Command, Flag, FlagType, Globals, Outcome,
     show::{self, Document, table, text},
 };
 
@@ -58,33 +54,25 @@ pub(super) const SET_CONFIG: Command = Command {
 };
 
 const SETTINGS: &[Flag] = &[
-    Flag::new(
-        &["cleanup-dead-servers"],
-        FlagType::Bool,
-        "Remove members that have failed. Requires -min-quorum.",
-    ),
-    Flag::new(
-        &["dead-server-last-contact-threshold"],
-        FlagType::Ttl,
+    Flag::boolean("cleanup-dead-servers", "Remove members that have failed. Requires -min-quorum."),
+    Flag::duration(
+        "dead-server-last-contact-threshold",
         "The time without contact after which a member is removed.",
     ),
-    Flag::new(
-        &["last-contact-threshold"],
-        FlagType::Ttl,
+    Flag::duration(
+        "last-contact-threshold",
         "The time without contact after which a member is unhealthy.",
     ),
-    Flag::new(
-        &["max-trailing-logs"],
-        FlagType::Number,
+    Flag::number(
+        "max-trailing-logs",
         "The maximum number of log entries that a healthy member may lag behind.",
     ),
-    Flag::new(&["min-quorum"], FlagType::Number, "The minimum number of voters to keep."),
-    Flag::new(
-        &["server-stabilization-time"],
-        FlagType::Ttl,
+    Flag::number("min-quorum", "The minimum number of voters to keep."),
+    Flag::duration(
+        "server-stabilization-time",
         "How long a new member must be healthy before it becomes a voter.",
     ),
-    Flag::new(&["disable-upgrade-migration"], FlagType::Bool, "Accepted, but has no effect."),
+    Flag::boolean("disable-upgrade-migration", "Accepted, but has no effect."),
 ];
 
 fn state(args: &Args) -> Outcome {
@@ -117,7 +105,7 @@ fn get_config(args: &Args) -> Outcome {
 fn set_config(args: &Args) -> Outcome {
     let mut body = Map::new();
     for flag in SETTINGS {
-        let name = flag.name();
+        let name = flag.name;
         let value: Option<Value> = match flag.kind {
             FlagType::Bool => args.flags.boolean(name).map(Value::from),
             FlagType::Number => args.flags.number(name).map(Value::from),

@@ -5,12 +5,7 @@ use std::io::{IsTerminal, stdin};
 use client::{ApiRequest, Reply};
 use serde_json::{Map, Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, pairs, pasted,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs, pasted,
     show::{self, Document, text},
 };
 
@@ -22,20 +17,14 @@ const CONTEXT: &str = "Error taking over";
 const KEY_LISTS: [&str; 4] = ["unseal_keys_b64", "recovery_keys_b64", "keys", "recovery_keys"];
 
 const FLAGS: &[Flag] = &[
-    Flag::new(&["yes"], FlagType::Bool, "Do not prompt for confirmation."),
-    Flag::new(
-        &["dry-run"],
-        FlagType::Bool,
+    Flag::boolean("yes", "Do not prompt for confirmation."),
+    Flag::boolean(
+        "dry-run",
         "Check authorization and the cluster's state without changing anything.",
     ),
-    Flag::new(
-        &["keys"],
-        FlagType::Bool,
-        "Prompt for unseal or recovery keys instead of using a token.",
-    ),
-    Flag::new(
-        &["keys-file"],
-        FlagType::Text,
+    Flag::boolean("keys", "Prompt for unseal or recovery keys instead of using a token."),
+    Flag::text(
+        "keys-file",
         "A file with unseal or recovery keys: one per line, or the output of \"operator init\". - \
          reads standard input.",
     ),

@@ -3,11 +3,7 @@
 use std::{env, ffi::OsString, os::unix::process::CommandExt, path::Path, process::Command};
 
 use server::{DevCluster, DevClusterEvent, DevClusterOptions, DevNode, DevNodeState};
-use terminal::{
-    args::Args,
-    failure::{Failure, Outcome},
-    out, stdout,
-};
+use terminal::{Args, Failure, Outcome, out, stdout};
 
 use super::{dev_options, export_hint, log_flags, store_token, ui_paragraph};
 

@@ -11,18 +11,12 @@ use std::{
 
 use offline::restore::{Restore, RestoreOptions, SafetyFile};
 use server::{ServerOptions, error::Error};
-use terminal::{
-    args::Args,
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    out, pairs,
-};
+use terminal::{Args, Failure, Flag, Outcome, out, pairs};
 
 use crate::commands::server::log_flags;
 
-pub(super) const CONFIG: Flag = Flag::new(
-    &["config"],
-    FlagType::List,
+pub(super) const CONFIG: Flag = Flag::list(
+    "config",
     "Restore offline, into the storage backend of this server configuration. This needs no token \
      and no keys. Stop all servers first.",
 );

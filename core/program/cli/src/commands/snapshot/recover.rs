@@ -3,34 +3,27 @@
 use client::{ApiRequest, Method, Transfer};
 use serde_json::{Map, Value};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome,
     show::{self, Document, text::printable},
 };
 
 use crate::{progress::Progress, session::Session};
 
 const FLAGS: &[Flag] = &[
-    Flag::new(&["mount"], FlagType::Text, "The path of a secrets mount, such as \"pki\"."),
-    Flag::new(
-        &["kv"],
-        FlagType::Text,
+    Flag::text("mount", "The path of a secrets mount, such as \"pki\"."),
+    Flag::text(
+        "kv",
         "The path of a KV secret, such as \"secret/app\". A trailing slash means a folder.",
     ),
-    Flag::new(&["policy"], FlagType::Text, "The name of an ACL policy."),
-    Flag::new(&["dry-run"], FlagType::Bool, "Print what would be recovered, and change nothing."),
-    Flag::new(
-        &["overwrite"],
-        FlagType::Bool,
+    Flag::text("policy", "The name of an ACL policy."),
+    Flag::boolean("dry-run", "Print what would be recovered, and change nothing."),
+    Flag::boolean(
+        "overwrite",
         "Replace an existing mount, secret or policy. The server saves a snapshot first, and the \
          command prints how to undo the change.",
     ),
-    Flag::new(
-        &["force"],
-        FlagType::Bool,
+    Flag::boolean(
+        "force",
         "Accept a snapshot of this cluster even if no current key can decrypt its checksums.",
     ),
     super::REJECT_LOSSES,

@@ -7,10 +7,7 @@ use std::{
 };
 
 use rustix::process::{Pid, Signal, kill_process};
-use terminal::{
-    failure::{Failure, Outcome},
-    pairs,
-};
+use terminal::{Failure, Outcome, pairs};
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Runs a command, and ends with its exit code. As in a shell, a signal gives 128 plus its number.

@@ -5,7 +5,7 @@ use std::{
     net::{IpAddr, ToSocketAddrs},
 };
 
-use terminal::failure::{Failure, Outcome};
+use terminal::{Failure, Outcome};
 
 /// The options of OpenSSH's client that take a value.
 const WITH_VALUE: &str = "BDEFIJLOPQRSWbceilmopw";

@@ -3,11 +3,7 @@
 use client::ApiRequest;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use terminal::{
-    args::Args,
-    failure::{Failure, Outcome},
-    out, show,
-};
+use terminal::{Args, Failure, Outcome, out, show};
 
 use crate::session::Session;
 

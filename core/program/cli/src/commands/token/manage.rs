@@ -3,11 +3,7 @@
 use client::ApiRequest;
 use serde_json::{Map, Value, json};
 use terminal::{
-    api_path,
-    args::Args,
-    durations,
-    failure::{Failure, Outcome},
-    out, pasted,
+    Args, Failure, Outcome, api_path, durations, out, pasted,
     show::{self, Document},
 };
 

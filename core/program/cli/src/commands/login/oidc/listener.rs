@@ -13,7 +13,7 @@ use std::{
 };
 
 use config::Address;
-use terminal::failure::{Failure, Outcome};
+use terminal::{Failure, Outcome};
 use url::form_urlencoded;
 
 /// Maximum size of a request with its headers. Browsers send all cookies of `localhost`.

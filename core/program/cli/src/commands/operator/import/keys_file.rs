@@ -3,10 +3,7 @@
 use crypto::Secret;
 use offline::import::KeyLines;
 use serde_json::Value;
-use terminal::{
-    failure::{Failure, Outcome},
-    pairs, pasted,
-};
+use terminal::{Failure, Outcome, pairs, pasted};
 
 /// Names of the list of keys in the JSON and YAML of `operator init`, `operator rekey` and the API.
 const LISTS: [&str; 4] = ["unseal_keys_b64", "unseal_keys_hex", "keys_base64", "keys"];

@@ -4,40 +4,29 @@ use std::path::{Path, PathBuf};
 
 use offline::import::{UnsealKeys, verify_snapshot};
 use server::ServerOptions;
-use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out,
-};
+use terminal::{Args, Arguments, Command, Failure, Flag, Globals, Outcome, out};
 
 use super::{ask_for_key, keys_file};
 use crate::commands::{operator::verify, server::log_flags, snapshot};
 
 const FLAGS: &[Flag] = &[
-    Flag::new(
-        &["config"],
-        FlagType::List,
+    Flag::list(
+        "config",
         "The server's configuration file or directory, for auto-unseal. The storage backend is not \
          opened. May be repeated.",
     ),
-    Flag::new(
-        &["keys-file"],
-        FlagType::Text,
+    Flag::text(
+        "keys-file",
         "The file with the unseal keys: one per line, or the output of \"strongroom operator \
          init\". \"-\" is standard input. Without this flag, the command prompts for the keys.",
     ),
-    Flag::new(
-        &["seal"],
-        FlagType::Text,
+    Flag::text(
+        "seal",
         "The name of the emergency seal to which the keys belong. Without -config, the default for \
          a snapshot with auto-unseal is its first emergency seal.",
     ),
-    Flag::new(
-        &["force"],
-        FlagType::Bool,
+    Flag::boolean(
+        "force",
         "Accept a snapshot without sealed checksums, such as one saved by an offline restore.",
     ),
 ];

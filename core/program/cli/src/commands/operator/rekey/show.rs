@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use terminal::{
-    args::Args,
+    Args,
     show::{Document, output, table, text},
 };
 

@@ -3,12 +3,7 @@
 use std::time::Duration;
 
 use serde_json::json;
-use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    globals::Globals,
-};
+use terminal::{Args, Arguments, Command, Failure, Globals, Outcome};
 
 use super::{Cluster, DR_TOKEN, KIND, YES, confirm, print_result, report, state::Mode};
 

@@ -2,7 +2,7 @@
 
 use client::{ApiRequest, Reply};
 use serde_json::Value;
-use terminal::{args::Args, show::text::printable};
+use terminal::{Args, show::text::printable};
 
 use crate::session::Session;
 

@@ -10,12 +10,7 @@ mod steps;
 
 use serde_json::json;
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out,
     show::{self, Document, text::printable},
 };
 
@@ -45,23 +40,17 @@ pub(super) const COMMAND: Command = Command {
         ),
     ],
     flags: &[&[
-        Flag::new(&["to"], FlagType::Text, "The API address of the new cluster."),
-        Flag::new(
-            &["to-token"],
-            FlagType::Text,
+        Flag::text("to", "The API address of the new cluster."),
+        Flag::text(
+            "to-token",
             "The root token of the new cluster, until it has joined. @FILE reads it from a file, \
              and - reads it from standard input.",
         ),
-        Flag::new(
-            &["to-ca-cert"],
-            FlagType::Text,
-            "The new cluster's CA certificate file, if it differs.",
-        ),
-        Flag::new(&["prepare"], FlagType::Bool, "Copy, compare and check, but do not switch."),
-        Flag::new(&["skip-compare"], FlagType::Bool, "Switch without a comparison."),
-        Flag::new(
-            &["wait"],
-            FlagType::Text,
+        Flag::text("to-ca-cert", "The new cluster's CA certificate file, if it differs."),
+        Flag::boolean("prepare", "Copy, compare and check, but do not switch."),
+        Flag::boolean("skip-compare", "Switch without a comparison."),
+        Flag::text(
+            "wait",
             "How long to wait for an unavailable cluster or replication link. The default is 1m.",
         ),
         REJECT_LOSSES,

@@ -4,14 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use terminal::{
-    api_path,
-    args::Args,
-    command::{Arguments, Command},
-    durations,
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, pasted,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, api_path, durations, out, pasted,
     show::{self, Document},
     stdout::{self, Content},
 };
@@ -21,11 +14,8 @@ use super::{
     state::{Kind, Mode},
 };
 
-const NEW_KIND: Flag = Flag::new(
-    &["kind"],
-    FlagType::Text,
-    "The replication type: dr (disaster recovery, the default) or performance.",
-);
+const NEW_KIND: Flag =
+    Flag::text("kind", "The replication type: dr (disaster recovery, the default) or performance.");
 
 pub(super) const ENABLE: Command = Command {
     name: "operator replication enable",
@@ -57,24 +47,17 @@ pub(super) const ADD: Command = Command {
     flags: &[&[
         NEW_KIND,
         CLUSTER_ADDRESS,
-        Flag::new(
-            &["ttl"],
-            FlagType::Ttl,
-            "The activation token's TTL. The default is 30 minutes.",
-        ),
-        Flag::new(
-            &["allow"],
-            FlagType::List,
+        Flag::duration("ttl", "The activation token's TTL. The default is 30 minutes."),
+        Flag::list(
+            "allow",
             "Replicate only these mounts and namespaces to a performance secondary.",
         ),
-        Flag::new(
-            &["deny"],
-            FlagType::List,
+        Flag::list(
+            "deny",
             "Do not replicate these mounts and namespaces to a performance secondary.",
         ),
-        Flag::new(
-            &["relay"],
-            FlagType::Bool,
+        Flag::boolean(
+            "relay",
             "Let a DR secondary relay the requests of its clients, as after \"operator move\".",
         ),
     ]],

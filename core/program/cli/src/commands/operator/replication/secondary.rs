@@ -4,13 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    pairs, pasted,
-    show::text,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, pairs, pasted, show::text,
 };
 
 use super::{
@@ -26,9 +20,8 @@ const WAIT: Duration = Duration::from_mins(10);
 /// The label before the token in the output of `add`.
 const TOKEN_LABEL: &str = "Activation Token:";
 
-const WAIT_FLAG: Flag = Flag::new(
-    &["wait"],
-    FlagType::Text,
+const WAIT_FLAG: Flag = Flag::text(
+    "wait",
     "How long to wait for the cluster to sync. The default is 10m, and 0 does not wait.",
 );
 
@@ -49,7 +42,7 @@ pub(super) const JOIN: Command = Command {
         ("Join in a script:", "strongroom operator replication join -yes @east.token"),
     ],
     flags: &[&[
-        Flag::new(&["kind"], FlagType::Text, "dr or performance. The default is the token's kind."),
+        Flag::text("kind", "dr or performance. The default is the token's kind."),
         REJECT_LOSSES,
         WAIT_FLAG,
         YES,
@@ -81,9 +74,8 @@ pub(super) const UPDATE_PRIMARY: Command = Command {
     ],
     flags: &[&[
         KIND,
-        Flag::new(
-            &["primary"],
-            FlagType::List,
+        Flag::list(
+            "primary",
             "The cluster addresses of the new primary. By default, the known addresses are kept.",
         ),
         DR_TOKEN,

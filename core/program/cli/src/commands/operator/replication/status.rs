@@ -5,11 +5,7 @@ use std::{cell::OnceCell, time::Duration};
 use client::ApiRequest;
 use serde_json::{Map, Value};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome,
     show::{self, Document},
 };
 
@@ -40,10 +36,9 @@ pub(super) const COMMAND: Command = Command {
         ),
     ],
     flags: &[&[
-        Flag::new(&["kind"], FlagType::Text, "Show only one kind: dr or performance."),
-        Flag::new(
-            &["wait"],
-            FlagType::Text,
+        Flag::text("kind", "Show only one kind: dr or performance."),
+        Flag::text(
+            "wait",
             "Wait this long for all links to be streaming. On a primary, also wait until the \
              secondaries have all commits from before the command.",
         ),

@@ -5,13 +5,7 @@ use std::time::Duration;
 use client::{ApiRequest, Reply};
 use serde_json::{Value, json};
 use terminal::{
-    args::Args,
-    command::{Arguments, Command},
-    failure::{Failure, Outcome},
-    flags::{Flag, FlagType},
-    globals::Globals,
-    out, pasted,
-    show::text::printable,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pasted, show::text::printable,
 };
 
 use super::{
@@ -40,9 +34,8 @@ pub(super) const PROMOTE: Command = Command {
         KIND,
         DR_TOKEN,
         CLUSTER_ADDRESS,
-        Flag::new(
-            &["force"],
-            FlagType::Bool,
+        Flag::boolean(
+            "force",
             "Promote even if the secondary has a path filter, or is missing commits from a demoted \
              primary.",
         ),
@@ -72,10 +65,9 @@ pub(super) const DEMOTE: Command = Command {
     ],
     flags: &[&[
         KIND,
-        Flag::new(&["to"], FlagType::Text, "The ID of the secondary that becomes the primary."),
-        Flag::new(
-            &["wait"],
-            FlagType::Text,
+        Flag::text("to", "The ID of the secondary that becomes the primary."),
+        Flag::text(
+            "wait",
             "How long to wait for the switchover to finish. The default is 2m, and 0 does not \
              wait.",
         ),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use terminal::failure::Failure;
+use terminal::Failure;
 use x509::{Certificate, Crl, der::format_time};
 
 use super::{

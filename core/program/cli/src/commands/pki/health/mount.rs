@@ -4,7 +4,7 @@ use std::{cell::RefCell, collections::HashMap, rc::Rc};
 
 use client::{ApiRequest, Reply, StatusCode};
 use serde_json::Value;
-use terminal::failure::{Failure, Outcome};
+use terminal::{Failure, Outcome};
 
 use crate::session::Session;
 

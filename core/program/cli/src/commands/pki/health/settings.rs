@@ -4,12 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use hcl::units;
 use serde_json::{Map, Value, json};
-use terminal::{
-    args::Args,
-    failure::{Failure, Outcome},
-    pairs,
-    show::text,
-};
+use terminal::{Args, Failure, Outcome, pairs, show::text};
 
 use super::CHECKS;
 

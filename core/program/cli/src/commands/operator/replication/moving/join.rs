@@ -5,9 +5,7 @@ use std::{thread::sleep, time::Duration};
 use client::{ApiRequest, Reply};
 use serde_json::{Value, json};
 use terminal::{
-    args::Args,
-    failure::{Failure, Outcome},
-    out,
+    Args, Failure, Outcome, out,
     show::{self, text::printable},
 };
 

@@ -5,9 +5,7 @@ use std::time::Duration;
 use client::{ApiRequest, ClientSettings, Reply};
 use serde_json::Value;
 use terminal::{
-    args::Args,
-    failure::{Failure, Outcome},
-    pasted,
+    Args, Failure, Outcome, pasted,
     show::text::{printable, shell_word},
 };
 

@@ -7,11 +7,7 @@ use std::{
 
 use client::{ApiRequest, StatusCode};
 use serde_json::json;
-use terminal::{
-    failure::{Failure, Outcome},
-    out,
-    show::text::printable,
-};
+use terminal::{Failure, Outcome, out, show::text::printable};
 
 use super::{
     super::{
