@@ -63,7 +63,7 @@ pub use crate::{
     parsed::Parsed,
     point_in_time::PointInTime,
     reads::ReadSet,
-    rollback::GuardOptions,
+    rollback::RollbackOptions,
     rotation::{KeyInfo, RotationChange, RotationConfig, RotationReason},
     store::Store,
     stream::{

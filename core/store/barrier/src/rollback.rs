@@ -38,7 +38,7 @@ const POLL_AGE_MAX: Duration = Duration::from_secs(2);
 
 /// What the barrier must know to guard a claim.
 #[derive(Clone, Copy)]
-pub struct GuardOptions {
+pub struct RollbackOptions {
     /// Recognizes the keys besides the keyring on which later commits depend.
     pub is_structure: fn(&str) -> bool,
     /// Whether the server has no HA lock. It may then replace any claim that a rollback brings back.
@@ -148,7 +148,7 @@ impl Store {
 
 impl Barrier {
     /// Protects the commits under a new claim against a rollback. The storage must have checks.
-    pub async fn guard_claim(&self, claim: &Claim, options: GuardOptions) -> Result<()> {
+    pub async fn protect_claim(&self, claim: &Claim, options: RollbackOptions) -> Result<()> {
         let (store, key) = (&self.inner.store, claim.stamp.series_key());
         if !matches!(store.get(&key).await, Ok(Some(_))) {
             store.put(&key, "1".into()).await?;
@@ -157,7 +157,7 @@ impl Barrier {
         Ok(())
     }
 
-    pub(crate) fn start_guard(&self, claim: &Claim, options: GuardOptions) {
+    pub(crate) fn start_guard(&self, claim: &Claim, options: RollbackOptions) {
         self.inner.store.rollback.guard.store(Some(Arc::new(Guard::new(self, claim, options))));
     }
 

@@ -79,7 +79,7 @@ impl Health {
     }
 
     /// Asks for a proof.
-    pub(crate) fn doubt(&self) {
+    pub(crate) fn request_proof(&self) {
         self.state.lock().wants_proof = true;
     }
 

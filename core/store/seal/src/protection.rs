@@ -138,7 +138,7 @@ impl Protection {
         if let Some(loaded) = self.records() {
             // A restore or a rollback may have brought back a record whose key is lost.
             if loaded.entries()? != records.entries()? {
-                self.doubt();
+                self.request_proofs();
             }
             records.check_follows(&loaded)?;
             if loaded.others.iter().any(|record| records.find(&record.name()).is_err()) {

@@ -100,14 +100,14 @@ async fn watch(rehearsal: &Rehearsal, after: After, applied: &Config) -> Infalli
     let mut changes = 0;
     let mut period_end = Instant::now() + PERIOD;
 
-    let doubt_seals = || {
+    let request_seal_proofs = || {
         if applied.seals.iter().any(|seal| seals::has_checks(&rehearsal.plugins, seal)) {
-            rehearsal.node.doubt_seals();
+            rehearsal.node.request_seal_proofs();
         }
     };
     let mut found = Vec::new();
     if after == After::Reload {
-        doubt_seals();
+        request_seal_proofs();
         found = quietly(rehearsal.run(&inputs.config, applied)).await;
     }
 
@@ -131,7 +131,7 @@ async fn watch(rehearsal: &Rehearsal, after: After, applied: &Config) -> Infalli
         }
 
         if inputs.of_seals != seal_stamps(&inputs.config) {
-            doubt_seals();
+            request_seal_proofs();
         }
         inputs = Inputs::read(rehearsal, &inputs.config);
         found = quietly(rehearsal.run(&inputs.config, applied)).await;

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use barrier::{Barrier, Claim, GuardOptions};
+use barrier::{Barrier, Claim, RollbackOptions};
 use jiff::Timestamp;
 use logical::Result;
 use mount::translate;
@@ -114,7 +114,11 @@ impl RollbackDetector {
     }
 
     /// Makes the commits of an activation fail if the storage loses what they depend on.
-    pub(crate) async fn guard_claim(&self, barrier: &Barrier, claim: Option<&Claim>) -> Result<()> {
+    pub(crate) async fn protect_claim(
+        &self,
+        barrier: &Barrier,
+        claim: Option<&Claim>,
+    ) -> Result<()> {
         let Some(claim) = claim.filter(|_| self.facts.watches_for_rollback()) else {
             return Ok(());
         };
@@ -123,8 +127,8 @@ impl RollbackDetector {
                 || key.starts_with("core/namespaces/")
                 || seal::StoredKeys::includes(key)
         };
-        let options = GuardOptions { is_structure, is_alone: !self.facts.has_ha() };
-        barrier.guard_claim(claim, options).await.map_err(translate)
+        let options = RollbackOptions { is_structure, is_alone: !self.facts.has_ha() };
+        barrier.protect_claim(claim, options).await.map_err(translate)
     }
 
     /// Stores a rollback that this node has noticed, and updates the condition from the marker.

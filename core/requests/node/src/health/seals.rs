@@ -55,7 +55,7 @@ pub(crate) async fn watch(proofs: Weak<SealProofs>, barrier: &Barrier) {
                 proved = keys;
             }
             // Other conditions report a storage that fails.
-            Err(_) => proofs.protection.doubt(),
+            Err(_) => proofs.protection.request_proofs(),
         }
         drop(proofs);
         if is_idle {

@@ -71,7 +71,7 @@ impl Node {
         let barrier = unsealed.barrier.clone();
         self.refresh_keys(unsealed).await?;
         let claim = active::keep_claim_readable(&barrier, lease, claim).await?;
-        self.rollback.guard_claim(&barrier, claim.as_ref()).await?;
+        self.rollback.protect_claim(&barrier, claim.as_ref()).await?;
         let claim =
             roles::begin::start_stream(&barrier, claim, self.has_ha(), &self.facts.settings)
                 .await?;
@@ -216,7 +216,7 @@ impl Node {
         if (error.is_damage() || matches!(error, WrongRootKey | NotInitialized))
             && unsealed.barrier.has_stored_keys().await.map_err(translate)?
         {
-            self.facts.protection.doubt();
+            self.facts.protection.request_proofs();
             return Ok(());
         }
         let has_other_keys = matches!(

@@ -46,7 +46,7 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
     }
 
     // The records may also have come with a restore or a rollback.
-    node.facts.protection.doubt();
+    node.facts.protection.request_proofs();
     let protection = Arc::clone(&node.facts.protection);
     drop(node);
     let _ = timeout(pause, protection.changed()).await;

@@ -21,8 +21,8 @@ impl Node {
     }
 
     /// Starts the proofs of the seals in use, because their files may have changed.
-    pub fn doubt_seals(&self) {
-        self.facts.protection.doubt();
+    pub fn request_seal_proofs(&self) {
+        self.facts.protection.request_proofs();
     }
 
     /// Returns a copy of the entries that an unseal reads.

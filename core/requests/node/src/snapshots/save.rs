@@ -82,7 +82,7 @@ impl Archives {
         if !error.is_damage() && !matches!(error, NotInitialized | WrongRootKey) {
             return translate(error);
         }
-        self.protection.doubt();
+        self.protection.request_proofs();
         let reason = "the root key does not open it";
         unusable(seal::Error::Corrupt { key: super::KEYRING.to_owned(), reason })
     }

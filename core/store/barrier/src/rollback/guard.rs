@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use plugin_api::{Check, Error, ErrorKind, Result, Version, Write};
 
 use super::{
-    GuardOptions, Stamp,
+    RollbackOptions, Stamp,
     recent::{RecentWrites, Tick},
 };
 use crate::{
@@ -35,7 +35,7 @@ const LAST_COMMITS: usize = 32;
 pub(crate) struct Guard {
     pub(super) claim: Claim,
     barrier: Mutex<Weak<Inner>>,
-    pub(crate) options: GuardOptions,
+    pub(crate) options: RollbackOptions,
     /// The last renewal.
     stored: Mutex<(Stamp, Version)>,
     /// Serializes the renewals.
@@ -48,7 +48,7 @@ pub(crate) struct Guard {
 }
 
 impl Guard {
-    pub(super) fn new(barrier: &Barrier, claim: &Claim, options: GuardOptions) -> Self {
+    pub(super) fn new(barrier: &Barrier, claim: &Claim, options: RollbackOptions) -> Self {
         Self {
             claim: claim.clone().with_stream(None),
             barrier: Mutex::new(Arc::downgrade(&barrier.inner)),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use barrier::{Barrier, Claim, Error, GuardOptions, Result, Store};
+use barrier::{Barrier, Claim, Error, Result, RollbackOptions, Store};
 use testkit::flaky::{FlakyStorage, Kind, Power};
 
 use crate::support::{claim, fresh, now, root};
@@ -27,8 +27,8 @@ impl Node {
         let barrier = Barrier::open(store.clone(), &root()).await.unwrap();
         let claim = claim(&barrier).await;
         let options =
-            GuardOptions { is_structure: |key| key.starts_with("mounts/"), is_alone: false };
-        barrier.guard_claim(&claim, options).await.unwrap();
+            RollbackOptions { is_structure: |key| key.starts_with("mounts/"), is_alone: false };
+        barrier.protect_claim(&claim, options).await.unwrap();
         Self { storage, store, barrier, claim }
     }
 

@@ -58,8 +58,8 @@ impl Protection {
     }
 
     /// Makes all proofs due, because the stored keys may have changed.
-    pub fn doubt(&self) {
-        self.watched().values().for_each(|(health, _)| health.doubt());
+    pub fn request_proofs(&self) {
+        self.watched().values().for_each(|(health, _)| health.request_proof());
     }
 
     /// Notes that no further proofs follow, because the node is sealed.
@@ -126,7 +126,7 @@ impl Protection {
     /// Checks that one seal opens the keys without emergency keys. They may come from a snapshot.
     pub async fn prove_any(&self, keys: &StoredKeys, barrier: &Barrier) -> Result<()> {
         // The first success is enough here, so the other seals get their proofs afterwards.
-        self.doubt();
+        self.request_proofs();
         let mut seals: Vec<_> = self.providers().into_iter().map(|(name, _)| name).collect();
         seals.extend(self.records().filter(|it| it.main.is_shamir()).map(|it| it.main.name()));
         let mut running: FuturesUnordered<_> =
