@@ -1,5 +1,7 @@
 //! `sys/internal/specs/openapi`: the OpenAPI document of the mounts that the caller can see.
 
+mod encoded;
+
 use std::{
     collections::{BTreeMap, btree_map::Entry},
     sync::Arc,
@@ -12,16 +14,14 @@ use sdk::{
     Context, Flag, JsonSchema, Reply, Routes,
     openapi::{Document, Placement},
 };
-use serde::{Deserialize, Serialize};
-use serde_json::{
-    Value, json,
-    value::{RawValue, to_raw_value},
-};
+use serde::Deserialize;
+use serde_json::{Value, json};
 use tokio::{
     sync::Mutex,
     time::{Instant, timeout_at},
 };
 
+use self::encoded::{Encoded, REMEDY};
 use crate::{
     Services,
     help::{describe, raw, tag, type_name},
@@ -30,11 +30,8 @@ use crate::{
 
 /// Maximum number of mounts in one document.
 const MOUNTS_MAX: usize = 1000;
-/// Maximum size of the paths in one document, as JSON text.
-const PATHS_BYTES_MAX: usize = 64 << 20;
 /// Number of operations above which a document is large.
 const LARGE_OPERATIONS: usize = 10_000;
-const REMEDY: &str = "set generic_mount_paths, or use a token that has access to fewer mounts";
 /// Maximum time to wait for the documents of all external plugins.
 const PLUGINS_TIME_MAX: Duration = Duration::from_secs(10);
 /// Maximum size of the documents of all external plugins.
@@ -44,34 +41,6 @@ const CONTEXT_BYTES_MAX: usize = 64;
 
 /// Lets the server build only one large document at a time, which limits the memory.
 static LARGE_TURN: Mutex<()> = Mutex::const_new(());
-
-/// A document whose paths are JSON text, which needs far less memory than parsed values.
-#[derive(Default, Serialize)]
-struct Encoded {
-    /// The members other than `paths`.
-    #[serde(flatten)]
-    rest: Value,
-    paths: BTreeMap<String, Box<RawValue>>,
-    #[serde(skip)]
-    bytes: usize,
-}
-
-impl Encoded {
-    /// Adds the paths that the document does not have yet.
-    fn add<T: Serialize>(&mut self, paths: impl IntoIterator<Item = (String, T)>) -> Result<()> {
-        for (path, item) in paths {
-            let item = to_raw_value(&item).map_err(Error::internal)?;
-            self.bytes += path.len() + item.get().len();
-            if self.bytes > PATHS_BYTES_MAX {
-                return Err(Error::invalid(format!(
-                    "the document would have more than {PATHS_BYTES_MAX} bytes; {REMEDY}"
-                )));
-            }
-            self.paths.entry(path).or_insert(item);
-        }
-        Ok(())
-    }
-}
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -206,17 +175,4 @@ fn add(document: &mut Document, mount: &Mount, backend: &BackendDescription, opt
         context: &options.context,
     };
     backend.endpoints.iter().for_each(|endpoint| document.add(&place, endpoint));
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{Encoded, PATHS_BYTES_MAX};
-
-    #[test]
-    fn the_size_of_the_paths_has_a_limit() {
-        let mut all = Encoded { bytes: PATHS_BYTES_MAX - 10, ..Encoded::default() };
-        all.add([("/a".to_owned(), "item")]).unwrap();
-        let error = all.add([("/b".to_owned(), "item")]).unwrap_err();
-        assert!(error.public.contains("generic_mount_paths"), "{error}");
-    }
 }

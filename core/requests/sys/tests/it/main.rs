@@ -12,3 +12,22 @@ mod keys;
 mod server;
 #[cfg(test)]
 mod tuning;
+
+/// Private modules of the library, with their unit tests.
+#[allow(dead_code, unreachable_pub, reason = "the rest of the library is absent")]
+#[path = "../../src"]
+mod unit {
+    mod conditions;
+    mod host_info;
+    mod key_text;
+    mod mount_params;
+    mod openapi {
+        mod encoded;
+    }
+    mod unwrapped;
+    pub(crate) mod values;
+}
+
+// The modules in `unit` import these names from the root of the crate.
+use sys::Services;
+use unit::values;
