@@ -16,3 +16,11 @@ mod parameters;
 mod passwords;
 mod slow;
 mod writes;
+
+/// Private modules of the library, with their unit tests.
+#[allow(dead_code, unreachable_pub, reason = "the rest of the library is absent")]
+#[path = "../../src"]
+mod unit {
+    mod destinations;
+    mod slow;
+}
