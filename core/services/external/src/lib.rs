@@ -37,6 +37,7 @@ mod process;
 mod programs;
 mod restarts;
 mod services;
+mod special_paths;
 mod trial;
 
 pub use crate::{
