@@ -11,6 +11,7 @@
 
 // Reading the source.
 mod error;
+mod names;
 mod old;
 mod protobuf;
 mod record;
@@ -40,23 +41,8 @@ mod keys;
 pub use crate::{convert::convert, keys::check_seals, report::Report, run::Options};
 
 pub use crate::error::{Error, Result};
+use crate::names::shown;
 pub use crate::{
     scratch::{Keys, Scratch},
     source::{Copied, Source, SourceProgress, SourceStanza, is_snapshot},
 };
-
-/// Maximum number of characters of a name in a message.
-const SHOWN_CHARACTERS_MAX: usize = 200;
-
-/// Returns a name for a message: shortened, and without characters that act on a terminal.
-fn shown(name: &str) -> String {
-    let mut text = String::new();
-    for (index, character) in name.chars().enumerate() {
-        match character {
-            _ if index == SHOWN_CHARACTERS_MAX => return text + "…",
-            '\'' | '"' => text.push(character),
-            _ => text.extend(character.escape_debug()),
-        }
-    }
-    text
-}
