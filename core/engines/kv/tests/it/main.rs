@@ -12,3 +12,20 @@ mod replay;
 mod upgrade;
 #[cfg(test)]
 mod watched;
+
+/// Private modules of the library, with their unit tests.
+#[allow(dead_code, unreachable_pub, reason = "the rest of the library is absent")]
+#[path = "../../src"]
+mod unit {
+    mod kv {
+        mod v2 {
+            mod merge;
+            mod subkeys {
+                mod shape;
+            }
+        }
+    }
+    mod path;
+    mod scan;
+    mod time;
+}

@@ -1,9 +1,12 @@
 //! The endpoint `subkeys/`: the keys inside a secret, with `null` instead of the values.
 
+mod shape;
+
 use sdk::{Context, Data, JsonSchema, Outcome, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use self::shape::shape;
 use crate::{
     kv::v2::{
         Kv2, data,
@@ -50,26 +53,3 @@ async fn read(kv: &Kv2, cx: Context<'_>, input: Read) -> Result<Reply<Subkeys>> 
     let outcome = if subkeys.is_some() { Outcome::Done } else { Outcome::NotFound };
     Ok(audited(Reply::new(&Subkeys { metadata: found.metadata, subkeys })?).with_outcome(outcome))
 }
-
-/// Replaces all JSON values except objects with null. Nested objects become null too if they are
-/// empty, or deeper than `levels`.
-fn shape(value: Value, levels: usize) -> Value {
-    match value {
-        Value::Object(members) if levels > 0 => {
-            let nested = |member: Value| match member.as_object() {
-                Some(object) if object.is_empty() => Value::Null,
-                _ => shape(member, levels - 1),
-            };
-            members.into_iter().map(|(name, member)| (name, nested(member))).collect()
-        }
-        Value::Object(_)
-        | Value::Array(_)
-        | Value::String(_)
-        | Value::Number(_)
-        | Value::Bool(_)
-        | Value::Null => Value::Null,
-    }
-}
-
-#[cfg(test)]
-mod tests;
