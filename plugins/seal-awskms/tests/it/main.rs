@@ -16,3 +16,10 @@ mod network;
 mod secrets;
 #[cfg(test)]
 mod stub;
+
+/// Private modules of the library, with their unit tests.
+#[allow(dead_code, unreachable_pub, reason = "the rest of the library is absent")]
+#[path = "../../src"]
+mod unit {
+    mod config;
+}
