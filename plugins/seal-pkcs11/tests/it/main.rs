@@ -14,3 +14,16 @@ mod length;
 mod recovery;
 #[cfg(test)]
 mod softhsm;
+
+/// Private modules of the library, with their unit tests.
+#[allow(dead_code, unreachable_pub, reason = "the rest of the library is absent")]
+#[path = "../../src"]
+mod unit {
+    mod config;
+    pub(crate) mod error;
+    pub(crate) mod key;
+    pub(crate) mod mechanism;
+}
+
+// The modules in `unit` import these names from the root of the crate.
+use unit::{error, key, mechanism};
