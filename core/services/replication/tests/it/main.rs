@@ -9,6 +9,8 @@ mod faults;
 #[cfg(test)]
 mod links;
 #[cfg(test)]
+mod model;
+#[cfg(test)]
 mod prefix;
 #[cfg(test)]
 mod streaming;

@@ -1,6 +1,8 @@
 //! Tests of seals with a storage, and with stores of OpenBao.
 
 #[cfg(test)]
+mod conformance;
+#[cfg(test)]
 mod forgery;
 #[cfg(test)]
 mod golden;

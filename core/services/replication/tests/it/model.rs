@@ -8,10 +8,8 @@
 //! the counterexamples with
 //!
 //! ```text
-//! cargo test -p replication --test model -- --nocapture --test-threads=1
+//! cargo test -p replication model:: -- --nocapture --test-threads=1
 //! ```
 
-#[cfg(test)]
 mod standby;
-#[cfg(test)]
 mod stream;

@@ -123,7 +123,7 @@ enum KillTime {
 /// acknowledged batch of each writer.
 fn crash(folder: &Path, time: KillTime) -> Vec<u64> {
     let mut child = Command::new(std::env::current_exe().unwrap())
-        .args(["child", "--exact", "--ignored", "--nocapture"])
+        .args(["crash::child", "--exact", "--ignored", "--nocapture"])
         .env(FOLDER, folder)
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
