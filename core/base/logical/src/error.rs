@@ -2,12 +2,13 @@
 
 use std::{any::Any, borrow::Cow, collections::BTreeMap, fmt};
 
+use codes::Reason;
 use serde::{Deserialize, Serialize};
 
 /// Result of a request handler.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// The reason why a request failed. The `api` crate maps each code to an HTTP status.
+/// The class of a request's failure. The `api` crate maps each code to an HTTP status.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Code {
@@ -52,6 +53,8 @@ pub enum Code {
 pub struct Error {
     /// Error code that determines the HTTP status.
     pub code: Code,
+    /// Meaning of the text, for programs that react to this error.
+    pub reason: Reason,
     /// Error text for the client. It may be empty if the code is sufficient.
     pub public: Cow<'static, str>,
     /// Cause of the error, for the server log. Clients never see it.
@@ -90,7 +93,24 @@ impl fmt::Debug for ErrorDetails {
 impl Error {
     /// Creates an error with this text for the client.
     pub fn new(code: Code, public: impl Into<Cow<'static, str>>) -> Self {
-        Self { code, public: public.into(), source: None }
+        Self { code, reason: Reason::Other, public: public.into(), source: None }
+    }
+
+    /// Sets the reason, which clients get as a stable code.
+    #[must_use]
+    pub fn with_reason(self, reason: Reason) -> Self {
+        Self { reason, ..self }
+    }
+
+    /// Returns a copy of this error without its cause.
+    #[must_use]
+    pub fn without_cause(&self) -> Self {
+        Self::new(self.code, self.public.clone()).with_reason(self.reason)
+    }
+
+    /// Creates the error for a node that is sealed or not initialized.
+    pub fn sealed() -> Self {
+        Self::new(Code::Sealed, "Vault is sealed").with_reason(Reason::Sealed)
     }
 
     /// Creates an error for an invalid request.
@@ -107,23 +127,24 @@ impl Error {
     /// Creates the error for a valid token whose policies do not allow the request.
     pub fn denied() -> Self {
         Self::listed(Code::PermissionDenied, "permission denied")
+            .with_reason(Reason::DeniedByPolicy)
     }
 
     /// Creates the error for a request without credentials that the endpoint accepts.
     pub fn no_token() -> Self {
-        Self::new(Code::PermissionDenied, "permission denied")
+        Self::new(Code::PermissionDenied, "permission denied").with_reason(Reason::Unauthenticated)
     }
 
     /// Creates the error for a token that is unknown, has ended, or may not be used from the
     /// client's address. Vault Agent logs in again when it reads the words `invalid token`.
     pub fn invalid_token() -> Self {
         let text = "2 errors occurred:\n\t* permission denied\n\t* invalid token\n\n";
-        Self::new(Code::PermissionDenied, text)
+        Self::new(Code::PermissionDenied, text).with_reason(Reason::InvalidToken)
     }
 
     /// Creates the error for a path that no endpoint handles.
     pub fn unsupported_path() -> Self {
-        Self::listed(Code::UnsupportedPath, "unsupported path")
+        Self::listed(Code::UnsupportedPath, "unsupported path").with_reason(Reason::UnsupportedPath)
     }
 
     /// Creates the error for an operation that the endpoint does not support.
@@ -133,7 +154,12 @@ impl Error {
 
     /// Creates an internal error. The cause goes to the log, and the client gets "internal error".
     pub fn internal(source: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
-        Self { code: Code::Internal, public: "internal error".into(), source: Some(source.into()) }
+        Self {
+            code: Code::Internal,
+            reason: Reason::InternalError,
+            public: "internal error".into(),
+            source: Some(source.into()),
+        }
     }
 
     /// Creates an internal error for failed I/O. Any client may read `problem`, so only the cause
@@ -149,7 +175,7 @@ impl Error {
         let public = "a stored entry that this request needs is damaged; an operator finds it with \
                       \"strongroom operator verify\"";
         let source = Some(Damaged { key: key.to_owned(), cause: cause.into() }.into());
-        Self { code: Code::Internal, public: public.into(), source }
+        Self { source, ..Self::new(Code::Internal, public) }
     }
 
     /// Attaches details for the client. They replace the cause, so that all other errors stay small.
@@ -213,7 +239,7 @@ impl Error {
         public: impl Into<Cow<'static, str>>,
         source: impl Into<Box<dyn std::error::Error + Send + Sync>>,
     ) -> Self {
-        Self { code: Code::Unavailable, public: public.into(), source: Some(source.into()) }
+        Self { source: Some(source.into()), ..Self::new(Code::Unavailable, public) }
     }
 
     /// Creates an error for a request that may have taken effect, or may still do so. The text must
@@ -222,6 +248,6 @@ impl Error {
         public: impl Into<Cow<'static, str>>,
         source: impl Into<Box<dyn std::error::Error + Send + Sync>>,
     ) -> Self {
-        Self { code: Code::Unconfirmed, public: public.into(), source: Some(source.into()) }
+        Self { source: Some(source.into()), ..Self::new(Code::Unconfirmed, public) }
     }
 }

@@ -46,6 +46,7 @@ mod stored;
 pub mod testing;
 mod view;
 
+pub use codes::{ERROR_HEADER, Reason};
 pub use hcl::{network, units::boolean};
 pub use plugin_api::{
     Account, Page,

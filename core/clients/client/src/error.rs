@@ -5,6 +5,7 @@ mod tests;
 
 use std::fmt;
 
+use codes::Reason;
 use http::{Method, StatusCode};
 
 /// Result of a call of the API client.
@@ -49,6 +50,11 @@ impl Error {
         }
     }
 
+    /// Returns the meaning of the server's error messages.
+    pub fn reason(&self) -> Reason {
+        if let Self::Api(error) = self { error.reason } else { Reason::Other }
+    }
+
     /// Returns the error messages of the server's response.
     pub fn errors(&self) -> &[String] {
         match self {
@@ -69,6 +75,8 @@ pub struct ApiError {
     pub namespace: String,
     /// HTTP status of the server's error response.
     pub status: StatusCode,
+    /// Meaning of the error messages.
+    pub reason: Reason,
     /// Error messages; `None` if the body has no JSON list `errors`.
     pub errors: Option<Vec<String>>,
     /// Body of the server's error response.

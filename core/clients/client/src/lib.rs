@@ -23,6 +23,7 @@ pub mod request;
 pub mod settings;
 mod transport;
 
+pub use codes::Reason;
 pub use http::{HeaderMap, Method, StatusCode};
 
 pub use crate::{

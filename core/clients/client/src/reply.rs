@@ -3,7 +3,7 @@
 use http::{HeaderMap, Method, StatusCode};
 use serde_json::Value;
 
-use crate::{ApiError, Error, Result};
+use crate::{ApiError, Error, Reason, Result};
 
 /// Beginning of the server's warning that lists unknown parameters.
 pub const IGNORED_WARNING: &str = "Endpoint ignored these unrecognized parameters: [";
@@ -84,14 +84,18 @@ impl Reply {
         // KV version 2 explains a wrong path in a warning. For reads, `found` returns that warning.
         let warnings = self.member("warnings").filter(|_| self.method != Method::GET);
         let messages = self.member("errors").or(warnings);
-        let listed = messages.and_then(Value::as_array).map(|errors| {
+        let listed: Option<Vec<String>> = messages.and_then(Value::as_array).map(|errors| {
             errors.iter().map(|error| error.as_str().unwrap_or_default().to_owned()).collect()
         });
+
+        let code = self.headers.get(codes::ERROR_HEADER).and_then(|code| code.to_str().ok());
+        let reason = Reason::of_message(code, &listed.as_deref().unwrap_or_default().concat());
         Error::Api(Box::new(ApiError {
             method: self.method,
             url: self.url,
             namespace: self.namespace,
             status: self.status,
+            reason,
             errors: listed,
             raw: self.text,
         }))

@@ -44,7 +44,7 @@ const SAME_LAYER: &[(&str, &[&str])] = &[
     ("discovery", &["cloud", "kubernetes", "outbound"]),
     ("config", &["hcl"]),
     ("policy", &["hcl", "patterns"]),
-    ("logical", &["backoff", "hcl", "policy"]),
+    ("logical", &["backoff", "codes", "hcl", "policy"]),
     ("keypair", &["crypto", "tls"]),
     ("usernames", &["crypto", "patterns"]),
     ("tls", &["x509", "watched"]),

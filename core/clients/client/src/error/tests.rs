@@ -6,6 +6,7 @@ use super::{ApiError, Error};
 
 fn check(errors: Option<&[&str]>, namespace: &str, raw: &str, expected: &str) {
     let error = Error::Api(Box::new(ApiError {
+        reason: crate::Reason::Other,
         method: Method::GET,
         url: "http://h/v1/x".to_owned(),
         namespace: namespace.to_owned(),

@@ -476,5 +476,5 @@ fn with_storage_cause(identified: &Identified<'_>, mut error: Error) -> Error {
 
 /// Copies the error of a refused request. The original stays with the audit trail.
 fn client_error(error: &Error) -> Error {
-    Error { code: error.code, public: error.public.clone(), source: None }
+    error.without_cause()
 }
