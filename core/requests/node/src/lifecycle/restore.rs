@@ -230,7 +230,7 @@ impl Node {
         if matches!(&marked, Err(barrier::Error::Storage(error)) if error.maybe_applied)
             && !self.facts.storage.capabilities().checks
         {
-            self.archives.forget_marker_check().await;
+            self.archives.note_uncertain_marker().await;
         }
         if marked.is_ok() {
             tracing::info!("replacing all data by that of a snapshot; requests wait meanwhile");

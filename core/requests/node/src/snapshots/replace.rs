@@ -53,7 +53,7 @@ impl Archives {
     }
 
     /// Notes that a storage without checks has not confirmed the write of the marker.
-    pub(crate) async fn forget_marker_check(&self) {
+    pub(crate) async fn note_uncertain_marker(&self) {
         *self.replacing.lock().await = Marker::Uncertain;
     }
 
