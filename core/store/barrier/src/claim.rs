@@ -68,7 +68,8 @@ impl Claim {
 }
 
 impl Barrier {
-    /// Reads the stored claim, the fencing token of the node that was active last.
+    /// Reads the stored claim, the fencing token of the node that was active last. Also notices a
+    /// rollback of the claim.
     pub async fn find_claim(&self, key: &str) -> Result<FoundClaim> {
         check_entry_key(key)?;
         let store = &self.inner.store;
@@ -102,24 +103,30 @@ impl Barrier {
     /// Replaces a claim (fencing token) of this node with a new one, so that late commits under the
     /// old claim fail. Fails with [`Error::Deposed`] if another node has replaced the claim.
     pub async fn replace_claim(&self, old: &Claim) -> Result<Claim> {
-        let guard = self.inner.store.rollback.guard_of(old);
-        let (stamp, unchanged) = guard.as_ref().map_or((old.stamp, old.check()), |it| it.present());
+        let writer = self.inner.store.rollback.writer_of(old);
+        let last = writer.as_ref().map_or(old.into(), |writer| writer.last_renewal());
+        let stamp = last.stamp;
+
         // An earlier attempt may have succeeded although the storage did not confirm it.
         let may_replace = |stored: Option<Stamp>| {
             stored.is_some_and(|stored| stored.owner == stamp.owner)
-                || guard.as_ref().is_some_and(|guard| guard.may_replace_any())
+                || writer.as_ref().is_some_and(|writer| writer.may_replace_any())
         };
         // A storage that refuses all writes would not say that the claim is another one.
-        if guard.is_some() && !may_replace(self.find_claim(&old.key).await?.stamp.or(Some(stamp))) {
+        if writer.is_some() && !may_replace(self.find_claim(&old.key).await?.stamp.or(Some(stamp)))
+        {
             return Err(Error::Deposed);
         }
+
+        let unchanged = last.check(&old.key);
         let found = FoundClaim { unchanged, stamp: Some(stamp), lineage: Some(old.lineage) };
         let claim = match self.take_over(found, stamp.owner, may_replace).await {
             Err(Error::Conflict) => return Err(Error::Deposed),
             done => done?,
         };
-        if let Some(guard) = guard {
-            self.start_guard(&claim, guard.options);
+
+        if let Some(writer) = writer {
+            self.start_writer(&claim, writer.options);
         }
         Ok(claim)
     }
@@ -127,10 +134,10 @@ impl Barrier {
     /// Reports whether a claim (fencing token) is still stored, so no other node has taken over.
     pub async fn has_claim(&self, claim: &Claim) -> Result<bool> {
         let store = &self.inner.store;
-        let Some(guard) = store.rollback.guard_of(claim) else {
+        let Some(writer) = store.rollback.writer_of(claim) else {
             return store.holds(&claim.check()).await;
         };
-        let (expected, _) = guard.present();
+        let expected = writer.last_renewal().stamp;
         Ok(self.find_claim(&claim.key).await?.stamp.is_some_and(|it| it.continues(expected)))
     }
 
@@ -169,15 +176,18 @@ impl Barrier {
 
     async fn write_claim(&self, found: &FoundClaim, owner: [u8; 16]) -> Result<Claim> {
         let memory = &self.inner.store.rollback;
-        let (key, stamp) = (found.unchanged.key().to_owned(), memory.successor(found.stamp, owner));
+        let key = found.unchanged.key().to_owned();
+        let stamp = memory.successor(found.stamp, owner);
         let lineage = found.lineage.unwrap_or_else(crypto::random::bytes);
+
         let writes = vec![self.encrypt_write(key.clone(), Some(encode(stamp, lineage).into()))?];
         let batch = Batch { checks: vec![found.unchanged.clone()], writes, ..Batch::default() };
         let barrier = self.clone();
         let versions = detached(async move { barrier.commit(batch).await }).await?;
         let version = *versions.first().ok_or_else(no_version)?;
+
         memory.note_written(stamp);
-        memory.guard.store(None);
+        memory.writer.store(None);
         Ok(Claim { key, version, stamp, lineage, stream: None })
     }
 }

@@ -20,6 +20,9 @@ use crate::{
     store::{Mode, Store, UnfinishedWork, op},
 };
 
+/// Position of the claim's check in a batch under a claim. The checks of entries follow it.
+const CLAIM_CHECK: u32 = 0;
+
 /// The checks and writes of one storage commit.
 #[derive(Clone, Default)]
 pub(crate) struct Batch {
@@ -99,8 +102,8 @@ impl Store {
 
     /// Does all writes if every check holds, else none. Returns the versions of the written keys.
     pub(crate) async fn commit(&self, prepared: PreparedBatch) -> Result<Vec<Version>> {
-        let has_claim = prepared.has_claim;
-        self.apply(prepared).await.map_err(|error| explain(error, has_claim))
+        let explain = if prepared.has_claim { explain_under_claim } else { explain };
+        self.apply(prepared).await.map_err(explain)
     }
 
     /// Commits like [`commit`](Self::commit), but returns a failed check as an [`Error::Storage`]
@@ -112,8 +115,8 @@ impl Store {
             Box::pin(self.keep_old_values(&old_values, writes)).await?;
         }
         if self.mode == Mode::Checked {
-            let applied = match self.rollback.guard.load_full() {
-                Some(guard) => Box::pin(guard.apply(self, checks, writes)).await,
+            let applied = match self.rollback.writer.load_full() {
+                Some(writer) => Box::pin(writer.apply(self, checks, writes)).await,
                 None => self.storage.apply(op(), checks, writes).await,
             };
             return applied.map_err(Error::Storage);
@@ -132,15 +135,47 @@ impl Store {
     }
 }
 
-/// Converts a failed check of [`Store::apply`] to the error for callers. `has_claim` tells whether
-/// the first check is that of the claim.
-pub(crate) fn explain(error: Error, has_claim: bool) -> Error {
+/// The check that has kept the storage from applying a batch under a claim.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum FailedCheck {
+    Claim,
+    /// The index counts only the checks after that of the claim.
+    Entry(usize),
+}
+
+impl FailedCheck {
+    /// Returns `None` if the batch was applied, may have been applied, or has another error.
+    pub(crate) fn of<T>(result: &plugin_api::Result<T>) -> Option<Self> {
+        let error = result.as_ref().err().filter(|error| !error.maybe_applied)?;
+        Some(match error.failed_check? {
+            CLAIM_CHECK => Self::Claim,
+            position => Self::Entry(position as usize - 1),
+        })
+    }
+}
+
+/// Returns the error of a storage that no longer has the claim. Callers get [`Error::Deposed`].
+pub(crate) fn claim_lost() -> plugin_api::Error {
+    plugin_api::Error::check_failed(CLAIM_CHECK as usize)
+}
+
+/// Converts a failed check of [`Store::apply`] to [`Error::Conflict`].
+fn explain(error: Error) -> Error {
     match error {
-        Error::Storage(cause) => match (cause.kind, cause.failed_check) {
-            (ErrorKind::Conflict, Some(0)) if has_claim => Error::Deposed,
-            _ => cause.into(),
-        },
+        Error::Storage(cause) => cause.into(),
         other => other,
+    }
+}
+
+/// Works like [`explain`], but converts a failed check of the claim to [`Error::Deposed`].
+pub(crate) fn explain_under_claim(error: Error) -> Error {
+    match error {
+        Error::Storage(plugin_api::Error {
+            kind: ErrorKind::Conflict,
+            failed_check: Some(CLAIM_CHECK),
+            ..
+        }) => Error::Deposed,
+        other => explain(other),
     }
 }
 

@@ -1,19 +1,27 @@
 //! Detection of a storage that has returned to an earlier state, as after the restore of its database.
 //!
-//! The active node *renews* its claim: it writes the claim again with a higher number (`stamp`).
-//! Each commit checks the last renewal, so it fails on a storage that has lost this renewal.
+//! The active node *renews* its claim (see `claim.rs`): it writes the claim again with a higher
+//! number. A storage that loses a commit also loses all later ones. So while the storage has a
+//! renewal, it has all commits that it had at the time of that renewal.
 //!
-//! 1. A commit on which later ones depend, such as a new mount or key, includes a renewal (`guard`).
-//! 2. A periodic renewal covers all other commits. Afterwards the node verifies that the storage
-//!    still has those since the previous one (`recent`).
-//! 3. Each node remembers the newest claim that it has seen, and compares the stored one with it.
-//!    The claim of an older release has no number, so an entry records that the numbers have begun.
+//! 1. Each commit checks the last renewal. A *structural* commit, on which later ones depend, also
+//!    includes a renewal. Examples are a new mount and a new key (`writer.rs`).
+//! 2. The node remembers the versions that its commits have written (`recent.rs`). It regularly
+//!    calls [`Barrier::confirm_claim`], which renews the claim and verifies them (`verify.rs`).
+//! 3. Each read of the claim, on any node, compares it with the last one that the process has seen
+//!    ([`Memory::note_read`], `stamp.rs`).
+//! 4. A node that is no longer active verifies its last commits in [`Barrier::look_for_rollback`].
+//!
+//! A rollback has two effects. Commits fail with [`Error::Deposed`], so the activation ends and
+//! drops its caches. And [`Store::take_rollback`] returns `true`, so the node reports the rollback
+//! (`node/src/health/rollback.rs`). All evidence is in memory: a new process notices no earlier loss.
 //!
 //! `ha/tests/model/rollback.rs` checks the first two rules.
 
-mod guard;
 mod recent;
 mod stamp;
+mod verify;
+mod writer;
 
 use std::{
     sync::{
@@ -27,16 +35,17 @@ use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use plugin_api::Check;
 
-use self::guard::Guard;
 pub(crate) use self::stamp::Stamp;
+use self::writer::ClaimWriter;
 use crate::{
-    Barrier, Claim, Error, Result, Store, commit::explain, detached::detached, keyring::KEYRING,
+    Barrier, Claim, Error, Result, Store, commit::explain_under_claim, detached::detached,
+    keyring::KEYRING,
 };
 
 /// Time for which a read of the claim shows that the storage is idle. Nodes read it every second.
 const POLL_AGE_MAX: Duration = Duration::from_secs(2);
 
-/// What the barrier must know to guard a claim.
+/// What the barrier must know to protect a claim against a rollback.
 #[derive(Clone, Copy)]
 pub struct RollbackOptions {
     /// Recognizes the keys besides the keyring on which later commits depend.
@@ -48,17 +57,27 @@ pub struct RollbackOptions {
 /// What a process remembers of its storage. This outlasts activations and sealing.
 #[derive(Default)]
 pub(crate) struct Memory {
-    /// The last stored claim, and the highest number in its series.
-    seen: Mutex<Option<(Stamp, u32)>>,
-    /// The guard of the last claim of this process.
-    pub(crate) guard: ArcSwapOption<Guard>,
+    seen: Mutex<SeenClaims>,
+    /// The writer of the last claim of this process. It stays after the end of its activation, until
+    /// this process writes another claim.
+    pub(crate) writer: ArcSwapOption<ClaimWriter>,
     polls: Mutex<Option<Polls>>,
+    /// Whether a rollback was noticed since the last call of [`Store::take_rollback`].
     has_rollback: AtomicBool,
     /// Whether a rollback was noticed since this process has last opened the commit log.
     pub(crate) affects_log: AtomicBool,
 }
 
-/// The latest series of reads that have found the same version of the claim.
+/// The claims that this process has read or written.
+#[derive(Default)]
+struct SeenClaims {
+    /// Follows the storage back after a rollback, so that later reads do not report it again.
+    last: Option<Stamp>,
+    /// The highest stamp in the series of `last`, even if the storage has lost it.
+    highest: Option<Stamp>,
+}
+
+/// The latest sequence of reads that have found the same version of the claim.
 struct Polls {
     version: Check,
     first: Instant,
@@ -76,30 +95,33 @@ impl Memory {
     }
 
     pub(crate) fn last(&self) -> Option<Stamp> {
-        self.seen.lock().map(|(stamp, _)| stamp)
+        self.seen.lock().last
     }
 
     /// Remembers a claim that this process has stored.
     pub(crate) fn note_written(&self, stamp: Stamp) {
-        *self.seen.lock() = Some((stamp, stamp.number));
+        *self.seen.lock() = SeenClaims { last: Some(stamp), highest: Some(stamp) };
     }
 
-    /// Remembers a claim that was read. `before` is the result of [`last`](Self::last) before the read.
+    /// Remembers a claim that was read, and notices a rollback. `before` is the result of
+    /// [`last`](Self::last) before the read, because the read may miss a later renewal.
     pub(crate) fn note_read(&self, before: Option<Stamp>, stored: Stamp) {
         if before.is_some_and(|before| stored.lacks(before)) {
             self.note_rollback();
         }
-        let mut seen = self.seen.lock();
+
         // A slow read must not replace a newer claim.
-        if seen.map(|(stamp, _)| stamp) == before {
-            *seen = Some((stored, stored.highest(*seen)));
+        let mut seen = self.seen.lock();
+        if seen.last == before {
+            seen.last = Some(stored);
+            seen.highest = Some(stored.or_higher(seen.highest));
         }
     }
 
     /// Returns the stamp of a claim that replaces `stored`. It repeats no number that was lost.
     pub(crate) fn successor(&self, stored: Option<Stamp>, owner: [u8; 16]) -> Stamp {
         let stored = stored.unwrap_or_else(Stamp::new_series);
-        stored.successor(owner, stored.highest(*self.seen.lock()))
+        stored.or_higher(self.seen.lock().highest).successor(owner)
     }
 
     fn note_rollback(&self) {
@@ -107,8 +129,8 @@ impl Memory {
         self.has_rollback.store(true, Ordering::SeqCst);
     }
 
-    pub(crate) fn guard_of(&self, claim: &Claim) -> Option<Arc<Guard>> {
-        self.guard.load_full().filter(|guard| guard.claim.stamp == claim.stamp)
+    pub(crate) fn writer_of(&self, claim: &Claim) -> Option<Arc<ClaimWriter>> {
+        self.writer.load_full().filter(|writer| writer.claim.stamp == claim.stamp)
     }
 }
 
@@ -131,8 +153,8 @@ impl Store {
     /// Forgets the claims and commits of a failed initialization. Its entries are deleted on purpose,
     /// so the data of the next initialization is no rollback.
     pub fn forget_commits(&self) {
-        self.rollback.guard.store(None);
-        *self.rollback.seen.lock() = None;
+        self.rollback.writer.store(None);
+        *self.rollback.seen.lock() = SeenClaims::default();
         self.rollback.has_rollback.store(false, Ordering::SeqCst);
         self.rollback.affects_log.store(false, Ordering::SeqCst);
     }
@@ -140,8 +162,8 @@ impl Store {
     /// Stops the verification of commits until the next claim. Call this before entries are
     /// replaced without the barrier, as in the restore of a snapshot.
     pub fn expect_restore(&self) {
-        if let Some(guard) = &*self.rollback.guard.load() {
-            guard.recent.close();
+        if let Some(writer) = &*self.rollback.writer.load() {
+            writer.recent.close();
         }
     }
 }
@@ -149,33 +171,41 @@ impl Store {
 impl Barrier {
     /// Protects the commits under a new claim against a rollback. The storage must have checks.
     pub async fn protect_claim(&self, claim: &Claim, options: RollbackOptions) -> Result<()> {
-        let (store, key) = (&self.inner.store, claim.stamp.series_key());
+        // This entry reveals a rollback to a claim of another series, such as that of an older release.
+        let store = &self.inner.store;
+        let key = claim.stamp.series_key();
         if !matches!(store.get(&key).await, Ok(Some(_))) {
             store.put(&key, "1".into()).await?;
         }
-        self.start_guard(claim, options);
+
+        self.start_writer(claim, options);
         Ok(())
     }
 
-    pub(crate) fn start_guard(&self, claim: &Claim, options: RollbackOptions) {
-        self.inner.store.rollback.guard.store(Some(Arc::new(Guard::new(self, claim, options))));
+    pub(crate) fn start_writer(&self, claim: &Claim, options: RollbackOptions) {
+        let writer = ClaimWriter::new(self, claim, options);
+        self.inner.store.rollback.writer.store(Some(Arc::new(writer)));
     }
 
-    /// Renews a guarded claim if there were commits since the last call, and verifies them. Fails
+    /// Renews a protected claim if there were commits since the last call, and verifies them. Fails
     /// with [`Error::Deposed`] if the claim was replaced, or the storage has lost a commit. No other
     /// error ends the activation.
     pub async fn confirm_claim(&self, claim: &Claim) -> Result<()> {
         let store = self.inner.store.clone();
-        let Some(guard) = store.rollback.guard_of(claim) else { return Ok(()) };
-        let expected = guard.stamp();
+        let Some(writer) = store.rollback.writer_of(claim) else { return Ok(()) };
+
+        // An idle node sends no commit that could fail, so it reads the claim.
+        let expected = writer.last_renewal().stamp;
         let found = self.find_claim(&claim.key).await?;
         if matches!(found.unchanged, Check::Absent(_))
             || found.stamp.is_some_and(|stored| !stored.continues(expected))
         {
             return Err(Error::Deposed);
         }
-        let confirmed = async move { guard.confirm(&store).await.map_err(Error::Storage) };
-        detached(confirmed).await.map_err(|error| explain(error, true))
+
+        let confirmed =
+            async move { writer.renew_and_verify(&store).await.map_err(Error::Storage) };
+        detached(confirmed).await.map_err(explain_under_claim)
     }
 
     /// Compares the storage with what this process remembers. A node that is not active calls this,
@@ -184,12 +214,15 @@ impl Barrier {
     /// Fails with [`Error::NotInitialized`] on an empty storage, whose restore a write would disturb.
     pub async fn look_for_rollback(&self, key: &str) -> Result<()> {
         let store = &self.inner.store;
-        let guard = store.rollback.guard.load_full().map(|guard| (guard.stamp(), guard));
+        let writer = store.rollback.writer.load_full();
+        let own = writer.as_ref().map(|writer| writer.last_renewal().stamp);
+
         let stored = self.find_claim(key).await?.stamp;
         if stored.is_none() && store.get(KEYRING).await?.is_none() {
             return Err(Error::NotInitialized);
         }
-        let Some((own, guard)) = guard else { return Ok(()) };
-        guard.verify_last_commits(self, own, stored).await.map_err(Error::Storage)
+
+        let Some((writer, own)) = writer.zip(own) else { return Ok(()) };
+        writer.verify_ended_activation(self, own, stored).await.map_err(Error::Storage)
     }
 }

@@ -13,20 +13,44 @@ const DELETIONS_MAX: usize = 8;
 /// A time, measured by the number of commits that have succeeded.
 pub(super) type Tick = u64;
 
+/// Whether the writes under a claim are still verified. It changes only towards the last variant.
+#[derive(Clone, Copy, Default, Eq, Ord, PartialEq, PartialOrd)]
+pub(super) enum Phase {
+    #[default]
+    Recording,
+    /// Others may change the entries: a snapshot is restored, or another node has taken over.
+    Closed,
+    /// The storage has lost a commit. No further commit under this claim is sent.
+    LostCommit,
+}
+
+/// What the result of a commit shows about the earlier ones.
+#[derive(Clone, Copy, Eq, PartialEq)]
+#[must_use]
+pub(super) enum Finding {
+    Nothing,
+    /// The commit has replaced a version that an earlier commit had replaced already.
+    LostCommit,
+}
+
+/// The versions that recently written entries must have. Where the order or the outcome of writes
+/// is unknown, it expects no version. So it may miss a loss, but does not invent one.
 #[derive(Default)]
 pub(super) struct RecentWrites(Mutex<State>);
 
 #[derive(Default)]
 struct State {
+    /// Empty unless the phase is `Recording`.
     keys: HashMap<String, KeyState>,
     now: Tick,
-    is_closed: bool,
+    phase: Phase,
 }
 
 #[derive(Default)]
 struct KeyState {
     /// Number of writes that may still take effect.
     running: usize,
+    /// The time at which the storage has confirmed the last write.
     written: Tick,
     /// The version that the storage must have. `None` after writes whose order is unknown.
     version: Option<Version>,
@@ -35,10 +59,10 @@ struct KeyState {
 }
 
 impl RecentWrites {
-    /// Registers writes before they are sent.
+    /// Registers writes before they are sent. Returns the time for [`end`](Self::end).
     pub(super) fn begin(&self, writes: &[Write]) -> Tick {
         let mut state = self.0.lock();
-        if !state.is_closed {
+        if state.phase == Phase::Recording {
             for write in writes {
                 state.keys.entry(write.key().to_owned()).or_default().running += 1;
             }
@@ -47,42 +71,51 @@ impl RecentWrites {
     }
 
     /// Registers the result of writes. Those with an unknown outcome count as running for ever.
-    /// Returns whether a write has found a version that an earlier one had replaced.
     pub(super) fn end<'c>(
         &self,
         began: Tick,
         checks: impl Iterator<Item = &'c Check>,
         writes: &[Write],
         result: &Result<Vec<Version>>,
-    ) -> bool {
+    ) -> Finding {
         if result.as_ref().is_err_and(|error| error.maybe_applied) {
-            return false;
+            return Finding::Nothing;
         }
+
         let checked: HashMap<_, _> = checks.map(|it| (it.key(), version_of(it))).collect();
         let State { keys, now, .. } = &mut *self.0.lock();
-        *now += Tick::from(result.is_ok());
-        let mut was_undone = false;
+        if result.is_ok() {
+            *now += 1;
+        }
+
+        let mut finding = Finding::Nothing;
         for (index, write) in writes.iter().enumerate() {
             let Some(key) = keys.get_mut(write.key()) else { continue };
             key.running = key.running.saturating_sub(1);
+
             if let Ok(versions) = result {
-                let version = versions.get(index).copied();
-                let replaced = checked.get(write.key()).copied();
-                was_undone |=
-                    key.settled(began).is_some() && replaced.is_some() && replaced == key.replaced;
-                key.replaced = replaced.filter(|it| *it != Version::NONE && Some(*it) != version);
-                key.version = version.filter(|_| key.written <= began);
+                let old = checked.get(write.key()).copied();
+                let new = versions.get(index).copied();
+                if key.version_since(began).is_some() && old.is_some() && old == key.replaced {
+                    finding = Finding::LostCommit;
+                }
+
+                // An absent entry or an unchanged version can be found again without a rollback.
+                key.replaced = old.filter(|old| *old != Version::NONE && Some(*old) != new);
+                // If another write has ended since this one began, either may be the stored one.
+                key.version = new.filter(|_| key.written <= began);
                 key.written = *now;
             }
+
             if key.running == 0 && keys.len() > KEYS_MAX {
                 keys.remove(write.key());
             }
         }
-        was_undone
+        finding
     }
 
-    pub(super) fn is_closed(&self) -> bool {
-        self.0.lock().is_closed
+    pub(super) fn phase(&self) -> Phase {
+        self.0.lock().phase
     }
 
     pub(super) fn now(&self) -> Tick {
@@ -91,31 +124,32 @@ impl RecentWrites {
 
     /// Reports whether a check must have held at all times since `since`.
     pub(super) fn guarantees(&self, check: &Check, since: Tick) -> bool {
-        self.0.lock().keys.get(check.key()).and_then(|key| key.settled(since))
+        self.0.lock().keys.get(check.key()).and_then(|key| key.version_since(since))
             == Some(version_of(check))
     }
 
     /// Returns checks that hold if the storage has all commits up to a time. Commits are atomic, so
     /// one written value is enough for each.
-    pub(super) fn evidence(&self, until: Tick) -> Vec<Check> {
+    pub(super) fn expected_versions(&self, until: Tick) -> Vec<Check> {
         let mut commits = BTreeMap::<Tick, Vec<Check>>::new();
         for (name, key) in &self.0.lock().keys {
-            let Some(version) = key.settled(until) else { continue };
+            let Some(version) = key.version_since(until) else { continue };
             let checks = commits.entry(key.written).or_default();
-            match checks.first() {
-                Some(Check::VersionIs(..)) => {}
-                _ if version != Version::NONE => {
-                    *checks = vec![Check::VersionIs(name.clone(), version)];
-                }
-                _ if checks.len() < DELETIONS_MAX => checks.push(Check::Absent(name.clone())),
-                _ => {}
+            if matches!(checks.first(), Some(Check::VersionIs(..))) {
+                continue;
+            }
+
+            if version != Version::NONE {
+                *checks = vec![Check::VersionIs(name.clone(), version)];
+            } else if checks.len() < DELETIONS_MAX {
+                checks.push(Check::Absent(name.clone()));
             }
         }
         commits.into_values().flatten().collect()
     }
 
     /// Returns a check for each of the newest commits that holds only if the commit is undone.
-    pub(super) fn evidence_of_loss(&self, commits_max: usize) -> Vec<Check> {
+    pub(super) fn replaced_versions(&self, commits_max: usize) -> Vec<Check> {
         let state = self.0.lock();
         let replaced =
             state.keys.iter().filter_map(|(name, key)| Some((key.written, (name, key.replaced?))));
@@ -130,13 +164,19 @@ impl RecentWrites {
 
     /// Forgets all commits, also those that follow.
     pub(super) fn close(&self) {
-        *self.0.lock() = State { is_closed: true, ..State::default() };
+        let mut state = self.0.lock();
+        *state = State { phase: state.phase.max(Phase::Closed), ..State::default() };
+    }
+
+    /// Forgets all commits like [`close`](Self::close), and remembers that one was lost.
+    pub(super) fn close_after_loss(&self) {
+        *self.0.lock() = State { phase: Phase::LostCommit, ..State::default() };
     }
 }
 
 impl KeyState {
-    /// Returns the version that the key has had since a time.
-    fn settled(&self, since: Tick) -> Option<Version> {
+    /// Returns the version that the key has had since a time, unless a write may have changed it.
+    fn version_since(&self, since: Tick) -> Option<Version> {
         self.version.filter(|_| self.running == 0 && self.written <= since)
     }
 }

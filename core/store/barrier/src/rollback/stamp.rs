@@ -15,7 +15,7 @@ pub(crate) struct Stamp {
     /// The number with which the activation has begun.
     first: u32,
     /// Each claim and each renewal raises this number. It wraps around.
-    pub(super) number: u32,
+    number: u32,
 }
 
 impl Stamp {
@@ -29,7 +29,9 @@ impl Stamp {
         let (&series, rest) = rest.split_first_chunk()?;
         let (&first, rest) = rest.split_first_chunk()?;
         let (&number, rest) = rest.split_first_chunk()?;
-        let (first, number) = (u32::from_be_bytes(first), u32::from_be_bytes(number));
+
+        let first = u32::from_be_bytes(first);
+        let number = u32::from_be_bytes(number);
         Some((Self { owner, series, first, number }, rest))
     }
 
@@ -47,16 +49,16 @@ impl Stamp {
         Self { number: self.number.wrapping_add(1), ..self }
     }
 
-    /// Returns the first stamp of a new activation, which follows the number `after`.
-    pub(super) const fn successor(self, owner: [u8; 16], after: u32) -> Self {
-        let first = after.wrapping_add(1);
+    /// Returns the first stamp of the activation that follows this stamp.
+    pub(super) const fn successor(self, owner: [u8; 16]) -> Self {
+        let first = self.number.wrapping_add(1);
         Self { owner, first, number: first, ..self }
     }
 
-    /// Returns the number of this stamp, or the one in `seen` if that is higher in the same series.
-    pub(super) fn highest(self, seen: Option<(Self, u32)>) -> u32 {
-        let seen = seen.filter(|(stamp, _)| stamp.series == self.series).map(|(_, number)| number);
-        seen.filter(|seen| is_lower(self.number, *seen)).unwrap_or(self.number)
+    /// Returns `other` if it has a higher number in the same series, and else this stamp.
+    pub(super) fn or_higher(self, other: Option<Self>) -> Self {
+        let is_higher = |it: &Self| it.series == self.series && is_lower(self.number, it.number);
+        other.filter(is_higher).unwrap_or(self)
     }
 
     /// Reports whether this stamp is `earlier`, or one of its renewals.
@@ -64,14 +66,16 @@ impl Stamp {
         self == Self { number: self.number, ..earlier } && !is_lower(self.number, earlier.number)
     }
 
-    /// Reports whether a storage with this stamp has lost the stamp `known`.
+    /// Reports whether a storage with this stamp has lost the stamp `known`. Without a rollback, the
+    /// stored stamp continues `known`, or belongs to an activation that began after it.
     pub(super) fn lacks(self, known: Self) -> bool {
-        // The field `first` of an older release is random.
+        // The field `first` of an older release is random, so `number` is compared too.
         let is_later = is_lower(known.number, self.first) && is_lower(known.number, self.number);
         self.series == known.series && !self.continues(known) && !is_later
     }
 }
 
+/// Compares numbers that wrap around.
 const fn is_lower(number: u32, than: u32) -> bool {
     number.wrapping_sub(than).cast_signed() < 0
 }

@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     Class, CommitLog, Error, Result, Rule,
-    commit::{Batch, explain},
+    commit::{Batch, explain_under_claim},
     detached::unknown_outcome,
     entry::OVERHEAD,
 };
@@ -209,7 +209,7 @@ impl CommitLog {
         // A batch that was refused as a whole is divided until the commit is found that causes this.
         let is_refused = results.iter().all(Option::is_none);
         writer.group_max = if is_refused { group.len().div_ceil(2) } else { usize::MAX };
-        let explained = |error| explain(Error::Storage(error), true);
+        let explained = |error| explain_under_claim(Error::Storage(error));
         let results = results.into_iter().map(|it| it.map(|it| it.map_err(explained))).collect();
         if let Some(ending) = result.err().and_then(|error| Ending::after(&explained(error))) {
             self.0.context.lifetime.end(ending);
