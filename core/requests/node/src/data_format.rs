@@ -226,15 +226,12 @@ pub(crate) async fn commit_received(
 }
 
 async fn raise_before_activation(log: &CommitLog, format: u32) -> Result<()> {
-    loop {
+    mount::retry_conflicts(|_| async {
         let transaction = log.begin();
         cluster_record::raise_format(&transaction, format).await?;
-        match transaction.commit().await {
-            // A concurrent commit has raised the format, which can happen only once for each format.
-            Err(barrier::Error::Conflict) => {}
-            committed => return committed.map_err(translate),
-        }
-    }
+        transaction.commit().await.map_err(translate)
+    })
+    .await
 }
 
 fn rejection(subject: &str, older: &[Reader]) -> Error {

@@ -28,6 +28,7 @@ pub mod record;
 mod refresh;
 mod remount;
 pub mod removed;
+mod retry;
 pub mod routes;
 pub mod staging;
 pub mod table;
@@ -46,6 +47,7 @@ pub use crate::{
     record::{IssuedTokens, Lockout, MountConfig, MountRecord},
     refresh::Follower,
     removed::{PURGE_INTENTS, purge, start_purge},
+    retry::{ATTEMPTS_MAX, Retries, retry_conflicts},
     table::MountTable,
     ttl::SystemTtls,
     tune::{LockoutChanges, TuneRequest},

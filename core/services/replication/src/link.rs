@@ -53,9 +53,6 @@ pub use self::{
 };
 use crate::{Link, Roles};
 
-/// Maximum number of attempts to change a record that others change at the same time.
-const ATTEMPTS_MAX: usize = 16;
-
 /// Returns the ID that all clusters of a replication share, and its epoch. `view` is the view of the
 /// root namespace.
 pub async fn origin(view: &dyn View, kind: Kind) -> Result<Option<(String, u64)>> {
@@ -240,23 +237,19 @@ impl Links {
         kind: Kind,
         change: impl Fn(Option<&mut records::Records>) -> Result<T> + Sync,
     ) -> Result<T> {
-        let mut attempts = 1;
-        loop {
+        mount::retry_conflicts(|_| async {
             let transaction = self.host.begin();
             let view: &dyn View = &TransactionView(&transaction);
             let before = records::Records::read(view, kind).await?;
             let mut after = before.clone();
             let result = change(after.as_mut())?;
-            match after {
-                Some(after) if Some(&after) != before.as_ref() => {
-                    after.write(view, before.as_ref())?
-                }
-                _ => return Ok(result),
+
+            if let Some(after) = after.filter(|after| Some(after) != before.as_ref()) {
+                after.write(view, before.as_ref())?;
+                self.host.commit(transaction).await?;
             }
-            match self.host.commit(transaction).await {
-                Err(error) if error.is_conflict() && attempts < ATTEMPTS_MAX => attempts += 1,
-                committed => return committed.map(|()| result),
-            }
-        }
+            Ok(result)
+        })
+        .await
     }
 }

@@ -15,7 +15,7 @@ use mount::{Follower, MountClass, TransactionView, translate};
 use quota::Quotas;
 use sys::{NAMESPACE_IDS, NAMESPACE_RECORDS, NamespaceRecord};
 
-use crate::active::{ATTEMPTS_MAX, Active, back_off, namespaces::NamespaceState};
+use crate::active::{Active, namespaces::NamespaceState};
 
 /// Storage key of the encryption keys.
 const KEYRING: &str = "core/keyring";
@@ -132,18 +132,12 @@ impl Active {
         changed: &[(MountClass, &str)],
     ) -> Result<()> {
         let follower = if self.claim.is_some() { Follower::Active } else { Follower::Standby };
-        for tried in 0..ATTEMPTS_MAX {
-            let attempt = async {
-                let transaction = self.begin();
-                namespace.mounts.refresh(&namespace.view(&transaction), changed, follower).await?;
-                self.commit(transaction).await
-            };
-            match attempt.await {
-                Err(error) if error.is_conflict() => back_off(tried).await,
-                result => return result,
-            }
-        }
-        Err(mount::conflict())
+        mount::retry_conflicts(|_| async {
+            let transaction = self.begin();
+            namespace.mounts.refresh(&namespace.view(&transaction), changed, follower).await?;
+            self.commit(transaction).await
+        })
+        .await
     }
 }
 

@@ -21,7 +21,7 @@ use sdk::PasswordPolicy;
 
 use crate::{
     active::{
-        ATTEMPTS_MAX, Active, back_off,
+        Active,
         hold::Reasons,
         namespaces::{NamespaceState, SharedServices},
     },
@@ -262,13 +262,7 @@ impl PluginHost for NodeHost {
     }
 
     async fn write(&self, key: &str, value: Option<Bytes>) -> Result<()> {
-        for tried in 0..ATTEMPTS_MAX {
-            match self.write_once(key, value.clone()).await {
-                Err(error) if error.is_conflict() => back_off(tried).await,
-                result => return result,
-            }
-        }
-        Err(mount::conflict())
+        mount::retry_conflicts(|_| self.write_once(key, value.clone())).await
     }
 
     async fn entity(&self, id: &str) -> Result<Option<EntityFacts>> {

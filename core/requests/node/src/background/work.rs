@@ -12,7 +12,7 @@ use tokio::time::timeout;
 
 use crate::{
     active::{
-        ATTEMPTS_MAX, Active, back_off,
+        Active,
         intent_queue::{ATTEMPT_TIME, OpenIntent, written_intents},
         namespaces::NamespaceState,
     },
@@ -48,31 +48,23 @@ impl Work<'_> {
         namespace: &NamespaceState,
         now: Timestamp,
     ) -> Result<()> {
-        let mut tried = 0;
-        loop {
+        mount::retry_conflicts(|_| async move {
             // The maintenance of thousands of mounts may read nothing, but must yield too.
             budget::spend(1).await;
-            let (mark, transaction) = (active.performance.whole().await, self.begin(active));
+            let mark = active.performance.whole().await;
+            let transaction = self.begin(active);
             let view = namespace.view(&transaction);
-            let done = catch_panic(async {
-                let done = self.attempt(active, namespace, &view, now).await;
-                active.performance.check(mark).and(done)?;
-                namespace.admit(&transaction, false).await
-            })
-            .await;
+
+            let done = catch_panic(self.attempt(active, namespace, &view, now)).await;
+            active.performance.check(mark).and(done)?;
+
             if self.may_use_reserve(namespace, &transaction) {
                 transaction.allow_reserve();
             }
-            let done = match done {
-                Ok(()) => active.commit(transaction).await,
-                Err(error) => Err(error),
-            };
-            match done {
-                Err(error) if error.is_conflict() && tried < ATTEMPTS_MAX => back_off(tried).await,
-                other => return other,
-            }
-            tried += 1;
-        }
+            namespace.admit(&transaction, false).await?;
+            active.commit(transaction).await
+        })
+        .await
     }
 
     /// Reports whether the work completes a revocation or an accepted task. A task that writes secrets

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use sys::{NAMESPACE_DELETIONS, NAMESPACE_RECORDS, NamespaceRecord};
 
 use super::filtered::{self, FILTERED};
-use crate::active::{ATTEMPTS_MAX, Active, back_off};
+use crate::active::Active;
 
 /// Folder of the departures, by the SHA-256 hash of the record's key.
 const FOLDER: &str = "core/replication/performance/departures/";
@@ -123,14 +123,8 @@ pub(super) async fn note(root: &dyn View, change: &Change, has_data: bool) -> Re
 pub(super) async fn settle(active: &Active) -> Result<()> {
     end_marks(active).await?;
     for name in TransactionView(&active.begin()).list(FOLDER, "", 0).await?.keys {
-        let mut tried = 0;
-        while let Err(error) = settle_one(active, &format!("{FOLDER}{name}")).await {
-            if !error.is_conflict() || tried == ATTEMPTS_MAX {
-                return Err(error);
-            }
-            back_off(tried).await;
-            tried += 1;
-        }
+        let key = format!("{FOLDER}{name}");
+        mount::retry_conflicts(|_| settle_one(active, &key)).await?;
     }
     Ok(())
 }

@@ -25,8 +25,6 @@ use crate::{kv::location::Location, permissions::parameter};
 
 /// Maximum number of paths in a response.
 const NAMES_MAX: usize = 100;
-/// Maximum number of conflicts in a row, after which a request leaves the rest to the background.
-const CONFLICTS_MAX: u32 = 24;
 
 /// The stored task of a recovery that must be finished.
 #[derive(Deserialize, Serialize)]
@@ -254,18 +252,17 @@ impl Staged {
 pub(super) async fn finish(memo: &Memo) -> Result<Reply<Output>> {
     let staged = memo.get::<_, Arc<Staged>>(&());
     let staged = staged.ok_or_else(|| Error::internal("no secrets are staged"))?;
-    let (stage, mut conflicts) = (&staged.stage, 0);
+    let stage = &staged.stage;
     let changed = loop {
-        let attempt = async {
+        let attempt = |_| async {
             let transaction = stage.host.begin();
             let state = step(&stage.view(&transaction), &stage.uuid).await?;
             stage.host.commit(transaction, Some(memo)).await.map(|()| state)
         };
-        match attempt.await {
-            Ok(Step::Continues) => conflicts = 0,
+        match mount::retry_conflicts(attempt).await {
+            Ok(Step::Continues) => {}
             Ok(Step::Finished(changed)) => break changed,
             Ok(Step::Dropped) => return Err(disabled()),
-            Err(error) if error.is_conflict() && conflicts < CONFLICTS_MAX => conflicts += 1,
             Err(error) => {
                 let text = "the recovery was interrupted, and the active node finishes it in the \
                             background; check the secrets before you repeat the request";

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use logical::Result;
 
-use crate::active::{ATTEMPTS_MAX, Active, back_off, namespaces::NamespaceState};
+use crate::active::{Active, namespaces::NamespaceState};
 
 impl Active {
     /// Returns the namespaces and paths of the held mounts that this cluster can release.
@@ -38,14 +38,7 @@ impl Active {
             errors.into_iter().find(|it| it.damaged_key().is_none()).map_or(Ok(()), Err)?;
         }
         for (namespace, path) in self.held_mounts() {
-            let mut tried = 0;
-            while let Err(error) = self.release_mount(&namespace, &path).await {
-                if !error.is_conflict() || tried == ATTEMPTS_MAX {
-                    return Err(error);
-                }
-                back_off(tried).await;
-                tried += 1;
-            }
+            mount::retry_conflicts(|_| self.release_mount(&namespace, &path)).await?;
             self.intents.release();
         }
         Ok(())

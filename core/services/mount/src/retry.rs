@@ -1,0 +1,46 @@
+//! Repeats a transaction whose commit conflicts.
+
+use std::time::Duration;
+
+use logical::Result;
+
+/// Maximum number of attempts of a transaction.
+pub const ATTEMPTS_MAX: u32 = 24;
+
+/// Runs `attempt` until it has no conflict, at most [`ATTEMPTS_MAX`] times. Each call must begin a
+/// new transaction. Its argument is the number of earlier attempts.
+pub async fn retry_conflicts<T, F>(mut attempt: impl FnMut(u32) -> F) -> Result<T>
+where
+    F: Future<Output = Result<T>>,
+{
+    let mut retries = Retries::default();
+    loop {
+        let conflict = match attempt(retries.failed).await {
+            Err(error) if error.is_conflict() => error,
+            result => return result,
+        };
+        retries.back_off().await.ok_or(conflict)?;
+    }
+}
+
+/// The limit and the pauses of [`retry_conflicts`], for a caller that works between two attempts.
+#[derive(Debug, Default)]
+pub struct Retries {
+    failed: u32,
+}
+
+impl Retries {
+    /// Counts a failed attempt, and waits for a random time, whose maximum doubles up to 12.8 ms.
+    /// Returns the number of failed attempts, or `None` if no attempt is left.
+    pub async fn back_off(&mut self) -> Option<u32> {
+        let pause_max = Duration::from_micros(50 << self.failed.min(8));
+        self.failed += 1;
+        if self.failed >= ATTEMPTS_MAX {
+            return None;
+        }
+
+        let [jitter] = crypto::random::bytes::<1>();
+        tokio::time::sleep(pause_max * u32::from(jitter) / 255).await;
+        Some(self.failed)
+    }
+}
