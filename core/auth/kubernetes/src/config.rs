@@ -152,7 +152,7 @@ pub(crate) fn pod_files(config: Config) -> Option<Dependency> {
     }
     let (path, settings) = ("config".to_owned(), format!("{needs_certificate} {needs_token}"));
     Some(Dependency::Resource {
-        kind: "file",
+        kind: sdk::ProbeKind::File,
         path,
         settings,
         check: Box::pin(check_files(config)),

@@ -15,7 +15,7 @@ pub(crate) fn directory(config: Config) -> Dependency {
     let settings = (&config.url, config.starttls, config.insecure_tls, certificates, versions);
     let settings = format!("{settings:?}");
     Dependency::Resource {
-        kind: "ldap",
+        kind: sdk::ProbeKind::Ldap,
         path: "config".to_owned(),
         settings,
         check: Box::pin(reach_any(config)),

@@ -1,4 +1,4 @@
-//! A semaphore that shares its permits fairly among tenants.
+//! A semaphore that shares its permits fairly among tenants, and the [`KeyedLimiter`].
 //!
 //! One tenant can use all shared permits. A released permit goes to the waiting namespace that holds
 //! the fewest, and there to the mount that holds the fewest. Equal tenants take turns.
@@ -18,6 +18,9 @@ use std::{
 
 use parking_lot::Mutex;
 
+pub use crate::keyed::{KeyedLimiter, Load, Ticket};
+
+mod keyed;
 #[cfg(test)]
 mod tests;
 
@@ -75,13 +78,18 @@ pub fn polls_need_permits() -> bool {
     POLLS_NEED_PERMITS.get()
 }
 
+/// Hashes a name with a secret seed, so that clients cannot choose names that collide.
+fn hash(name: impl Hash) -> u64 {
+    static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+    HASHER.hash_one(name)
+}
+
 // === impl Tenant ===
 
 impl Tenant {
     /// Returns the tenant with these names.
     pub fn new(namespace: impl Hash, mount: impl Hash) -> Self {
-        static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
-        Self { namespace: HASHER.hash_one(namespace), mount: HASHER.hash_one(mount) }
+        Self { namespace: hash(namespace), mount: hash(mount) }
     }
 
     /// Returns a tenant for the server's own work, all of which counts as one namespace.

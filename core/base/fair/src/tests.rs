@@ -82,3 +82,43 @@ fn interleaving_keeps_the_order_of_each_tenant() {
     interleave(&mut queue, |name| tenant(name));
     assert_eq!(queue, ["a1x", "b1x", "a2", "b1y", "a1y", "a1z"]);
 }
+
+fn poll_ticket(task: Pin<&mut impl Future<Output = Ticket>>) -> Poll<Ticket> {
+    task.poll(&mut Context::from_waker(Waker::noop()))
+}
+
+#[test]
+fn a_lock_waits_for_the_permits_of_its_key_and_is_not_overtaken() {
+    let limiter = KeyedLimiter::new(2);
+    let first = limiter.try_acquire("a").unwrap();
+    let mut lock = Box::pin(limiter.lock("a"));
+    let mut later = Box::pin(limiter.acquire("a"));
+    assert!(poll_ticket(lock.as_mut()).is_pending());
+    assert!(poll_ticket(later.as_mut()).is_pending());
+    assert!(limiter.try_acquire("b").is_some());
+
+    drop(first);
+    let locked = poll_ticket(lock.as_mut());
+    assert!(locked.is_ready() && poll_ticket(later.as_mut()).is_pending());
+
+    drop(locked);
+    assert!(poll_ticket(later.as_mut()).is_ready());
+    assert!(limiter.is_empty());
+}
+
+#[test]
+fn cancelled_and_rejected_work_leaves_no_key_behind() {
+    let limiter = KeyedLimiter::default();
+    let first = limiter.try_acquire("a").unwrap();
+    let mut waiting = Box::pin(limiter.lock("a"));
+    assert!(poll_ticket(waiting.as_mut()).is_pending());
+    assert!(limiter.try_acquire("a").is_none());
+
+    let load = limiter.try_enter("b", |load| load.total < 2).err().unwrap();
+    assert_eq!((load.of_key, load.total), (0, 2));
+
+    drop(first);
+    assert!(limiter.contains("a"));
+    drop(waiting);
+    assert!(limiter.is_empty() && !limiter.contains("a") && !limiter.contains("b"));
+}

@@ -71,7 +71,7 @@ pub use crate::{
         BUILT_IN_DATABASES, DatabaseHost, DatabasePlugin, DatabasePlugins, NewDatabaseUser,
         UserChange,
     },
-    dependency::{Dependency, DependencyCheck},
+    dependency::{Dependency, DependencyCheck, ProbeKind},
     description::{BackendDescription, EndpointDescription, OperationDescription},
     endpoint::{BinaryBody, Compound, EndpointInfo, Implied, TextParser, Writes},
     envelope::Envelope,

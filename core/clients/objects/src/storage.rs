@@ -11,21 +11,18 @@ pub(crate) mod reader;
 mod remote;
 mod unconfirmed;
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Weak},
-    time::Duration,
-};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use fair::{KeyedLimiter, Ticket};
 use object_store::{UpdateVersion, path::Path};
 use parking_lot::Mutex;
 use plugin_api::{
     Capabilities, Check, Entry, Error, ErrorKind, Op, Page, Result, Storage, Version, Write, key,
 };
 use tokio::{
-    sync::{OwnedMutexGuard, RwLock},
+    sync::RwLock,
     task::AbortHandle,
     time::{sleep, timeout_at},
 };
@@ -78,7 +75,7 @@ pub(crate) struct ObjectStorage {
     tags: Mutex<HashMap<Path, UpdateVersion>>,
     unconfirmed: Unconfirmed,
     /// A lock for each object that is being written. A repeated write must not undo another one.
-    writing: Mutex<HashMap<Path, Weak<tokio::sync::Mutex<()>>>>,
+    writing: KeyedLimiter,
     /// Whether the storage is open. Each write holds a read lock.
     is_open: RwLock<bool>,
 }
@@ -116,7 +113,7 @@ impl ObjectStorage {
             renewal: tokio::spawn(lease.clone().keep()).abort_handle(),
             unconfirmed: Unconfirmed::new(send_timeout(ttl)),
             tags: Mutex::default(),
-            writing: Mutex::default(),
+            writing: KeyedLimiter::default(),
             is_open: RwLock::new(true),
             remote,
             names,
@@ -155,15 +152,8 @@ impl ObjectStorage {
     }
 
     /// Waits for the other writes of an object.
-    async fn lock(&self, op: Op, path: &Path) -> Result<OwnedMutexGuard<()>> {
-        let lock = {
-            let mut writing = self.writing.lock();
-            writing.retain(|_, lock| lock.strong_count() > 0);
-            let lock = writing.get(path).and_then(Weak::upgrade).unwrap_or_default();
-            writing.insert(path.clone(), Arc::downgrade(&lock));
-            lock
-        };
-        timeout_at(op.deadline.into(), lock.lock_owned()).await.map_err(|_| {
+    async fn lock(&self, op: Op, path: &Path) -> Result<Ticket> {
+        timeout_at(op.deadline.into(), self.writing.lock(path)).await.map_err(|_| {
             Error::new(ErrorKind::Timeout, "an earlier write of the key has not ended; try again")
         })
     }

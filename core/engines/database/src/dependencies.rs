@@ -43,7 +43,7 @@ pub(crate) async fn of_mount(view: &dyn View, mount: &MountInfo) -> Result<Vec<D
             Box::pin(reach_any(&connection, &hosts)).await
         });
         all.push(Dependency::Resource {
-            kind: if is_mysql { "mysql" } else { "database" },
+            kind: if is_mysql { sdk::ProbeKind::Mysql } else { sdk::ProbeKind::Database },
             path: format!("config/{name}"),
             settings,
             check,

@@ -39,7 +39,7 @@ impl Instance {
     ) -> Result<Self, String> {
         let facts = host.facts().map_err(|error| error.to_string())?;
         launch.check_identity(facts.mount.denies_server_identity)?;
-        let only = shared.mounts.get(mount.uuid.clone()).lock_owned();
+        let only = shared.mounts.lock(&mount.uuid);
         let only = timeout(launch.rights.call_time + 2 * CLEANUP_TIME_MAX, only).await;
         let only = only.map_err(|_| "its earlier instance is still in use")?;
         let link = Link::open(shared, launch, host.clone()).await?;

@@ -14,6 +14,7 @@ use std::{
 use arc_swap::ArcSwap;
 use async_trait::async_trait;
 use config::{Config, ProgramRights, ProgramStanza};
+use fair::KeyedLimiter;
 use logical::{
     Backend, DatabaseHost, DatabasePlugins, Error, MountInfo, PluginHost, PluginId, PluginMount,
     ProcessHost, Program, ProgramKind, Programs, Result,
@@ -53,12 +54,11 @@ pub(crate) struct Shared {
     generation: AtomicU64,
     /// Number of the restarts that clients have asked for, by the name of the plugin.
     restarts: parking_lot::Mutex<HashMap<String, u64>>,
-    processes: WeakMap<(String, Launch), SharedProcess>,
+    processes: parking_lot::Mutex<HashMap<(String, Launch), Weak<SharedProcess>>>,
     /// The lock that the one instance of a mount holds, by the UUID of the mount.
-    pub(crate) mounts: WeakMap<String, Mutex<()>>,
-    permits: Arc<Semaphore>,
-    /// For each group, a value of which each of its processes holds a reference.
-    groups: WeakMap<String, ()>,
+    pub(crate) mounts: KeyedLimiter,
+    /// The running processes, by their group.
+    groups: KeyedLimiter,
     trials: Semaphore,
 }
 
@@ -78,9 +78,6 @@ pub(crate) struct Launch {
     pub(crate) rights: ProgramRights,
     pub(crate) restarts: u64,
 }
-
-/// Values that exist as long as somebody uses them.
-pub(crate) struct WeakMap<K, V>(parking_lot::Mutex<HashMap<K, Weak<V>>>);
 
 // === impl ExternalPlugins ===
 
@@ -176,10 +173,9 @@ impl Default for Shared {
             settings: ArcSwap::default(),
             generation: AtomicU64::default(),
             restarts: parking_lot::Mutex::default(),
-            processes: WeakMap(parking_lot::Mutex::default()),
-            mounts: WeakMap(parking_lot::Mutex::default()),
-            permits: Arc::new(Semaphore::new(PROCESSES_MAX)),
-            groups: WeakMap(parking_lot::Mutex::default()),
+            processes: parking_lot::Mutex::default(),
+            mounts: KeyedLimiter::default(),
+            groups: KeyedLimiter::default(),
             trials: Semaphore::new(TRIALS_MAX),
         }
     }
@@ -242,7 +238,15 @@ impl Shared {
         launch: &Launch,
         host: &Arc<dyn ProcessHost>,
     ) -> Result<(Arc<Process>, Arc<SharedProcess>), String> {
-        let shared = self.processes.get((host.group().to_owned(), launch.clone()));
+        let shared = {
+            let mut all = self.processes.lock();
+            all.retain(|_, process| process.strong_count() > 0);
+            let entry = all.entry((host.group().to_owned(), launch.clone())).or_default();
+            let shared = entry.upgrade().unwrap_or_default();
+            *entry = Arc::downgrade(&shared);
+            shared
+        };
+
         let mut latest = shared.lock().await;
         if let Some(process) = latest.upgrade() {
             process.check_grants().await;
@@ -250,14 +254,12 @@ impl Shared {
         let process = match latest.upgrade().filter(|process| process.takes_mounts()) {
             Some(process) => process,
             None => {
-                let group = self.groups.get(host.group().to_owned());
-                let has_share = Arc::strong_count(&group) <= self.permits.available_permits();
-                let permit =
-                    Arc::clone(&self.permits).try_acquire_owned().ok().filter(|_| has_share);
-                let permit = permit.ok_or(
+                let ticket =
+                    self.groups.try_enter(host.group(), |it| it.of_key < PROCESSES_MAX - it.total);
+                let ticket = ticket.ok().ok_or(
                     "this namespace runs too many plugins; remove some mounts or connections",
                 )?;
-                Arc::new(Process::start(launch, host, (permit, group)).await?)
+                Arc::new(Process::start(launch, host, ticket).await?)
             }
         };
         *latest = Arc::downgrade(&process);
@@ -373,16 +375,5 @@ impl Launch {
             || *has_all_ports
             || ports.contains(&METADATA_PORT)
             || !(folders.is_empty() && variables.is_empty() && self.program.env.is_empty())
-    }
-}
-
-impl<K: Eq + Hash, V: Default> WeakMap<K, V> {
-    /// Returns the value of a key. It is new if nobody has one.
-    pub(crate) fn get(&self, key: K) -> Arc<V> {
-        let mut all = self.0.lock();
-        all.retain(|_, value| value.strong_count() > 0);
-        let value = all.get(&key).and_then(Weak::upgrade).unwrap_or_default();
-        all.insert(key, Arc::downgrade(&value));
-        value
     }
 }

@@ -2,10 +2,8 @@
 //!
 //! A destination is a system that can hang independently of the others, such as one database.
 
-use std::collections::BTreeMap;
-
+use fair::{KeyedLimiter, Load, Ticket};
 use logical::{Code, Error, Result};
-use parking_lot::Mutex;
 
 /// Maximum number of requests that wait for one destination.
 const PER_DESTINATION_MAX: usize = 128;
@@ -19,37 +17,18 @@ const FREE_PER_TAKEN: usize = 4;
 
 /// The number of waiting requests of a mount, by destination.
 #[derive(Default)]
-pub struct Destinations(Mutex<BTreeMap<String, usize>>);
-
-/// A request that counts for its destination until this value is dropped.
-pub struct DestinationPermit<'a> {
-    destinations: &'a Destinations,
-    name: &'a str,
-}
+pub struct Destinations(KeyedLimiter);
 
 impl Destinations {
-    /// Counts a request. Fails with the code `Unavailable` if too many wait for this destination.
-    pub fn admit<'a>(&'a self, name: &'a str) -> Result<DestinationPermit<'a>> {
-        let mut counts = self.0.lock();
-        let taken = counts.get(name).copied().unwrap_or_default();
-        let free = PER_MOUNT_MAX - counts.values().sum::<usize>();
-        if taken >= PER_DESTINATION_MAX || taken * FREE_PER_TAKEN >= free {
-            let text = "too many requests already wait for the service that this request needs; \
-                        check that service, and retry the request later";
-            return Err(Error::new(Code::Unavailable, text));
-        }
-        counts.insert(name.to_owned(), taken + 1);
-        Ok(DestinationPermit { destinations: self, name })
-    }
-}
-
-impl Drop for DestinationPermit<'_> {
-    fn drop(&mut self) {
-        let mut counts = self.destinations.0.lock();
-        match counts.get_mut(self.name) {
-            Some(count @ 2..) => *count -= 1,
-            _ => drop(counts.remove(self.name)),
-        }
+    /// Counts a request until the result is dropped. Fails with the code `Unavailable` if too many
+    /// wait for this destination.
+    pub fn admit(&self, name: &str) -> Result<Ticket> {
+        let has_room = |Load { of_key, total }| {
+            of_key < PER_DESTINATION_MAX && of_key * FREE_PER_TAKEN < PER_MOUNT_MAX - total
+        };
+        let text = "too many requests already wait for the service that this request needs; \
+                    check that service, and retry the request later";
+        self.0.try_enter(name, has_room).map_err(|_| Error::new(Code::Unavailable, text))
     }
 }
 
@@ -67,7 +46,7 @@ mod tests {
             assert_eq!(permits.len(), admitted);
             assert_eq!(destinations.admit("healthy").is_ok(), has_room);
             drop(permits);
-            assert!(destinations.0.lock().is_empty());
+            assert!(destinations.0.is_empty());
         }
     }
 }

@@ -35,12 +35,12 @@ pub mod testing;
 pub mod tools;
 mod twins;
 
-pub use fair::Tenant;
+pub use fair::{KeyedLimiter, Tenant, Ticket};
 pub use logical::{
     Account, Alias, Backend, BackgroundCall, Code, CredentialKind, Data, Dependency, Error, Flag,
     Implied, LeaseCall, LeaseTerms, LiveTokens, LoginAttempt, LoginTerms, MountInfo, Outcome,
-    Parse, PathAuth, RecoveryRules, Result, RotatedCredential, RotationCheck, RotationWarnings,
-    StoredFeature, View, WriteTarget, Writes, budget, comma_separated, read_each,
+    Parse, PathAuth, ProbeKind, RecoveryRules, Result, RotatedCredential, RotationCheck,
+    RotationWarnings, StoredFeature, View, WriteTarget, Writes, budget, comma_separated, read_each,
     record::{keep_unknown, recode},
 };
 pub use patterns::{Placeholder, Scanner, glob};
@@ -50,7 +50,7 @@ pub use crate::{
     backend::backend,
     collection::{Collection, Item, NAME_BYTES_MAX, Record, check_name, decode, encode},
     context::{Context, Renewal},
-    destinations::{DestinationPermit, Destinations},
+    destinations::Destinations,
     engine::{Engine, add_task},
     flags::FlagIndex,
     help::Help,

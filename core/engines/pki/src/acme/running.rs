@@ -1,52 +1,36 @@
 //! The challenges that a mount is verifying, and the limits for their number.
 
-use std::{
-    collections::HashMap,
-    net::{IpAddr, Ipv6Addr},
-};
+use std::net::{IpAddr, Ipv6Addr};
 
-use parking_lot::Mutex;
+use sdk::{KeyedLimiter, Ticket};
 
 /// Maximum number of challenges that a mount verifies at the same time.
 const VALIDATIONS_MAX: usize = 64;
 /// The share of one client. Clients need no token, so one of them must not take all permits.
 const CLIENT_VALIDATIONS_MAX: usize = 16;
 
-/// The client of each running validation, by the token of its authorization.
+/// The running validations.
 #[derive(Default)]
-pub(super) struct Running(Mutex<HashMap<String, IpAddr>>);
-
-/// The right to run one validation, which ends when this is dropped.
-pub(super) struct Permit<'a> {
-    running: &'a Running,
-    token: &'a str,
+pub(super) struct Running {
+    /// By the token of their authorization.
+    tokens: KeyedLimiter,
+    clients: KeyedLimiter,
 }
 
 impl Running {
-    /// Returns a permit, or the reason for which the client must wait.
-    pub(super) fn admit<'a>(
-        &'a self,
-        token: &'a str,
-        address: IpAddr,
-    ) -> Result<Permit<'a>, &'static str> {
-        let (client, mut clients) = (client_of(address), self.0.lock());
-        if clients.contains_key(token) {
-            return Err("a challenge of this authorization is already being verified");
-        }
-        if clients.values().filter(|it| **it == client).count() >= CLIENT_VALIDATIONS_MAX {
-            return Err("too many challenges from your address are being verified");
-        }
-        if clients.len() >= VALIDATIONS_MAX {
-            return Err("too many challenges are being verified");
-        }
-        clients.insert(token.to_owned(), client);
-        Ok(Permit { running: self, token })
-    }
-}
+    /// Returns the tickets that a validation keeps, or the reason for which the client must wait.
+    pub(super) fn admit(&self, token: &str, address: IpAddr) -> Result<[Ticket; 2], &'static str> {
+        let token = self.tokens.try_acquire(token);
+        let token = token.ok_or("a challenge of this authorization is already being verified")?;
 
-impl Drop for Permit<'_> {
-    fn drop(&mut self) {
-        self.running.0.lock().remove(self.token);
+        let client = self.clients.try_enter(client_of(address), |load| {
+            load.of_key < CLIENT_VALIDATIONS_MAX && load.total < VALIDATIONS_MAX
+        });
+        let client = client.map_err(|load| match load.of_key {
+            CLIENT_VALIDATIONS_MAX.. => "too many challenges from your address are being verified",
+            _ => "too many challenges are being verified",
+        })?;
+        Ok([token, client])
     }
 }
 

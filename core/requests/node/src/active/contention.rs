@@ -10,22 +10,17 @@
 //! commit still checks what it has read.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::BTreeMap,
     pin::pin,
-    sync::{
-        Arc, OnceLock,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use barrier::Transaction;
+use fair::{KeyedLimiter, Ticket};
 use logical::{Error, Result};
 use parking_lot::Mutex;
-use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore},
-    time::{Instant, timeout, timeout_at},
-};
+use tokio::time::{Instant, timeout, timeout_at};
 
 /// Time after which an attempt releases its locks, for example while it waits for another system.
 const HOLD_MAX: Duration = Duration::from_secs(2);
@@ -38,22 +33,8 @@ const ATTEMPTS_PER_TURN: u32 = 6;
 const PERMITS: u32 = 1 << 24;
 
 /// Locks of the storage keys that requests hold or wait for. Clones share the locks.
-#[derive(Clone, Default)]
-pub(crate) struct Contention(Arc<Locks>);
-
-#[derive(Default)]
-struct Locks {
-    /// The lock of each key, and the number of its tickets.
-    by_key: Mutex<HashMap<String, (Arc<Semaphore>, usize)>>,
-    /// Whether `by_key` has an entry. Most requests read only this flag.
-    is_used: AtomicBool,
-}
-
-/// A place in the queue of a key. The lock is removed with its last ticket.
-struct Ticket {
-    locks: Arc<Locks>,
-    key: String,
-}
+#[derive(Clone)]
+pub(crate) struct Contention(KeyedLimiter);
 
 /// The locks of one request. It allocates nothing before the first conflict.
 #[derive(Default)]
@@ -67,40 +48,20 @@ struct TurnState {
     noted: Keys,
     /// The keys of the current turn. They stay after [`HOLD_MAX`], so that a slow attempt commits.
     granted: Keys,
-    held: Vec<(OwnedSemaphorePermit, Ticket)>,
+    held: Vec<Ticket>,
     deadline: Instant,
 }
 
-impl Contention {
-    /// Waits for the lock of a key, in the order of arrival.
-    async fn lock(&self, key: &str, is_exclusive: bool) -> Result<(OwnedSemaphorePermit, Ticket)> {
-        let lock = {
-            let mut by_key = self.0.by_key.lock();
-            let new = || (Arc::new(Semaphore::new(PERMITS as usize)), 0);
-            let (lock, tickets) = by_key.entry(key.to_owned()).or_insert_with(new);
-            *tickets += 1;
-            self.0.is_used.store(true, Ordering::Relaxed);
-            Arc::clone(lock)
-        };
-        let ticket = Ticket { locks: Arc::clone(&self.0), key: key.to_owned() };
-        let permit = lock.acquire_many_owned(if is_exclusive { PERMITS } else { 1 }).await;
-        Ok((permit.map_err(Error::internal)?, ticket))
-    }
-
-    /// Reports whether any request holds a lock or waits for one.
-    pub(crate) fn is_used(&self) -> bool {
-        self.0.is_used.load(Ordering::Relaxed)
+impl Default for Contention {
+    fn default() -> Self {
+        Self(KeyedLimiter::new(PERMITS))
     }
 }
 
-impl Drop for Ticket {
-    fn drop(&mut self) {
-        let mut by_key = self.locks.by_key.lock();
-        match by_key.get_mut(&self.key) {
-            Some((_, tickets)) if *tickets > 1 => *tickets -= 1,
-            _ => drop(by_key.remove(&self.key)),
-        }
-        self.locks.is_used.store(!by_key.is_empty(), Ordering::Relaxed);
+impl Contention {
+    /// Reports whether any request holds a lock or waits for one.
+    pub(crate) fn is_used(&self) -> bool {
+        !self.0.is_empty()
     }
 }
 
@@ -158,7 +119,7 @@ impl Turn {
         let (state, mut overtakes) = (self.0.get().map(|state| state.lock()), false);
         transaction.visit_reads(|key, is_replaced| {
             let is_own = state.as_ref().is_some_and(|it| it.granted.get(key) == Some(&true));
-            overtakes |= is_replaced && !is_own && contention.0.by_key.lock().contains_key(key);
+            overtakes |= is_replaced && !is_own && contention.0.contains(key);
         });
         overtakes
     }
@@ -174,11 +135,15 @@ impl Turn {
         keys.retain(|_, is_exclusive| *is_exclusive || includes_reads);
         let mut held = Vec::new();
         for (key, is_exclusive) in &keys {
-            let Ok(locked) = timeout_at(deadline, contention.lock(key, *is_exclusive)).await else {
+            let locked = match is_exclusive {
+                true => timeout_at(deadline, contention.0.lock(key)).await,
+                false => timeout_at(deadline, contention.0.acquire(key)).await,
+            };
+            let Ok(ticket) = locked else {
                 let why = "too many concurrent requests change the same record; retry the request";
                 return Err(Error::unavailable(why, "the queue of a storage key is too long"));
             };
-            held.push(locked?);
+            held.push(ticket);
         }
         let mut state = self.state().lock();
         state.granted = keys;

@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use access::REVOKE_INTENTS;
 use backoff::Backoff;
 use barrier::Transaction;
+use fair::KeyedLimiter;
 use logical::{INTENTS, NAMESPACES, Namespace};
 use mount::PURGE_INTENTS;
 use parking_lot::Mutex;
@@ -46,17 +47,11 @@ pub(crate) struct IntentQueue {
     changed: Notify,
     /// Storage keys of the intents that wait for the end of the hold.
     held: Mutex<BTreeSet<String>>,
-    /// Storage keys of the intents that background tasks carry out at present.
-    running: Mutex<BTreeSet<String>>,
-    ended: Notify,
+    /// A task locks the storage key of an intent while it carries the intent out. Otherwise a slow
+    /// creation could end after the deletion that has replaced it.
+    pub(crate) running: KeyedLimiter,
     /// Time at which backends repeat the background work that an earlier activation has left.
     second_round: Instant,
-}
-
-/// Lock on an intent. No other task does its background work until this value is dropped.
-pub(crate) struct IntentGuard<'q> {
-    queue: &'q IntentQueue,
-    key: String,
 }
 
 /// Returns the storage keys that a transaction writes below these folders of any namespace.
@@ -67,8 +62,6 @@ pub(crate) fn written_intents(transaction: &Transaction, folders: &[&str]) -> Ve
     keys
 }
 
-// === impl IntentQueue ===
-
 impl IntentQueue {
     /// Creates the queue of background work for a node that becomes active or reloads its state.
     pub(crate) fn new() -> Self {
@@ -76,8 +69,7 @@ impl IntentQueue {
             open: Mutex::default(),
             changed: Notify::new(),
             held: Mutex::default(),
-            running: Mutex::default(),
-            ended: Notify::new(),
+            running: KeyedLimiter::default(),
             second_round: Instant::now() + LATE_CALL_TIME,
         }
     }
@@ -165,27 +157,5 @@ impl IntentQueue {
             Some(at) => drop(timeout_at(at, self.changed.notified()).await),
             None => self.changed.notified().await,
         }
-    }
-
-    /// Waits until no other task carries out the intent's background work, and locks the intent.
-    /// Otherwise a slow creation could end after the deletion that has replaced it.
-    pub(crate) async fn lock(&self, key: &str) -> IntentGuard<'_> {
-        loop {
-            // Created before the check, so that no end is missed.
-            let ended = self.ended.notified();
-            if self.running.lock().insert(key.to_owned()) {
-                return IntentGuard { queue: self, key: key.to_owned() };
-            }
-            ended.await;
-        }
-    }
-}
-
-// === impl IntentGuard ===
-
-impl Drop for IntentGuard<'_> {
-    fn drop(&mut self) {
-        self.queue.running.lock().remove(&self.key);
-        self.queue.ended.notify_waiters();
     }
 }

@@ -94,8 +94,8 @@ impl Active {
 
         // A plugin may have changed a password, and must still be able to store it.
         let is_busy = || match replaced {
-            Replaced::All => self.detached.has_any(),
-            Replaced::Mount(uuid) => self.detached.has_any_of(uuid),
+            Replaced::All => !self.detached.running.is_empty(),
+            Replaced::Mount(uuid) => self.detached.running.contains(uuid),
             Replaced::Secrets { .. } | Replaced::Policy { .. } => false,
         };
         let idle = timeout(PLUGIN_WAIT_MAX, async {

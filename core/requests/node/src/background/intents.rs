@@ -177,7 +177,7 @@ pub(crate) async fn run(
     work: Work<'_>,
 ) -> Result<()> {
     let locked = async {
-        let _guard = active.intents.lock(key).await;
+        let _guard = active.intents.running.lock(key).await;
         work.run(active, namespace, active.clock.now()).await
     };
     run_in_time(active, locked).await

@@ -35,7 +35,7 @@ pub(super) async fn run(
         if active.intents.hold_if(&open.key, || active.hold().holds(mount)) {
             return Ok(false);
         }
-        if active.detached.has_any_of(&mount.record.uuid) {
+        if active.detached.running.contains(&mount.record.uuid) {
             active.intents.retry(open.clone());
             return Ok(false);
         }

@@ -291,7 +291,7 @@ pub(crate) async fn is_needed(
     let Some(prefix) = view.get(key).await? else { return Ok(false) };
     let prefix = String::from_utf8_lossy(&prefix);
     let Some(mount) = namespace.mounts.removed(view, &prefix).await? else { return Ok(false) };
-    if active.detached.has_any_of(&mount.record.uuid) {
+    if active.detached.running.contains(&mount.record.uuid) {
         return Ok(true);
     }
     // Leases are checked first, because the revocation of a lease may create an intent.
