@@ -2,6 +2,10 @@
 
 use std::fmt;
 
+/// Start of the message of [`Error::missing_tables`]. It is part of the contract, because the C and
+/// WIT interfaces have no error kind for this case.
+const MISSING_TABLES: &str = "tables are missing";
+
 /// The result of a call to a provider.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
@@ -105,6 +109,18 @@ impl Error {
     /// Returns the error of a call that the provider does not support.
     pub fn unsupported(call: &str) -> Self {
         Self::new(ErrorKind::Unsupported, format!("{call} is not supported by this provider"))
+    }
+
+    /// Returns the error of an `open` that `skip_create_table` keeps from creating its tables.
+    pub fn missing_tables(database: &str, remedy: &str) -> Self {
+        let message =
+            format!("{MISSING_TABLES} in {database}, and \"skip_create_table\" is set; {remedy}");
+        Self::new(ErrorKind::ConfigInvalid, message)
+    }
+
+    /// Reports whether this error is [`missing_tables`](Self::missing_tables), also from a plugin file.
+    pub fn is_missing_tables(&self) -> bool {
+        self.message.starts_with(MISSING_TABLES)
     }
 
     /// Marks the error of a write that may have taken effect, or of a seal whose service responded.

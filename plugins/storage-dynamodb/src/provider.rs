@@ -49,7 +49,7 @@ impl Provider for DynamodbProvider {
         let creates = settings.take_bool("skip_create_table")? != Some(true);
         settings.set("skip_create_table", "true");
         match self.open(settings).await {
-            Err(error) if creates && error.message.starts_with(crate::table::NO_TABLES) => {
+            Err(error) if creates && error.is_missing_tables() => {
                 Ok(Existing::NoTables(CAPABILITIES))
             }
             opened => opened.map(Existing::Open),

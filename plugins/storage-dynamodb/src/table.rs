@@ -15,9 +15,6 @@ use crate::{
     writer::verify,
 };
 
-/// First words of the error for tables that `skip_create_table` leaves missing.
-pub(crate) const NO_TABLES: &str = "tables are missing";
-
 /// Time limit of one request.
 const REQUEST_TIME: Duration = Duration::from_secs(15);
 /// Time for which `open` waits until DynamoDB has created the table.
@@ -89,11 +86,10 @@ async fn describe_when_ready(client: &Client, config: &Config) -> Result<Value> 
                 continue;
             }
             Err(_) => {
-                return Err(invalid(format!(
-                    "{NO_TABLES} in DynamoDB, and \"skip_create_table\" is set; create the \
-                     table {name} in the region {} with {KEY_ADVICE}",
-                    config.region
-                )));
+                let region = &config.region;
+                let remedy =
+                    format!("create the table {name} in the region {region} with {KEY_ADVICE}");
+                return Err(Error::missing_tables("DynamoDB", &remedy));
             }
         }
         sleep(POLL_INTERVAL).await;

@@ -10,9 +10,6 @@ use crate::{
     sql::take_text,
 };
 
-/// First words of the error for tables that `skip_create_table` leaves missing.
-pub(crate) const NO_TABLES: &str = "tables are missing";
-
 /// A column: its name, its type as `SHOW COLUMNS` prints it, and the rest of its definition.
 type Column = (&'static str, &'static str, &'static str);
 
@@ -73,10 +70,8 @@ impl Job for Schema {
         let tables = missing.join(";\n");
         let script = format!("CREATE DATABASE IF NOT EXISTS {};\n{tables}", self.database);
         if !self.creates_tables {
-            return Err(invalid(format!(
-                "{NO_TABLES} in the database, and \"skip_create_table\" is set; create them \
-                 with these statements:\n{script};"
-            )));
+            let remedy = format!("create them with these statements:\n{script};");
+            return Err(Error::missing_tables("the database", &remedy));
         }
         tracing::info!("creating the tables in the MySQL database");
         // A user may have the privilege to create the tables, but not their database.

@@ -14,9 +14,6 @@ use crate::{
     query::{Query, Tables},
 };
 
-/// First words of the error for tables that `skip_create_table` leaves missing.
-pub(crate) const NO_TABLES: &str = "tables are missing";
-
 /// Maximum time for looking at the PostgreSQL tables.
 const INSPECT_TIME: Duration = Duration::from_secs(30);
 /// Default name of the table of entries in Vault, quoted for SQL.
@@ -51,10 +48,8 @@ pub(crate) async fn open(connection: &Connection, config: &Config) -> Result<Sch
     if !missing.is_empty() {
         let script = script(&found, config, &missing);
         if !config.creates_tables {
-            return Err(invalid(format!(
-                "{NO_TABLES} in the database, and \"skip_create_table\" is set; create them \
-                 with these statements:\n{script}"
-            )));
+            let remedy = format!("create them with these statements:\n{script}");
+            return Err(Error::missing_tables("the database", &remedy));
         }
         tracing::info!("creating the tables in the PostgreSQL database");
         change(connection, &config.tables, &missing).await.map_err(|error| {

@@ -8,7 +8,7 @@ use plugin_api::Secret;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, value::RawValue};
 
-use crate::{Auth, Code, Data, Error, Login, Result, Wrap};
+use crate::{Auth, Code, Data, Error, Login, Reason, Result, Wrap};
 
 /// Separates the values of a header that is sent several times. No valid value contains it.
 pub const HEADER_SEPARATOR: &str = "\0";
@@ -95,8 +95,23 @@ pub struct Response {
 pub struct Refusal {
     /// Error code that determines the HTTP status.
     pub code: Code,
+    /// Meaning of the text, for programs that react to this error.
+    pub reason: Reason,
     /// Error text for the client.
     pub text: String,
+}
+
+impl Refusal {
+    /// Creates a refusal with this text for the client.
+    pub fn new(code: Code, text: impl Into<String>) -> Self {
+        Self { code, reason: Reason::Other, text: text.into() }
+    }
+}
+
+impl From<Refusal> for Error {
+    fn from(refusal: Refusal) -> Self {
+        Self::new(refusal.code, refusal.text).with_reason(refusal.reason)
+    }
 }
 
 /// A change of the node's state that a request asks for.

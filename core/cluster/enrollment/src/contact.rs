@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
-use client::{ApiRequest, Client, ClientSettings, Reply};
-use peering::{ADMIT, OTHER_CLUSTER, STALE_CHALLENGE, Ticket};
+use client::{ApiRequest, Client, ClientSettings, Reason, Reply};
+use peering::{ADMIT, Ticket};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
@@ -87,12 +87,12 @@ pub(crate) fn classify(address: &str, error: &client::Error) -> Failure {
     match (error, error.status().map(|status| status.as_u16())) {
         (client::Error::Transport { reason, .. }, _) => Failure::Temporary(at(reason)),
         (_, None) => Failure::Foreign(at(&error.to_string())),
-        (_, Some(400)) if text == OTHER_CLUSTER => {
+        (_, Some(400)) if error.reason() == Reason::OtherCluster => {
             Failure::Foreign(format!("{address} belongs to another cluster"))
         }
-        (_, Some(400)) if text == STALE_CHALLENGE => Failure::Temporary(at(&text)),
+        (_, Some(400)) if error.reason() == Reason::StaleChallenge => Failure::Temporary(at(&text)),
         (_, Some(400)) if !text.is_empty() => Failure::Refused(text),
-        (_, Some(503)) if text == "Vault is sealed" => {
+        (_, Some(503)) if error.reason() == Reason::Sealed => {
             Failure::Temporary(format!("{address} is sealed or not initialized"))
         }
         (_, Some(status @ (408 | 409 | 429 | 500..))) => {

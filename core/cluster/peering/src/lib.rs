@@ -25,8 +25,8 @@ pub use crate::{
         NewNode, OWN_AUTHORITY, Provider, SharedSettings, check_host_port, check_node_id, check_url,
     },
     messages::{
-        ADMIT, CHALLENGE, CHECK_IN, CheckIn, ENROLL, EnrollRequest, EnrollResponse, OTHER_CLUSTER,
-        STALE_CHALLENGE, SealChallenge, StorageMember,
+        ADMIT, CHALLENGE, CHECK_IN, CheckIn, ENROLL, EnrollRequest, EnrollResponse, SealChallenge,
+        StorageMember,
     },
     ticket::{Envelope, SharedKey, Ticket},
 };

@@ -14,11 +14,6 @@ pub const CHECK_IN: &str = "sys/peers/check-in";
 /// Path that takes a [`StorageMember`] and returns an empty message.
 pub const ADMIT: &str = "sys/peers/admit";
 
-/// Error text after which a node tries its other addresses.
-pub const OTHER_CLUSTER: &str = "this address belongs to another cluster";
-/// Error text after which a node asks for a new challenge.
-pub const STALE_CHALLENGE: &str = "the challenge is no longer valid; request a new one";
-
 /// A secret that only a machine with the cluster's KMS key can read.
 #[derive(Deserialize, JsonSchema, Serialize)]
 pub struct SealChallenge {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use logical::Caller;
+use logical::{Caller, Reason};
 use sdk::{Error, Result};
 
 use crate::{
@@ -55,7 +55,8 @@ pub(crate) fn extensions(
         check_options("extensions", requested)?;
         return match unlisted(requested, &role.allowed_extensions) {
             Some(names) if role.allowed_extensions != "*" => {
-                Err(Error::invalid(format!("extensions [{names}] are not on allowed list")))
+                Err(Error::invalid(format!("extensions [{names}] are not on allowed list"))
+                    .with_reason(Reason::ExtensionsNotAllowed))
             }
             _ => Ok(requested.clone()),
         };

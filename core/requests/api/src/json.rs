@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 
 use config::RequestLimits;
-use logical::{Data, Error};
+use logical::{Data, Error, Reason};
 use serde_json::Value;
 
 use crate::{memory::Reservation, run::offload};
@@ -74,7 +74,7 @@ pub(crate) fn with_likely_cause(error: Error, body: &[u8]) -> Error {
     };
 
     let remedy = "save valid JSON in a UTF-8 file and send that file, as in curl --data \"@FILE\"";
-    Error::new(error.code, format!("{}; {cause}; {remedy}", error.public))
+    Error { public: format!("{error}; {cause}; {remedy}").into(), ..error }
 }
 
 fn parse(
@@ -121,7 +121,7 @@ pub(crate) const fn type_name(value: &Value) -> &'static str {
 
 /// Returns the error for a body that cannot be decoded.
 pub(crate) fn undecodable(why: impl std::fmt::Display) -> Error {
-    Error::invalid(format!("failed to decode JSON input: {why}"))
+    Error::invalid(format!("failed to decode JSON input: {why}")).with_reason(Reason::InvalidJson)
 }
 
 #[cfg(test)]

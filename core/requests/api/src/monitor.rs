@@ -50,7 +50,7 @@ impl Router {
         let query = head.query()?;
         let query = LogQuery::parse(query.first("log_level"), query.first("log_format"))?;
         let period = self.node.unsealed_period();
-        let period = period.ok_or_else(|| Error::new(Code::Sealed, "Vault is sealed"))?;
+        let period = period.ok_or_else(Error::sealed)?;
         let lines = self.node.log()?.follow(query);
         tracing::info!(address = %head.peer.address, level = %query.level, "a client follows the log");
         let mut timer = interval(SEAL_CHECK_PERIOD);

@@ -24,6 +24,7 @@ use crate::{
 
 /// Header that carries [`HttpResponse::is_repeatable`] to the node that has forwarded the request.
 pub(crate) const REPEATABLE: HeaderName = HeaderName::from_static("x-strongroom-repeatable");
+const ERROR_CODE: HeaderName = HeaderName::from_static(logical::ERROR_HEADER);
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 const HTML: HeaderValue = HeaderValue::from_static("text/html; charset=utf-8");
@@ -159,6 +160,10 @@ impl HttpResponse {
 impl From<Error> for HttpResponse {
     fn from(mut error: Error) -> Self {
         let mut response = Self::json(status(error.code), errors(&error.public));
+        // The code `other` is sent too, because clients match the text of an error without a code.
+        if !error.public.is_empty() {
+            response.headers.push((ERROR_CODE, HeaderValue::from_static(error.reason.name())));
+        }
         if is_retryable(error.code) {
             response.headers.push((RETRY_AFTER, HeaderValue::from_static("1")));
         }

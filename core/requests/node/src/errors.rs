@@ -31,7 +31,7 @@ pub(crate) fn explain_damage(error: Error) -> Error {
 
 /// Returns the error of a request that needs an unsealed node.
 pub(crate) fn sealed() -> Error {
-    Error::new(Code::Sealed, "Vault is sealed")
+    Error::sealed()
 }
 
 /// Returns the error of a node that was removed from its cluster.

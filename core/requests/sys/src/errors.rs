@@ -1,6 +1,6 @@
 //! Conversion of errors of the seal into errors for clients.
 
-use logical::{Code, Error};
+use logical::{Code, Error, Reason};
 
 /// Converts an error of the seal into one that clients can read.
 pub fn seal_error(error: seal::Error) -> Error {
@@ -19,6 +19,7 @@ pub fn seal_error(error: seal::Error) -> Error {
         seal::Error::Storage(_) => {
             Error::io("the storage backend cannot read or write the keys", error)
         }
+        seal::Error::InvalidKey => Error::invalid(public).with_reason(Reason::WrongUnsealKeys),
         seal::Error::Crypto(_) => Error::internal(error),
         _ => Error::invalid(public),
     }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use logical::{Call, View, budget};
+use logical::{Call, Reason, View, budget};
 use mount::{Mount, MountClass};
 use policy::Acl;
 use sdk::{
@@ -160,7 +160,8 @@ async fn mount(sys: &Services, cx: Context<'_>, input: ApiPath) -> Result<Reply<
                 "preflight capability check returned 403, please ensure client's policies grant \
                  access to path \"{path}/\""
             ),
-        ));
+        )
+        .with_reason(Reason::MountNotVisible));
     };
     let details = mount_info::details(sys, cx.view, &mount).await?;
     Reply::new(&FoundMount { path: found, details })

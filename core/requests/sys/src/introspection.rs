@@ -86,7 +86,7 @@ async fn router(
         "uuid" => (|mount| &mount.record.uuid, false),
         "accessor" => (|mount| &mount.record.accessor, false),
         "storage" => (storage_prefix, true),
-        _ => return Err(Error::listed(Code::UnsupportedPath, "unsupported path")),
+        _ => return Err(Error::unsupported_path()),
     };
     let mut mounts = sys.mounts()?.routes().all().to_vec();
     budget::spend(mounts.len()).await;

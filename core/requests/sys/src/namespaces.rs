@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use logical::{Namespace, Operation, PeekView};
+use logical::{Namespace, Operation, PeekView, Reason};
 use mount::MountTable;
 use sdk::{Code, Context, Data, Error, Flag, JsonSchema, Paging, Reply, Result, Routes, View};
 use serde::{Deserialize, Serialize};
@@ -94,7 +94,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
 
 /// Returns the error for a namespace that does not exist.
 pub fn not_found() -> Error {
-    Error::new(Code::NotFound, "namespace not found")
+    Error::new(Code::NotFound, "namespace not found").with_reason(Reason::NamespaceNotFound)
 }
 
 /// Returns the namespace with which a path begins, its mounts, and the rest of the path. This is

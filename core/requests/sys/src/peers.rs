@@ -13,7 +13,8 @@ mod nodes;
 use std::collections::BTreeSet;
 
 use async_trait::async_trait;
-use peering::{ADDRESSES_MAX, Envelope, OTHER_CLUSTER, SharedKey, StorageMember};
+use logical::Reason;
+use peering::{ADDRESSES_MAX, Envelope, SharedKey, StorageMember};
 use sdk::{Error, JsonSchema, Reply, Result, Routes, View};
 use serde::Serialize;
 
@@ -89,7 +90,11 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
 /// Describes the cluster, and checks that a node's request is meant for it.
 async fn addressed_cluster(sys: &Services, request: &Envelope) -> Result<ClusterState> {
     let cluster = sys.control.peers()?.cluster().await?;
-    if request.cluster_id == cluster.id { Ok(cluster) } else { Err(Error::invalid(OTHER_CLUSTER)) }
+    if request.cluster_id != cluster.id {
+        let text = "this address belongs to another cluster";
+        return Err(Error::invalid(text).with_reason(Reason::OtherCluster));
+    }
+    Ok(cluster)
 }
 
 fn respond(

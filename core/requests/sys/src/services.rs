@@ -74,6 +74,6 @@ impl Services {
 
     /// Returns the mount table, or an error if the node is being sealed.
     pub(crate) fn mounts(&self) -> Result<Arc<MountTable>> {
-        self.mounts.upgrade().ok_or_else(|| Error::new(Code::Sealed, "Vault is sealed"))
+        self.mounts.upgrade().ok_or_else(Error::sealed)
     }
 }

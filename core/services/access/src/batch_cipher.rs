@@ -100,7 +100,7 @@ impl BatchCipher for NamespaceCipher {
 
 fn translate(error: barrier::Error) -> logical::Error {
     match error {
-        barrier::Error::Sealed => logical::Error::new(logical::Code::Sealed, "Vault is sealed"),
+        barrier::Error::Sealed => logical::Error::sealed(),
         other => logical::Error::internal(other),
     }
 }

@@ -1,7 +1,7 @@
 //! Errors of tokens, leases, policies and response wrapping. The texts are those of Vault, because
 //! clients compare them.
 
-use logical::{Code, TokenType};
+use logical::{Code, Reason, TokenType};
 
 /// Result of an operation on tokens, leases, policies or wrapped responses.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -40,6 +40,9 @@ pub enum Error {
     /// Batch tokens do not support this operation.
     #[error("batch tokens cannot {0}")]
     Batch(&'static str),
+    /// The token to revoke is a batch token.
+    #[error("batch tokens cannot be revoked")]
+    BatchNotRevocable,
     /// Batch tokens do not support this parameter.
     #[error("batch tokens cannot have \"{0}\" set")]
     BatchSet(&'static str),
@@ -170,16 +173,22 @@ impl Error {
 
 impl From<Error> for logical::Error {
     fn from(error: Error) -> Self {
+        let invalid = |reason| Self::invalid(error.to_string()).with_reason(reason);
         match error {
             Error::Corrupt { .. } => Self::internal(error),
-            Error::NoToken | Error::BadToken | Error::WrappingEmpty => {
+            Error::NoToken => Self::no_token(),
+            Error::BadToken | Error::WrappingEmpty => {
                 Self::new(Code::PermissionDenied, error.to_string())
             }
             // Clients expect these two errors as a list.
             Error::AccessorMissing | Error::AccessorInvalid => {
                 Self::listed(Code::InvalidRequest, error)
             }
-            other => Self::invalid(other.to_string()),
+            Error::BatchNotRevocable => invalid(Reason::BatchTokenNotRevocable),
+            Error::PolicyText(_) => invalid(Reason::InvalidPolicy),
+            Error::CasRequired => invalid(Reason::CasRequired),
+            Error::CasMismatch | Error::CasExists => invalid(Reason::CasMismatch),
+            _ => invalid(Reason::Other),
         }
     }
 }

@@ -137,7 +137,7 @@ pub fn translate(error: barrier::Error) -> Error {
         barrier::Error::Deposed | barrier::Error::StreamEnded | barrier::Error::ReadOnly => {
             Error::unavailable(public, error)
         }
-        barrier::Error::Sealed => with_source(Error::new(Code::Sealed, "Vault is sealed"), error),
+        barrier::Error::Sealed => with_source(Error::sealed(), error),
         barrier::Error::Reserved(_) | barrier::Error::Replicated(_) => {
             with_source(Error::invalid(public), error)
         }

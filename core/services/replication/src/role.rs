@@ -184,7 +184,7 @@ impl Role {
     pub async fn read(transaction: &Transaction, kind: Kind) -> Result<Self> {
         let key = key(kind);
         let stored = transaction.get(key).await.map_err(|cause| match cause {
-            barrier::Error::Sealed => Error::new(logical::Code::Sealed, "Vault is sealed"),
+            barrier::Error::Sealed => Error::sealed(),
             cause if cause.is_damage() => Error::damaged(key, cause),
             cause => Error::unavailable("cannot read the replication role; try again", cause),
         })?;

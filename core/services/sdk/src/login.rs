@@ -60,12 +60,13 @@ pub struct Accepted<S> {
 impl<S: Record> Verdict<S> {
     /// Refuses a login.
     pub fn refused(code: Code, text: impl Into<String>) -> Self {
-        Self::Refused(Refusal { code, text: text.into() })
+        Self::Refused(Refusal::new(code, text))
     }
 
     /// Refuses a login without a reason, for a user who is locked out or in the wrong network.
     pub fn denied() -> Self {
-        Self::refused(Code::PermissionDenied, "permission denied")
+        let Error { code, reason, public, .. } = Error::no_token();
+        Self::Refused(Refusal { code, reason, text: public.into_owned() })
     }
 
     fn into_response(self) -> Result<Response> {

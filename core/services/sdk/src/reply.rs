@@ -121,7 +121,7 @@ impl<T> Reply<T> {
     /// Creates a reply that commits the writes of the handler, and then gives the client an error.
     /// An ordinary error discards the writes.
     pub fn refused(code: Code, text: impl Into<String>) -> Self {
-        let refusal = Some(Box::new(Refusal { code, text: text.into() }));
+        let refusal = Some(Box::new(Refusal::new(code, text)));
         Self::untyped(Response { refusal, ..Response::none() })
     }
 

@@ -151,7 +151,7 @@ async fn run<T: Send + 'static>(
 }
 
 /// A result that each attempt of a request gets. Only the first attempt gets the cause of an error.
-type Remembered<T> = Result<Arc<T>, (Code, Cow<'static, str>)>;
+type Remembered<T> = Result<Arc<T>, Arc<Error>>;
 
 /// Returns the result that `memo` has for `key`, or else awaits `work` and keeps its result.
 pub(crate) async fn remember<K, T>(
@@ -164,14 +164,14 @@ where
     T: Send + Sync + 'static,
 {
     if let Some(known) = memo.get::<K, Remembered<T>>(&key) {
-        return known.map_err(|(code, text)| Error::new(code, text));
+        return known.map_err(|error| error.without_cause());
     }
     let result = work.await.map(Arc::new);
     match &result {
         Ok(value) => memo.insert::<K, Remembered<T>>(key, Ok(Arc::clone(value))),
         // A conflict comes from a read of the storage, which the next attempt must repeat.
         Err(error) if error.is_conflict() => {}
-        Err(error) => memo.insert::<K, Remembered<T>>(key, Err((error.code, error.public.clone()))),
+        Err(error) => memo.insert::<K, Remembered<T>>(key, Err(Arc::new(error.without_cause()))),
     }
     result
 }

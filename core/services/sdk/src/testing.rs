@@ -106,7 +106,7 @@ impl Kit {
         assert!(!has_lease || writes == Writes::Local, "{path} has a lease: declare Writes::Local");
         self.handled.insert((path.to_owned(), request.operation));
         match response.refusal {
-            Some(refusal) => Err(logical::Error::new(refusal.code, refusal.text)),
+            Some(refusal) => Err((*refusal).into()),
             None => Ok(response),
         }
     }

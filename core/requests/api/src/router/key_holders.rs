@@ -4,7 +4,7 @@
 //! token that the policies allow, as Vault 2 does. The node checks the token.
 
 use http::header::AUTHORIZATION;
-use logical::{Code, Error, Flag};
+use logical::{Code, Error, Flag, Reason};
 use node::has_flag;
 
 use super::Router;
@@ -37,7 +37,8 @@ impl Router {
         let needs_token = (self.settings.disable_rekey && has_flag(path, Flag::Rekey))
             || (self.settings.disable_generate_root && has_flag(path, Flag::GenerateRoot));
         needs_token.then(|| match path.starts_with("sys/rekey-recovery-key/") {
-            true => Error::new(Code::UnsupportedPath, "unsupported path"),
+            true => Error::new(Code::UnsupportedPath, "unsupported path")
+                .with_reason(Reason::UnsupportedPath),
             false => Error::new(Code::UnsupportedOperation, "unsupported operation"),
         })
     }

@@ -60,6 +60,9 @@ pub(crate) struct PrimaryAnswer {
     /// Number of a commit of the primary that follows all writes of the call.
     pub(crate) number: u64,
     pub(crate) result: Result<SentResponse, (Code, String)>,
+    /// Code of the error's reason. Releases up to 0.3.0 neither send nor read this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) reason: Option<String>,
 }
 
 /// The members of a [`Response`] that the handler of a shared write may set.

@@ -6,7 +6,7 @@
 
 use access::RemoteCaller;
 use identity::Change;
-use logical::{Code, Error, Flag, LoginRecord, Memo, Request, Response, Result, Writes};
+use logical::{Code, Error, Flag, LoginRecord, Memo, Reason, Request, Response, Result, Writes};
 use replication::link::CallError;
 
 use crate::{
@@ -278,6 +278,9 @@ async fn call(active: &Active, message: &PrimaryCall) -> Result<(Response, bool)
             let text = format!("the primary cannot take the request now; retry it: {text}");
             Err(Error::new(Code::Unavailable, text))
         }
-        Err((code, text)) => Err(Error::new(code, text)),
+        Err((code, text)) => {
+            let reason = Reason::of_message(answer.reason.as_deref(), &text);
+            Err(Error::new(code, text).with_reason(reason))
+        }
     }
 }

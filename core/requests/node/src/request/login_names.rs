@@ -23,7 +23,7 @@ pub(super) async fn settle(
 
     for name in &login.unbound_names {
         if restricts(request, view, name).await? {
-            return Ok(Some(Refusal { code: Code::PermissionDenied, text: name.refusal.clone() }));
+            return Ok(Some(Refusal::new(Code::PermissionDenied, &name.refusal)));
         }
     }
     Ok(None)

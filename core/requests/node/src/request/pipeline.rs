@@ -14,7 +14,7 @@ use access::{Use, namespace_of_token};
 use audit::{AuditedResult, Effect, Trail};
 use barrier::Transaction;
 use logical::{
-    Code, Error, Memo, Operation, Request, Response, Result, View, WriteTarget, budget,
+    Code, Error, Memo, Operation, Reason, Request, Response, Result, View, WriteTarget, budget,
     client_left, has_client_left, unless_abandoned,
 };
 use policy::{AccessRequest, Decision, PathAuth, Verbatim};
@@ -231,7 +231,7 @@ pub(super) fn for_client<R: BorrowMut<Response>>(decided: &Decided<'_>, mut owne
     if let Decided::Allowed(allowed) = decided {
         headers::filter_response(&allowed.target.mount, response);
     }
-    response.refusal.take().map_or(Ok(owner), |it| Err(Error::new(it.code, it.text)))
+    response.refusal.take().map_or(Ok(owner), |it| Err((*it).into()))
 }
 
 /// Turns two kinds of results into a conflict if data that the handler read has changed in the
@@ -356,7 +356,10 @@ pub(super) async fn authorize<'r>(
         None => {
             let path = &identified.routed.request.path;
             let text = format!("no handler for route \"{path}\". route entry not found.");
-            refuse(identified, Error::new(Code::UnsupportedPath, text))
+            refuse(
+                identified,
+                Error::new(Code::UnsupportedPath, text).with_reason(Reason::MountNotFound),
+            )
         }
     }
 }

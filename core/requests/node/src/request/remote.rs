@@ -46,15 +46,21 @@ pub(crate) async fn answer(
         let _running = requests.try_enter()?;
         carry_out(&active, secondary, &call).await
     };
-    let result = catch_panic(work).await.map_err(|error| {
+    let result = catch_panic(work).await;
+
+    let reason = result.as_ref().err().map(|error| error.reason.name().to_owned());
+    let result = result.map_err(|error| {
         if error.code == Code::Internal {
             let error = error.with_cause();
             tracing::error!(secondary, error, "a request of a performance secondary failed");
         }
         (error.code, error.public.into_owned())
     });
-    let answer =
-        PrimaryAnswer { number: index::replicated(&active), result: result.map(Into::into) };
+    let answer = PrimaryAnswer {
+        number: index::replicated(&active),
+        result: result.map(Into::into),
+        reason,
+    };
     // The secondary answers its client only when it has the commit with this number.
     active.replication.hurry(Kind::Performance, secondary);
     // The secondary reports an empty answer as an unknown outcome.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use access::{AwaitedRevocation, UnfinishedLeases};
 use backoff::Backoff;
-use logical::{Error, Memo, Response, Result};
+use logical::{Error, Memo, Reason, Response, Result};
 use tokio::time::{Instant, sleep};
 
 use crate::active::{Active, namespaces::NamespaceState};
@@ -42,12 +42,13 @@ pub(super) async fn finish(
     if !abandoned.is_empty() {
         response.add_notice(&describe_abandoned(&abandoned));
     }
-    let state = match &left {
+    let (state, reason) = match &left {
         Some(UnfinishedLeases { pending: 0, failed: 0, .. }) => return Ok(()),
-        Some(UnfinishedLeases { pending: 0, .. }) => "has failed, and the server will retry it",
-        _ if is_held => "waits until the hold on background work is released",
-        // The command line looks for these words, and then goes on waiting.
-        _ => "continues in the background",
+        Some(UnfinishedLeases { pending: 0, .. }) => {
+            ("has failed, and the server will retry it", Reason::Other)
+        }
+        _ if is_held => ("waits until the hold on background work is released", Reason::Other),
+        _ => ("continues in the background", Reason::RevocationContinues),
     };
     let text = format!(
         "The revocation of the leases below {prefix} {state}. Read \
@@ -57,7 +58,8 @@ pub(super) async fn finish(
     if awaited.must_finish {
         let error = left.into_iter().flat_map(|it| it.named).find_map(|(_, error)| error);
         let error = error.map(|it| format!(" The first error is: {it}")).unwrap_or_default();
-        return Err(Error::unconfirmed(format!("{text}{error}"), "revoked leases remain"));
+        return Err(Error::unconfirmed(format!("{text}{error}"), "revoked leases remain")
+            .with_reason(reason));
     }
     response.add_notice(&text);
     Ok(())

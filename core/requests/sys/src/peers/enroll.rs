@@ -4,10 +4,8 @@
 //! the commits of all but one conflict, and their second attempt finds the credential spent.
 
 use jiff::Timestamp;
-use peering::{
-    ENROLL, EnrollRequest, EnrollResponse, Envelope, NewNode, STALE_CHALLENGE, SealChallenge,
-    SharedKey,
-};
+use logical::Reason;
+use peering::{ENROLL, EnrollRequest, EnrollResponse, Envelope, NewNode, SealChallenge, SharedKey};
 use sdk::{Context, Error, Flag, Nothing, PathAuth, Reply, Result, Routes, View, Writes};
 
 use super::{
@@ -109,7 +107,10 @@ async fn authenticate(
     let open = |key: SharedKey| request.open::<EnrollRequest>(&key, ENROLL).map(|it| (key, it));
     if request.id.is_empty() {
         let opened = sys.control.peers()?.challenge_key().await?.and_then(open);
-        let (key, content) = opened.ok_or_else(|| Error::invalid(STALE_CHALLENGE))?;
+        let (key, content) = opened.ok_or_else(|| {
+            Error::invalid("the challenge is no longer valid; request a new one")
+                .with_reason(Reason::StaleChallenge)
+        })?;
         return Ok((key, content, None));
     }
     let credential = CREDENTIALS.get(view, &request.id).await?;

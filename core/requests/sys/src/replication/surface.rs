@@ -2,7 +2,7 @@
 //!
 //! They administer the cluster itself, and use only data that is not replicated.
 
-use logical::{Error, Flag, Result};
+use logical::{Error, Flag, Reason, Result};
 
 use crate::{Services, has_flag};
 
@@ -18,7 +18,7 @@ pub fn check_path_on_dr_secondary(path: &str) -> Result<()> {
     if has_flag(path, Flag::OnDrSecondaries) {
         return Ok(());
     }
-    Err(Error::invalid(match path.starts_with("sys/generate-root") {
+    let text = match path.starts_with("sys/generate-root") {
         true => {
             "path disabled in replication DR secondary mode; add -dr-token to the command to \
              generate an operation token"
@@ -27,7 +27,8 @@ pub fn check_path_on_dr_secondary(path: &str) -> Result<()> {
             "path disabled in replication DR secondary mode; send the request to the primary, or \
              promote this cluster"
         }
-    }))
+    };
+    Err(Error::invalid(text).with_reason(Reason::DrSecondary))
 }
 
 /// Checks that the cluster is a DR secondary, because only such a cluster has operation tokens.

@@ -380,7 +380,9 @@ impl TokenBackend {
 
         let found = self.find(call, target).await?;
         if let Some(found) = &found {
-            Error::require_service_token(found.entry.kind, "be revoked")?;
+            if found.entry.kind == TokenType::Batch {
+                return Err(Error::BatchNotRevocable.into());
+            }
         } else if let Target::Token(text) | Target::Accessor(text) = target {
             self.tokens.check_unmatched(call, text).await?;
         }

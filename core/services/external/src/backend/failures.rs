@@ -1,6 +1,6 @@
 //! Translates the errors of a plugin, with the HTTP statuses that Vault gives them.
 
-use logical::{Code, Data, Error, ErrorDetails, Result};
+use logical::{Code, Data, Error, ErrorDetails, Reason, Result};
 
 use super::responses::{headers, http_status, is_headers_only, object};
 use crate::messages::{Answer, Failure, Response};
@@ -34,10 +34,16 @@ pub(super) fn convert(failure: &Failure, blames_client: bool, is_plain: bool) ->
         UNSUPPORTED_PATH => Code::UnsupportedPath,
         _ => code(status(failure, blames_client)),
     };
-    match is_plain {
+    classify(match is_plain {
         true => Error::new(code, failure.message.clone()),
         false => Error::listed(code, &failure.message),
-    }
+    })
+}
+
+/// Derives the reason from the text, because the protocol of Vault plugins has no codes.
+fn classify(error: Error) -> Error {
+    let reason = Reason::of_legacy_text(&error.public);
+    error.with_reason(reason)
 }
 
 /// Returns the error of an answer and its HTTP status.
@@ -46,7 +52,7 @@ fn error_of(answer: &Answer, is_plain: bool) -> Option<(Error, u16)> {
     if let Some(text) = response.and_then(|it| refusal(&it.data)) {
         // As in Vault, this text replaces a coded error together with its status.
         let status = failure.and_then(|it| known_status(&it.message)).unwrap_or(400);
-        return Some((Error::new(code(status), text), status));
+        return Some((classify(Error::new(code(status), text)), status));
     }
     let blames_client = response.is_some_and(|it| !is_headers_only(it));
     failure.map(|it| (convert(it, blames_client, is_plain), status(it, blames_client)))

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use jiff::Timestamp;
-use logical::{BackgroundCall, Error, PeekView, Result, View};
+use logical::{BackgroundCall, Error, PeekView, Reason, Result, View};
 use otp::Key;
 use serde::{Deserialize, Serialize};
 
@@ -173,19 +173,22 @@ impl Guess {
     }
 
     /// Returns why the code was refused, after [`record`](Self::record) is committed.
-    pub(super) fn objection(&self, keys: &Keys, now: Timestamp) -> Result<Option<String>> {
-        let (wrong, now) = ("failed to validate TOTP passcode", unix_time(now));
-        let Some(key) = keys.get(&self.method) else { return Ok(Some(wrong.to_owned())) };
+    pub(super) fn objection(&self, keys: &Keys, now: Timestamp) -> Result<Option<Error>> {
+        const WRONG: &str = "failed to validate TOTP passcode";
+        let wrong = |text| Error::invalid(text).with_reason(Reason::WrongMfaCode);
+        let now = unix_time(now);
+
+        let Some(key) = keys.get(&self.method) else { return Ok(Some(wrong(WRONG))) };
         Ok(Some(match key.pause(self.wrong_max, now) {
             _ if key.has_accepted(&self.id) => return Ok(None),
             // During a pause, the answer must not depend on the code.
-            seconds @ 1.. => {
-                format!("maximum TOTP validation attempts exceeded; try again in {seconds} s")
-            }
+            seconds @ 1.. => Error::invalid(format!(
+                "maximum TOTP validation attempts exceeded; try again in {seconds} s"
+            )),
             0 if key.key.step_of(&self.code, now)?.is_some_and(|step| key.is_used(step)) => {
-                "code already used; wait for the next code".to_owned()
+                wrong("code already used; wait for the next code")
             }
-            0 => wrong.to_owned(),
+            0 => wrong(WRONG),
         }))
     }
 }

@@ -445,7 +445,7 @@ fn verify(
             return Err(change.request(memo));
         }
         if let Some(why) = guess.objection(&demands.keys, now)? {
-            return Err(refusal(enforcement, why));
+            return Err(refusal(enforcement, why.to_string()).with_reason(why.reason));
         }
     }
     memo.insert(Passed, ());

@@ -19,8 +19,6 @@ const ENVELOPE_SEALS: [&str; 3] = ["awskms", "azurekeyvault", "gcpckms"];
 const DATABASES: [(&str, usize, usize); 3] =
     [("dynamodb", 1_024, 392 << 10), ("mysql", 32_768, 1 << 20), ("postgresql", 2_048, 1 << 20)];
 const SKIP_CREATION: &str = "skip_create_table";
-/// First words of these databases' error for tables that [`SKIP_CREATION`] leaves missing.
-const NO_TABLES: &str = "tables are missing";
 
 /// Returns the declaration of a file that has none. `replaced` is that of the provider that had
 /// its name, or the default.
@@ -75,7 +73,7 @@ impl Provider for Namesake {
         };
         settings.set(SKIP_CREATION, "true");
         match self.plugin.open(settings).await {
-            Err(error) if error.message.starts_with(NO_TABLES) => Ok(Existing::NoTables(limits)),
+            Err(error) if error.is_missing_tables() => Ok(Existing::NoTables(limits)),
             opened => opened.map(Existing::Open),
         }
     }
@@ -98,7 +96,7 @@ mod tests {
 
         async fn open(&self, mut settings: Settings) -> Result<Opened> {
             if settings.take_bool(SKIP_CREATION)? == Some(true) {
-                return Err(Error::new(ErrorKind::ConfigInvalid, NO_TABLES));
+                return Err(Error::new(ErrorKind::ConfigInvalid, "tables are missing"));
             }
             Ok(Opened::default())
         }

@@ -1,6 +1,6 @@
 //! Check-and-set: KV version 2 writes that succeed only if the secret has the expected version.
 
-use logical::FieldType;
+use logical::{FieldType, Reason};
 use sdk::{Change, Error, JsonSchema, Result};
 use serde::Deserialize;
 use serde_json::Value;
@@ -31,10 +31,12 @@ pub(super) fn expected(options: Option<Options>) -> Result<Option<i64>> {
 pub(super) fn check<D>(expected: Option<i64>, config: &Config, record: &Record<D>) -> Result<()> {
     match expected {
         None if config.cas_required || record.cas_required => {
-            Err(Error::invalid("check-and-set parameter required for this call"))
+            Err(Error::invalid("check-and-set parameter required for this call")
+                .with_reason(Reason::CasRequired))
         }
         Some(number) if u64::try_from(number) != Ok(record.current) => {
-            Err(Error::invalid("check-and-set parameter did not match the current version"))
+            Err(Error::invalid("check-and-set parameter did not match the current version")
+                .with_reason(Reason::CasMismatch))
         }
         None | Some(_) => Ok(()),
     }
@@ -48,10 +50,12 @@ pub(super) fn check_metadata<D>(
 ) -> Result<()> {
     match expected {
         None if config.metadata_cas_required || record.metadata_cas_required => {
-            Err(Error::invalid("metadata check-and-set parameter required for this call"))
+            Err(Error::invalid("metadata check-and-set parameter required for this call")
+                .with_reason(Reason::CasRequired))
         }
         Some(number) if u64::try_from(number) != Ok(record.metadata_version) => Err(
-            Error::invalid("metadata check-and-set parameter does not match the current version"),
+            Error::invalid("metadata check-and-set parameter does not match the current version")
+                .with_reason(Reason::CasMismatch),
         ),
         None | Some(_) => Ok(()),
     }
