@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use sdk::{Changes, Code, Context, Data, Error, JsonSchema, OldTokenParams, Reply, Result, Routes};
+use sdk::{
+    Changes, Code, Context, Data, Error, JsonSchema, OldTokenParams, Reply, Result, Routes, Warning,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -93,7 +95,7 @@ async fn write(_: &AppRole, cx: Context<'_>, mut input: Write) -> Result<Reply> 
     if Duration::from(role.settings.token.token_max_ttl) > cx.mount.max_ttl {
         warnings.push(MAX_TTL_WARNING.to_owned());
     }
-    Ok(warnings.into_iter().fold(Reply::none(), Reply::with_warning))
+    Ok(Reply::none().with_warnings(warnings.into_iter().map(Warning::in_body)))
 }
 
 /// Accepts the token types of a mount for a role, as Vault does. Returns a warning for them.

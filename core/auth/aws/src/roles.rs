@@ -133,7 +133,7 @@ pub(crate) async fn write(aws: &Aws, cx: Context<'_>, input: Write) -> Result<Re
     if settings.bounds.needs_lookups() {
         Config::of(cx.view).await?.check_credentials(cx.mount)?;
     }
-    let reply = settings.warning().map_or_else(Reply::none, |it| Reply::none().with_notice(&it));
+    let reply = Reply::none().with_warnings(settings.warning());
     let kept = before.as_ref().and_then(Role::unique_ids);
     let ids = match (settings.resolve_aws_unique_ids, kept) {
         (false, None) => Vec::new(),

@@ -117,7 +117,7 @@ impl Tenant {
     /// identities can prove their place.
     pub(crate) fn check_for_places(&self, mount: &MountInfo, reply: Reply) -> Result<Reply> {
         self.manager(mount)?;
-        Ok(if self.is_for_manager() { reply } else { reply.with_notice(NO_PLACE) })
+        Ok(if self.is_for_manager() { reply } else { reply.with_warning(NO_PLACE) })
     }
 
     fn is_for_manager(&self) -> bool {

@@ -165,7 +165,7 @@ pub(crate) async fn write(_: &CertMethod, cx: Context<'_>, input: Write) -> Resu
     index(cx.view, &name, &keys_before, &trusted.lookup_keys())?;
     ROLES.put(cx.view, &name, &trusted.stored)?;
     let warnings = trusted.warnings(cx.now);
-    let reply = warnings.iter().fold(Reply::none(), |reply, text| reply.with_notice(text));
+    let reply = Reply::none().with_warnings(warnings);
     let unused = if role.ocsp.ocsp_enabled { &[] } else { OCSP_FIELDS };
     Ok(reply.ignoring(&cx.request.data, unused, "ocsp_enabled is false"))
 }

@@ -198,13 +198,13 @@ pub(crate) async fn write(_: &JwtAuth, cx: Context<'_>, mut config: Config) -> R
         cx.once_at(cx.path, prepared.config.clone(), prepared.keys.check_discovered()).await
     {
         reply =
-            reply.with_notice(&format!("nobody can log in until the keys can be fetched: {why}"));
+            reply.with_warning(format!("nobody can log in until the keys can be fetched: {why}"));
     }
     if let Some(field) = prepared.unused_field() {
-        reply = reply.with_notice(&format!("{field} has no effect in this configuration"));
+        reply = reply.with_warning(format!("{field} has no effect in this configuration"));
     }
     if let Some(text) = lifted_restrictions(&before, &prepared.config, &cx.request.data) {
-        reply = reply.with_notice(&text);
+        reply = reply.with_warning(text);
     }
     CONFIG.put(cx.view, &prepared.config)?;
     Ok(reply)

@@ -7,7 +7,7 @@ use std::{
 
 use sdk::{
     Changes, Collection, Context, Data, Error, JsonSchema, OldTokenParams, Reply, Resource, Result,
-    Seconds, SignedSeconds, TokenParams, View,
+    Seconds, SignedSeconds, TokenParams, View, Warning,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -209,10 +209,14 @@ pub(crate) async fn write(_: &JwtAuth, cx: Context<'_>, input: Write) -> Result<
     old.update(&token, &cx.request.data);
     let mut reply = Reply::none();
     if token.token_max_ttl > limit {
-        reply = reply.with_warning("The maximum TTL of the mount shortens 'token_max_ttl'.");
+        reply = reply.with_warning(Warning::in_body(
+            "The maximum TTL of the mount shortens 'token_max_ttl'.",
+        ));
     }
     if rules.verbose_oidc_logging {
-        reply = reply.with_warning("'verbose_oidc_logging' writes personal data to the log.");
+        reply = reply.with_warning(Warning::in_body(
+            "'verbose_oidc_logging' writes personal data to the log.",
+        ));
     }
     ROLES.put(cx.view, &name, &Role { rules, token, old })?;
     Ok(reply)

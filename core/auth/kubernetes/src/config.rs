@@ -201,7 +201,7 @@ pub(crate) async fn write(_: &Kubernetes, cx: Context<'_>, config: Config) -> Re
         true => Reply::warning("issuer has no effect until disable_iss_validation is false"),
         false => Reply::none(),
     };
-    Ok(lifted.iter().fold(reply, |reply, text| reply.with_notice(text)))
+    Ok(reply.with_warnings(lifted))
 }
 
 /// Returns a warning with the restrictions that a write has reset by omitting them.

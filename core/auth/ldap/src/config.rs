@@ -243,7 +243,7 @@ pub(crate) async fn write(
         && rotation::next_password(cx.view).await?.is_some()
     {
         // A server may already have that password, so only the operator can give it up.
-        reply = reply.with_notice(
+        reply = reply.with_warning(
             "password_policy does not apply to the unfinished rotation; if the directory refuses \
              its password, end it with a change of binddn or bindpass, and rotate again",
         );

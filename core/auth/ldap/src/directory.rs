@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use jiff::Timestamp;
 use ldap3::{Scope, dn_escape, ldap_escape};
-use sdk::{Error, Reply, Result, Sensitive};
+use sdk::{Error, Reply, Result, Sensitive, Warning};
 
 use crate::{
     account,
@@ -153,16 +153,16 @@ impl Directory {
             && !config.enable_samaccountname_login;
         if !self.user_filter.uses("UserAttr") && !compared.contains(&config.userattr) {
             // Vault has this text, and also sends it in a body.
-            reply = reply.with_warning(
+            reply = reply.with_warning(Warning::in_body(
                 "userfilter configured does not consider userattr and may result in colliding \
                  entity aliases on logins",
-            );
+            ));
         }
         if let Err(error) = self.check() {
-            reply = reply.with_notice(&format!("logins will fail: {}", error.public));
+            reply = reply.with_warning(format!("logins will fail: {}", error.public));
         }
         if let Err(error) = self.rotation_servers() {
-            reply = reply.with_notice(&format!("rotate-root will fail: {}", error.public));
+            reply = reply.with_warning(format!("rotate-root will fail: {}", error.public));
         }
         let warnings = [
             (!self.can_find_users(), NO_USERS),
@@ -177,7 +177,7 @@ impl Directory {
             ),
         ];
         let found = warnings.into_iter().filter_map(|(applies, text)| applies.then_some(text));
-        found.fold(reply, Reply::with_notice)
+        reply.with_warnings(found)
     }
 
     pub(crate) fn can_find_users(&self) -> bool {

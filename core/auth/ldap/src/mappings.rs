@@ -188,7 +188,7 @@ pub(crate) async fn write_user(_: &LdapMethod, cx: Context<'_>, input: WriteUser
     let mut reply = Reply::none();
     for (field, items) in [("groups", old.groups), ("policies", old.policies.0)] {
         if !items.is_empty() && !cx.request.data.contains_key(field) {
-            reply = reply.with_notice(&format!(
+            reply = reply.with_warning(format!(
                 "The write omits {field}, so the user has lost them, including any deny rules. To \
                  keep them, repeat the write with both groups and policies."
             ));

@@ -7,8 +7,10 @@ use std::sync::LazyLock;
 
 /// Response header with the code of the error message.
 pub const ERROR_HEADER: &str = "x-strongroom-error-code";
-/// Response header with one code for each warning, in order and separated by commas.
+/// Response header with one code for each warning of the body, in order and separated by commas.
 pub const WARNINGS_HEADER: &str = "x-strongroom-warning-codes";
+/// Header of a response without a body that names the parameters which its warnings call unused.
+pub const UNUSED_HEADER: &str = "x-strongroom-unused-parameters";
 
 /// The meaning of an error or a warning.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
@@ -58,6 +60,18 @@ pub enum Reason {
     StaleChallenge,
     /// The SSH role does not allow the requested extensions.
     ExtensionsNotAllowed,
+    /// The endpoint does not know the parameters that the warning lists in brackets.
+    IgnoredParameters,
+    /// The login has no token yet, and waits for a one-time code.
+    MfaRequired,
+    /// The KV mount changes to version 2.
+    MountUpgrading,
+    /// The seal could not unseal this node again.
+    SealFailing,
+    /// `key_name` or `key_ref` does not apply to the source of a PKI key.
+    UnusedKeyParameter,
+    /// The new CA cannot sign other CAs.
+    ZeroPathLength,
 }
 
 /// The code of each reason. Codes are part of the API, and never change.
@@ -84,6 +98,12 @@ pub const NAMES: &[(Reason, &str)] = &[
     (Reason::OtherCluster, "other_cluster"),
     (Reason::StaleChallenge, "stale_challenge"),
     (Reason::ExtensionsNotAllowed, "extensions_not_allowed"),
+    (Reason::IgnoredParameters, "ignored_parameters"),
+    (Reason::MfaRequired, "mfa_required"),
+    (Reason::MountUpgrading, "mount_upgrading"),
+    (Reason::SealFailing, "seal_failing"),
+    (Reason::UnusedKeyParameter, "unused_key_parameter"),
+    (Reason::ZeroPathLength, "zero_path_length"),
 ];
 
 /// Codes and patterns for the messages of Vault, its plugins and older releases. The first match
@@ -108,11 +128,26 @@ impl Reason {
         code.map_or_else(|| Self::of_legacy_text(text), Self::from_name)
     }
 
+    /// Returns the reason of the warning at `position` in a body. `codes` is [`WARNINGS_HEADER`].
+    pub fn of_warning(codes: Option<&str>, position: usize, text: &str) -> Self {
+        Self::of_message(codes.and_then(|codes| codes.split(',').nth(position)), text)
+    }
+
     /// Returns the reason of a message whose sender has no codes.
     pub fn of_legacy_text(text: &str) -> Self {
         let row = LEGACY.iter().find(|(_, pattern)| is_match(pattern, text.trim_end()));
         row.map_or(Self::Other, |(name, _)| Self::from_name(name))
     }
+}
+
+/// Returns the names that a warning with [`Reason::IgnoredParameters`] lists, separated by spaces.
+pub fn listed_names(warning: &str) -> Option<&str> {
+    warning.split_once('[')?.1.strip_suffix(']')
+}
+
+/// Reports whether the warnings of a release without [`UNUSED_HEADER`] call a parameter unused.
+pub fn legacy_text_calls_unused(warnings: &str, name: &str) -> bool {
+    format!(" {warnings}").contains(&format!(" {name} has no effect"))
 }
 
 /// Reports whether the text contains the pattern. Only the anchors `^` and `$` are special.

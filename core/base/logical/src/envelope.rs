@@ -43,7 +43,7 @@ impl Serialize for Envelope<'_> {
             None => map.serialize_entry("data", &response.encoded_data.as_deref())?,
         }
         map.serialize_entry("wrap_info", &response.wrap_info.as_deref().map(WrapMember::new))?;
-        let warnings = Some(&response.warnings).filter(|warnings| !warnings.is_empty());
+        let warnings = response.warnings.has_body().then(|| response.warnings.body());
         map.serialize_entry("warnings", &warnings)?;
         match &response.mfa_requirement {
             Some(requirement) => map.serialize_entry("auth", &without_token(requirement))?,

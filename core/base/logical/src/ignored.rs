@@ -3,12 +3,11 @@
 //! A response with a body gets Vault's warning. Clients rely on status 204 for a response without a
 //! body, so that response gets a header instead.
 
-use crate::Response;
+use crate::{Reason, Response, Warning};
 
 /// Header of a response without a body that names the unknown parameters, separated by spaces.
 pub const IGNORED_HEADER: &str = "X-Strongroom-Ignored-Parameters";
 
-const WARNING_START: &str = "Endpoint ignored these unrecognized parameters: [";
 /// Maximum number of characters of names in the header. Proxies refuse large headers.
 const HEADER_CHARS_MAX: usize = 500;
 
@@ -20,7 +19,8 @@ impl Response {
         }
         let names = names.join(" ");
         if !self.is_empty() || self.login.is_some() {
-            self.warnings.push(format!("{WARNING_START}{names}]"));
+            let text = format!("Endpoint ignored these unrecognized parameters: [{names}]");
+            self.warn(Warning::in_body(text).with_reason(Reason::IgnoredParameters));
             return;
         }
         // A header can contain only printable ASCII.
@@ -32,10 +32,22 @@ impl Response {
         self.headers.insert(IGNORED_HEADER.to_owned(), value);
     }
 
+    /// Warns that the parameter `name` has no effect. `why` follows "because".
+    pub fn report_unused(&mut self, name: &str, why: &str) {
+        self.warn(format!("{name} has no effect, because {why}"));
+
+        if self.is_empty() {
+            let names = self.headers.entry(codes::UNUSED_HEADER.to_owned()).or_default();
+            if !names.is_empty() {
+                names.push(' ');
+            }
+            names.push_str(name);
+        }
+    }
+
     /// Returns the names of the parameters that the endpoint has ignored, separated by spaces.
     pub fn ignored_parameters(&self) -> Option<&str> {
-        let mut warnings = self.warnings.iter();
-        let warned = warnings.find_map(|it| it.strip_prefix(WARNING_START)?.strip_suffix(']'));
+        let warned = self.warnings.find(Reason::IgnoredParameters).and_then(codes::listed_names);
         warned.or_else(|| self.headers.get(IGNORED_HEADER).map(String::as_str))
     }
 }

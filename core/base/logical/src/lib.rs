@@ -29,7 +29,6 @@ mod ignored;
 mod late;
 mod memo;
 mod namespace;
-mod notice;
 mod operation;
 mod parsed;
 pub mod path;
@@ -45,8 +44,9 @@ mod stored;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod view;
+mod warning;
 
-pub use codes::{ERROR_HEADER, Reason};
+pub use codes::{ERROR_HEADER, Reason, UNUSED_HEADER, WARNINGS_HEADER};
 pub use hcl::{network, units::boolean};
 pub use plugin_api::{
     Account, Page,
@@ -86,7 +86,6 @@ pub use crate::{
     late::{Late, LateSecret, client_left, has_client_left, unless_abandoned, without_client},
     memo::Memo,
     namespace::{NAMESPACE_NAMES, NAMESPACES, Namespace, ROOT_NAMESPACE},
-    notice::{WARNING_HEADER, set_task_notice},
     operation::Operation,
     parsed::{Parse, Parsed, Parser},
     pattern::Pattern,
@@ -100,4 +99,5 @@ pub use crate::{
     rotation::{RotationCheck, RotationWarnings, ServerAccounts},
     stored::{CredentialKind, RotatedCredential, StoredFeature},
     view::{INTENTS, PASSWORD_POLICIES, PeekView, View, WRITES_MAX},
+    warning::{WARNING_HEADER, Warning, Warnings, warn_from_task},
 };

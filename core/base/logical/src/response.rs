@@ -8,7 +8,7 @@ use plugin_api::Secret;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, value::RawValue};
 
-use crate::{Auth, Code, Data, Error, Login, Reason, Result, Wrap};
+use crate::{Auth, Code, Data, Error, Login, Reason, Result, Warnings, Wrap};
 
 /// Separates the values of a header that is sent several times. No valid value contains it.
 pub const HEADER_SEPARATOR: &str = "\0";
@@ -53,7 +53,7 @@ pub struct Response {
     /// Accessor of the credential in `data`, which a wrapped response shows as `wrapped_accessor`.
     pub data_accessor: Option<Box<str>>,
     /// Warnings that the response returns to the client.
-    pub warnings: Vec<String>,
+    pub warnings: Warnings,
     /// A response body that replaces the usual JSON format.
     pub raw: Option<Box<Raw>>,
     /// An archive that is sent instead of a JSON body. The read position is at the start of the
@@ -166,18 +166,6 @@ impl Response {
         Self::data(data)
     }
 
-    /// Creates a response that contains only a warning.
-    pub fn warning(text: impl Into<String>) -> Self {
-        Self::none().with_warning(text)
-    }
-
-    /// Adds a warning to the response.
-    #[must_use]
-    pub fn with_warning(mut self, text: impl Into<String>) -> Self {
-        self.warnings.push(text.into());
-        self
-    }
-
     /// Repeats the fields of `data` at the top level of the response body.
     #[must_use]
     pub fn with_top_level_data(mut self) -> Self {
@@ -222,7 +210,7 @@ impl Response {
             && self.auth.is_none()
             && self.mfa_requirement.is_none()
             && self.wrap_info.is_none()
-            && self.warnings.is_empty()
+            && !self.warnings.has_body()
             && self.raw.is_none()
             && self.archive.is_none()
     }

@@ -5,9 +5,6 @@ use serde_json::Value;
 
 use crate::{ApiError, Error, Reason, Result};
 
-/// Beginning of the server's warning that lists unknown parameters.
-pub const IGNORED_WARNING: &str = "Endpoint ignored these unrecognized parameters: [";
-
 /// Response of the HTTP API with any status.
 #[derive(Clone, Debug)]
 pub struct Reply {
@@ -67,17 +64,40 @@ impl Reply {
         }
     }
 
+    /// Returns the warnings in the body, each with its code.
+    pub fn warnings(&self) -> impl Iterator<Item = (Reason, &str)> {
+        let codes = self.header(codes::WARNINGS_HEADER);
+        let listed = self.member("warnings").and_then(Value::as_array).into_iter().flatten();
+        let texts = listed.filter_map(Value::as_str).enumerate();
+        texts.map(move |(position, text)| (Reason::of_warning(codes, position, text), text))
+    }
+
+    /// Returns the text of the first warning in the body that has this code.
+    pub fn warning(&self, reason: Reason) -> Option<&str> {
+        self.warnings().find(|it| it.0 == reason).map(|(_, text)| text)
+    }
+
     /// Returns the names of the parameters that the endpoint does not know, separated by spaces.
     pub fn ignored_parameters(&self) -> Option<&str> {
-        let warnings = self.member("warnings").and_then(Value::as_array).into_iter().flatten();
-        let mut lists = warnings.filter_map(|it| it.as_str()?.strip_prefix(IGNORED_WARNING));
-        let header = || self.headers.get("x-strongroom-ignored-parameters")?.to_str().ok();
-        lists.find_map(|it| it.strip_suffix(']')).or_else(header)
+        let listed = self.warning(Reason::IgnoredParameters).and_then(codes::listed_names);
+        listed.or_else(|| self.header("x-strongroom-ignored-parameters"))
+    }
+
+    /// Reports whether the warnings in the header explain why a parameter has no effect.
+    pub fn explains_unused(&self, name: &str) -> bool {
+        match self.header(codes::UNUSED_HEADER) {
+            Some(names) => names.split(' ').any(|it| it == name),
+            None => self.notice().is_some_and(|text| codes::legacy_text_calls_unused(text, name)),
+        }
     }
 
     /// Returns the warnings of a response without a body.
     pub fn notice(&self) -> Option<&str> {
-        self.headers.get("x-strongroom-warning")?.to_str().ok()
+        self.header("x-strongroom-warning")
+    }
+
+    fn header(&self, name: &str) -> Option<&str> {
+        self.headers.get(name)?.to_str().ok()
     }
 
     fn into_error(self) -> Error {

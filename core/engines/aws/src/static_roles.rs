@@ -252,10 +252,10 @@ async fn delete(_: &AwsEngine, cx: Context<'_>, input: Named) -> Result<Reply> {
         (Some(id), _) => {
             let text = format!("The previous key {id} is being deleted in the background.");
             add_deletion(cx.view, role.username.clone(), id, None)?;
-            Reply::none().with_notice(&text)
+            Reply::none().with_warning(text)
         }
         (None, Some(ids)) if ids.is_empty() => Reply::none(),
-        (None, ids) => Reply::none().with_notice(&format!(
+        (None, ids) => Reply::none().with_warning(format!(
             "The previous key of the user ({}) stays valid, because the role may not have created \
              it. Delete it with \"aws iam delete-access-key\".",
             ids.map_or_else(|| "if there is one".to_owned(), |ids| ids.join(" or "))

@@ -124,7 +124,7 @@ async fn write(_: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Repl
     if !role.rollback_statements.is_empty()
         && !connection.as_ref().is_some_and(Connection::is_external)
     {
-        reply = reply.with_notice(
+        reply = reply.with_warning(
             "rollback_statements has no effect. After a failed creation, the revocation runs.",
         );
     }
@@ -132,7 +132,7 @@ async fn write(_: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Repl
         && let Some(connection) = connection
         && !connection.renews_users()?
     {
-        reply = reply.with_notice("renew_statements has no effect on MySQL.");
+        reply = reply.with_warning("renew_statements has no effect on MySQL.");
     }
     Ok(reply)
 }

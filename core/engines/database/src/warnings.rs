@@ -60,5 +60,5 @@ pub(crate) fn of_connection(connection: &Connection) -> Result<Reply> {
     // Vault also sends this warning in a body.
     let reply =
         if address.has_own_password() { Reply::warning(OWN_PASSWORD) } else { Reply::none() };
-    Ok(all.fold(reply, |reply, text| reply.with_notice(&text)))
+    Ok(reply.with_warnings(all))
 }

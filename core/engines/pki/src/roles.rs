@@ -148,7 +148,7 @@ async fn save(
         ));
     }
     ROLES.put(cx.view, name, &role)?;
-    Ok(warnings.into_iter().fold(Reply::new(&role)?, Reply::with_warning))
+    Ok(Reply::new(&role)?.with_warnings(warnings))
 }
 
 /// Returns the flag, after a space, with which a suggested command reaches the request's namespace.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use sdk::{
     Base64, Collection, Context, Error, JsonSchema, Keys, Paging, PathAuth, Reply, Result, Routes,
-    View,
+    View, Warning,
 };
 use serde::{Deserialize, Serialize};
 
@@ -190,10 +190,10 @@ async fn list_detailed(_: &Pki, cx: Context<'_>, paging: Paging) -> Result<Reply
     let keys: Vec<String> = key_info.keys().cloned().collect();
     let reply = Reply::found((!keys.is_empty()).then_some(Detailed { keys, key_info }))?;
     Ok(match listed.len() > DETAILS_MAX {
-        true => reply.with_warning(format!(
+        true => reply.with_warning(Warning::in_body(format!(
             "The list ends after {DETAILS_MAX} certificates. Pass the last serial number as \
              \"after\" to get the next ones."
-        )),
+        ))),
         false => reply,
     })
 }

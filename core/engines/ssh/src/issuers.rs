@@ -6,6 +6,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use keypair::PrivateKey;
 use sdk::{
     Context, Error, JsonSchema, Nothing, Paging, PathAuth, Reply, Result, Routes, Sensitive,
+    Warning,
 };
 use serde::{Deserialize, Serialize};
 
@@ -295,10 +296,10 @@ async fn warn_about_roles<T>(
     let mut roles = roles::page(cx.view, &Paging::default()).await?;
     roles.retain(|_, role| role.is_ca() && issuers.find(&role.ca.issuer_ref).is_none());
     Ok(match roles.keys().next() {
-        Some(name) => reply.with_warning(format!(
+        Some(name) => reply.with_warning(Warning::in_body(format!(
             "the issuer_ref of {} role(s), such as \"{name}\", names no issuer; they cannot sign",
             roles.len()
-        )),
+        ))),
         None => reply,
     })
 }

@@ -142,13 +142,13 @@ async fn write(_: &Ssh, cx: Context<'_>, mut input: Write) -> Result<Reply> {
     if !input.fields.ca.default_critical_options.is_empty()
         && sdk::is_omitted(&cx.request.data, "enforce_default_critical_options")
     {
-        reply = reply.with_notice(
+        reply = reply.with_warning(
             "A client can remove default_critical_options by sending its own critical_options. To \
              prevent that, write the role again with enforce_default_critical_options=true.",
         );
     }
     if let Some(text) = before.and_then(|before| reset_warning(&cx, &before, &input.fields)) {
-        reply = reply.with_notice(&text);
+        reply = reply.with_warning(text);
     }
     Ok(reply)
 }

@@ -5,8 +5,7 @@
 
 use std::cell::RefCell;
 
-use client::Reply;
-use serde_json::Value;
+use client::{Reason, Reply};
 
 use crate::out;
 
@@ -14,25 +13,29 @@ use crate::out;
 const PENDING_MAX: usize = 100;
 
 thread_local! {
-    static PENDING: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+    static PENDING: RefCell<Vec<(Reason, String)>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Remembers the warnings in the body of a response.
 pub fn collect(reply: &Reply) {
-    let listed = reply.member("warnings").and_then(Value::as_array).into_iter().flatten();
-    for warning in listed.filter_map(Value::as_str) {
+    for (reason, warning) in reply.warnings() {
         if PENDING.with_borrow(Vec::len) == PENDING_MAX {
             print();
         }
 
         discard(|earlier| earlier == warning);
-        PENDING.with_borrow_mut(|pending| pending.push(warning.to_owned()));
+        PENDING.with_borrow_mut(|pending| pending.push((reason, warning.to_owned())));
     }
 }
 
-/// Forgets the warnings that the command has shown in another way, or that no longer apply.
+/// Forgets the warnings that the command has shown in another way.
 pub fn discard(is_settled: impl Fn(&str) -> bool) {
-    PENDING.with_borrow_mut(|pending| pending.retain(|warning| !is_settled(warning)));
+    PENDING.with_borrow_mut(|pending| pending.retain(|(_, text)| !is_settled(text)));
+}
+
+/// Keeps only the warnings whose code still applies.
+pub fn retain(applies: impl Fn(Reason) -> bool) {
+    PENDING.with_borrow_mut(|pending| pending.retain(|(reason, _)| applies(*reason)));
 }
 
 /// Prints the collected warnings to standard error, and forgets them.
@@ -42,7 +45,7 @@ pub fn print() {
         out::warning("WARNING! The server returned the following warnings:\n");
     }
 
-    for warning in pending {
+    for (_, warning) in pending {
         out::warning(&format!("  * {warning}\n"));
     }
 }

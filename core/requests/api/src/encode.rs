@@ -72,6 +72,9 @@ pub(crate) fn response(mut response: Response, info: &RequestInfo) -> HttpRespon
     };
     encoded.is_repeatable = response.is_repeatable;
     encoded.add_headers(&headers);
+    if !response.warnings.is_empty() {
+        encoded.add_warning_headers(&response.warnings);
+    }
     encoded
 }
 
@@ -95,7 +98,7 @@ fn is_missing(response: &Response, operation: Operation) -> bool {
             response.is_empty()
         }
         Operation::List => {
-            response.warnings.is_empty()
+            !response.warnings.has_body()
                 && response.auth.is_none()
                 && response.wrap_info.is_none()
                 && response.data.as_ref().is_none_or(has_no_keys)

@@ -57,7 +57,9 @@ pub(crate) async fn handle(handler: PublicHandler, call: PublicCall<'_>) -> Hand
         PublicHandler::SealBackendStatus => {
             ok(sys_json::seal_backend_status(&call.node.seal_backends()))
         }
-        PublicHandler::SealStatus => seal_status(&call),
+        PublicHandler::SealStatus => {
+            Ok(sys_json::seal_status(&call.node.seal_status(), call.build))
+        }
         PublicHandler::Join => Box::pin(join(call)).await,
         PublicHandler::Unseal => Box::pin(unseal(call)).await,
     }
@@ -90,18 +92,13 @@ async fn init(call: PublicCall<'_>) -> HandlerResult {
     let request = strict::init(call.body, call.limits)?;
     let keys = call.run(async move { node.initialize(request).await }).await.map_err(logged)?;
 
-    let mut notices = logical::Response::default();
-    for warning in &keys.warnings {
-        notices.add_notice(warning);
-    }
+    // The body has no member for warnings, so they travel as those of an empty response do.
+    let mut empty = logical::Response::none();
+    empty.warn_all(&keys.warnings);
 
     let mut response = ok(sys_json::init(&keys))?;
-    response.add_headers(&notices.headers);
+    response.add_warning_headers(&empty.warnings);
     Ok(response)
-}
-
-fn seal_status(call: &PublicCall<'_>) -> HandlerResult {
-    ok(sys_json::seal_status(&call.node.seal_status(), call.build))
 }
 
 async fn unseal(call: PublicCall<'_>) -> HandlerResult {
@@ -122,7 +119,7 @@ async fn unseal(call: PublicCall<'_>) -> HandlerResult {
         UnsealRequest::Key { key, migrate: body.migrate, seal }
     };
     let status = call.run(async move { node.unseal(request).await }).await.map_err(logged)?;
-    ok(sys_json::seal_status(&status, call.build))
+    Ok(sys_json::seal_status(&status, call.build))
 }
 
 fn health(call: &PublicCall<'_>) -> HandlerResult {

@@ -14,7 +14,7 @@ use http::{
 };
 use http_body_util::{Full, combinators::UnsyncBoxBody};
 use hyper::body::{Body, Frame, SizeHint};
-use logical::{Code, Error, HEADER_SEPARATOR};
+use logical::{Code, Error, HEADER_SEPARATOR, WARNING_HEADER, WARNINGS_HEADER, Warnings};
 
 use crate::{
     headers::DefaultHeaders,
@@ -116,6 +116,14 @@ impl HttpResponse {
                 values.split(HEADER_SEPARATOR).filter_map(|it| it.parse::<HeaderValue>().ok());
             self.headers.extend(valid.map(|value| (name.clone(), value)));
         }
+    }
+
+    /// Adds the warnings that are not in the body, and the codes of those that are.
+    pub(crate) fn add_warning_headers(&mut self, warnings: &Warnings) {
+        let mut headers = BTreeMap::new();
+        headers.extend(warnings.header().map(|text| (WARNING_HEADER.to_owned(), text)));
+        headers.extend(warnings.codes().map(|codes| (WARNINGS_HEADER.to_owned(), codes)));
+        self.add_headers(&headers);
     }
 
     /// Closes the connection after this response.

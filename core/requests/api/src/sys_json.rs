@@ -4,11 +4,13 @@
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use crypto::Secret;
+use http::StatusCode;
 use jiff::Timestamp;
-use node::{InitResult, JoinResult, Leader, NodeSealStatus, Progress, SealBackend};
+use logical::{Reason, Response, Warning, Warnings};
+use node::{Fault, InitResult, JoinResult, Leader, NodeSealStatus, Progress, SealBackend};
 use serde::Serialize;
 
-use crate::{BuildInfo, json_writer::line};
+use crate::{BuildInfo, json_writer::line, response::HttpResponse};
 
 const SPLIT_BRAIN: &str = "Split brain: a former member runs a second cluster, and both clusters \
     accept writes. Choose one, repeat the writes of the other there, then stop the other and delete \
@@ -79,13 +81,23 @@ struct SealStatusBody<'a> {
     witness: bool,
 }
 
-pub(crate) fn seal_status(status: &NodeSealStatus, build: &BuildInfo) -> Bytes {
-    let faults = status.faults.iter().filter_map(|fault| fault.warning());
-    let mut warnings: Vec<&str> =
-        status.has_split_brain.then_some(SPLIT_BRAIN).into_iter().chain(faults).collect();
-    warnings.extend(status.self_init_status.as_deref());
+fn status_warnings(status: &NodeSealStatus) -> Warnings {
+    let mut response = Response::none();
+    if status.has_split_brain {
+        response.warn(Warning::in_body(SPLIT_BRAIN));
+    }
+    for fault in &status.faults {
+        let reason = if *fault == Fault::SEAL { Reason::SealFailing } else { Reason::Other };
+        response.warn_all(fault.warning().map(|text| Warning::in_body(text).with_reason(reason)));
+    }
+    response.warn_all(status.self_init_status.as_deref().map(Warning::in_body));
+    response.warnings
+}
+
+pub(crate) fn seal_status(status: &NodeSealStatus, build: &BuildInfo) -> HttpResponse {
+    let warnings = status_warnings(status);
     let is_clustered = status.storage_placement == plugin_api::Placement::Clustered.name();
-    line(&SealStatusBody {
+    let body = line(&SealStatusBody {
         r#type: &status.kind,
         initialized: status.initialized,
         sealed: status.sealed,
@@ -102,12 +114,16 @@ pub(crate) fn seal_status(status: &NodeSealStatus, build: &BuildInfo) -> Bytes {
         cluster_name: status.cluster.as_ref().map(|cluster| cluster.name.as_str()),
         cluster_id: status.cluster.as_ref().map(|cluster| cluster.id.as_str()),
         split_brain: status.has_split_brain,
-        warnings,
+        warnings: warnings.body(),
         storage_type: &status.storage_kind,
         storage_placement: status.storage_placement,
         removed_from_cluster: (is_clustered || status.is_removed).then_some(status.is_removed),
         witness: status.is_witness,
-    })
+    });
+
+    let mut response = HttpResponse::json(StatusCode::OK, body);
+    response.add_warning_headers(&warnings);
+    response
 }
 
 /// Returns the health of the seals. The cause of an outage is only in the log, because this response

@@ -281,7 +281,7 @@ async fn unwrapping_keeps_the_ttl() {
     let request = TestRequest { token: &token, ..TestRequest::new(WRITE, "sys/wrapping/unwrap") };
     let response = server.send(request).await.unwrap();
     assert_eq!(response.lease.unwrap().ttl, Duration::from_secs(8760 * 3600));
-    assert!(response.warnings.is_empty(), "{:?}", response.warnings);
+    assert!(response.warnings.body().is_empty(), "{:?}", response.warnings.body());
 }
 
 #[tokio::test]

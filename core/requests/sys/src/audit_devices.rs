@@ -126,7 +126,7 @@ async fn enable(sys: &Services, cx: Context<'_>, input: Device) -> Result<Reply>
     let has_filter = is_set("filter") || is_set("exclude");
     sys.audit.enable(cx.view, &path, DeviceOptions { kind, description, local, options }).await?;
     let notice = "The options filter and exclude have no effect. The device logs everything.";
-    Ok(if has_filter { Reply::none().with_notice(notice) } else { Reply::none() })
+    Ok(if has_filter { Reply::none().with_warning(notice) } else { Reply::none() })
 }
 
 async fn disable(sys: &Services, cx: Context<'_>, input: DevicePath) -> Result<Reply> {

@@ -279,7 +279,7 @@ async fn renew(sys: &Services, cx: Context<'_>, input: Renewal) -> Result<Reply>
             response.warnings = added.warnings;
             response.forced_wrap = added.forced_wrap;
         }
-        response.warnings.extend(renewed.warnings);
+        response.warn_all(renewed.warnings);
     }))
 }
 
@@ -312,7 +312,7 @@ fn is_of_tokens(prefix: &str) -> bool {
 
 /// Returns the reply to a revocation that has found leases with this ID or prefix.
 pub(crate) fn revoked(prefix: &str) -> Reply {
-    if is_of_tokens(prefix) { Reply::none().with_notice(LEASES_FOLLOW) } else { Reply::none() }
+    if is_of_tokens(prefix) { Reply::none().with_warning(LEASES_FOLLOW) } else { Reply::none() }
 }
 
 async fn progress(sys: &Services, cx: Context<'_>, input: Prefix) -> Result<Reply<Progress>> {
@@ -363,7 +363,7 @@ async fn revoke_below(
     let reply = if matches { revoked(prefix) } else { Reply::unmatched("lease") };
     let reply = survivors::warn(reply, warnings);
     Ok(match warning {
-        Some(text) => reply.with_notice(&text),
+        Some(text) => reply.with_warning(text),
         None => reply,
     })
 }

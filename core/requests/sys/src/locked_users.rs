@@ -97,7 +97,7 @@ async fn unlock(sys: &Services, cx: Context<'_>, user: User) -> Result<Reply> {
             Lockout::unlock(&view, name)?;
         }
         if let Some(warning) = warning {
-            reply = reply.with_notice(&warning);
+            reply = reply.with_warning(warning);
         }
     }
     Ok(reply)

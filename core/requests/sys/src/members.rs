@@ -109,7 +109,7 @@ async fn change(sys: &Services, cx: Context<'_>, id: &str, change: MemberChange)
     let found = members.iter().map(|state| &state.member).find(|member| member.node.id == id);
     let is_done = match (found, change) {
         (None, MemberChange::Remove) => {
-            return Ok(Reply::none().with_notice(
+            return Ok(Reply::none().with_warning(
                 "No member has this ID, so nothing was removed. To list the IDs, run \"strongroom \
                  operator raft list-peers\".",
             ));

@@ -68,5 +68,5 @@ async fn validate(sys: &Services, cx: Context<'_>, input: Validation) -> Result<
     let limits = TtlLimits { default: mount.info.default_ttl, max: mount.info.max_ttl };
     let at = LoginContext { path: &pending.path, limits, now: cx.now };
     let (auth, warnings) = sys.tokens.login(cx.view, &pending.login, at).await?;
-    Ok(Reply::none().edit(|it| (it.auth, it.warnings) = (Some(Box::new(auth)), warnings)))
+    Ok(Reply::none().edit(|it| it.auth = Some(Box::new(auth))).with_warnings(warnings))
 }

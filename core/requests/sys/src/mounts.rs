@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use access::{AwaitedRevocation, RevokeMode};
 use logical::budget;
 use mount::MountClass;
-use sdk::{Context, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes};
+use sdk::{Context, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Warning};
 use serde::Deserialize;
 
 use crate::{
@@ -137,8 +137,8 @@ async fn tune(sys: &Services, cx: Context<'_>, input: Tune) -> Result<Reply> {
         }
     }
     let mut warnings = sys.mounts()?.tune(cx.view, &path, changes).await?;
-    warnings.extend(consequences);
-    let reply = warnings.into_iter().fold(Reply::none(), Reply::with_warning);
+    warnings.extend(consequences.into_iter().map(Warning::in_body));
+    let reply = Reply::none().with_warnings(warnings);
     Ok(mount_params::tune_reply(reply, &cx.request.data))
 }
 

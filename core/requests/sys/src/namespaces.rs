@@ -244,7 +244,8 @@ async fn delete(sys: &Services, cx: Context<'_>, name: Name) -> Result<Reply<Del
         return Err(Error::invalid("unable to delete namespace containing child namespaces"));
     }
     record.start_deletion(&*root, name.text(), cx.now)?;
-    Ok(Reply::new(&Deletion { status: "in-progress" })?.with_notice(crate::survivors::OF_NAMESPACE))
+    Ok(Reply::new(&Deletion { status: "in-progress" })?
+        .with_warning(crate::survivors::OF_NAMESPACE))
 }
 
 fn details(record: &NamespaceRecord) -> Details {

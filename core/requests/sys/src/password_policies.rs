@@ -2,7 +2,7 @@
 
 use sdk::{
     Code, Collection, Context, Error, Flag, JsonSchema, Keys, Paging, PasswordPolicy, Reply,
-    Result, Routes, View,
+    Result, Routes, View, Warning,
 };
 use serde::{Deserialize, Serialize};
 
@@ -86,10 +86,10 @@ async fn write(_: &Services, cx: Context<'_>, input: Write) -> Result<Reply> {
     let policy = PasswordPolicy::parse(&stored.policy)?;
     POLICIES.put(cx.view, &name, &stored)?;
     Ok(policy.ignored_keys().fold(Reply::none(), |reply, key| {
-        reply.with_warning(format!(
+        reply.with_warning(Warning::in_body(format!(
             "The key {key:?} has no effect. A policy has length and rule, and a rule has charset \
              and min-chars."
-        ))
+        )))
     }))
 }
 

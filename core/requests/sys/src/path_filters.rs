@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use logical::Namespace;
 use mount::enable::MOUNT_PATH_MAX;
-use sdk::{Context, Error, Flag, JsonSchema, Reply, Result, Routes, Writes};
+use sdk::{Context, Error, Flag, JsonSchema, Reply, Result, Routes, Warning, Writes};
 use serde::{Deserialize, Serialize};
 
 use self::filter::{BUILT_IN, Mode, PathFilter, PathFilters, new_generation};
@@ -121,7 +121,9 @@ async fn write(sys: &Services, cx: Context<'_>, input: NewFilter) -> Result<Repl
             )));
         }
         if !existing.iter().any(|it| it.text.starts_with(path)) {
-            reply = reply.with_warning(format!("No namespace or mount has the path {path:?} yet."));
+            reply = reply.with_warning(Warning::in_body(format!(
+                "No namespace or mount has the path {path:?} yet."
+            )));
         }
     }
     if filters.of(&id).is_some_and(|old| old.mode == mode && old.paths == paths) {

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use access::{PolicyRecord, PolicyWrite};
 use jiff::{SignedDuration, Timestamp};
 use logical::PeekView;
-use sdk::{Context, Error, Flag, JsonSchema, Keys, Nothing, Reply, Result, Routes, SignedSeconds};
+use sdk::{
+    Context, Error, Flag, JsonSchema, Keys, Nothing, Reply, Result, Routes, SignedSeconds, Warning,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -224,14 +226,15 @@ fn found<T: Serialize>(
 ) -> Result<Reply<T>> {
     let warning = record.as_ref().and_then(PolicyRecord::warning);
     let reply = Reply::found(record.map(show))?.audited(TIMES, &[]);
-    Ok(warning.into_iter().fold(reply, Reply::with_warning))
+    Ok(reply.with_warnings(warning))
 }
 
 async fn deprecated_write(sys: &Services, cx: Context<'_>, input: NewRules) -> Result<Reply> {
     let reply =
         write(sys, cx, NewPolicy { policy: input.policy, settings: input.settings }).await?;
     Ok(match sent_text(&cx.request.data, "policy").is_empty() {
-        true => reply.with_warning("'rules' is deprecated, please use 'policy' instead"),
+        true => reply
+            .with_warning(Warning::in_body("'rules' is deprecated, please use 'policy' instead")),
         false => reply,
     })
 }
@@ -253,7 +256,7 @@ async fn write(sys: &Services, cx: Context<'_>, input: NewPolicy) -> Result<Repl
         false => Reply::warning(format!("policy name was converted to {name}")),
     };
     let warnings = Box::pin(denials::warnings(sys, &cx, &name)).await;
-    Ok(warnings.iter().fold(reply, |reply, text| reply.with_notice(text)))
+    Ok(reply.with_warnings(warnings))
 }
 
 fn expiration(settings: &Settings, now: Timestamp) -> Result<Option<Timestamp>> {

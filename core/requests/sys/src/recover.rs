@@ -186,6 +186,6 @@ impl Output {
                 "Overwriting discards the versions and changes that came after the snapshot.",
             );
         }
-        Ok(self.warnings.iter().chain(&undo::warnings(memo)).fold(reply, Reply::with_warning))
+        Ok(reply.with_warnings(self.warnings.iter().chain(&undo::warnings(memo))))
     }
 }

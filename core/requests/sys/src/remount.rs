@@ -102,7 +102,7 @@ async fn remount(sys: &Services, cx: Context<'_>, input: Move) -> Result<Reply<M
     let reply = Reply::new(&MoveId { migration_id })?
         .with_top_level_data()
         .with_warning("The mount has moved, and its leases are being revoked.");
-    let reply = impact.consequences.into_iter().fold(reply, Reply::with_warning);
+    let reply = reply.with_warnings(impact.consequences);
     Ok(survivors::warn(reply, warnings))
 }
 

@@ -16,7 +16,7 @@ use replication::{
     Kind,
     link::{IssuedToken, TokenRequest},
 };
-use sdk::{Error, Flag, Reply, Result, Routes};
+use sdk::{Error, Flag, Reply, Result, Routes, Warning};
 
 use crate::{ReplicationStatus, Services, events::log_on_commit, rotate::transaction};
 
@@ -150,19 +150,19 @@ async fn with_differences(
     let details = match async { control(sys)?.status(kind(call)).await }.await {
         Ok(status) => status.details.unwrap_or_default(),
         Err(error) => {
-            return reply.with_warning(format!(
+            return reply.with_warning(Warning::in_body(format!(
                 "cannot check the readiness of the new primary: {error}; run \"strongroom operator \
                  replication status\" on it"
-            ));
+            )));
         }
     };
     let obstacles = details.problems.into_iter().filter(|problem| problem.code == "not-ready");
     let all = obstacles.chain(details.warnings).filter(|it| it.secondary_id.as_deref() == id);
     // Only the codes that have always done so give the response a body.
-    let (notices, warnings): (Vec<_>, Vec<_>) = all.partition(|it| it.code == "differs");
-    let reply = warnings.into_iter().filter_map(|it| it.message).fold(reply, Reply::with_warning);
-    let notices = notices.into_iter().filter_map(|it| it.message);
-    notices.fold(reply, |reply, text| reply.with_notice(&format!("{text}.")))
+    let (differences, others): (Vec<_>, Vec<_>) = all.partition(|it| it.code == "differs");
+    reply
+        .with_warnings(others.into_iter().filter_map(|it| it.message).map(Warning::in_body))
+        .with_warnings(differences.into_iter().filter_map(|it| it.message).map(|text| text + "."))
 }
 
 /// Returns a parameter without the white space that may surround a pasted text, unless it is empty.

@@ -70,7 +70,7 @@ async fn step_down(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> 
     if !sys.control.has_unready_standby() {
         return Ok(reply);
     }
-    Ok(reply.with_notice(
+    Ok(reply.with_warning(
         "A standby is not ready, so requests may fail after this step-down. Run \"strongroom \
          operator connectivity\" before you stop this node.",
     ))

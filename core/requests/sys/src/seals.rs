@@ -131,7 +131,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
 
 async fn rewrap(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Rewrapped>> {
     let (rewrapped, warnings) = sys.control.rewrap_seals().await?;
-    Ok(warnings.into_iter().fold(Reply::new(&Rewrapped { rewrapped })?, Reply::with_warning))
+    Ok(Reply::new(&Rewrapped { rewrapped })?.with_warnings(warnings))
 }
 
 async fn list(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<SealList>> {

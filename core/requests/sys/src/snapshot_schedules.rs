@@ -101,11 +101,11 @@ async fn write(sys: &Services, cx: Context<'_>, input: ScheduleWrite) -> Result<
     let mut reply = Reply::none();
     if !schedule.is_local() {
         if let Some(warning) = sys.control.snapshots().check_bucket(&schedule).await? {
-            reply = reply.with_notice(warning);
+            reply = reply.with_warning(warning);
         }
     } else if let Err(error) = sys.control.snapshots().check_folder(&schedule).await {
         // A script may create the folder next, so this is no error.
-        reply = reply.with_notice(&format!("the schedule saves no snapshots: {}", error.public));
+        reply = reply.with_warning(format!("the schedule saves no snapshots: {}", error.public));
     }
     schedule.store(cx.view, name).await?;
     if !before.as_ref().is_some_and(|before| before.has_same_files(&schedule)) {

@@ -51,7 +51,7 @@ async fn save(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
 
     let mut reply = Reply::none().with_header("content-disposition", "attachment");
     for warning in sys.control.snapshots().foreign_entries().await {
-        reply = reply.with_notice(&warning);
+        reply = reply.with_warning(warning);
     }
     Ok(reply.edit(|response| response.archive = Some(archive)))
 }

@@ -46,7 +46,7 @@ pub(crate) fn warn<T>(
     reply: Reply<T>,
     warnings: impl IntoIterator<Item = &'static str>,
 ) -> Reply<T> {
-    BTreeSet::from_iter(warnings).into_iter().fold(reply, |reply, text| reply.with_notice(text))
+    reply.with_warnings(BTreeSet::from_iter(warnings))
 }
 
 /// Returns the warning for the revocation of a lease, if the engine cannot end its secret.

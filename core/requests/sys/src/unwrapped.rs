@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, time::Duration};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use crypto::Secret;
-use logical::{Auth, Data, LeaseTerms, Raw, Response, TokenType};
+use logical::{Auth, Data, LeaseTerms, Raw, Response, TokenType, Warnings};
 use serde_json::Value;
 
 #[cfg(test)]
@@ -42,7 +42,7 @@ fn from_json(members: &Data) -> Response {
         lease: (!ttl.is_zero()).then_some(terms),
         lease_id: text(members.get("lease_id")),
         auth: granted.filter(|_| requirement.is_none()).map(auth).map(Box::new),
-        warnings: texts(members.get("warnings")),
+        warnings: Warnings::received(texts(members.get("warnings")), None, None),
         mount_type: members.get("mount_type").and_then(Value::as_str).map(Box::from),
         unwrapped: true,
         ..Response::none()

@@ -260,7 +260,9 @@ impl EntryFormat {
             }
             Some(Ok(_)) | None => {}
         }
-        object.texts("warnings", &self.warnings(info, &response.warnings));
+        if response.warnings.has_body() {
+            self.warnings(object.key("warnings"), info, &response.warnings.body());
+        }
         object.end();
     }
 

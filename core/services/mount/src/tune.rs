@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use logical::{Error, Result, View};
+use logical::{Error, Reason, Result, View, Warning};
 
 use crate::{
     IssuedTokens, Lockout, Mount, MountClass, MountRecord, MountTable, enable::check_visibility,
@@ -65,7 +65,7 @@ impl MountTable {
         view: &dyn View,
         path: &str,
         request: TuneRequest,
-    ) -> Result<Vec<String>> {
+    ) -> Result<Vec<Warning>> {
         let catalog = self.catalog()?;
         let routes = self.begin(view).await?;
         routes.at(path).map(|mount| mount.check_undamaged()).transpose()?;
@@ -81,7 +81,7 @@ impl MountTable {
         ttl::check_tuned(&record.config, self.system)?;
         let mut warnings = Vec::new();
         if changed.upgraded {
-            warnings.push(UPGRADE_WARNING.to_owned());
+            warnings.push(Warning::in_body(UPGRADE_WARNING).with_reason(Reason::MountUpgrading));
         }
         // The backend has caches and locks, so it is only opened again if it must change.
         let is_replaced = record.config.plugin_version != mount.record.config.plugin_version;

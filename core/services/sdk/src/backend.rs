@@ -186,7 +186,7 @@ impl<E: Engine> Backend for Mounted<E> {
             response.report_ignored(&ignored);
         }
         if route.revokes_nothing {
-            response.add_notice(crate::survivors::NOT_REVOKED);
+            response.warn(crate::survivors::NOT_REVOKED);
         }
         Ok(response)
     }

@@ -16,11 +16,11 @@ impl<T> Reply<T> {
     /// Adds a warning for each of these parameters that `given` sets. `why` follows "because".
     ///
     /// Tools send empty values for features that they do not use, so these get no warning.
-    pub fn ignoring(self, given: &Data, names: &[&str], why: &str) -> Self {
-        let set = names.iter().filter(|name| given.get(**name).is_some_and(is_set));
-        set.fold(self, |reply, name| {
-            reply.with_notice(&format!("{name} has no effect, because {why}"))
-        })
+    pub fn ignoring(mut self, given: &Data, names: &[&str], why: &str) -> Self {
+        for name in names.iter().filter(|name| given.get(**name).is_some_and(is_set)) {
+            self = self.edit(|response| response.report_unused(name, why));
+        }
+        self
     }
 
     /// Adds a warning if the parameter `name` is an object that sets other members than `known`.
@@ -40,7 +40,7 @@ impl<T> Reply<T> {
         }
         unknown.sort_unstable();
         unknown.dedup();
-        self.with_notice(&format!("these members of {name} have no effect: {}", unknown.join(", ")))
+        self.with_warning(format!("these members of {name} have no effect: {}", unknown.join(", ")))
     }
 }
 

@@ -39,8 +39,9 @@ pub use fair::{KeyedLimiter, Tenant, Ticket};
 pub use logical::{
     Account, Alias, Backend, BackgroundCall, Code, CredentialKind, Data, Dependency, Error, Flag,
     Implied, LeaseCall, LeaseTerms, LiveTokens, LoginAttempt, LoginTerms, MountInfo, Outcome,
-    Parse, PathAuth, ProbeKind, RecoveryRules, Result, RotatedCredential, RotationCheck,
-    RotationWarnings, StoredFeature, View, WriteTarget, Writes, budget, comma_separated, read_each,
+    Parse, PathAuth, ProbeKind, Reason, RecoveryRules, Result, RotatedCredential, RotationCheck,
+    RotationWarnings, StoredFeature, View, Warning, WriteTarget, Writes, budget, comma_separated,
+    read_each,
     record::{keep_unknown, recode},
 };
 pub use patterns::{Placeholder, Scanner, glob};

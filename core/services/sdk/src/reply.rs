@@ -3,7 +3,7 @@
 use std::{marker::PhantomData, sync::Arc};
 
 use bytes::Bytes;
-use logical::{Code, Data, Error, LeaseTerms, Outcome, Raw, Refusal, Response, Result};
+use logical::{Code, Data, Error, LeaseTerms, Outcome, Raw, Refusal, Response, Result, Warning};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{
@@ -107,9 +107,9 @@ impl<T> Reply<T> {
         Self::untyped(Response { encoded_data: Some(Arc::clone(&data.text)), ..Response::none() })
     }
 
-    /// Creates a reply that contains only a warning.
+    /// Creates a reply whose body contains only a warning.
     pub fn warning(text: impl Into<String>) -> Self {
-        Self::untyped(Response::warning(text))
+        Self::none().with_warning(Warning::in_body(text))
     }
 
     /// Creates a reply whose body replaces the usual JSON format.
@@ -125,20 +125,22 @@ impl<T> Reply<T> {
         Self::untyped(Response { refusal, ..Response::none() })
     }
 
-    /// Adds a warning.
-    pub fn with_warning(self, text: impl Into<String>) -> Self {
-        self.edit(|response| response.warnings.push(text.into()))
+    /// Adds a warning. A plain text keeps status 204 of an empty reply.
+    pub fn with_warning(mut self, warning: impl Into<Warning>) -> Self {
+        self.response.warn(warning);
+        self
     }
 
-    /// Adds a warning that keeps status 204 of an empty reply. See [`Response::add_notice`].
-    pub fn with_notice(self, text: &str) -> Self {
-        self.edit(|response| response.add_notice(text))
+    /// [Adds](Self::with_warning) each of the warnings, or an optional one.
+    pub fn with_warnings(mut self, warnings: impl IntoIterator<Item: Into<Warning>>) -> Self {
+        self.response.warn_all(warnings);
+        self
     }
 
     /// Creates the empty reply to a revocation that has found nothing. `kind` is a noun, such as
     /// "lease".
     pub fn unmatched(kind: &str) -> Self {
-        Self::none().edit(|response| response.is_unmatched = true).with_notice(&format!(
+        Self::none().edit(|response| response.is_unmatched = true).with_warning(format!(
             "No {kind} matched, so nothing was revoked. Check the namespace, the spelling, and \
              stray spaces or line breaks."
         ))

@@ -269,7 +269,7 @@ async fn a_role_that_admits_nobody_is_stored_with_a_warning() {
     ] {
         fields["certificate"] = mount.ca.pem(trusted).into();
         let response = mount.kit.send(Operation::Update, "certs/r", fields).await.unwrap();
-        let notice = response.notice().unwrap();
+        let notice = response.warnings.header().unwrap();
         assert!(response.is_empty() && notice.starts_with("no client can"), "{response:?}");
         assert!(notice.contains(cause), "{notice}");
         assert_fails(mount.login(&[client]).await, NO_ROLE);
@@ -282,6 +282,6 @@ async fn a_role_that_admits_nobody_is_stored_with_a_warning() {
         ("config", json!({"role_cache_size": 9}), "role_cache_size has no effect"),
     ] {
         let response = mount.kit.send(Operation::Update, path, fields).await.unwrap();
-        assert!(response.notice().unwrap().contains(warning), "{warning}");
+        assert!(response.warnings.header().unwrap().contains(warning), "{warning}");
     }
 }

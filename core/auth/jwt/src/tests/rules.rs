@@ -203,7 +203,7 @@ async fn a_setting_without_effect_gets_a_warning() {
     ] {
         let config = with(it.config.clone(), changes);
         let response = it.kit.send(Operation::Update, "config", config).await.unwrap();
-        assert!(response.notice().unwrap().contains(name), "{name}: {response:?}");
+        assert!(response.warnings.header().unwrap().contains(name), "{name}: {response:?}");
     }
 }
 

@@ -59,7 +59,7 @@ pub(crate) async fn release(_: &LdapMethod, cx: Context<'_>, at: Named) -> Resul
 
     records.release(&at.name).await?;
     records.store().await?;
-    Ok(Reply::none().with_notice(notice))
+    Ok(Reply::none().with_warning(notice))
 }
 
 pub(crate) async fn rebind(_: &LdapMethod, cx: Context<'_>, input: Rebind) -> Result<Reply> {
@@ -73,7 +73,7 @@ pub(crate) async fn rebind(_: &LdapMethod, cx: Context<'_>, input: Rebind) -> Re
                 records.put_account(&account).await?;
             } else {
                 records.release(name).await?;
-                reply = reply.with_notice(UNBOUND);
+                reply = reply.with_warning(UNBOUND);
             }
         }
         _ => {

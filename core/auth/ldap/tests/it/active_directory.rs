@@ -172,7 +172,7 @@ async fn a_refused_rotation_outlasts_a_new_policy_and_ends_with_another_spelling
     let mut kit = mount(config(&server), account()).await;
     kit.write("config/rotate-root", Value::Null).await.unwrap();
     let reply = kit.send(Operation::Update, "config", json!({"password_policy": "p"})).await;
-    assert!(reply.unwrap().notice().unwrap().contains("unfinished rotation"));
+    assert!(reply.unwrap().warnings.header().unwrap().contains("unfinished rotation"));
     assert_fails(kit.work().await, "password_policy");
     kit.write("config", json!({"binddn": "cn=reader"})).await.unwrap();
     kit.work().await.unwrap();

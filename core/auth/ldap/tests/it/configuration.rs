@@ -78,7 +78,8 @@ async fn incomplete_and_ineffective_settings_get_a_warning() {
         let has_own_filter = given.get("userfilter").is_some();
         let response = kit.send(Operation::Update, "config", given).await.unwrap();
         assert!(response.is_empty() || has_own_filter, "{response:?}");
-        let all = response.warnings.concat() + response.notice().unwrap_or_default();
+        let all =
+            response.warnings.body().concat() + &response.warnings.header().unwrap_or_default();
         assert!(all.contains(text) && all.is_empty() == text.is_empty(), "{text}: {all}");
     }
 }

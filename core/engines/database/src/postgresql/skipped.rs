@@ -47,5 +47,5 @@ pub(super) fn report(warnings: &[String], user: &str, secrets: [Option<&str>; 2]
         quoted.into_error("PostgreSQL has skipped a GRANT or REVOKE").public
     );
     tracing::warn!(user, "{text}");
-    logical::set_task_notice(text);
+    logical::warn_from_task(text);
 }

@@ -59,7 +59,7 @@ async fn a_read_shows_no_password() {
         let config = unverified(plugin, &format!("\u{feff}{url}\r\n"));
         let written = mount.send(Operation::Update, "config/db", config).await.unwrap();
         assert_eq!(
-            written.warnings.len(),
+            written.warnings.body().len(),
             ["canary", "u@srv"].iter().filter(|it| url.contains(**it)).count(),
             "{url}"
         );
@@ -84,7 +84,10 @@ async fn a_setting_without_effect_gets_a_warning() {
         let mut mount = Mount::new();
         mount.set("config/db", base.clone()).await;
         let response = mount.send(Operation::Update, path, changes).await.unwrap();
-        assert!(response.is_empty() && response.notice().unwrap().starts_with(start), "{start}");
+        assert!(
+            response.is_empty() && response.warnings.header().unwrap().starts_with(start),
+            "{start}"
+        );
     }
 }
 

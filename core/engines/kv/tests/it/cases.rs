@@ -230,7 +230,7 @@ async fn reading_a_wrapped_response_causes_a_warning() {
     ] {
         m.kit.caller.as_mut().unwrap().policies = vec![policy.to_owned()];
         let response = m.kit.send(Read, path, Value::Null).await;
-        assert_eq!(!response.unwrap().warnings.is_empty(), warns, "{policy} {path}");
+        assert_eq!(!response.unwrap().warnings.body().is_empty(), warns, "{policy} {path}");
     }
 }
 

@@ -76,7 +76,7 @@ fn to_reply(result: Result<Response>, operation: Operation) -> Reply {
     }
     let reads = matches!(operation, Operation::Read | Operation::List | Operation::Scan);
     let no_keys = operation == Operation::List
-        && response.warnings.is_empty()
+        && response.warnings.body().is_empty()
         && response.data.as_ref().is_none_or(|data| !data.contains_key("keys"));
     if no_keys || (response.is_empty() && reads) {
         return Reply { status: 404, body: Some(json!({"errors": []})) };
@@ -90,8 +90,11 @@ fn to_reply(result: Result<Response>, operation: Operation) -> Reply {
         Outcome::NotFound => 404,
         Outcome::FailedItems(status) => status,
     };
-    let warnings =
-        if response.warnings.is_empty() { Value::Null } else { json!(response.warnings) };
+    let warnings = if response.warnings.body().is_empty() {
+        Value::Null
+    } else {
+        json!(response.warnings.body())
+    };
     let lease = response.lease.map_or(0, |lease| lease.ttl.as_secs());
     let body = json!({"data": response.data, "warnings": warnings, "lease_duration": lease});
     Reply { status, body: Some(body) }

@@ -1,6 +1,6 @@
 //! Intermediate CAs: their signing requests, and the certificates that an issuer gives them.
 
-use sdk::{Context, Error, JsonSchema, Reply, Result};
+use sdk::{Context, Error, JsonSchema, Reply, Result, Warning};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -88,11 +88,11 @@ pub(super) async fn generate(
     let csr = Csr { subject, public_key: key.public_key().to_vec(), alt_names, extensions };
     let der = cx.compute((csr, key, scheme), |(csr, key, scheme)| csr.sign(key, *scheme)).await?;
     let csr = exported.bundle(input.format, input.format.encode("CERTIFICATE REQUEST", &der));
-    let warnings = KeyUsage::warnings(&input.key_usage).chain(input.key.warning(&record));
+    let of_key = input.key.warning(&record);
     let reply = Reply::new(&Request { csr, key_id: record.id, exported })?;
     let times = ["ttl", "not_after", "not_before", "not_before_duration"];
     let reply = reply.ignoring(&cx.request.data, &times, "the signer of a CSR sets the validity");
-    Ok(warnings.fold(reply, Reply::with_warning))
+    Ok(reply.with_warnings(KeyUsage::warnings(&input.key_usage)).with_warnings(of_key))
 }
 
 pub(super) async fn cross_sign(
@@ -139,7 +139,7 @@ pub(super) struct Signed {
 pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Sign) -> Result<Reply<Signed>> {
     let signer = load_signer(&cx, input.issuer_ref.as_deref()).await?;
     let (scheme, format) = (input.fields.scheme()?, input.fields.format);
-    let mut warnings = Vec::from_iter((signer.urls == Urls::default()).then(|| NO_URLS.to_owned()));
+    let mut warnings = Vec::from_iter((signer.urls == Urls::default()).then(|| NO_URLS.into()));
     let overridden = if input.use_csr_values { NAMES_OF_CSR } else { &[] };
     let template = input.template(&cx, &signer.issuer, &mut warnings)?;
     let certificate = signer.issue(&cx, template, scheme).await?;
@@ -161,7 +161,7 @@ pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Sign) -> Result<Reply<
         &["issuer_name"],
         "the mount that imports an issuer names it",
     );
-    Ok(warnings.into_iter().fold(reply, Reply::with_warning))
+    Ok(reply.with_warnings(warnings))
 }
 
 impl Sign {
@@ -169,7 +169,7 @@ impl Sign {
         mut self,
         cx: &Context<'_>,
         issuer: &Issuer,
-        warnings: &mut Vec<String>,
+        warnings: &mut Vec<Warning>,
     ) -> Result<Template> {
         let csr = Csr::from_pem("csr", &self.csr)?;
         let (names, requested) = (&mut self.fields.names, Subject::of(&csr.subject));
@@ -189,9 +189,9 @@ impl Sign {
         let is_ca = !self.enforce_leaf_not_after_behavior;
         template.not_after = issuer.limit_not_after(wanted, is_ca)?;
         if template.not_after < wanted {
-            warnings.push("the certificate is shortened, so it expires with its issuer".to_owned());
+            warnings.push("the certificate is shortened, so it expires with its issuer".into());
         } else if wanted > issuer.certificate.not_after {
-            warnings.push("the certificate outlives its issuer, and fails after that".to_owned());
+            warnings.push("the certificate outlives its issuer, and fails after that".into());
         }
         Ok(template)
     }

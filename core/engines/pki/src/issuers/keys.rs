@@ -205,7 +205,7 @@ pub(super) async fn delete(engine: &Pki, cx: Context<'_>, input: KeyRef) -> Resu
     if records.default_key == id {
         records.default_key.clear();
         let text = format!("the deleted key {id} was the default; select another in config/keys");
-        reply = reply.with_warning(text);
+        reply = Reply::warning(text);
     }
     records.publish(engine, &cx)?;
     Ok(reply)

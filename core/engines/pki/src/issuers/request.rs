@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use sdk::{Context, Error, JsonSchema, Result, Seconds};
+use sdk::{Context, Error, JsonSchema, Reason, Result, Seconds, Warning};
 use serde::{Deserialize, Serialize};
 
 use super::{DEFAULT, Records, keys::NewKey, records::KeyRecord, signer::private_key};
@@ -152,7 +152,7 @@ pub(super) struct Lifetime {
 
 impl Lifetime {
     /// Returns the start and the end of the validity.
-    fn range(&self, cx: &Context<'_>, warnings: &mut Vec<String>) -> Result<(i64, i64)> {
+    fn range(&self, cx: &Context<'_>, warnings: &mut Vec<Warning>) -> Result<(i64, i64)> {
         let now = cx.now.as_second();
         let start = match (self.not_before.as_str(), self.not_before_duration) {
             ("", Seconds(0)) => now.saturating_sub_unsigned(BACKDATING.0),
@@ -176,7 +176,7 @@ impl Lifetime {
                 "ttl is longer than the maximum of the mount, so the certificate gets {} s; raise \
                  max_lease_ttl of the mount for a longer lifetime",
                 ttl_max.as_secs()
-            ));
+            ).into());
         }
         Ok((start, now.saturating_add_unsigned(ttl.min(ttl_max).as_secs())))
     }
@@ -218,14 +218,14 @@ impl CaFields {
         &self,
         cx: &Context<'_>,
         path_length_max: Option<u8>,
-        warnings: &mut Vec<String>,
+        warnings: &mut Vec<Warning>,
     ) -> Result<Template> {
         let (not_before, not_after) = self.lifetime.range(cx, warnings)?;
         let path_length = match self.max_path_length {
             None => path_length_max,
             Some(-1) => None,
             Some(..=-2) => {
-                warnings.push("max_path_length is below -1, so this CA has no limit".to_owned());
+                warnings.push("max_path_length is below -1, so this CA has no limit".into());
                 None
             }
             Some(length) => Some(u8::try_from(length).map_err(|_| {
@@ -240,7 +240,8 @@ impl CaFields {
             )));
         }
         if path_length == Some(0) {
-            warnings.push("the maximum path length is zero, so this CA cannot sign CAs".to_owned());
+            let text = "the maximum path length is zero, so this CA cannot sign CAs";
+            warnings.push(Warning::from(text).with_reason(Reason::ZeroPathLength));
         }
         Ok(Template {
             subject: self.names.subject()?,
@@ -255,15 +256,15 @@ impl CaFields {
         })
     }
 
-    fn key_usage(&self, warnings: &mut Vec<String>) -> Result<KeyUsage> {
+    fn key_usage(&self, warnings: &mut Vec<Warning>) -> Result<KeyUsage> {
         let always = KeyUsage::CERT_SIGN.with(KeyUsage::CRL_SIGN);
         let given = KeyUsage::from_names(&self.key_usage);
         check_texts("key_usage", &self.key_usage)?;
-        warnings.extend(KeyUsage::warnings(&self.key_usage));
+        warnings.extend(KeyUsage::warnings(&self.key_usage).map(Warning::from));
         let ignored = given.without(always).without(KeyUsage::DIGITAL_SIGNATURE);
         if !ignored.is_empty() {
             let text = "key_usage of a CA can add only DigitalSignature; other values are ignored";
-            warnings.push(text.to_owned());
+            warnings.push(text.into());
         }
         Ok(always.with(given.without(ignored)))
     }
@@ -340,7 +341,7 @@ impl KeySource {
     }
 
     /// Returns a warning if a parameter does not apply to the source of the key in `record`.
-    pub(super) fn warning(&self, record: &KeyRecord) -> Option<String> {
+    pub(super) fn warning(&self, record: &KeyRecord) -> Option<Warning> {
         let name = &self.new.key_name;
         let text = match (self.exported.as_str(), self.key_ref.as_deref()) {
             ("existing", _) if !name.is_empty() && *name != record.name => {
@@ -349,7 +350,7 @@ impl KeySource {
             ("existing", _) | (_, None | Some("" | DEFAULT)) => return None,
             _ => "key_ref has no effect, because the path does not end in existing",
         };
-        Some(text.to_owned())
+        Some(Warning::from(text).with_reason(Reason::UnusedKeyParameter))
     }
 
     pub(super) fn export(&self, key: &Key, format: Format) -> Result<ExportedKey> {

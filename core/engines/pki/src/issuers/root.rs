@@ -68,10 +68,9 @@ pub(super) async fn generate(engine: &Pki, cx: Context<'_>, input: Input) -> Res
     records.publish(engine, &cx)?;
 
     if certificate.subject.is_empty() {
-        warnings
-            .push("the issuer has no subject, so clients refuse it; set common_name".to_owned());
+        warnings.push("the issuer has no subject, so clients refuse it; set common_name".into());
     }
-    warnings.extend(records.urls.is_empty().then(|| NO_URLS.to_owned()));
+    warnings.extend(records.urls.is_empty().then(|| NO_URLS.into()));
     let (exported, text) = (input.key.export(&key, format)?, format.certificate(&certificate.der));
     let reply = Reply::new(&Root {
         certificate: exported.bundle(format, text.clone()),
@@ -84,7 +83,7 @@ pub(super) async fn generate(engine: &Pki, cx: Context<'_>, input: Input) -> Res
         key_name: key_record.name,
         exported,
     })?;
-    Ok(warnings.into_iter().fold(reply, Reply::with_warning))
+    Ok(reply.with_warnings(warnings))
 }
 
 fn self_sign((template, key, urls, scheme): &(Template, Key, Urls, Scheme)) -> Result<Certificate> {

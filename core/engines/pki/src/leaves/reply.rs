@@ -88,7 +88,7 @@ impl Issued {
         if !role.no_store {
             store::put(cx.view, certificate, &signer.issuer.record.id)?;
         }
-        let reply = warnings.into_iter().fold(Reply::new(&self)?, Reply::with_warning);
+        let reply = Reply::new(&self)?.with_warnings(warnings);
         if !role.generate_lease {
             return Ok(reply);
         }

@@ -116,5 +116,5 @@ async fn unsupported_pss_parameters_get_a_warning() {
     let key = openssl.run(&format!("{PSS_WITH_SHA384} -pkeyopt rsa_pss_keygen_mgf1_md:sha256"), "");
     let bundle = json!({"pem_bundle": root_for(&openssl, &key)});
     let reply = kit.send(Operation::Update, "config/ca", bundle).await.unwrap();
-    assert!(reply.warnings.iter().any(|it| it.contains("unsupported parameters")));
+    assert!(reply.warnings.body().iter().any(|it| it.contains("unsupported parameters")));
 }

@@ -88,7 +88,7 @@ async fn a_path_length_below_minus_one_gets_a_warning() {
     for (length, warns) in [(-1, false), (-2, true)] {
         let given = json!({"common_name": "Root", "key_type": "ec", "max_path_length": length});
         let reply = kit.send(Operation::Update, "root/generate/internal", given).await.unwrap();
-        assert_eq!(reply.warnings.concat().contains("has no limit"), warns);
+        assert_eq!(reply.warnings.body().concat().contains("has no limit"), warns);
     }
 }
 
@@ -186,7 +186,7 @@ async fn the_deletion_of_an_issuer_warns_of_its_roles() {
     let (mut kit, _) = with_root().await;
     kit.write("roles/web", json!({"issuer_ref": "root"})).await.unwrap();
     let deleted = kit.send(Operation::Delete, "issuer/root", Value::Null).await.unwrap();
-    assert!(deleted.warnings.iter().any(|it| it.ends_with("issuer_ref: web")));
+    assert!(deleted.warnings.body().iter().any(|it| it.ends_with("issuer_ref: web")));
     assert_eq!(kit.read("issuer/root").await.unwrap_err().code, Code::NotFound);
 }
 

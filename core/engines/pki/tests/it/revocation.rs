@@ -238,7 +238,7 @@ async fn a_revoked_issuer_stays_on_the_crl_of_its_parent() {
 
     kit.send(Operation::Delete, &format!("issuer/{team}"), Value::Null).await.unwrap();
     let root = kit.send(Operation::Update, "issuer/root/revoke", Value::Null).await.unwrap();
-    assert_eq!(root.warnings.len(), 2, "{:?}", root.warnings);
+    assert_eq!(root.warnings.body().len(), 2, "{:?}", root.warnings.body());
     assert_eq!(listed(&mut kit, "root").await, serials_of([&signed]));
     assert_eq!(keys(&mut kit, "certs/revoked", Value::Null).await.len(), 3);
 }
@@ -285,7 +285,7 @@ async fn a_revocation_changes_three_small_entries_however_many_exist() {
         let target = json!({ "serial_number": issue(&mut kit, "root").await["serial_number"] });
         let before = kit.storage.entries();
         let response = kit.send(Operation::Update, "revoke", target).await.unwrap();
-        assert_eq!(response.warnings.len(), usize::from(number == 20));
+        assert_eq!(response.warnings.body().len(), usize::from(number == 20));
         let after = kit.storage.entries();
         let changed: Vec<_> = after.iter().filter(|it| before.get(it.0) != Some(it.1)).collect();
         assert_eq!(changed.len(), 3);

@@ -64,7 +64,7 @@ async fn a_wrong_role_is_not_stored() {
 async fn settings_without_an_effect_get_a_warning() {
     let role = json!({"no_store": true, "generate_lease": true, "ext_key_usage": "Server"});
     let response = mount().send(Operation::Update, "roles/r", role).await.unwrap();
-    let warnings = response.warnings.join("\n");
+    let warnings = response.warnings.body().join("\n");
     for text in ["\"Server\" is unknown", "generate_lease is turned off", "no issuer \"default\""] {
         assert!(warnings.contains(text), "{warnings}");
     }

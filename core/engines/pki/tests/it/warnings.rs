@@ -36,7 +36,11 @@ async fn a_parameter_without_effect_gets_a_warning() {
         for (given, count) in [(base.clone(), 0), (merged(base.clone(), json!({field: value})), 1)]
         {
             let warnings = kit.send(Operation::Update, path, given).await.unwrap().warnings;
-            assert_eq!(warnings.concat().matches("has no effect").count(), count, "{path} {field}");
+            assert_eq!(
+                warnings.body().concat().matches("has no effect").count(),
+                count,
+                "{path} {field}"
+            );
         }
     }
 }

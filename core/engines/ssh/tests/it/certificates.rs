@@ -96,7 +96,7 @@ async fn default_extensions_have_templates() {
     set_role(&mut kit, role).await;
     assert_eq!(as_json(sign(&mut kit, json!({})).await.unwrap().extensions()), json!({"a": "b"}));
     let response = kit.send(Operation::Update, "sign/r", request(json!({}))).await.unwrap();
-    assert!(response.warnings[0].contains("no entity"));
+    assert!(response.warnings.body()[0].contains("no entity"));
     set_name(&mut kit, "web");
     assert_eq!(sign(&mut kit, json!({})).await.unwrap().extensions()["login@example.com"], "web");
     set_name(&mut kit, "");

@@ -123,7 +123,7 @@ async fn a_second_issuer_takes_over() {
         refuses(&mut kit, "issuer/old", json!({"issuer_name": name}), text).await;
     }
     let deleted = kit.send(Operation::Delete, "issuer/old", Value::Null).await.unwrap();
-    assert!(deleted.warnings[0].contains("\"r\""), "{:?}", deleted.warnings);
+    assert!(deleted.warnings.body()[0].contains("\"r\""), "{:?}", deleted.warnings.body());
     assert!(sign(&mut kit, json!({})).await.unwrap_err().public.contains("no issuer has the name"));
     for _ in 1..16 {
         kit.write("issuers/import", json!({"key_type": "ed25519"})).await.unwrap();

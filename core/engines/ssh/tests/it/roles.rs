@@ -11,7 +11,11 @@ async fn a_role_for_certificates_warns_of_a_port_unless_it_is_the_default() {
     for (port, warns) in [(22, false), (2222, true)] {
         let role = json!({"key_type": "ca", "allow_user_certificates": true, "port": port});
         let response = kit.send(Operation::Update, "roles/r", role).await.unwrap();
-        assert_eq!(response.notice().is_some_and(|it| it.contains("port has no")), warns, "{port}");
+        assert_eq!(
+            response.warnings.header().is_some_and(|it| it.contains("port has no")),
+            warns,
+            "{port}"
+        );
     }
 }
 

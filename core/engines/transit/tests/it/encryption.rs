@@ -73,7 +73,7 @@ async fn a_batch_keeps_its_order_and_reports_each_failure() {
     kit.write("keys/a/rotate", json!({})).await.unwrap();
     let body = json!({"batch_input": encrypted["batch_results"], "key_version": 2});
     let response = kit.send(Operation::Update, "rewrap/a", body).await.unwrap();
-    assert!(response.warnings[0].contains("key_version has no effect"));
+    assert!(response.warnings.body()[0].contains("key_version has no effect"));
     let mut batch = response.data.unwrap()["batch_results"].clone();
     batch[1]["ciphertext"] = "vault:v1:AAAA".into();
     let body = json!({"batch_input": batch, "partial_failure_response_code": 207});

@@ -54,7 +54,7 @@ async fn secrets_leave_only_with_the_settings_that_allow_it() {
     assert!(kit.read("backup/a").await.unwrap_err().public.contains("plaintext backup"));
     let off = json!({"exportable": false});
     let response = kit.send(Operation::Update, "keys/a/config", off).await.unwrap();
-    assert!(response.warnings[0].contains("cannot be turned off"));
+    assert!(response.warnings.body()[0].contains("cannot be turned off"));
     for (format, start) in [("", "-----BEGIN EC "), ("pem", "-----BEGIN PRIVATE"), ("der", "MI")] {
         let read = kit.send(Operation::Read, "export/signing-key/a", json!({ "format": format }));
         let data = read.await.unwrap().data.unwrap();

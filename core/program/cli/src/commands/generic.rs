@@ -1,6 +1,6 @@
 //! `read`, `write`, `patch`, `delete`, `unwrap` and `path-help`: commands for any path of the API.
 
-use client::{ApiRequest, Method, Reply, StatusCode, Token, reply::IGNORED_WARNING};
+use client::{ApiRequest, Method, Reason, Reply, StatusCode, Token};
 use serde_json::{Map, Value, json};
 use terminal::{
     Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs, pasted,
@@ -225,12 +225,10 @@ pub(super) fn print_success(args: &Args, message: &str, path: &str) {
 /// Prints the parameters that the server does not know, unless the command prints a warning of the
 /// server that names them.
 pub(super) fn warn_of_ignored(reply: &Reply) {
-    let has_warning = |it: Secret| it.warnings().iter().any(|it| it.starts_with(IGNORED_WARNING));
-    let notice = format!(" {}", reply.notice().unwrap_or_default());
     let mut names: Vec<&str> = reply.ignored_parameters().unwrap_or_default().split(' ').collect();
-    names.retain(|name| !notice.contains(&format!(" {name} has no effect")));
+    names.retain(|name| !reply.explains_unused(name));
     let names = names.join(" ");
-    if !names.is_empty() && !Secret::of(reply).is_some_and(has_warning) {
+    if !names.is_empty() && reply.warning(Reason::IgnoredParameters).is_none() {
         out::warning(&format!(
             "WARNING! The server ignored these unknown parameters: {names}\nCheck their spelling \
              with \"strongroom path-help\"."

@@ -14,7 +14,7 @@ mod tests;
 mod versions;
 mod write;
 
-use client::{ApiRequest, Reply};
+use client::{ApiRequest, Reason, Reply};
 use serde_json::Value;
 use terminal::{
     Args, Arguments, Command, Failure, Flag, Globals, Outcome, api_path, out,
@@ -312,7 +312,7 @@ fn enable_versioning(args: &Args) -> Outcome {
     Session::open(args)?.request(&format!("Error tuning secrets engine {mount}"), &request)?;
 
     // Each upgrade has Vault's warning about a brief outage, which Vault's command hides too.
-    warnings::discard(|text| text.starts_with("Upgrading mount"));
+    warnings::retain(|reason| reason != Reason::MountUpgrading);
     out::line(&format!("Success! Tuned the secrets engine at: {mount}/"));
     Ok(())
 }

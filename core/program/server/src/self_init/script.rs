@@ -112,8 +112,8 @@ async fn send(
         match result.map_err(|error| values.redact(&error.with_cause())).and_then(succeeded) {
             Ok(response) => {
                 check_parameters(&response)?;
-                let warnings =
-                    response.warnings.iter().map(String::as_str).chain(response.notice());
+                let header = response.warnings.header();
+                let warnings = response.warnings.body().into_iter().chain(header.as_deref());
                 for warning in warnings.map(|it| values.redact(it)) {
                     tracing::warn!(stanza, request = name, warning, "the response has a warning");
                 }

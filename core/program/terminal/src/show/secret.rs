@@ -1,6 +1,6 @@
 //! The common form of API responses: data, and perhaps a lease, a token or a wrapping token.
 
-use client::Reply;
+use client::{Reason, Reply};
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -24,6 +24,7 @@ const ENVELOPE: [&str; 8] = [
 pub struct Secret {
     envelope: Map<String, Value>,
     raw: String,
+    warning_codes: Vec<Reason>,
 }
 
 impl Secret {
@@ -38,13 +39,14 @@ impl Secret {
         } else {
             Map::from_iter([("data".to_owned(), Value::Object(object.clone()))])
         };
-        Some(Self { envelope, raw: reply.text.clone() })
+        let warning_codes = reply.warnings().map(|(reason, _)| reason).collect();
+        Some(Self { envelope, raw: reply.text.clone(), warning_codes })
     }
 
     /// Creates a response that contains only a token.
     pub fn of_auth(auth: Map<String, Value>) -> Self {
         let envelope = Map::from_iter([("auth".to_owned(), Value::Object(auth))]);
-        Self { envelope, raw: String::new() }
+        Self { envelope, raw: String::new(), warning_codes: Vec::new() }
     }
 
     /// Returns the `data` of the response; null if there is none.
@@ -66,6 +68,11 @@ impl Secret {
     pub fn warnings(&self) -> Vec<&str> {
         let warnings = self.envelope.get("warnings").and_then(Value::as_array);
         warnings.into_iter().flatten().filter_map(Value::as_str).collect()
+    }
+
+    /// Reports whether the response has a warning with this code.
+    pub fn has_warning(&self, reason: Reason) -> bool {
+        self.warning_codes.contains(&reason)
     }
 
     /// Returns the unchanged body of the response.

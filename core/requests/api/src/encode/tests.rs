@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use crypto::Secret;
 use http::StatusCode;
-use logical::{Auth, Data, LeaseTerms, Operation, Outcome, Raw, Response, TokenType, WrapInfo};
+use logical::{
+    Auth, Data, LeaseTerms, Operation, Outcome, Raw, Reason, Response, TokenType, Warning,
+    Warnings, WrapInfo,
+};
 use serde_json::{Value, json};
 
 use super::RequestInfo;
@@ -45,7 +48,7 @@ fn envelope_members_have_a_fixed_order() {
         &format!("{{\"term\":1,{ENVELOPE},\"data\":{{\"term\":1}},{tail}\n"),
     );
     check(
-        Response::warning("w"),
+        with_warning(Response::none()),
         Operation::Update,
         200,
         &format!(
@@ -226,7 +229,7 @@ fn encoded_data_has_the_same_envelope_as_parsed_data() {
         Response { lease_id: "a".to_owned(), ..plain.clone() },
         Response { only_data: true, ..plain.clone() },
         plain.clone().with_top_level_data(),
-        plain.clone().with_warning("w"),
+        with_warning(plain.clone()),
         plain,
     ] {
         let mut parsed = encoded.clone();
@@ -242,4 +245,52 @@ fn a_large_body_needs_little_more_memory_than_its_length() {
     let info = RequestInfo { id: "ID".to_owned(), operation: Operation::Read };
     let body = super::envelope(&response, &info);
     assert!(body.capacity() <= body.len() + super::SPARE_BYTES_MAX, "{}", body.capacity());
+}
+
+fn with_warning(mut response: Response) -> Response {
+    response.warn(Warning::in_body("w"));
+    response
+}
+
+#[test]
+fn a_warning_is_in_the_header_until_the_response_has_a_body() {
+    let info = RequestInfo { id: String::new(), operation: Operation::Update };
+    let header = |sent: &HttpResponse, name: &str| {
+        sent.headers.iter().find(|it| it.0 == name).map(|it| it.1.to_str().unwrap().to_owned())
+    };
+
+    let mut warned = Response::none();
+    warned.warn_all(["one", "two\n"]);
+    let sent = response(warned.clone(), &info);
+    assert_eq!(sent.status, 204);
+    assert_eq!(header(&sent, "x-strongroom-warning").unwrap(), "one. two\\n");
+
+    warned.warn(Warning::in_body("three").with_reason(Reason::MfaRequired));
+    warned.warn("four");
+    assert_eq!(warned.warnings.body(), ["three", "four"]);
+    let sent = response(warned, &info);
+    assert_eq!(sent.status, 200);
+    assert_eq!(header(&sent, "x-strongroom-warning").unwrap(), "one. two\\n");
+    assert_eq!(header(&sent, "x-strongroom-warning-codes").unwrap(), "mfa_required,other");
+}
+
+#[test]
+fn the_headers_of_many_warnings_stay_small() {
+    let mut warned = Response::none();
+    warned.warn_all(["a warning"; 1000]);
+    warned.warn_all(["a warning"; 1000].map(Warning::in_body));
+
+    assert_eq!(warned.warnings.header().unwrap().len(), 1503);
+    assert_eq!(warned.warnings.codes(), None);
+}
+
+#[test]
+fn a_received_warning_is_recognized_by_its_text_only_without_codes() {
+    let codes = |sent| {
+        let text = "Endpoint ignored these unrecognized parameters: [a]".to_owned();
+        Warnings::received(vec![text], sent, None).codes().unwrap()
+    };
+
+    assert_eq!(codes(None), "ignored_parameters");
+    assert_eq!(codes(Some("of_a_later_release")), "other");
 }

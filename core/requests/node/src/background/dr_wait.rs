@@ -60,7 +60,7 @@ pub(crate) async fn warn_client(
     let key = format!("{INTENTS}{}{name}", mount.data_prefix());
     if is_shared(active, mount) && view.peek(&key).await?.is_some() {
         for text in warnings(active).await? {
-            response.add_notice(&text);
+            response.warn(text);
         }
     }
     Ok(())

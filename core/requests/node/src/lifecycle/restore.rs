@@ -2,7 +2,7 @@
 
 use std::{fs::File, sync::Arc};
 
-use logical::{Error, Response, Result, WARNING_HEADER};
+use logical::{Error, Response, Result};
 use mount::translate;
 use plugin_api::{ClusteredStorage, ErrorKind};
 use replication::Kind;
@@ -58,8 +58,9 @@ impl Node {
         }
 
         // General advice comes last, because a long header is cut off.
-        restore.warnings.extend(response.headers.remove(WARNING_HEADER));
-        restore.warnings.iter().for_each(|warning| response.add_notice(warning));
+        let advice = response.warnings.take_header();
+        response.warn_all(restore.warnings);
+        response.warn_all(advice);
         Ok(())
     }
 

@@ -8,7 +8,7 @@ use access::RemoteCaller;
 use bytes::Bytes;
 use logical::{
     Code, Data, Error, Login, Namespace, Operation, Outcome, Peer, Raw, Request, Response, Result,
-    Wrap, WrapFormat,
+    WARNING_HEADER, Warnings, Wrap, WrapFormat,
 };
 use sdk::Base64;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -74,7 +74,9 @@ pub(crate) struct SentResponse {
     only_data: bool,
     login: Option<Box<Login>>,
     data_accessor: Option<Box<str>>,
+    /// The warnings of the body. The others are in `headers`.
     warnings: Vec<String>,
+    warning_codes: Option<String>,
     /// The status, media type and body of a raw response.
     raw: Option<(u16, String, Base64)>,
     headers: BTreeMap<String, String>,
@@ -124,7 +126,11 @@ impl From<SentRequest> for Request {
 
 impl From<Response> for SentResponse {
     /// Converts a response whose data is decoded.
-    fn from(response: Response) -> Self {
+    fn from(mut response: Response) -> Self {
+        if let Some(text) = response.warnings.header() {
+            response.headers.insert(WARNING_HEADER.to_owned(), text);
+        }
+
         Self {
             outcome: response.outcome,
             data: response.data,
@@ -132,7 +138,8 @@ impl From<Response> for SentResponse {
             only_data: response.only_data,
             login: response.login,
             data_accessor: response.data_accessor,
-            warnings: response.warnings,
+            warnings: response.warnings.body().into_iter().map(str::to_owned).collect(),
+            warning_codes: response.warnings.codes(),
             raw: response.raw.map(|raw| (raw.status, raw.content_type, Base64(raw.body.into()))),
             headers: response.headers,
             is_unmatched: response.is_unmatched,
@@ -141,7 +148,8 @@ impl From<Response> for SentResponse {
 }
 
 impl From<SentResponse> for Response {
-    fn from(sent: SentResponse) -> Self {
+    fn from(mut sent: SentResponse) -> Self {
+        let header = sent.headers.remove(WARNING_HEADER);
         let raw = |(status, content_type, body): (u16, String, Base64)| {
             Box::new(Raw { status, content_type, body: body.0.into() })
         };
@@ -152,7 +160,7 @@ impl From<SentResponse> for Response {
             only_data: sent.only_data,
             login: sent.login,
             data_accessor: sent.data_accessor,
-            warnings: sent.warnings,
+            warnings: Warnings::received(sent.warnings, sent.warning_codes.as_deref(), header),
             raw: sent.raw.map(raw),
             headers: sent.headers,
             is_unmatched: sent.is_unmatched,

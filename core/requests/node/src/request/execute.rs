@@ -8,7 +8,7 @@ use std::{
 
 use access::{LoginContext, Registration};
 use identity::mfa::{Codes, PendingLogin};
-use logical::{Error, Login, Memo, PathAuth, Response, Result, TokenType, View};
+use logical::{Error, Login, Memo, PathAuth, Reason, Response, Result, TokenType, View, Warning};
 use mount::{IssuedTokens, Mount, MountClass, Scope};
 
 use crate::{
@@ -176,7 +176,7 @@ async fn register(
         let registered = access.leases.register(view, registration).await?;
         response.lease_id = registered.lease_id;
         response.lease = Some(registered.terms);
-        response.warnings.extend(registered.warnings);
+        response.warn_all(registered.warnings.into_iter().map(Warning::in_body));
     }
     if let Some(login) = response.login.take() {
         if let Some(key) = &login.failures_key {
@@ -221,9 +221,8 @@ async fn issue_token(
     let requirement = identities.admit_login(view, memo, &mut pending, &codes, now).await?;
     if let Some(requirement) = requirement {
         response.mfa_requirement = Some(Box::new(requirement));
-        response
-            .warnings
-            .push("This login requires MFA. Send the passcode to sys/mfa/validate.".to_owned());
+        let text = "This login requires MFA. Send the passcode to sys/mfa/validate.";
+        response.warn(Warning::from(text).with_reason(Reason::MfaRequired));
         // A plugin's data is meant for a client that has logged in.
         (response.data, response.encoded_data, response.raw) = (None, None, None);
         return Ok(());
@@ -231,6 +230,6 @@ async fn issue_token(
     let at = LoginContext { path, limits: limits(&target.mount), now };
     let (auth, warnings) = tokens.login(view, &pending.login, at).await?;
     response.auth = Some(Box::new(auth));
-    response.warnings.extend(warnings);
+    response.warn_all(warnings);
     Ok(())
 }

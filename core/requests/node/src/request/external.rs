@@ -112,7 +112,7 @@ async fn complete_task(
 ) -> Result<Response> {
     let mut response = called?;
     (response.lease, response.lease_id) = (first.lease.take(), std::mem::take(&mut first.lease_id));
-    response.warnings.append(&mut first.warnings);
+    response.warn_all(first.warnings.take_body());
     if request.identified.routed.remote.is_none() {
         return settle(active, request, memo, &mut response).await;
     }

@@ -6,7 +6,9 @@
 
 use access::RemoteCaller;
 use identity::Change;
-use logical::{Code, Error, Flag, LoginRecord, Memo, Reason, Request, Response, Result, Writes};
+use logical::{
+    Code, Error, Flag, LoginRecord, Memo, Reason, Request, Response, Result, Warning, Writes,
+};
 use replication::link::CallError;
 
 use crate::{
@@ -133,7 +135,7 @@ async fn run(active: &Active, request: &Authorized<'_>, memo: &Memo) -> Result<R
     let message = PrimaryCall::Request(Box::new(sent), Box::new(origin));
     let (mut response, has_arrived) = call(active, &message).await?;
     if !has_arrived {
-        response.warnings.push(LATE.to_owned());
+        response.warn(Warning::in_body(LATE));
     }
     if let Some(login) = &mut response.login {
         login.quota_role = quota_role;

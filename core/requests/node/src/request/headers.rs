@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use logical::{
     CAN_CONFIRM_HEADER, Error, ErrorDetails, IGNORED_HEADER, POLICY_OVERRIDE_HEADER,
-    PREVIEW_HEADER, Request, Response, WARNING_HEADER,
+    PREVIEW_HEADER, Request, Response, UNUSED_HEADER,
 };
 use mount::{Mount, Scope};
 
@@ -69,7 +69,7 @@ pub(crate) fn filter_response(mount: &Mount, response: &mut Response) {
         let is_trusted = mount.record.is_external || mount.builtin;
         let always = match &response.raw {
             Some(_) if is_trusted => OF_RAW,
-            None if !mount.record.is_external => &[IGNORED_HEADER, WARNING_HEADER],
+            None if !mount.record.is_external => &[IGNORED_HEADER, UNUSED_HEADER],
             _ => &[],
         };
         response

@@ -71,7 +71,7 @@ pub(super) async fn warn(
             format!("The tokens of this role were not counted, because {reason}.")
         }
     };
-    response.add_notice(&text);
+    response.warn(text);
 }
 
 /// Searches below a lease prefix. Returns `None` if the caller may not list these leases.

@@ -29,7 +29,7 @@ pub(super) fn warn_of_other_clusters(request: &Authorized<'_>, response: &mut Re
         endpoint.consequences.on_other_clusters
     };
     if let Some(warning) = warning {
-        response.add_notice(warning);
+        response.warn(warning);
     }
 }
 
@@ -54,7 +54,7 @@ pub(super) async fn delete(
         && !response.is_unmatched
         && transaction.changes_no_value().await
     {
-        response.add_notice(warning);
+        response.warn(warning);
     }
     Ok(response)
 }

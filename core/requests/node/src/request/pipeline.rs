@@ -85,10 +85,8 @@ pub(super) async fn serve_from(
         result = done.and(result);
     }
     if committed && let Ok(response) = &mut result {
-        let of_task = audited.as_ref().and_then(|audited| audited.memo.task_notice());
-        for text in of_task.into_iter().chain(active.format.warning_since(format)) {
-            response.add_notice(&text);
-        }
+        response.warn_all(audited.as_ref().and_then(|audited| audited.memo.task_warning()));
+        response.warn_all(active.format.warning_since(format));
     }
     let result = Replica(active).complete(audited.as_ref(), result, &mut committed).await;
     match audited {

@@ -40,7 +40,7 @@ pub(super) async fn finish(
     }
     let abandoned = namespace.access.leases.abandoned(&awaited);
     if !abandoned.is_empty() {
-        response.add_notice(&describe_abandoned(&abandoned));
+        response.warn(describe_abandoned(&abandoned));
     }
     let (state, reason) = match &left {
         Some(UnfinishedLeases { pending: 0, failed: 0, .. }) => return Ok(()),
@@ -61,7 +61,7 @@ pub(super) async fn finish(
         return Err(Error::unconfirmed(format!("{text}{error}"), "revoked leases remain")
             .with_reason(reason));
     }
-    response.add_notice(&text);
+    response.warn(text);
     Ok(())
 }
 

@@ -75,7 +75,7 @@ pub(super) async fn check(
         identified.call(target, *operation, mount_view, grant, memo).confirm(&text)?;
     }
     for warning in warnings.effects.iter().chain(&warnings.unchecked) {
-        response.add_notice(warning);
+        response.warn(warning);
     }
     Ok(())
 }

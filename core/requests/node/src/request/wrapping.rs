@@ -3,13 +3,12 @@
 use access::WrapRequest;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use logical::{
-    Data, Envelope, Error, Operation, Outcome, PathAuth, Raw, Response, Result, View, Wrap,
-    WrapFormat,
+    Data, Envelope, Error, Operation, Outcome, PathAuth, Raw, Reason, Response, Result, View,
+    Warning, Wrap, WrapFormat,
 };
 
 use crate::{active::Active, request::stages::Authorized};
 
-/// `strongroom login` recognizes this warning by the path in it.
 const WRAPPED_MFA: &str = "The wrapped response has no token, because this login requires MFA. \
                            Unwrap it, and send the code to sys/mfa/validate.";
 
@@ -43,9 +42,13 @@ pub(super) async fn wrap(
         now: identified.now,
     };
     let info = identified.namespace().access.wrapping.wrap(view, request).await?;
-    // The client that has sent the parameters does not see the wrapped warning about them.
+
     let mut outer = Response::none();
-    outer.warnings.extend(response.mfa_requirement.is_some().then(|| WRAPPED_MFA.to_owned()));
+    outer.warn_all(response.warnings.take_header());
+    if response.mfa_requirement.is_some() {
+        outer.warn(Warning::in_body(WRAPPED_MFA).with_reason(Reason::MfaRequired));
+    }
+    // The client that has sent the parameters does not see the wrapped warning about them.
     outer.report_ignored(response.ignored_parameters().as_slice());
     Ok(Response {
         wrap_info: Some(Box::new(info)),

@@ -48,7 +48,7 @@ async fn a_search_for_tokens_that_stops_early_or_fails_says_so() {
     let delete_role = async || {
         server.write("auth/approle/role/idle", json!({})).await;
         let request = TestRequest::new(Operation::Delete, "auth/approle/role/idle");
-        server.send(request).await.unwrap().notice().unwrap().to_owned()
+        server.send(request).await.unwrap().warnings.header().unwrap()
     };
 
     login().await;

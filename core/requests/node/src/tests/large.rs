@@ -220,6 +220,9 @@ async fn a_token_has_more_policies_than_a_batch_has_checks() {
     server.send(write("kv/p199").with(json!({"k": "v"}))).await.unwrap();
     server.send(write("auth/token/renew-self")).await.unwrap();
     let child = server.send(write("auth/token/create")).await.unwrap();
-    assert_eq!(child.warnings.iter().filter(|text| text.ends_with("not exist")).count(), 800);
+    assert_eq!(
+        child.warnings.body().iter().filter(|text| text.ends_with("not exist")).count(),
+        800
+    );
     server.send(write("auth/token/revoke-self")).await.unwrap();
 }

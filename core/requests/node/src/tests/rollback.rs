@@ -118,5 +118,5 @@ async fn a_second_server_is_no_rollback() {
     second.unseal().await.unwrap();
     until("the first server is sealed", async || first.node.seal_status().sealed).await;
     let reply = second.send(TestRequest::new(WRITE, ACKNOWLEDGE)).await.unwrap();
-    assert!(reply.warnings[0].contains("no storage rollback"));
+    assert!(reply.warnings.body()[0].contains("no storage rollback"));
 }

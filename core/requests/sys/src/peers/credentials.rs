@@ -234,7 +234,7 @@ async fn revoke(sys: &Services, cx: Context<'_>, input: CredentialId) -> Result<
     record.is_revoked = true;
     CREDENTIALS.put(cx.view, &input.id, &record)?;
     Ok(match record.spent {
-        Some(_) => Reply::none().with_notice(crate::survivors::OF_NODE),
+        Some(_) => Reply::none().with_warning(crate::survivors::OF_NODE),
         None => Reply::none(),
     })
 }

@@ -181,5 +181,5 @@ async fn delete(_: &Services, cx: Context<'_>, input: NodeId) -> Result<Reply> {
         ));
     }
     NODES.delete(cx.view, &input.node_id)?;
-    Ok(Reply::none().with_notice(crate::survivors::OF_NODE))
+    Ok(Reply::none().with_warning(crate::survivors::OF_NODE))
 }

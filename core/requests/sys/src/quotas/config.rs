@@ -37,7 +37,7 @@ async fn read(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Settin
         rate_limit_exempt_paths: Some(config.exempt_paths),
         absolute_rate_limit_exempt_paths: Some(config.absolute_exempt_paths),
     })?;
-    Ok(warnings.into_iter().flatten().fold(reply, Reply::with_warning))
+    Ok(reply.with_warnings(warnings.into_iter().flatten()))
 }
 
 async fn write(sys: &Services, cx: Context<'_>, input: Settings) -> Result<Reply> {
@@ -61,7 +61,7 @@ async fn write(sys: &Services, cx: Context<'_>, input: Settings) -> Result<Reply
     };
     sys.quotas.configure(cx.view, change).await?;
 
-    Ok(warning.map_or_else(Reply::none, |text| Reply::none().with_notice(&text)))
+    Ok(Reply::none().with_warnings(warning))
 }
 
 /// Checks a list of paths, and removes their leading slashes.

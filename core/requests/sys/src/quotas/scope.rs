@@ -104,7 +104,7 @@ impl Target {
         let reset = old.and_then(|old| reset_restrictions(&old.record, &record, &cx.request.data));
         sys.quotas.put(cx.view, &self.name, &record).await?;
         let warnings = logical::path::warning(path).into_iter().chain(reset);
-        Ok(warnings.fold(Reply::none(), |reply, text| reply.with_notice(&text)))
+        Ok(Reply::none().with_warnings(warnings))
     }
 
     fn check_role(&self, mount: Option<&Mount>, suffix: &str) -> Result<()> {

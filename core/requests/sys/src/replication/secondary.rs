@@ -187,7 +187,7 @@ async fn follow(
     let ignored = &["primary_api_addr", "ca_file", "ca_path"];
     let why = "the token names and authenticates the cluster port of the primary";
     let reply = Reply::none().ignoring(&cx.request.data, ignored, why);
-    Ok(undo.as_deref().into_iter().fold(reply, Reply::with_notice))
+    Ok(reply.with_warnings(undo))
 }
 
 async fn generate_public_key(
@@ -233,7 +233,7 @@ async fn reindex(sys: &Services, cx: Context<'_>, input: Reindex) -> Result<Repl
     let undo =
         control.follow(transaction(&cx)?, kind, command, input.reject_losses, cx.memo).await?;
     log_on_commit(&cx, format!("{} replication: a full copy was requested", kind.as_str()));
-    Ok(undo.as_deref().into_iter().fold(Reply::none(), Reply::with_notice))
+    Ok(Reply::none().with_warnings(undo))
 }
 
 async fn recover(sys: &Services, cx: Context<'_>, _: Authorization) -> Result<Reply> {

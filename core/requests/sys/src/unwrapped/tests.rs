@@ -17,7 +17,7 @@ fn data_lease_and_warnings() {
     assert_eq!(Value::from(response.data.unwrap()), json!({"n": 1, "v": "x"}));
     let lease = response.lease.unwrap();
     assert_eq!((lease.ttl.as_secs(), lease.renewable), (60, true));
-    assert_eq!((response.lease_id.as_str(), response.warnings.len()), ("db/creds/x/1", 1));
+    assert_eq!((response.lease_id.as_str(), response.warnings.body().len()), ("db/creds/x/1", 1));
     assert!(!response.top_level_data && response.auth.is_none());
 }
 

@@ -247,7 +247,7 @@ fn to_http(operation: Operation, result: Result<Response>) -> (u16, Value) {
     let reads = matches!(operation, Operation::Read | Operation::List);
     let nothing = match &response.data {
         Some(data) => operation == Operation::List && data.is_empty(),
-        None => response.warnings.is_empty() && response.wrap_info.is_none(),
+        None => response.warnings.body().is_empty() && response.wrap_info.is_none(),
     };
     let status = match response.outcome {
         Outcome::Accepted => 202,
@@ -257,9 +257,9 @@ fn to_http(operation: Operation, result: Result<Response>) -> (u16, Value) {
         Outcome::Done if nothing => return (204, Value::Null),
         Outcome::Done | Outcome::Found => 200,
     };
-    let warnings = match response.warnings.is_empty() {
+    let warnings = match response.warnings.body().is_empty() {
         true => Value::Null,
-        false => json!(response.warnings),
+        false => json!(response.warnings.body()),
     };
     (
         status,

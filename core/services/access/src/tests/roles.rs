@@ -143,7 +143,10 @@ async fn a_role_with_strict_binding_is_stored_with_a_warning() -> Result<()> {
         let rules = json!({"token_strictly_bind_ip": is_strict});
         let response = server.write(&server.root, "auth/token/roles/r", rules).await?;
         assert!(response.is_empty());
-        assert_eq!(response.notice().is_some_and(|it| it.contains("token_bound_cidrs")), is_strict);
+        assert_eq!(
+            response.warnings.header().is_some_and(|it| it.contains("token_bound_cidrs")),
+            is_strict
+        );
     }
     Ok(())
 }

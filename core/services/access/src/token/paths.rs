@@ -5,7 +5,7 @@ use std::sync::Arc;
 use logical::{Auth, Call, Caller, PeekView};
 use sdk::{
     Context, Engine, Flag, FlagIndex, JsonSchema, Keys, Nothing, Outcome, PathAuth, Reply, Result,
-    Routes, SignedSeconds, Writes,
+    Routes, SignedSeconds, Warning, Writes,
 };
 use serde::Deserialize;
 
@@ -327,9 +327,8 @@ impl TokenBackend {
         let Some(found) = self.find_revocable(&cx, target).await? else {
             return Ok(match target {
                 // Clients know the text in the body, so the remedy is in the header.
-                Target::Accessor(_) => {
-                    Reply::unmatched("accessor").with_warning("No token found with this accessor")
-                }
+                Target::Accessor(_) => Reply::unmatched("accessor")
+                    .with_warning(Warning::in_body("No token found with this accessor")),
                 Target::Own | Target::Token(_) => Reply::unmatched("valid token"),
             });
         };
@@ -429,12 +428,12 @@ async fn revoked(
     id: &str,
     warning: Option<String>,
 ) -> Result<Reply> {
-    let reply = warning.map_or_else(Reply::none, |text| Reply::none().with_notice(&text));
+    let reply = Reply::none().with_warnings(warning);
     Ok(match has_dependents(&PeekView(call.view), id).await? {
-        true => reply.with_notice(crate::LEASES_FOLLOW),
+        true => reply.with_warning(crate::LEASES_FOLLOW),
         // A logout is routine, and the holder of the token knows what it has requested.
         false if matches!(target, Target::Own) => reply,
-        false => reply.with_notice(
+        false => reply.with_warning(
             "Revoked the token. If it has requested orphan tokens, wrapping tokens or secrets \
              without a lease, such as certificates and secret IDs, they stay valid.",
         ),
@@ -459,8 +458,7 @@ fn named(target: Target<'_>) -> Result<Target<'_>> {
 }
 
 fn with_token(auth: Auth, warnings: Vec<String>) -> Reply {
-    Reply::none()
-        .edit(|response| (response.auth, response.warnings) = (Some(Box::new(auth)), warnings))
+    Reply::none().edit(|response| response.auth = Some(Box::new(auth))).with_warnings(warnings)
 }
 
 /// Returns the response of `auth/token/tidy`. There is nothing to do, because intents delete all

@@ -106,7 +106,7 @@ impl TokenBackend {
         }
 
         let warnings = (!entity.disabled).then_some(STILL_ENABLED).into_iter().chain(SURVIVORS);
-        Ok(warnings.fold(reply, Reply::with_warning))
+        Ok(reply.with_warnings(warnings))
     }
 }
 

@@ -128,7 +128,7 @@ async fn write(_: &TokenBackend, cx: Context<'_>, input: Write) -> Result<Reply>
         false => Reply::none(),
     };
     let reply = reply.ignoring(sent, &["token_strictly_bind_ip"], BINDS_NO_ADDRESS);
-    Ok(if is_open { reply.with_notice(ALLOWS_OTHER_POLICIES) } else { reply })
+    Ok(if is_open { reply.with_warning(ALLOWS_OTHER_POLICIES) } else { reply })
 }
 
 /// Refuses a wrong token type with Vault's text, and limits that would have no effect.

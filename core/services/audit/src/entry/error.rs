@@ -8,6 +8,7 @@ use serde_json::Value;
 use crate::{
     AuditedRequest,
     entry::{format::EntryFormat, names, path},
+    json,
 };
 
 /// Maximum length in bytes of an audited error text that is searched for request values. Longer
@@ -38,21 +39,14 @@ struct RequestValues<'t> {
 }
 
 impl EntryFormat {
-    /// Returns the warnings for an audit entry. They are hashed if they may repeat a hidden name.
-    pub(super) fn warnings<'w>(
-        &self,
-        info: &AuditedRequest<'_>,
-        warnings: &'w [String],
-    ) -> Cow<'w, [String]> {
+    /// Writes the warnings of an audit entry. They are hashed if they may repeat a hidden name.
+    pub(super) fn warnings(&self, out: &mut Vec<u8>, info: &AuditedRequest<'_>, texts: &[&str]) {
         let mut parameters = info.request.data.iter();
-        if self.raw
-            || warnings.is_empty()
-            || !parameters.any(|(name, value)| names::is_hidden(info, name, value))
-        {
-            return warnings.into();
+        if !self.raw && parameters.any(|(name, value)| names::is_hidden(info, name, value)) {
+            json::array(out, texts, |out, text| json::string(out, &self.hash(text)));
+        } else {
+            json::array(out, texts, |out, text| json::string(out, text));
         }
-
-        warnings.iter().map(|text| self.hash(text)).collect()
     }
 
     /// Returns the text of an error for an audit entry.

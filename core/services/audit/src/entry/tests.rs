@@ -221,7 +221,7 @@ fn response(line: &Value) -> Response {
         data: Some(data),
         auth: auth.map(Box::new),
         wrap_info: wrap_info.map(Box::new),
-        warnings: texts(&logged["warnings"]),
+        warnings: logical::Warnings::received(texts(&logged["warnings"]), None, None),
         lease: logged.get("secret").map(|_| logical::LeaseTerms::default()),
         audit_plain: if logged["mount_type"] == "kv" { KV2 } else { TIMES },
         audit_hashed: &["custom_metadata", "data"],

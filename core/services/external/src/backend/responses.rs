@@ -9,7 +9,7 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use logical::{
     Alias, Call, Data, Error, HEADER_SEPARATOR, LateSecret, LeaseTerms, Login, Operation, Outcome,
-    Raw, Response, Result, TokenType, Wrap, WrapFormat,
+    Raw, Response, Result, TokenType, Warnings, Wrap, WrapFormat,
 };
 use prost::Message;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -161,7 +161,8 @@ pub(super) fn content(sent: &messages::Response) -> Result<Response, String> {
         let format = if it.format == "jwt" { WrapFormat::Jwt } else { WrapFormat::Token };
         Box::new(Wrap { ttl: duration(it.ttl), format })
     });
-    let (data, warnings) = (object(&sent.data)?, sent.warnings.clone());
+    let data = object(&sent.data)?;
+    let warnings = Warnings::received(sent.warnings.clone(), None, None);
     Ok(Response { data, forced_wrap, warnings, ..Response::none() })
 }
 

@@ -185,7 +185,7 @@ async fn delete(backend: &IdentityBackend, cx: Context<'_>, input: ById) -> Resu
         backend.identities.update_entity(cx.view, &mut entity, cx.now)?;
         Chore::schedule(cx.view, alias.chores().collect())?;
         if entity.disabled {
-            return Ok(Reply::none().with_notice(ALIAS_RELEASED));
+            return Ok(Reply::none().with_warning(ALIAS_RELEASED));
         }
     }
     Ok(Reply::none())

@@ -144,7 +144,7 @@ async fn write(
     }
     backend.identities.update_entity(cx.view, &mut entity, cx.now)?;
     let reply = super::updated(cx);
-    Ok(if input.disabled == Some(true) { reply.with_notice(SURVIVORS) } else { reply })
+    Ok(if input.disabled == Some(true) { reply.with_warning(SURVIVORS) } else { reply })
 }
 
 /// Returns the entity that a write changes, or `None` if it creates one.
@@ -187,7 +187,7 @@ async fn delete_by_id(backend: &IdentityBackend, cx: Context<'_>, input: ById) -
     };
     denials::entity(cx, &entity)?;
     backend.identities.delete_entities(cx.view, &[input.id]).await?;
-    Ok(Reply::none().with_notice(SURVIVORS))
+    Ok(Reply::none().with_warning(SURVIVORS))
 }
 
 async fn delete_by_name(
@@ -211,7 +211,7 @@ async fn batch_delete(
         return Err(Error::invalid("missing entity ids to delete"));
     }
     denials::entities(cx, &ids).await?;
-    let reply = Reply::none().with_notice(SURVIVORS);
+    let reply = Reply::none().with_warning(SURVIVORS);
     if ids.len() <= deletions_max(cx.view) {
         backend.identities.delete_entities(cx.view, &ids).await?;
         return Ok(reply);
@@ -233,9 +233,7 @@ async fn merge(backend: &IdentityBackend, cx: Context<'_>, mut input: Merge) -> 
     }
     denials::entities(cx, &input.from_entity_ids).await?;
     denials::entities(cx, std::slice::from_ref(&input.to_entity_id)).await?;
-    let reply = |warnings: Vec<String>| -> Reply {
-        warnings.iter().fold(Reply::none(), |reply, text| reply.with_notice(text))
-    };
+    let reply = |warnings: Vec<String>| -> Reply { Reply::none().with_warnings(warnings) };
     let change = Change(Work::Merge(input.clone()));
     if change.is_confirmed(cx.memo) {
         return Ok(reply(cx.memo.get(&MergeWarnings).unwrap_or_default()));

@@ -158,14 +158,14 @@ async fn write(backend: &IdentityBackend, cx: Context<'_>, input: Write) -> Resu
     rules.set_method(id.clone(), name.unwrap_or_default(), settings)?;
     rules.store(cx.view)?;
     if is_new_id {
-        return Ok(Reply::none().with_notice(
+        return Ok(Reply::none().with_warning(
             "No MFA method had this ID, so one was created. If a deleted method had the ID, its \
              keys in child namespaces are valid again.",
         ));
     }
     let warning = if ends_enrolment { lockout(backend, cx, rules, &id).await? } else { None };
     let reply = Reply::found(given.is_empty().then_some(Created { method_id: id }))?;
-    Ok(warning.iter().chain(&lifted).fold(reply, |reply, text| reply.with_notice(text)))
+    Ok(reply.with_warnings(warning.iter().chain(&lifted)))
 }
 
 /// Returns a warning if the enforcements of a method lock users out under the new `rules`.

@@ -44,7 +44,7 @@ pub(super) fn warn_of_default(
     if !backend.has_unstable_issuer() {
         return reply;
     }
-    reply.with_notice(&format!(
+    reply.with_warning(format!(
         "The issuer is the api_addr of the active node, so applications will reject new tokens \
          after a failover. Run \"strongroom write{} identity/oidc/{path} \
          issuer=https://HOST:PORT\" with the address of the cluster.",

@@ -103,7 +103,7 @@ async fn the_token_parameters_become_the_login() {
     assert!(got.no_default_policy && got.renewable);
     assert_eq!([&got.alias.unwrap().name, &got.groups[0].name], ["a", "staff"]);
     let response = kit.send(Operation::Update, "login/a", json!({"pin": 0, "other": 1})).await;
-    assert_eq!(response.unwrap().warnings.len(), 1);
+    assert_eq!(response.unwrap().warnings.body().len(), 1);
     kit.write("role/a", json!({"token_type": ""})).await.unwrap();
     assert_eq!(login(&mut kit, "a", 0).await.unwrap().token_type, None);
 }

@@ -185,7 +185,10 @@ async fn the_path_wins_and_unknown_parameters_get_a_warning() {
     let given = json!({ "name": "y", "colour": 1 });
     let response = kit().send(Operation::Update, "echo/x", given).await.unwrap();
     assert!(response.data.unwrap().contains_key("x"));
-    assert_eq!(response.warnings, ["Endpoint ignored these unrecognized parameters: [colour]"]);
+    assert_eq!(
+        response.warnings.body(),
+        ["Endpoint ignored these unrecognized parameters: [colour]"]
+    );
 }
 
 #[test]

@@ -79,7 +79,7 @@ async fn change(kv: &Kv2, cx: Context<'_>, input: Versions, change_kind: Change)
     }
     let Some(mut record) = kv.store.load(cx.view, path).await? else {
         let text = "No secret has this path, so nothing was changed. Check the spelling.";
-        return Ok(Reply::none().with_notice(text));
+        return Ok(Reply::none().with_warning(text));
     };
     let reply = reply_for(&record, &input.versions, change_kind);
     let config = Config::load(cx.view).await?;
@@ -122,7 +122,7 @@ fn reply_for(record: &Record<Box<RawValue>>, numbers: &[i64], change_kind: Chang
         return Reply::none();
     }
     let cause = if restores { "are destroyed or do not exist" } else { "do not exist" };
-    Reply::none().with_notice(&format!(
+    Reply::none().with_warning(format!(
         "These versions {cause}, so they were skipped: {skipped:?}. The secret's metadata lists its \
          versions."
     ))

@@ -1,7 +1,9 @@
 //! The endpoint `metadata/`: settings of a secret and information about its versions.
 
 use logical::Operation;
-use sdk::{Change, Context, Data, Error, JsonSchema, Reply, Result, Routes, SignedSeconds};
+use sdk::{
+    Change, Context, Data, Error, JsonSchema, Reply, Result, Routes, SignedSeconds, Warning,
+};
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::value::RawValue;
 
@@ -145,10 +147,10 @@ async fn write(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply> {
         ("metadata_cas_required", &input.metadata_cas_required, config.metadata_cas_required),
     ] {
         if is_mandated && matches!(change, Change::Clear | Change::Set(false)) {
-            reply = reply.with_warning(format!(
+            reply = reply.with_warning(Warning::in_body(format!(
                 "{name:?} set to false, but is mandated by backend config; the check stays \
                  required until you change the config of the mount"
-            ));
+            )));
         }
     }
     Ok(reply)

@@ -171,7 +171,7 @@ async fn an_unused_binding_is_listed_without_its_key_and_can_be_deleted() {
     for warnings in [0, 1] {
         let deleted =
             site.kit.send(Delete, &format!("eab/{}", text(&key["id"])), Value::Null).await;
-        assert_eq!(deleted.unwrap().warnings.len(), warnings);
+        assert_eq!(deleted.unwrap().warnings.body().len(), warnings);
     }
     let client = Client::new("acme/");
     let answer = site.post(&client, "new-account", bound(&client, &key, HS256)).await;

@@ -39,7 +39,7 @@ async fn bad_settings_are_refused() {
         assert_refused(&mut site.kit, "config/acme", changes, part).await;
     }
     let written = site.kit.send(Update, "config/acme", json!({"allowed_roles": "web"})).await;
-    assert!(written.unwrap().warnings[0].contains("default_directory_policy"));
+    assert!(written.unwrap().warnings.body()[0].contains("default_directory_policy"));
     assert_eq!(site.kit.read("config/acme").await.unwrap()["enabled"], true);
 }
 
@@ -51,7 +51,7 @@ async fn a_directory_needs_acme_and_the_address_of_the_cluster() {
     assert_eq!(site.get("acme/new-nonce").await.status, 204);
     site.kit.write("config/cluster", json!({"path": ""})).await.unwrap();
     let written = site.kit.send(Update, "config/acme", json!({"enabled": true})).await;
-    assert!(written.unwrap().warnings[0].contains("config/cluster"));
+    assert!(written.unwrap().warnings.body()[0].contains("config/cluster"));
     site.get("acme/directory").await.assert_problem("malformed", "config/cluster");
     site.configure(json!({"enabled": false})).await;
     assert_eq!(site.get("acme/directory").await.status, 404);

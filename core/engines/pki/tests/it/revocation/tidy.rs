@@ -97,7 +97,7 @@ async fn one_tidy_runs_at_a_time_and_can_be_cancelled() {
     assert_eq!(kit.write("tidy-cancel", Value::Null).await.unwrap(), Value::Null);
     kit.write("tidy", json!({ "tidy_cert_store": true, "pause_duration": "1s" })).await.unwrap();
     let second = kit.send(Operation::Update, "tidy", json!({ "tidy_acme": true })).await.unwrap();
-    assert_eq!(second.warnings, ["Tidy operation already in progress."]);
+    assert_eq!(second.warnings.body(), ["Tidy operation already in progress."]);
     assert_eq!(kit.read("tidy-status").await.unwrap()["state"], "Running");
     assert_eq!(kit.write("tidy-cancel", Value::Null).await.unwrap()["state"], "Cancelled");
     kit.work().await.unwrap();

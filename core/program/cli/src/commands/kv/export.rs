@@ -7,7 +7,7 @@ use std::{
 };
 
 use atomic_file::{DirectorySync, Draft};
-use client::{ApiRequest, Reply, reply::IGNORED_WARNING};
+use client::{ApiRequest, Reason, Reply};
 use serde_json::Value;
 use terminal::{
     Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs,
@@ -145,7 +145,7 @@ fn names(session: &Session, folder: &SecretPath) -> Outcome<Vec<String>> {
     loop {
         let reply = session.find(&format!("Error listing {}", printable(&path)), &request)?;
         // Version 1 of the engine has no pages, and reports their parameter as unknown.
-        warnings::discard(|text| text.starts_with(IGNORED_WARNING));
+        warnings::retain(|reason| reason != Reason::IgnoredParameters);
 
         let keys = reply.as_ref().and_then(|reply| reply.data()?.get("keys")?.as_array());
         let keys = keys.into_iter().flatten().filter_map(Value::as_str);

@@ -2,7 +2,7 @@
 
 use std::io::{IsTerminal, stdin};
 
-use client::{ApiRequest, Token};
+use client::{ApiRequest, Reason, Token};
 use serde_json::{Map, Value, json};
 use terminal::{Failure, Outcome, out, show::Secret, warnings};
 
@@ -59,7 +59,7 @@ pub(super) fn complete(attempt: &Attempt<'_>, secret: Secret) -> Outcome<Secret>
 
 /// Unwraps a response that has a demand for codes instead of a token. Returns any other unchanged.
 fn unwrap_demand(attempt: &Attempt<'_>, secret: Secret, is_interactive: bool) -> Outcome<Secret> {
-    let is_demand = secret.warnings().iter().any(|it| it.contains("sys/mfa/validate"));
+    let is_demand = secret.has_warning(Reason::MfaRequired);
     let token = secret.wrap_info().and_then(|info| Token::parse(info.get("token")?.as_str()?));
     match token.filter(|_| is_demand) {
         None => Ok(secret),

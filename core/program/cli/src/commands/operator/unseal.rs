@@ -1,6 +1,6 @@
 //! `operator unseal`: sends an unseal key to the server.
 
-use client::{ApiRequest, Reply};
+use client::{ApiRequest, Reason, Reply};
 use serde_json::{Value, json};
 use terminal::{Args, Arguments, Command, Failure, Flag, Globals, Outcome, pairs, pasted};
 
@@ -63,14 +63,16 @@ fn unseal(args: &Args) -> Outcome {
 /// Refreshes the warnings of `reply` for up to 3 seconds while they report a failing seal. After an
 /// emergency unseal, a new seal fails until the server has encrypted the root key with it.
 fn wait_for_new_seal(session: &Session, reply: &mut Reply) {
+    let mut is_failing = reply.warning(Reason::SealFailing).is_some();
     let Some(warnings) = reply.json.as_mut().and_then(|it| it.get_mut("warnings")) else { return };
     for _ in 0..12 {
-        if !warnings.to_string().contains("the seal does not work") {
+        if !is_failing {
             return;
         }
         std::thread::sleep(std::time::Duration::from_millis(250));
         let state = session.send_once(&ApiRequest::get("sys/seal-status"));
         let Ok(state) = state.and_then(Reply::check) else { return };
+        is_failing = state.warning(Reason::SealFailing).is_some();
         *warnings = state.member("warnings").cloned().unwrap_or_else(|| json!([]));
     }
 }

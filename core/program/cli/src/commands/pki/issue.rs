@@ -1,6 +1,6 @@
 //! `pki issue` and `pki reissue`: create an intermediate CA, have it signed, and import it.
 
-use client::{ApiRequest, Reply, reply::IGNORED_WARNING};
+use client::{ApiRequest, Reason, Reply};
 use serde_json::{Map, Value, json};
 use terminal::{
     Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs, show, warnings,
@@ -108,7 +108,7 @@ fn create(args: &Args, session: &Session, mount: &str, mut body: Map<String, Val
     let request = ApiRequest::put(path, Value::Object(body.clone()));
     let reply = session.request("Error creating the signing request", &request)?;
     // The other warnings concern parameters that the signing request handles.
-    warnings::discard(|it| !it.starts_with("key_ref ") && !it.starts_with("key_name "));
+    warnings::retain(|reason| reason == Reason::UnusedKeyParameter);
     let (generated, unused) = (data(&reply), ignored(&reply));
     body.insert("csr".to_owned(), text(&generated, "csr").into());
     let id = sign(session, parent_path, body, &unused).and_then(|pem| import(session, mount, &pem));
@@ -163,7 +163,7 @@ fn sign(
     for name in ignored(&reply).into_iter().filter(|name| unused.contains(name)) {
         out::warning(&format!("WARNING! The server ignored the unknown parameter {name}."));
     }
-    warnings::discard(|it| it.starts_with(IGNORED_WARNING));
+    warnings::retain(|reason| reason != Reason::IgnoredParameters);
     Ok(text(&data(&reply), "certificate").to_owned())
 }
 

@@ -58,10 +58,10 @@ async fn a_client_is_warned_of_a_shared_task_while_a_secondary_is_away() {
     Database::mount(&west).await;
     east.join(Kind::Dr, &west).await;
     let shared = || TestRequest::new(WRITE, "db/admin");
-    assert_eq!(west.send(shared()).await.unwrap().notice(), None);
+    assert_eq!(west.send(shared()).await.unwrap().warnings.header(), None);
     east.kill().await;
     until("the link has ended", async || west.active().links.connected(Kind::Dr).is_empty()).await;
     let response = west.send(shared()).await.unwrap();
-    assert!(response.notice().unwrap().contains("the cluster east is not connected"));
-    assert!(west.send(create_user()).await.unwrap().warnings.is_empty());
+    assert!(response.warnings.header().unwrap().contains("the cluster east is not connected"));
+    assert!(west.send(create_user()).await.unwrap().warnings.body().is_empty());
 }

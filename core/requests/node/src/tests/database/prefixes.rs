@@ -38,7 +38,7 @@ async fn a_prefix_is_revoked_completely_or_the_error_names_the_rest() {
     for _ in 0..MANY {
         open("all/a/session").await;
     }
-    assert_eq!(send(Operation::Update).await.unwrap().notice(), None);
+    assert_eq!(send(Operation::Update).await.unwrap().warnings.header(), None);
     assert!(server.names("sys/expire/id/all/").await.is_empty());
 }
 
@@ -60,7 +60,7 @@ async fn a_failure_of_the_first_lease_does_not_spare_the_others() {
     let error = send(Operation::Delete, "sys/mounts/all/a").await.unwrap_err();
     assert!(error.code == Code::Upstream && error.public.contains(&id), "{error}");
     let forced = send(Operation::Update, "sys/leases/revoke-force/all").await.unwrap();
-    assert!(forced.notice().unwrap().contains(&id), "{forced:?}");
+    assert!(forced.warnings.header().unwrap().contains(&id), "{forced:?}");
 }
 
 #[tokio::test]
@@ -78,6 +78,9 @@ async fn other_revocations_warn_of_their_background_work() {
         server.stop_workers();
         let request = TestRequest { token, ..TestRequest::new(operation, path) };
         let response = server.send(request).await.unwrap();
-        assert!(response.is_empty() && response.notice().unwrap().contains(text), "{response:?}");
+        assert!(
+            response.is_empty() && response.warnings.header().unwrap().contains(text),
+            "{response:?}"
+        );
     }
 }

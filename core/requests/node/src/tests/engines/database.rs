@@ -173,7 +173,7 @@ async fn a_skipped_grant_gives_a_warning() {
     let warnings = async |statement: &str| {
         let role = json!({"db_name": "main", "creation_statements": [CREATE, statement]});
         server.write("db/roles/app", role).await;
-        server.send(TestRequest::new(READ, "db/creds/app")).await.unwrap().warnings.concat()
+        server.send(TestRequest::new(READ, "db/creds/app")).await.unwrap().warnings.body().concat()
     };
     let grant = r#"GRANT SELECT ON orders TO "{{name}}""#;
     assert!(warnings(grant).await.contains("no privileges were granted for \"orders\""));

@@ -269,7 +269,7 @@ async fn bad_filters_are_refused() {
     let later = json!({"mode": "deny", "paths": ["\u{feff}kv \r\n", "later"]});
     let request = crate::tests::server::TestRequest::new(Operation::Update, FILTER).with(later);
     let warnings = west.send(request).await.unwrap().warnings;
-    assert_eq!(warnings, ["No namespace or mount has the path \"later/\" yet."]);
+    assert_eq!(warnings.body(), ["No namespace or mount has the path \"later/\" yet."]);
     assert_eq!(west.read(FILTER).await["paths"], json!(["kv/", "later/"]));
 }
 

@@ -157,7 +157,7 @@ async fn a_secondary_that_is_behind_says_so_and_the_primary_checks_the_policies(
     );
     assert_refused(read, Code::PreconditionFailed, "required index state not present");
     let forwarded = forwarded.unwrap();
-    assert!(forwarded.warnings[0].contains("has not received it yet"));
+    assert!(forwarded.warnings.body()[0].contains("has not received it yet"));
     assert_eq!(south.read("kv/a").await["k"], "first");
     assert_refused(south.call("kv/c", &token, json!({"k": 1})).await, Code::PermissionDenied, "");
     south.storage.unblock();

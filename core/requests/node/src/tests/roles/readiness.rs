@@ -74,7 +74,7 @@ async fn a_promotion_names_the_duties_that_the_new_primary_lacks() {
     let token = east.operation_token().await;
     let promote = TestRequest::new(WRITE, "sys/replication/dr/secondary/promote");
     let warnings = east.send(TestRequest { token: &token, ..promote }).await.unwrap().warnings;
-    let [schedule, audit] = &warnings[..] else { panic!("{warnings:?}") };
+    let [schedule, audit] = warnings.body()[..] else { panic!("{warnings:?}") };
     assert!(schedule.contains("hourly") && audit.contains("main"), "{warnings:?}");
     assert_eq!(secret(&east, "kv/a").await, "first");
     assert_eq!(east.status(Dr).await["warnings"].as_array().unwrap().len(), 2);

@@ -45,7 +45,7 @@ impl Server {
         let mut response = self.node.handle(request).await?;
         response.decode()?;
         let mut data = Value::Object(response.data.unwrap());
-        data["warnings"] = response.warnings.join(" ").into();
+        data["warnings"] = response.warnings.body().join(" ").into();
         Ok(data)
     }
 }

@@ -300,5 +300,5 @@ async fn delete(_: &IdentityBackend, cx: Context<'_>, Named { name }: Named) -> 
         IDS.delete(cx.view, &client.id)?;
     }
     CLIENTS.delete(cx.view, &name)?;
-    Ok(Reply::none().with_notice("The ID tokens of this client stay valid until they expire."))
+    Ok(Reply::none().with_warning("The ID tokens of this client stay valid until they expire."))
 }
