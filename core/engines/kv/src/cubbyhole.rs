@@ -34,7 +34,9 @@ impl Engine for Cubbyhole {
             .at(":path*", "Stores data that only the token that wrote it can read.")
             .read(read)
             .write(write)
+            .changing_cubbyhole()
             .delete(delete)
+            .changing_cubbyhole()
             .list(list)
             .exists(exists);
     }

@@ -16,6 +16,9 @@ pub use self::v2::{
     transfer::{Secret, Secrets},
 };
 
+/// Name of the engine's type in the mount table.
+pub const TYPE: &str = "kv";
+
 const NO_SECRET: &str = "No secret has this path, so nothing was deleted. Check the spelling. A \
     deletion applies to one secret, not to a folder or a wildcard.";
 

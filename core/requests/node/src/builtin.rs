@@ -1,4 +1,4 @@
-//! The engines that belong to the node itself.
+//! The engines that every build contains. No other module of this crate names an engine.
 
 use std::sync::Arc;
 
@@ -14,11 +14,11 @@ pub(crate) fn catalog(
     others: Vec<BackendType>,
     external: Vec<BackendType>,
 ) -> Arc<BackendCatalog> {
-    let kv = BackendType::new("kv", MountClass::Secret, VERSION, Box::new(open_kv))
+    let kv = BackendType::new(kv::TYPE, MountClass::Secret, VERSION, Box::new(open_kv))
         .alias("kv-v1", &[("version", "1")])
         .alias("kv-v2", &[("version", "2")])
         .alias("generic", &[]);
-    let kv = BackendType { features: kv::v2::FEATURES, ..kv };
+    let kv = BackendType { features: kv::v2::FEATURES, path_of_entry: kv::path_of_entry, ..kv };
     let cubbyhole = BackendType::new(
         "cubbyhole",
         MountClass::Secret,
@@ -44,6 +44,11 @@ pub(crate) fn catalog(
 pub(crate) fn detached_catalog(others: Vec<BackendType>) -> Arc<BackendCatalog> {
     let unused = || -> Arc<dyn Backend> { Arc::new(mount::UnsupportedBackend) };
     catalog(unused(), unused(), unused(), others, Vec::new())
+}
+
+/// Reports whether every build of the server contains a type.
+pub(crate) fn is_in_every_build(kind: &BackendType) -> bool {
+    kind.builtin || kind.name == kv::TYPE
 }
 
 /// Returns the catalog entry of a backend that belongs to the server and can access the whole

@@ -36,19 +36,13 @@ pub(crate) async fn start(active: &Active) -> Result<()> {
     }
 }
 
-/// Reports whether a mount needs its settings to revoke its leases in another system.
-fn has_external_leases(mount: &Mount) -> bool {
-    let kind = mount.record.kind.as_str();
-    kind == "database" || (cfg!(test) && kind == "simulated-database")
-}
-
 /// Reports whether this primary must keep the data of a removed mount for a secondary that is
 /// behind. The secondary needs the last settings, such as a new password, to revoke its leases.
 pub(crate) async fn is_awaited(active: &Active, mount: &Mount) -> Result<bool> {
     let kind = Kind::Performance;
     let is_shared = active.roles.is_primary(kind) && !mount.record.local;
     let log = active.stream().and_then(|stream| stream.log());
-    let Some(log) = log.filter(|_| is_shared && has_external_leases(mount)) else {
+    let Some(log) = log.filter(|_| is_shared && mount.has_external_leases) else {
         return Ok(false);
     };
     let number = log.position().number;

@@ -16,6 +16,7 @@ use sys::{DamagedEntry, NamespaceRecord, VerifyReport};
 
 use crate::{
     HEARTBEAT_KEY, RESTORE_MARKER,
+    builtin::detached_catalog,
     facts::Facts,
     health::seals::SealProofs,
     storage_calls::{op, storage_error},
@@ -172,7 +173,9 @@ async fn locate(root: &dyn View, prefix: &str, uuid: &str, key: &str) -> Result<
             None => return Ok((placeholder_path(class, uuid), path.to_owned())),
             Some(None) => {}
             Some(Some(record)) => {
-                let secret = engine_kv::kv::path_of_entry(path).filter(|_| record.kind == "kv");
+                let catalog = detached_catalog(Vec::new());
+                let kind = catalog.find(class, &record.kind);
+                let secret = kind.and_then(|kind| (kind.path_of_entry)(path));
                 let path = secret.unwrap_or_else(|| path.to_owned());
                 return Ok((format!("{}{}", class.prefix(), record.path), path));
             }

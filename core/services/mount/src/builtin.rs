@@ -5,6 +5,12 @@ use logical::{Backend, BackgroundCall, Call, Code, Error, LeaseCall, Response, R
 
 use crate::{IssuedTokens, MountClass, MountConfig, MountRecord};
 
+/// Path of the cubbyhole's mount in every namespace.
+pub const CUBBYHOLE_PATH: &str = "cubbyhole/";
+
+/// Path of the identity store's mount in every namespace.
+pub const IDENTITY_PATH: &str = "identity/";
+
 /// A mount that the server creates in every store.
 pub(crate) struct BuiltinMount {
     pub class: MountClass,
@@ -28,7 +34,7 @@ pub(crate) const BUILTINS: &[BuiltinMount] = &[
     },
     BuiltinMount {
         class: MountClass::Secret,
-        path: "cubbyhole/",
+        path: CUBBYHOLE_PATH,
         kind: "cubbyhole",
         description: "per-token private secret storage",
         local: true,
@@ -37,7 +43,7 @@ pub(crate) const BUILTINS: &[BuiltinMount] = &[
     },
     BuiltinMount {
         class: MountClass::Secret,
-        path: "identity/",
+        path: IDENTITY_PATH,
         kind: "identity",
         description: "identity store",
         local: false,

@@ -41,6 +41,11 @@ pub struct BackendType {
     pub expiry_check: Option<ExpiryCheck>,
     /// The features of a secrets engine that need a newer data format.
     pub features: &'static [logical::StoredFeature],
+    /// Whether a primary keeps the data of a removed mount until its performance secondaries have the
+    /// last settings, which they need to revoke their leases in another system.
+    pub has_external_leases: bool,
+    /// Function that returns the API path of the secret at a storage key, for reports about damage.
+    pub path_of_entry: fn(&str) -> Option<String>,
 }
 
 impl BackendType {
@@ -63,6 +68,8 @@ impl BackendType {
             open_with_plugins: None,
             expiry_check: None,
             features: &[],
+            has_external_leases: false,
+            path_of_entry: |_| None,
         }
     }
 

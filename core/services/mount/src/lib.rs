@@ -37,7 +37,7 @@ pub mod tune;
 pub mod view;
 
 pub use crate::{
-    builtin::UnsupportedBackend,
+    builtin::{CUBBYHOLE_PATH, IDENTITY_PATH, UnsupportedBackend},
     catalog::{Alias, BUILTIN_VERSION, BackendCatalog, BackendType, OpenBackend, OpenWithPlugins},
     class::{MountClass, Scope},
     enable::EnableRequest,

@@ -27,6 +27,8 @@ pub struct Mount {
     pub backend: Arc<dyn Backend>,
     /// Health check of a backend that has issuers.
     pub expiry_check: Option<crate::catalog::ExpiryCheck>,
+    /// See [`BackendType::has_external_leases`].
+    pub has_external_leases: bool,
     closer: Arc<Closer>,
     lockout_defaults: Arc<LockoutDefaults>,
     prefix: String,
@@ -101,6 +103,7 @@ impl Mount {
             },
             backend: Arc::clone(closer.backend()),
             expiry_check: kind.filter(|_| !record.is_external).and_then(|kind| kind.expiry_check),
+            has_external_leases: kind.is_some_and(|kind| kind.has_external_leases),
             closer,
             lockout_defaults: Arc::default(),
             record,

@@ -53,6 +53,11 @@ impl<E: Engine> Endpoint<E> {
         self.declare(|route| route.consequences.if_absent = Some(NOTHING_DELETED))
     }
 
+    /// Declares that the handler before this call changes the cubbyhole of the caller's token.
+    pub fn changing_cubbyhole(&mut self) -> &mut Self {
+        self.declare(|route| route.consequences.changes_cubbyhole = true)
+    }
+
     /// Returns the warning of the endpoint, if one of its paths begins with the segments of `prefix`.
     pub(crate) fn survivor_below(&self, prefix: &str) -> Option<&'static str> {
         let is_below = |pattern: &Pattern| {

@@ -1,8 +1,9 @@
-//! Checks the structure of the crate `node`: the order of its modules, and the size of `Node`.
+//! Checks the structure of the crate `node`: the order of its modules, the size of `Node`, and its
+//! independence of engines.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{File, assert_none, collect, read};
+use super::{File, assert_none, collect, folders, read};
 use crate::support::repository;
 
 const SOURCES: &str = "core/requests/node/src/";
@@ -103,4 +104,44 @@ fn node_does_not_grow() {
     let fields = lines.take_while(|it| *it != "}").filter(|it| !it.contains("//"));
     let fields = fields.filter(|it| it.contains(": ")).count();
     assert!(fields <= FIELDS_MAX, "`Node` has {fields} fields: {REMEDY}");
+}
+
+/// Reports whether a line imports an engine, or has a text that is a type or starts its mount path.
+fn names_engine(line: &str, types: &[String]) -> bool {
+    types.iter().any(|name| {
+        let forms = [
+            format!("engine_{name}::"),
+            format!("\"{name}\""),
+            format!("\"{name}/"),
+            format!("\"auth/{name}/"),
+        ];
+        forms.iter().any(|form| line.contains(form))
+    })
+}
+
+#[test]
+fn only_the_list_of_built_in_engines_names_an_engine() {
+    // Files in which the same words mean something else, with the maximum number of such lines.
+    const OTHER_MEANINGS: &[(&str, usize)] = &[
+        // The routes `sys/kv/copy` and `sys/kv/move`.
+        ("request/placement.rs", 1),
+    ];
+
+    let mut types = [folders("core/engines"), folders("core/auth")].concat();
+    types.extend(["cubbyhole", "identity", "oidc", "kv-v1", "kv-v2"].map(String::from));
+    assert!(names_engine("record.kind == \"database\"", &types));
+    assert!(names_engine("use engine_kv::kv;", &types));
+
+    let mut complaints = Vec::new();
+    for File { path, text } in sources().iter().filter(|file| file.path != "builtin.rs") {
+        let lines = text.lines().take_while(|line| *line != "mod tests {");
+        let found: Vec<_> = lines.filter(|line| names_engine(line, &types)).collect();
+        let allowed = OTHER_MEANINGS.iter().find(|(file, _)| file == path);
+        if found.len() > allowed.map_or(0, |(_, count)| *count) {
+            complaints.push(format!(
+                "{SOURCES}{path} names an engine; let the engine declare the fact: {found:#?}"
+            ));
+        }
+    }
+    assert_none(complaints);
 }

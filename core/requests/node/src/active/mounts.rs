@@ -93,11 +93,11 @@ impl MountLookup for NodeMounts {
     }
 
     fn identity_prefix(&self) -> Option<String> {
-        Some(self.mounts.upgrade()?.at("identity")?.data_prefix().to_owned())
+        Some(self.mounts.upgrade()?.at(mount::IDENTITY_PATH)?.data_prefix().to_owned())
     }
 
     fn cubbyhole(&self) -> String {
-        let mount = self.mounts.upgrade().and_then(|mounts| mounts.at("cubbyhole"));
+        let mount = self.mounts.upgrade().and_then(|mounts| mounts.at(mount::CUBBYHOLE_PATH));
         mount.map(|mount| mount.data_prefix().to_owned()).unwrap_or_default()
     }
 

@@ -30,7 +30,7 @@ use super::{
 };
 use crate::{
     active::hold::Restored,
-    builtin::detached_catalog,
+    builtin::{detached_catalog, is_in_every_build},
     facts::{Facts, state::State},
     snapshots::Archives,
 };
@@ -187,8 +187,7 @@ impl Scan<'_> {
             return Ok(vec![Dependency::Plugin(PluginId { kind: class.into(), name, version })]);
         }
         let opened = match self.catalog.find(class, &record.kind) {
-            // Every build has these types.
-            Some(kind) if kind.builtin || kind.name == "kv" => return Ok(Vec::new()),
+            Some(kind) if is_in_every_build(kind) => return Ok(Vec::new()),
             Some(kind) => (kind.open)(&record),
             None => Err(Error::invalid(format!(
                 "this binary lacks the type {:?}; install one that has it",

@@ -283,14 +283,13 @@ fn summarize(outcomes: &[Outcome]) -> Profile {
 async fn default_issuer(active: &Active) -> Option<String> {
     for owner in active.namespaces.loaded() {
         budget::spend(1).await;
-        let mount = owner.mounts.routes().all().iter().find(|it| it.path() == "identity/").cloned();
-        let Some(mount) = mount else { continue };
+        let Some(mount) = owner.mounts.at(mount::IDENTITY_PATH) else { continue };
         let transaction = active.begin();
         let namespace_view = owner.view(&transaction);
         let mount_view = mount.view(&namespace_view);
         // A record that cannot be read issues no tokens on any node.
         if let Ok(Some(path)) = identity::default_issuer_user(&PeekView(&mount_view)).await {
-            return Some(format!("{}identity/oidc/{path}", owner.namespace.path));
+            return Some(format!("{}{}{path}", owner.namespace.path, mount.path()));
         }
     }
     None

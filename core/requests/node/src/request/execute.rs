@@ -29,7 +29,7 @@ pub(crate) async fn execute(
     view: &dyn View,
     memo: &Memo,
 ) -> Result<Box<Response>> {
-    let Authorized { identified, target, operation, .. } = authorized;
+    let Authorized { identified, target, .. } = authorized;
     if Replica(active).defers(authorized, memo) {
         return Ok(Box::default());
     }
@@ -50,8 +50,7 @@ pub(crate) async fn execute(
     if response.refusal.is_some() {
         return Ok(Box::new(Response { refusal: response.refusal, ..Response::none() }));
     }
-    if target.mount.path() == "cubbyhole/"
-        && operation.writes()
+    if target.endpoint.consequences.changes_cubbyhole
         && let Some(caller) = identified.caller()
     {
         Box::pin(identified.namespace().access.tokens.attach_cubbyhole(view, caller)).await?;

@@ -56,9 +56,9 @@ pub(super) fn warn_of_default(
 pub async fn default_issuer_user(view: &dyn View) -> Result<Option<String>> {
     let has_roles = !ROLES.page(view, "", 1).await?.keys.is_empty();
     if has_roles && CONFIG.get(view).await?.unwrap_or_default().issuer.is_empty() {
-        return Ok(Some("config".to_owned()));
+        return Ok(Some("oidc/config".to_owned()));
     }
-    providers::with_default_issuer(view).await
+    Ok(providers::with_default_issuer(view).await?.map(|path| format!("oidc/{path}")))
 }
 
 /// Returns the reply to the write of a role, which warns of the default issuer.

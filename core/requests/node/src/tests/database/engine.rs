@@ -53,7 +53,8 @@ pub(in crate::tests) struct Database {
 }
 
 pub(crate) fn kind() -> BackendType {
-    BackendType::new("simulated-database", MountClass::Secret, "v1", Box::new(open))
+    let kind = BackendType::new("simulated-database", MountClass::Secret, "v1", Box::new(open));
+    BackendType { has_external_leases: true, ..kind }
 }
 
 fn open(record: &MountRecord) -> Result<Arc<dyn Backend>> {
