@@ -100,6 +100,11 @@ impl Error {
         Self { kind, message: message.into(), retryable, maybe_applied: false, failed_check: None }
     }
 
+    /// Returns an error of the kind [`ErrorKind::ConfigInvalid`].
+    pub fn config(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::ConfigInvalid, message)
+    }
+
     /// Returns the error of a batch whose check with this index does not hold.
     pub fn check_failed(index: usize) -> Self {
         let message = "another writer has changed a checked key";

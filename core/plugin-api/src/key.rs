@@ -6,6 +6,10 @@ use crate::{Error, ErrorKind, Result};
 /// stores with such a key in common have data of the same cluster.
 pub const SERIES_PREFIX: &str = "core/check-series-";
 
+/// A batch that deletes this key may use the space that a full storage keeps in reserve. The key
+/// never exists, so a storage without a reserve needs no code for it.
+pub const RESERVE_KEY: &str = "core/reserve";
+
 /// Maximum length of a storage key, in bytes.
 pub const KEY_BYTES_MAX: usize = 32_768;
 

@@ -3,7 +3,7 @@
 //! On an almost full disk, a reserve remains for revocations and deletions. The leader chooses these
 //! writes. A follower uses its reserve for any entry, because it cannot skip one.
 
-use plugin_api::{Error, ErrorKind, Result, Write};
+use plugin_api::{Error, ErrorKind, Result, Write, key::RESERVE_KEY};
 
 use crate::{command::Change, machine::URGENT_BYTES, node::Node, state::State, types::NodeId};
 
@@ -11,8 +11,6 @@ use crate::{command::Change, machine::URGENT_BYTES, node::Node, state::State, ty
 pub(crate) const FREE_BYTES_MIN: u64 = 128 << 20;
 /// Free disk space at which the reserve ends, in bytes. The rest is for the next log segments.
 const RESERVE_END_BYTES: u64 = 64 << 20;
-/// The server adds a deletion of this key to a batch that may use the reserve.
-pub(crate) const RESERVE_KEY: &str = "core/reserve";
 
 /// The disk space that a node has, or that a write needs.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]

@@ -7,10 +7,6 @@ use crate::{
     stanza::Stanza,
 };
 
-/// Prefixes of the server's environment variables. The first variable that is set counts, even if
-/// it is empty.
-const PREFIXES: [&str; 3] = ["STRONGROOM_", "BAO_", "VAULT_"];
-
 /// Function that replaces the templates in an address, such as `{{ GetPrivateIP }}:8200`.
 pub type ExpandAddress = fn(&str) -> Result<String, String>;
 
@@ -47,9 +43,9 @@ impl Environment<'_> {
     }
 
     /// Looks up an environment variable under each supported prefix. Returns the full name and the
-    /// value of the first match, unless the value is empty.
+    /// value of the first match. An empty value counts as unset, and hides the later prefixes.
     fn named(self, name: &str) -> Option<(String, String)> {
-        PREFIXES
+        hcl::VARIABLE_PREFIXES
             .iter()
             .map(|prefix| format!("{prefix}{name}"))
             .find_map(|name| (self.lookup)(&name).map(|value| (name, value)))
@@ -100,6 +96,23 @@ impl Environment<'_> {
                 stanza.settings.insert(variable.setting.to_owned(), value);
             }
         }
+    }
+}
+
+impl Stanza {
+    /// Returns this storage stanza of Vault or OpenBao with that server's environment variables
+    /// applied. `STRONGROOM_` variables do not apply, because they describe the new storage.
+    #[must_use]
+    pub fn with_source_variables(mut self, lookup: &dyn Fn(&str) -> Option<String>) -> Self {
+        let source_lookup = |name: &str| {
+            // PostgreSQL is the only database that OpenBao can use.
+            let is_ignored = name.starts_with("STRONGROOM_") || name.starts_with("BAO_MYSQL_");
+            lookup(name).filter(|value| !is_ignored && !value.is_empty())
+        };
+
+        let expand: ExpandAddress = |address| Ok(address.to_owned());
+        Environment { lookup: &source_lookup, expand, clustered: &[] }.apply(STORAGES, &mut self);
+        self
     }
 }
 

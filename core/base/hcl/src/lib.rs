@@ -29,3 +29,6 @@ pub use crate::{
     model::{Block, Body, Item, Value},
     parser::{parse, parse_hcl},
 };
+
+/// Prefixes of the environment variables for server and client settings, highest precedence first.
+pub const VARIABLE_PREFIXES: [&str; 3] = ["STRONGROOM_", "BAO_", "VAULT_"];

@@ -8,6 +8,7 @@ mod tests;
 
 use std::{env, fmt, path::PathBuf, time::Duration};
 
+pub use hcl::VARIABLE_PREFIXES as PREFIXES;
 use zeroize::Zeroizing;
 
 use crate::{Error, Result};
@@ -23,9 +24,6 @@ pub const RETRIES_MAX: u32 = 1_000;
 /// Default wait before the first retry of a failed API request. Each further wait is 1.5 times as
 /// long as the previous one.
 pub const RETRY_WAIT_DEFAULT: Duration = Duration::from_secs(1);
-
-/// Prefixes of the environment variables, from the highest precedence to the lowest.
-pub const PREFIXES: [&str; 3] = ["STRONGROOM_", "BAO_", "VAULT_"];
 
 /// Token of a client. Its memory is wiped on drop, and `Debug` does not show it.
 #[derive(Clone, Eq, PartialEq)]

@@ -114,9 +114,9 @@ impl TokenHelper {
         let mut command = Command::new(&self.program);
         command.arg(operation);
         // Helpers keep one token for each address. They cannot see flags, and know only one prefix.
-        for prefix in ["STRONGROOM", "BAO", "VAULT"] {
-            command.env(format!("{prefix}_ADDR"), &server.address);
-            command.env(format!("{prefix}_NAMESPACE"), &server.namespace);
+        for prefix in client::settings::PREFIXES {
+            command.env(format!("{prefix}ADDR"), &server.address);
+            command.env(format!("{prefix}NAMESPACE"), &server.namespace);
         }
         command
     }

@@ -228,9 +228,13 @@ fn source(from: &Path) -> Result<(Source, Option<SourceConfig>)> {
             "{problem}; -from must name a Raft snapshot, or the configuration of the old server"
         ))
     })?;
-    let stanza = |it: &Stanza| SourceStanza { kind: it.label.clone(), settings: it.flat() };
-    let (storage, ha_storage) = (stanza(&config.storage), config.ha_storage.as_ref().map(stanza));
     let environment = Arc::new(|name: &str| std::env::var(name).ok());
+    let stanza = |it: &Stanza| SourceStanza {
+        kind: it.label.clone(),
+        settings: it.clone().with_source_variables(&*environment).flat(),
+    };
+    let storage = stanza(&config.storage);
+    let ha_storage = config.ha_storage.as_ref().map(stanza);
     let source = Source::storage(storage, ha_storage, config.listeners.clone(), environment);
     Ok((source.map_err(|error| Error::at(&config.storage.location, error))?, Some(config)))
 }

@@ -91,8 +91,8 @@ fn bounded(text: String) -> String {
 }
 
 fn forbids_public_acme(variable: &dyn Fn(&str) -> Option<String>) -> bool {
-    let read = |prefix| variable(&format!("{prefix}_{PUBLIC_ACME}")).filter(|it| !it.is_empty());
-    let value = ["STRONGROOM", "BAO", "VAULT"].into_iter().find_map(read);
+    let read = |prefix| variable(&format!("{prefix}{PUBLIC_ACME}")).filter(|it| !it.is_empty());
+    let value = client::settings::PREFIXES.into_iter().find_map(read);
     value.is_some_and(|value| !["0", "f", "false"].contains(&value.to_lowercase().as_str()))
 }
 

@@ -87,9 +87,9 @@ impl<'l> Service<'l> {
             .stdout(log.try_clone()?)
             .stderr(log)
             .env_remove("NOTIFY_SOCKET");
-        for prefix in ["STRONGROOM", "BAO", "VAULT"] {
+        for prefix in client::settings::PREFIXES {
             for name in IGNORED_VARIABLES {
-                command.env_remove(format!("{prefix}_{name}"));
+                command.env_remove(format!("{prefix}{name}"));
             }
         }
         // A terminal sends Ctrl-C and its hangup only to its foreground process group.

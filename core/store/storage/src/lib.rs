@@ -35,9 +35,7 @@ pub use crate::{
     tenants::order_fairly,
 };
 
-/// A batch that deletes this key may use the space that a full storage keeps in reserve. The key
-/// never exists, so a storage without a reserve needs no code for it.
-pub const RESERVE_KEY: &str = "core/reserve";
+pub use plugin_api::key::RESERVE_KEY;
 
 /// Reports whether a batch deletes [`RESERVE_KEY`].
 pub fn uses_reserve(writes: &[plugin_api::Write]) -> bool {

@@ -2,17 +2,14 @@
 
 use std::time::Duration;
 
-use plugin_api::{ErrorKind, Op, Write};
+use plugin_api::{ErrorKind, Op, Write, key::RESERVE_KEY};
 use tokio::time::sleep;
 
 use super::{
     nodes::{Nodes, op, until},
     replication::{put, wait_for_value},
 };
-use crate::{
-    settings::Timing,
-    space::{RESERVE_KEY, Space},
-};
+use crate::{settings::Timing, space::Space};
 
 /// Time that the test waits, so that the Raft leader tries several times to send its data.
 const RETRIES: Duration = Duration::from_secs(2);

@@ -1,4 +1,4 @@
-//! The stanza `storage` of Vault and OpenBao: its types, and its environment variables.
+//! The stanza `storage` of Vault and OpenBao, and its types.
 
 use std::collections::BTreeMap;
 
@@ -7,35 +7,6 @@ use plugin_api::{EnvironmentLookup, Settings, units};
 
 use super::{Backend, bucket, consul, dynamodb, etcd, folder, mysql, postgresql};
 use crate::{Error, Result, shown};
-
-/// Variables that override a setting: type of storage, variable and setting. Of two variables for
-/// one setting, the later one counts.
-const VARIABLES: [(&str, &str, &str); 24] = [
-    ("postgresql", "VAULT_PG_CONNECTION_URL", "connection_url"),
-    ("postgresql", "BAO_PG_CONNECTION_URL", "connection_url"),
-    ("mysql", "VAULT_MYSQL_USERNAME", "username"),
-    ("mysql", "VAULT_MYSQL_PASSWORD", "password"),
-    ("etcd", "ETCD_ADDR", "address"),
-    ("etcd", "ETCD_DISCOVERY_SRV", "discovery_srv"),
-    ("etcd", "ETCD_USERNAME", "username"),
-    ("etcd", "ETCD_PASSWORD", "password"),
-    ("s3", "AWS_S3_BUCKET", "bucket"),
-    ("s3", "AWS_S3_ENDPOINT", "endpoint"),
-    ("s3", "AWS_DEFAULT_REGION", "region"),
-    ("s3", "AWS_REGION", "region"),
-    ("dynamodb", "AWS_DYNAMODB_TABLE", "table"),
-    ("dynamodb", "AWS_DYNAMODB_ENDPOINT", "endpoint"),
-    ("dynamodb", "AWS_DEFAULT_REGION", "region"),
-    ("dynamodb", "AWS_REGION", "region"),
-    ("dynamodb", "AWS_DYNAMODB_REGION", "region"),
-    ("azure", "AZURE_BLOB_CONTAINER", "container"),
-    ("azure", "AZURE_ACCOUNT_NAME", "accountName"),
-    ("azure", "AZURE_ACCOUNT_KEY", "accountKey"),
-    ("azure", "AZURE_ENVIRONMENT", "environment"),
-    ("azure", "AZURE_ARM_ENDPOINT", "arm_endpoint"),
-    ("gcs", "GOOGLE_STORAGE_BUCKET", "bucket"),
-    ("gcs", "GOOGLE_STORAGE_HA_ENABLED", "ha_enabled"),
-];
 
 /// Says how to import the data of a Raft storage.
 pub(super) const RAFT_REMEDY: &str = "the folder of a Raft storage cannot be imported, because \
@@ -52,7 +23,7 @@ const PEBBLEDB_REMEDY: &str = "the import cannot read the storage \"pebbledb\"; 
 pub struct SourceStanza {
     /// The label of the stanza, such as `consul`.
     pub kind: String,
-    /// The settings of the stanza, as text.
+    /// The settings of the stanza as text, with the overrides from environment variables.
     pub settings: BTreeMap<String, String>,
 }
 
@@ -61,17 +32,7 @@ impl SourceStanza {
         ["consul", "dynamodb", "etcd", "gcs", "mysql", "postgresql"].contains(&self.kind.as_str())
     }
 
-    pub(super) fn into_backend(
-        mut self,
-        environment: &EnvironmentLookup,
-    ) -> Result<Box<dyn Backend>> {
-        for (kind, variable, setting) in VARIABLES {
-            if kind == self.kind
-                && let Some(value) = environment(variable).filter(|value| !value.is_empty())
-            {
-                self.settings.insert(setting.to_owned(), value);
-            }
-        }
+    pub(super) fn into_backend(self, environment: &EnvironmentLookup) -> Result<Box<dyn Backend>> {
         let environment = environment.clone();
         Ok(match self.kind.as_str() {
             "file" | "file_transactional" => Box::new(folder::Folder::new(&self)?),

@@ -158,12 +158,12 @@ fn protect_token(
 
 /// Sets the token together with the address and the namespace that it belongs to.
 fn pass_token(command: &mut process::Command, settings: &ClientSettings) {
-    for prefix in names::PREFIXES {
-        command.env(format!("{prefix}_ADDR"), &settings.address);
-        command.env(format!("{prefix}_NAMESPACE"), &settings.namespace);
-        command.env_remove(format!("{prefix}_AGENT_ADDR"));
+    for prefix in client::settings::PREFIXES {
+        command.env(format!("{prefix}ADDR"), &settings.address);
+        command.env(format!("{prefix}NAMESPACE"), &settings.namespace);
+        command.env_remove(format!("{prefix}AGENT_ADDR"));
         if let Some(token) = &settings.token {
-            command.env(format!("{prefix}_TOKEN"), token.expose());
+            command.env(format!("{prefix}TOKEN"), token.expose());
         }
     }
 }

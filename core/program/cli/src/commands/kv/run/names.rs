@@ -1,6 +1,6 @@
 //! Recognizes the variables that hold credentials, or that decide where a client sends its token.
 
-pub(super) const PREFIXES: [&str; 3] = ["STRONGROOM", "BAO", "VAULT"];
+use client::settings::PREFIXES;
 
 /// Credentials that a request with the token may need, without their prefix.
 const OF_SESSION: &str = "TOKEN TOKEN_PATH MFA HEADERS CLIENT_CERT CLIENT_KEY TLS_KEY_PASSPHRASE";
@@ -50,7 +50,7 @@ pub(super) fn configures_client(name: &str) -> bool {
 
 /// Returns the name of a client's variable without its prefix.
 fn setting(name: &str) -> Option<&str> {
-    name.split_once('_').filter(|(prefix, _)| PREFIXES.contains(prefix)).map(|(_, rest)| rest)
+    PREFIXES.iter().find_map(|prefix| name.strip_prefix(prefix))
 }
 
 /// Reports whether a list has a name. Python reads the variables for proxies in any case.
