@@ -36,7 +36,8 @@ struct StoppedNode {
     _lock: Option<File>,
 }
 
-/// Opens the data of a stopped node for reading. Fails with `conflict` if a server uses the folder.
+/// Opens the data of a stopped node for reading. Fails with `conflict` if a server uses the folder,
+/// and with `invalid_argument` only if the cluster has other voters.
 /// Blocks the thread while it reads the log.
 pub async fn open_stopped(settings: Settings) -> Result<Arc<dyn Storage>> {
     let settings = RaftSettings::read(settings)?;
@@ -97,7 +98,7 @@ fn check_only_voter(members: &Membership, own: &str, folder: &Path) -> Result<()
         folder.display(),
         others.join(", ")
     );
-    Err(Error::new(ErrorKind::ConfigInvalid, problem))
+    Err(Error::new(ErrorKind::InvalidArgument, problem))
 }
 
 #[async_trait]

@@ -14,7 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use client::{ApiRequest, Client, Error, Reply};
+use client::{ApiRequest, Client, Error, Reply, TransportKind};
 use conformance::Random;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -261,5 +261,5 @@ fn failure(reply: &Result<Reply, Error>) -> Option<String> {
 
 /// Reports whether a request was never sent, because the node refused the connection.
 fn is_unsent(reply: &Result<Reply, Error>) -> bool {
-    matches!(reply, Err(Error::Transport { reason, .. }) if reason.contains("connection refused"))
+    matches!(reply, Err(Error::Transport { kind: TransportKind::Refused, .. }))
 }

@@ -52,6 +52,8 @@ pub enum Reason {
     RevocationContinues,
     /// The unseal keys do not decrypt the root key.
     WrongUnsealKeys,
+    /// Another server without an HA lock is initializing the same storage backend.
+    ConcurrentInit,
     /// A DR secondary does not serve the path.
     DrSecondary,
     /// An enrolling node has reached another cluster than its own.
@@ -94,6 +96,7 @@ pub const NAMES: &[(Reason, &str)] = &[
     (Reason::BatchTokenNotRevocable, "batch_token_not_revocable"),
     (Reason::RevocationContinues, "revocation_continues"),
     (Reason::WrongUnsealKeys, "wrong_unseal_keys"),
+    (Reason::ConcurrentInit, "concurrent_init"),
     (Reason::DrSecondary, "dr_secondary"),
     (Reason::OtherCluster, "other_cluster"),
     (Reason::StaleChallenge, "stale_challenge"),

@@ -23,7 +23,7 @@ use http::{
 use reqwest::{RequestBuilder, Url};
 
 use crate::{
-    ApiRequest, ClientSettings, Error, Reply, Result, Token, address,
+    ApiRequest, ClientSettings, Error, Reply, Result, Token, TransportKind, address,
     reports::{self, Listener, Report},
     transport,
 };
@@ -212,7 +212,6 @@ impl Client {
         url: &Url,
         file: Option<Transfer<'_>>,
     ) -> Result<Reply, Failure> {
-        let failed = |reason| transport_error(request, url, reason);
         let call = self.prepare(request, url, file).await.map_err(Failure::Final)?;
         let response = call.send().await.map_err(|error| {
             let nothing_arrived = error.is_connect();
@@ -223,7 +222,12 @@ impl Client {
                     "; check that the server is unsealed and accepts the token, and see its log";
             }
 
-            let failure = failed(reason);
+            let failure = Error::Transport {
+                method: request.method.clone(),
+                url: url.to_string(),
+                kind: transport::kind(&error),
+                reason,
+            };
             if nothing_arrived || request.idempotent() {
                 Failure::Retryable(failure)
             } else {
@@ -237,7 +241,8 @@ impl Client {
             Some(listener) if has_reports => listener.read(response).await,
             _ => read(response, file).await,
         };
-        let (status, headers, text) = parts.map_err(|why| Failure::Final(failed(why)))?;
+        let (status, headers, text) =
+            parts.map_err(|why| Failure::Final(transport_error(request, url, why)))?;
         Ok(Reply {
             method: request.method.clone(),
             url: url.to_string(),
@@ -328,7 +333,12 @@ impl Failure {
 }
 
 fn transport_error(request: &ApiRequest, url: &Url, reason: String) -> Error {
-    Error::Transport { method: request.method.clone(), url: url.to_string(), reason }
+    Error::Transport {
+        method: request.method.clone(),
+        url: url.to_string(),
+        kind: TransportKind::Other,
+        reason,
+    }
 }
 
 /// Reports whether a retry may succeed after a response with this status, and repeats no write.

@@ -25,6 +25,8 @@ pub enum Error {
         method: Method,
         /// URL of the request that got no complete response.
         url: String,
+        /// Kind of the failure, for programs that react to it.
+        kind: TransportKind,
         /// Reason why sending the request, following a redirect or reading the response failed.
         reason: String,
     },
@@ -41,7 +43,34 @@ pub enum Error {
     },
 }
 
+/// The way in which a request has failed to get a response.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum TransportKind {
+    /// Nothing listens at the address, so the request was not sent.
+    Refused,
+    /// The other side has closed the connection before the response began.
+    Closed,
+    /// One side has rejected the other in the TLS handshake.
+    Untrusted,
+    /// Any other failure, such as a timeout.
+    Other,
+}
+
 impl Error {
+    /// Returns the kind of the failure, if the server sent no complete response.
+    pub fn transport_kind(&self) -> Option<TransportKind> {
+        if let Self::Transport { kind, .. } = self { Some(*kind) } else { None }
+    }
+
+    /// Returns the cause without the description of the request that precedes a server's messages.
+    pub fn summary(&self) -> String {
+        match (self.status(), self.errors()) {
+            (Some(status), []) => format!("status {status}"),
+            (Some(_), errors) => errors.join(", "),
+            (None, _) => self.to_string(),
+        }
+    }
+
     /// Returns the HTTP status, if the server responded with an error.
     pub fn status(&self) -> Option<StatusCode> {
         match self {

@@ -29,7 +29,7 @@ pub use http::{HeaderMap, Method, StatusCode};
 pub use crate::{
     calls::{InitRequest, InitResult, NodeSealStatus},
     client::{Client, Transfer},
-    error::{ApiError, Error, Result},
+    error::{ApiError, Error, Result, TransportKind},
     reply::Reply,
     reports::Report,
     request::ApiRequest,

@@ -1,14 +1,15 @@
 //! Creates HTTP connection pools with the TLS, proxy and timeout settings of a client, and explains
 //! their errors.
 
-use std::{net::IpAddr, path::Path};
+use std::{error::Error as StdError, io, net::IpAddr, path::Path};
 
 use dial::http::DialSettings;
 use reqwest::{ClientBuilder, Proxy, Url, redirect::Policy};
+use rustls::{AlertDescription, CertificateError, Error as TlsError, InvalidMessage};
 use tls::{Identity, Trust, Verification};
 use zeroize::Zeroizing;
 
-use crate::{ClientSettings, Error, Result};
+use crate::{ClientSettings, Error, Result, TransportKind};
 
 /// Creates the connection pool for settings without `tls_server_name`.
 pub(crate) fn connect(settings: &ClientSettings) -> Result<reqwest::Client> {
@@ -131,20 +132,58 @@ fn unreadable(path: &Path, error: &tls::Error) -> Error {
     Error::Settings(format!("error reading {}: {error}", path.display()))
 }
 
+/// Returns an error and its causes, the outermost first.
+fn causes<'e>(
+    error: &'e (dyn StdError + 'static),
+) -> impl Iterator<Item = &'e (dyn StdError + 'static)> {
+    std::iter::successors(Some(error), |&error| {
+        // The `source` of an I/O error skips the error that it wraps.
+        match error.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
+            Some(inner) => Some(inner),
+            None => error.source(),
+        }
+    })
+}
+
+/// Returns the innermost cause that has the type `E`.
+fn cause<E: StdError + 'static>(error: &reqwest::Error) -> Option<&E> {
+    causes(error).filter_map(|cause| cause.downcast_ref()).last()
+}
+
+/// Classifies the error of a request whose response has not begun.
+pub(crate) fn kind(error: &reqwest::Error) -> TransportKind {
+    use io::ErrorKind::{BrokenPipe, ConnectionRefused, ConnectionReset, UnexpectedEof};
+
+    if let Some(cause) = cause::<TlsError>(error) {
+        return match cause {
+            TlsError::AlertReceived(AlertDescription::ProtocolVersion) => TransportKind::Other,
+            TlsError::InvalidCertificate(_) | TlsError::AlertReceived(_) => {
+                TransportKind::Untrusted
+            }
+            _ => TransportKind::Other,
+        };
+    }
+
+    let is_closed = |cause: &hyper::Error| cause.is_incomplete_message() || cause.is_canceled();
+    match cause(error).map(io::Error::kind) {
+        Some(ConnectionRefused) => TransportKind::Refused,
+        Some(ConnectionReset | BrokenPipe) => TransportKind::Closed,
+        Some(UnexpectedEof) if error.is_connect() => TransportKind::Closed,
+        None if cause(error).is_some_and(is_closed) => TransportKind::Closed,
+        _ => TransportKind::Other,
+    }
+}
+
 /// Returns the innermost cause of an error in words. The outer errors only say "request failed".
 pub(crate) fn reason(error: &reqwest::Error) -> String {
     if error.is_timeout() {
         return "the request timed out".to_owned();
     }
-    let mut cause: &dyn std::error::Error = error;
-    while let Some(next) = cause.source() {
-        cause = next;
-    }
-    let text = cause.to_string();
-    if text.contains("InvalidContentType") {
+
+    if let Some(TlsError::InvalidMessage(InvalidMessage::InvalidContentType)) = cause(error) {
         return "the server gave an HTTP response to an HTTPS client".to_owned();
     }
-    if text.contains("UnknownIssuer") {
+    if let Some(TlsError::InvalidCertificate(CertificateError::UnknownIssuer)) = cause(error) {
         return "the server's certificate is signed by an unknown authority; name a file with \
                 the authority's certificate in VAULT_CACERT, or for a join in \
                 leader_ca_cert_file"
@@ -153,6 +192,8 @@ pub(crate) fn reason(error: &reqwest::Error) -> String {
     if let Some(explanation) = tls::explain(error) {
         return explanation;
     }
+
+    let text = causes(error).last().unwrap_or(error).to_string();
     // Messages of the operating system end with an error number, which users do not need.
     let text = text.split(" (os error").next().unwrap_or_default();
     let mut letters = text.chars();

@@ -18,5 +18,5 @@ mod search;
 pub use crate::{
     keys::SEARCH_BYTES_MAX,
     provider::Variables,
-    search::{ADDRESSES_MAX, NO_NODE, Search},
+    search::{ADDRESSES_MAX, Search, SearchError},
 };

@@ -17,9 +17,6 @@ use crate::{
 
 /// Maximum number of addresses that a search may find. A node tries one after the other.
 pub const ADDRESSES_MAX: usize = 256;
-/// End of the error of a search that has worked, but has found no node.
-pub const NO_NODE: &str = "found no running node; check the keys of auto_join, and the tags or \
-    labels of the nodes. A pod must be ready";
 /// Time limit of a search, including the login and all pages.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Time for which a result or an error is reused. The services limit the rate of requests, and a
@@ -35,6 +32,15 @@ pub struct Search {
     provider: Box<dyn Provider>,
     unknown_keys: Vec<String>,
     cache: Mutex<Cache>,
+}
+
+/// The error of a search, with its message.
+#[derive(Debug)]
+pub enum SearchError {
+    /// The search has worked, and has found no node.
+    NoNode(String),
+    /// The search has failed, so nodes may exist.
+    Failed(String),
 }
 
 /// The last session and the last result, each with the end of its lifetime.
@@ -79,7 +85,7 @@ impl Search {
 
     /// Returns the addresses of the nodes, each once. `port` applies unless the service names one.
     /// Fails if there is no node. The result may be a few seconds old.
-    pub async fn addresses(&self, port: u16) -> Result<Vec<SocketAddr>> {
+    pub async fn addresses(&self, port: u16) -> Result<Vec<SocketAddr>, SearchError> {
         let mut cache = self.cache.lock().await;
         let peers = match &cache.result {
             Some((end, result)) if Instant::now() < *end => result.clone(),
@@ -93,8 +99,17 @@ impl Search {
                 result
             }
         };
+
+        let name = &self.name;
         let peers =
-            peers.map_err(|error| failed(format!("provider={}: {}", self.name, error.message)))?;
+            peers.map_err(|error| SearchError::Failed(format!("provider={name}: {error}")))?;
+        if peers.is_empty() {
+            return Err(SearchError::NoNode(format!(
+                "provider={name}: found no running node; check the keys of auto_join, and the tags \
+                 or labels of the nodes. A pod must be ready"
+            )));
+        }
+
         let mut addresses = Vec::new();
         for address in peers.into_iter().map(|peer| peer.address(port)) {
             if !addresses.contains(&address) {
@@ -112,8 +127,7 @@ impl Search {
         let peers = session.peers().await?;
         cache.session = Some((end, session));
         match peers.len() {
-            0 => Err(failed(NO_NODE)),
-            1..=ADDRESSES_MAX => Ok(peers),
+            ..=ADDRESSES_MAX => Ok(peers),
             _ => Err(failed(format!(
                 "found more than {ADDRESSES_MAX} addresses; use a tag or label that only the nodes \
                  of this cluster have"

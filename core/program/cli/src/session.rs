@@ -32,7 +32,11 @@ pub(crate) struct Session {
     has_default_token: bool,
     /// The rules that `-output-policy` prints, without duplicates.
     rules: RefCell<Vec<String>>,
+    remedy: Remedy,
 }
+
+/// Returns a command's advice for an error, including the line breaks before it.
+type Remedy = fn(&client::Error) -> Option<&'static str>;
 
 /// Action of the CLI for each request: send it, print a curl command, or print the required policy.
 #[derive(Clone, Copy)]
@@ -76,7 +80,14 @@ impl Session {
         } else {
             Mode::Send
         };
-        Ok(Self { client, runtime, mode, has_default_token: false, rules: RefCell::default() })
+        Ok(Self {
+            client,
+            runtime,
+            mode,
+            has_default_token: false,
+            rules: RefCell::default(),
+            remedy: |_| None,
+        })
     }
 
     /// Returns a session with changed settings, such as the address of another cluster.
@@ -90,6 +101,20 @@ impl Session {
     /// Returns a session that prints the progress and the warnings of a request while it runs.
     pub(crate) fn reporting(self, progress: &crate::progress::Progress) -> Self {
         Self { client: self.client.with_reports(progress.printer()), ..self }
+    }
+
+    /// Returns a session that appends advice to the errors of its requests.
+    pub(crate) fn with_remedy(self, remedy: Remedy) -> Self {
+        Self { remedy, ..self }
+    }
+
+    fn failure(&self, context: &str, error: &client::Error) -> Failure {
+        match (Failure::request(context, error), (self.remedy)(error)) {
+            (Failure::Remote(text), Some(remedy)) => {
+                Failure::Remote(format!("{}{remedy}", text.trim_end()))
+            }
+            (failure, _) => failure,
+        }
     }
 
     /// Returns the HTTP client and its settings.
@@ -231,7 +256,7 @@ impl Session {
     /// Sends a request, and returns an error that begins with `context` if it fails.
     pub(crate) fn request(&self, context: &str, request: &ApiRequest) -> Outcome<Reply> {
         let reply = self.send(request)?;
-        reply.and_then(Reply::check).map_err(|error| Failure::request(context, &error))
+        reply.and_then(Reply::check).map_err(|error| self.failure(context, &error))
     }
 
     /// Sends or prints a request that uploads or downloads a file. Handles errors like `request`.
@@ -250,14 +275,14 @@ impl Session {
         reply
             .inspect(warnings::collect)
             .and_then(Reply::check)
-            .map_err(|error| Failure::request(context, &error))
+            .map_err(|error| self.failure(context, &error))
     }
 
     /// Sends an API request and returns its response, or `None` for status 204 or an empty 404
     /// response.
     pub(crate) fn find(&self, context: &str, request: &ApiRequest) -> Outcome<Option<Reply>> {
         let reply = self.send(request)?;
-        reply.and_then(Reply::found).map_err(|error| Failure::request(context, &error))
+        reply.and_then(Reply::found).map_err(|error| self.failure(context, &error))
     }
 }
 

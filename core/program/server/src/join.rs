@@ -2,9 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use client::{ApiRequest, Client, ClientIdentity, ClientSettings, Reply};
+use client::{ApiRequest, Client, ClientIdentity, ClientSettings, Reply, TransportKind};
 use config::{Config, JoinAddress, Pem, RetryJoin};
-use discovery::Search;
+use discovery::{Search, SearchError};
 use logical::{Code, Data, Error, Result};
 use node::{ClusterContact, JOIN_ANSWER, JoinRequest, JoinSettings, JoinTarget};
 use plugin_api::{Candidate, async_trait};
@@ -19,9 +19,6 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(45);
 /// Time in which a server accepts a connection, and in which a load balancer without nodes closes it.
 const PROBE_TIME: Duration = Duration::from_secs(2);
-/// Parts of the client's errors for a connection that was refused, or closed without any response.
-const NO_RESPONSE: [&str; 5] =
-    ["connection refused", "connection reset", "connection closed", "handshake eof", "broken pipe"];
 
 /// JSON fields of a join request that have the same meaning as the key in a `retry_join` block. A
 /// request cannot name files of this server.
@@ -145,13 +142,9 @@ impl ClusterContact for Contact {
             }
             JoinAddress::Search { scheme, port, .. } => {
                 let Some(search) = &self.search else { return Ok(Vec::new()) };
-                let found = search.addresses(*port).await;
-                let found = found.map_err(|error| {
-                    let is_empty = error.message.ends_with(discovery::NO_NODE);
-                    Error::new(
-                        if is_empty { Code::Upstream } else { Code::Internal },
-                        error.message,
-                    )
+                let found = search.addresses(*port).await.map_err(|error| match error {
+                    SearchError::NoNode(text) => Error::new(Code::Upstream, text),
+                    SearchError::Failed(text) => Error::new(Code::Internal, text),
                 })?;
                 Ok(found.iter().map(|address| format!("{scheme}://{address}")).collect())
             }
@@ -192,17 +185,16 @@ fn text(pem: &Pem, convert: fn(&[u8]) -> tls::Result<String>) -> Result<String> 
     }
 }
 
+/// Converts the error of a request. `Sealed` and `NotFound` mean that no node is at the address, so
+/// they can let this node found a cluster. Any doubt must give `Upstream`.
 fn failed(node: &str, error: &client::Error) -> Error {
-    let reason = match (error.status(), error.errors()) {
-        (Some(status), []) => format!("status {status}"),
-        (Some(_), errors) => errors.join(", "),
-        (None, _) => error.to_string(),
-    };
+    let is_absent =
+        matches!(error.transport_kind(), Some(TransportKind::Refused | TransportKind::Closed));
     let code = match error.status().map(u16::from) {
         Some(503) => Code::Sealed,
         Some(502 | 504) => Code::NotFound,
-        None if NO_RESPONSE.iter().any(|part| reason.contains(part)) => Code::NotFound,
+        None if is_absent => Code::NotFound,
         _ => Code::Upstream,
     };
-    Error::new(code, format!("{node}: {reason}"))
+    Error::new(code, format!("{node}: {}", error.summary()))
 }

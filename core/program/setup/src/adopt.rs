@@ -20,7 +20,7 @@ use super::{
     first::{self, again},
     keys::{self, Pending},
     layout::{self, Layout},
-    local_node::{self, LocalNode},
+    local_node::LocalNode,
     plan::{Origin, Plan},
     questions::{IMPORTED, TOKEN_FILE, UNSEAL_KEYS_FILE},
     record::Record,
@@ -99,7 +99,7 @@ fn restore(wizard: &Wizard, node: &LocalNode<'_>, status: &NodeSealStatus, path:
     let failed = |error: client::Error| {
         Failure::Remote(format!(
             "Cannot restore the snapshot: {}; remove the cause, and run the command again.",
-            local_node::reason(&error)
+            error.summary()
         ))
     };
     let file = File::open(path).map_err(|error| files::failed("open", path, &error))?;
@@ -163,7 +163,7 @@ fn unusable(wizard: &Wizard, node: &LocalNode<'_>, error: &client::Error) -> Fai
     Failure::Remote(format!(
         "The node refuses requests: {}; add the settings of the old servers, such as those of audit \
          devices, to {}, restart the server, and run the same command again.{}",
-        local_node::reason(error),
+        error.summary(),
         wizard.layout.config_file().display(),
         warning.unwrap_or_default()
     ))

@@ -16,7 +16,7 @@ use super::{
     interrupt,
     keys::{self, NewKeys, Pending},
     layout::PACKAGED_CONFIGURATION,
-    local_node::{self, LocalNode},
+    local_node::LocalNode,
     plan::{KeyPlan, Origin, Plan},
     record::{self, Record},
     report,
@@ -136,7 +136,7 @@ fn initialize(
         }
         Err(Failure::Remote(format!(
             "Cannot initialize the node: {}; remove the cause, and run the command again.",
-            local_node::reason(&error)
+            error.summary()
         )))
     };
     wizard.dialog.during("Initializing the node", |_| interrupt::uninterrupted(work))
@@ -240,7 +240,7 @@ pub(super) fn store_settings(wizard: &Wizard, plan: &Plan, root: &Client) -> Out
     layout.hand_over()?;
     // The first snapshot is saved at once, and must contain the authority.
     if plan.duties.daily_snapshots {
-        schedule_snapshots(wizard, root).map_err(|it| again(local_node::reason(&it)))?;
+        schedule_snapshots(wizard, root).map_err(|it| again(it.summary()))?;
     }
     Ok(())
 }

@@ -38,15 +38,6 @@ pub(super) fn certificate_name(plan: &Plan) -> String {
     plan.tls.names.first().unwrap_or(&plan.node.api.host).replace('*', SERVICE)
 }
 
-/// Returns the cause of a failed request in one line.
-pub(super) fn reason(error: &client::Error) -> String {
-    match (error.status(), error.errors()) {
-        (Some(status), []) => format!("status {status}"),
-        (Some(_), errors) => errors.join(", "),
-        (None, _) => error.to_string(),
-    }
-}
-
 impl<'w> LocalNode<'w> {
     pub(super) fn new(wizard: &'w Wizard, plan: &Plan) -> Outcome<Self> {
         let ca_cert_pem = match plan.tls.is_own() {
@@ -101,7 +92,7 @@ impl<'w> LocalNode<'w> {
     fn poll_status(&self) -> Result<NodeSealStatus, String> {
         let request = async { timeout(POLL_TIMEOUT, self.client.seal_status()).await };
         let result = self.wizard.runtime.block_on(request).map_err(|_| "no response".to_owned())?;
-        result.map_err(|error| reason(&error))
+        result.map_err(|error| error.summary())
     }
 
     /// Returns the seal status, or `None` if the server does not respond.

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use client::{NodeSealStatus, StatusCode};
+use client::{NodeSealStatus, Reason, StatusCode};
 use serde_json::{Value, json};
 use terminal::{Outcome, pairs, pasted};
 
@@ -15,7 +15,7 @@ use super::{
     answers::Answers,
     interview::sentence,
     layout,
-    local_node::{self, LocalNode},
+    local_node::LocalNode,
     plan::{Plan, Role},
     questions::UNSEAL_KEYS_FILE,
 };
@@ -114,11 +114,11 @@ fn send(wizard: &Wizard, node: &LocalNode<'_>, key: &str) -> Result<NodeSealStat
         };
         let is_early = error.status() == Some(StatusCode::SERVICE_UNAVAILABLE);
         if !is_early || begin.elapsed() > RETRY_TIMEOUT {
-            return Err(match local_node::reason(&error) {
-                reason if reason.contains("failed to decrypt keys") => {
+            return Err(match error.reason() {
+                Reason::WrongUnsealKeys => {
                     "these are not the unseal keys of this cluster; give the right ones".to_owned()
                 }
-                reason => format!("cannot unseal the node: {reason}"),
+                _ => format!("cannot unseal the node: {}", error.summary()),
             });
         }
         thread::sleep(Duration::from_millis(200));

@@ -43,14 +43,12 @@ impl Failure {
             _ if context.is_empty() => error.to_string(),
             _ => format!("{context}: {error}"),
         };
-        match error {
+        match error.reason() {
             // The server hides the cause, which may be an outage such as that of the audit log.
-            _ if error.errors().iter().any(|it| it.starts_with("internal error")) => {
-                Self::Remote(format!(
-                    "{}\n\nRead the server's log, and run \"strongroom status\" to check for an outage.",
-                    text.trim_end()
-                ))
-            }
+            client::Reason::InternalError => Self::Remote(format!(
+                "{}\n\nRead the server's log, and run \"strongroom status\" to check for an outage.",
+                text.trim_end()
+            )),
             _ => Self::Remote(text),
         }
     }

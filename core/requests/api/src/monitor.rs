@@ -13,7 +13,7 @@ use bytes::Bytes;
 use http::StatusCode;
 use http_body_util::BodyExt;
 use hyper::body::{Body, Frame};
-use logical::{Code, Error};
+use logical::Error;
 use node::{LogQuery, LogStream, Node, UnsealedPeriod};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 

@@ -108,7 +108,7 @@ async fn blocking<T: Send + 'static>(
 /// the text names the path.
 pub(crate) fn archive_error(error: impl Into<snapshot::Error>) -> Error {
     match error.into() {
-        error @ snapshot::Error::Invalid(_) => Error::invalid(error.to_string()),
         error @ snapshot::Error::Io(_) => Error::new(logical::Code::Internal, error.to_string()),
+        error => Error::invalid(error.to_string()),
     }
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use logical::budget;
 use mount::Mount;
-use sdk::{Code, Context, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes};
+use sdk::{Context, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
 
 use crate::Services;

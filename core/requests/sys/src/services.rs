@@ -6,7 +6,7 @@ use access::{Access, Leases, Policies, Tokens, Wrapping};
 use audit::Broker;
 use barrier::Barrier;
 use identity::Identities;
-use logical::{Code, Error, Namespace, Result};
+use logical::{Error, Namespace, Result};
 use mount::MountTable;
 
 use crate::{Control, SysSettings, attempts::Attempts};

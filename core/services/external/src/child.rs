@@ -25,16 +25,14 @@ const PERIOD: Duration = Duration::from_millis(50);
 /// Time that the launcher gets to end its plugin, and to report the cause.
 const END_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// The reasons for an end that is no fault.
-const STOPPED: &str = "this node has stopped running plugins";
-const UNUSED: &str = "no mount uses it";
-
 /// The state of a process.
 #[derive(Clone)]
 enum State {
     Running,
     /// The server ends the process, for this reason. With an empty one, the launcher tells the cause.
     Ending(String),
+    /// The server ends the process for this reason, which is no fault.
+    Stopping(&'static str),
     Ended(End),
 }
 
@@ -71,16 +69,20 @@ impl Life {
     pub(crate) fn known_end(&self) -> Option<End> {
         match &*self.0.borrow() {
             State::Ended(end) => Some(end.clone()),
-            State::Running | State::Ending(_) => None,
+            State::Running | State::Ending(_) | State::Stopping(_) => None,
         }
     }
 
     /// Ends the process, unless it is ending already.
     pub(crate) fn end(&self, reason: &str) {
+        self.leave_running(State::Ending(reason.to_owned()));
+    }
+
+    fn leave_running(&self, next: State) {
         self.0.send_if_modified(|state| {
             let is_running = matches!(state, State::Running);
             if is_running {
-                *state = State::Ending(reason.to_owned());
+                *state = next;
             }
             is_running
         });
@@ -107,6 +109,7 @@ impl Life {
     fn finish(&self, log: &Log, is_wanted: bool) -> String {
         let cause = match (&*self.0.borrow(), log.cause()) {
             (State::Ending(reason), _) if !reason.is_empty() => reason.clone(),
+            (State::Stopping(reason), _) => (*reason).to_owned(),
             (_, cause) if cause.is_empty() => "its launcher has ended".to_owned(),
             (_, cause) => cause,
         };
@@ -145,11 +148,12 @@ impl Child {
             tokio::select! {
                 _ = send_deadlines(input, line, &*host) => life.end(""),
                 _ = launcher.wait() => life.end(""),
-                () = host.must_end() => life.end(STOPPED),
+                () = host.must_end() => {
+                    life.leave_running(State::Stopping("this node has stopped running plugins"));
+                }
                 () = life.ending() => {}
             }
-            let is_wanted =
-                matches!(&*life.0.borrow(), State::Ending(why) if why == STOPPED || why == UNUSED);
+            let is_wanted = matches!(&*life.0.borrow(), State::Stopping(_));
             // The input is closed now, so the launcher kills the plugin.
             if timeout(END_TIME_MAX, launcher.wait()).await.is_err() {
                 let _ = launcher.start_kill();
@@ -168,7 +172,7 @@ impl Child {
 
 impl Drop for Child {
     fn drop(&mut self) {
-        self.life.end(UNUSED);
+        self.life.leave_running(State::Stopping("no mount uses it"));
     }
 }
 

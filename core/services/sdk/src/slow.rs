@@ -8,7 +8,6 @@
 //! other slow work waits for it.
 
 use std::{
-    borrow::Cow,
     future::poll_fn,
     num::NonZero,
     pin::pin,

@@ -14,7 +14,7 @@ use serde::Deserialize;
 
 use crate::{
     CHECKSUMS, Error, META, NamedFile, Result, SEALED_CHECKSUMS, STATE, StoredEntry, VERSION,
-    checksums, error::INCOMPLETE, tar,
+    checksums, tar,
 };
 
 /// Maximum size of a storage entry in a snapshot, in bytes.
@@ -132,11 +132,7 @@ fn parse_meta(content: &[u8]) -> Result<Meta> {
     let meta: Meta = serde_json::from_slice(content)
         .map_err(|error| Error::Invalid(format!("{META} is malformed: {error}")))?;
     if meta.version > VERSION {
-        return Err(Error::Invalid(format!(
-            "it has the format version {}, and this server reads versions up to {VERSION}; restore \
-             it with a newer server",
-            meta.version
-        )));
+        return Err(Error::Newer(meta.version));
     }
     Ok(meta)
 }
@@ -192,7 +188,7 @@ fn read_varint(input: &mut impl Read) -> Result<u64> {
 fn read_bytes(input: &mut impl Read, size: u64) -> Result<Vec<u8>> {
     let mut content = Vec::new();
     input.take(size).read_to_end(&mut content)?;
-    if content.len() as u64 == size { Ok(content) } else { Err(Error::invalid(INCOMPLETE)) }
+    if content.len() as u64 == size { Ok(content) } else { Err(Error::Incomplete) }
 }
 
 fn skip(input: &mut impl Read, size: u64) -> Result<()> {

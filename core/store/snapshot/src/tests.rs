@@ -21,7 +21,7 @@ fn read_all(archive: &File) -> Result<(Summary, Entries), String> {
         Ok(())
     };
     let summary = read(archive, take).map_err(|error| match error {
-        Error::Invalid(_) => error.to_string(),
+        Error::Invalid(_) | Error::Incomplete | Error::Newer(_) => error.to_string(),
         Error::Io(_) => panic!("{error}"),
     })?;
     Ok((summary, entries))

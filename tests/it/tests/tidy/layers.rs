@@ -96,7 +96,7 @@ const FOR_PROVIDERS: &[&str] = &[
 
 /// Large dependencies, and the only crates that may use them (besides tests).
 const LARGE: [(&str, &[&str]); 20] = [
-    ("hyper", &["api", "cluster", "bench"]),
+    ("hyper", &["api", "client", "cluster", "bench"]),
     ("hyper-util", &["api", "cluster", "storage-etcd", "bench"]),
     // A plugin in a sandbox sends its HTTP requests through the host.
     (

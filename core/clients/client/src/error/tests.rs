@@ -32,6 +32,7 @@ fn api_errors_have_the_texts_of_vault() {
 #[test]
 fn transport_errors_name_the_address() {
     let error = Error::Transport {
+        kind: crate::TransportKind::Refused,
         method: Method::GET,
         url: "http://h/v1/x".to_owned(),
         reason: "connection refused".to_owned(),

@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, fs, sync::Arc};
 
-use discovery::Search;
+use discovery::{Search, SearchError};
 use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::{
@@ -92,7 +92,7 @@ impl Double {
 pub(crate) async fn found(search: &Search) -> String {
     match search.addresses(8200).await {
         Ok(found) => found.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "),
-        Err(error) => error.message,
+        Err(SearchError::NoNode(text) | SearchError::Failed(text)) => text,
     }
 }
 

@@ -5,7 +5,7 @@ mod target;
 
 use std::{env, io::Write, process};
 
-use client::{ApiRequest, Reply};
+use client::{ApiRequest, Reason, Reply};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use terminal::{
@@ -166,7 +166,7 @@ fn sign(args: &Args, session: &Session, target: &Target, key_file: &str) -> Outc
         "permit-pty": "", "permit-user-rc": "",
     });
     let reply = match send(usual)? {
-        Err(error) if error.errors().iter().any(|it| it.contains("extensions")) => send(json!({}))?,
+        Err(error) if error.reason() == Reason::ExtensionsNotAllowed => send(json!({}))?,
         reply => reply,
     };
     reply.map_err(|error| Failure::request(&format!("Error signing {key_file}"), &error))

@@ -5,7 +5,7 @@
 
 use std::cell::Cell;
 
-use client::{ApiRequest, Method, Reply, StatusCode};
+use client::{ApiRequest, Method, Reason, Reply, StatusCode};
 use terminal::{
     Failure, FlagValues, pasted,
     show::text::{printable, shell_word},
@@ -61,34 +61,34 @@ impl Session {
             && [StatusCode::FORBIDDEN, StatusCode::NOT_FOUND].contains(&reply.status)
             && let Err(error) = reply.clone().check()
         {
-            let message = error.errors().concat();
+            let reason = error.reason();
             if reply.status == StatusCode::FORBIDDEN {
-                LAST.set(self.hint(request, &message).map(|hint| (error.to_string(), hint)));
+                LAST.set(self.hint(request, reason).map(|hint| (error.to_string(), hint)));
             } else if request.method == Method::GET {
-                self.note_missing(&request.path, &message);
+                self.note_missing(&request.path, reason);
             }
         }
     }
 
     /// Records the cause of a read's status 404, which commands report as a missing value.
-    fn note_missing(&self, path: &str, message: &str) {
+    fn note_missing(&self, path: &str, reason: Reason) {
         let namespace = &self.client.settings().namespace;
-        if message == "namespace not found" && !namespace.is_empty() {
+        if reason == Reason::NamespaceNotFound && !namespace.is_empty() {
             let hint = format!(
                 "The namespace {namespace:?} does not exist. Check -namespace and VAULT_NAMESPACE."
             );
             // Every request fails in a missing namespace, so this hint fits any error message.
             LAST.set(Some((String::new(), Hint::Text(hint))));
-        } else if message.starts_with("no handler for route") {
+        } else if reason == Reason::MountNotFound {
             let hint = "No secrets engine or auth method is enabled at this path.".to_owned();
             LAST.set(Some((path.trim_end_matches('/').to_owned(), Hint::Text(hint))));
         }
     }
 
     /// Returns the hint for the server's message, or `None` if the message names its own cause.
-    fn hint(&self, request: &ApiRequest, message: &str) -> Option<Hint> {
+    fn hint(&self, request: &ApiRequest, reason: Reason) -> Option<Hint> {
         let has_variable = pasted::variable("TOKEN").is_some_and(|token| !token.is_empty());
-        if message.contains("* invalid token") {
+        if reason == Reason::InvalidToken {
             let remedy = match (self.has_default_token, has_variable) {
                 (false, _) => "Get a new token.",
                 (true, false) => "Run \"strongroom login\".",
@@ -96,24 +96,25 @@ impl Session {
             };
             return Some(Hint::Text(format!("{INVALID_TOKEN} {remedy}")));
         }
-        // Only a denial by policies has the form of a list.
-        let is_bare = message == "permission denied";
-        if is_bare && request.path.split('/').skip_while(|it| *it != "auth").any(|it| it == "login")
+
+        let is_anonymous = reason == Reason::Unauthenticated;
+        if is_anonymous
+            && request.path.split('/').skip_while(|it| *it != "auth").any(|it| it == "login")
         {
             return Some(Hint::Text(FAILED_LOGIN.to_owned()));
         }
         if !self.has_default_token {
             return None;
         }
-        if is_bare && self.client.settings().token.is_none() {
+        if is_anonymous && self.client.settings().token.is_none() {
             return Some(Hint::Text(NO_TOKEN.to_owned()));
         }
         if matches!(request.path.as_str(), "sys/policies/explain" | "sys/policies/who-can") {
             return Some(Hint::Text(NOT_EXPLAINED.to_owned()));
         }
         let (purpose, path) = match request.path.strip_prefix("sys/internal/ui/mounts/") {
-            Some(path) if message.starts_with("preflight") => (NO_MOUNT, path),
-            _ if !message.trim_end().ends_with("* permission denied") => return None,
+            Some(path) if reason == Reason::MountNotVisible => (NO_MOUNT, path),
+            _ if reason != Reason::DeniedByPolicy => return None,
             _ => (BY_POLICY, request.path.as_str()),
         };
         // The variable may have been set for only one command.

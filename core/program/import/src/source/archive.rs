@@ -87,8 +87,8 @@ fn explain(error: snapshot::Error, has_entries: bool) -> Error {
         remedy += ". Restore a snapshot of Consul into Consul, and import with -from=vault.hcl";
     }
     Error::fatal(match error {
-        _ if error.is_incomplete() => format!("the file is truncated; {remedy}"),
-        snapshot::Error::Invalid(reason) if reason.contains("format version") => {
+        snapshot::Error::Incomplete => format!("the file is truncated; {remedy}"),
+        snapshot::Error::Newer(_) => {
             "the file has an unknown format version; use a newer release of Strongroom".to_owned()
         }
         snapshot::Error::Invalid(reason) => format!("the file is damaged ({reason}); {remedy}"),

@@ -94,7 +94,10 @@ async fn open_existing(catalog: &Catalog, config: &Config) -> Result<Opened> {
     let opened = match (provider.open_existing(settings()).await, declared) {
         (Ok(Existing::Open(opened)), _) => opened,
         (Ok(Existing::NoTables(limits)), _) => return Ok((None, limits)),
-        (Err(error), _) if error.message.contains("other voters") => {
+        // A stopped node reports the other voters of its cluster with this kind.
+        (Err(error), Some(limits))
+            if limits.clustered && error.kind == ErrorKind::InvalidArgument =>
+        {
             let problem = "it has data of a cluster with other nodes; set path to an empty folder";
             return Err(cannot_open(stanza, &plugin_api::Error::new(error.kind, problem)));
         }

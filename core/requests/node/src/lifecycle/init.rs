@@ -7,7 +7,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use crypto::PgpKey;
 use futures_util::future::{BoxFuture, join_all};
 use ha::{HeldLock, LeaderLease};
-use logical::{Error, Result};
+use logical::{Error, Reason, Result};
 use plugin_api::{Check, Membership, Secret};
 use seal::{InitParams, SplitRequest};
 use tokio::time::timeout;
@@ -34,6 +34,10 @@ const DELETING: &str = "deleting the data of an unfinished initialization";
 pub(super) const SHARED: &str = "another server is initializing the same storage backend, and this \
     server has no HA lock; set ha_enabled in the storage stanza of all servers, or stop the other \
     server and restart this one";
+
+fn concurrent_init() -> Error {
+    Error::invalid(SHARED).with_reason(Reason::ConcurrentInit)
+}
 
 impl Node {
     /// Initializes the storage and returns the keys and the root token. They are never shown again.
@@ -212,7 +216,7 @@ impl Node {
     async fn require_marker(&self, cleanup: &Cleanup) -> Result<Check> {
         let marker =
             cleanup.own_marker(self.facts.storage.as_ref()).await.map_err(storage_error)?;
-        marker.ok_or_else(|| if self.has_ha() { lost_lock() } else { Error::invalid(SHARED) })
+        marker.ok_or_else(|| if self.has_ha() { lost_lock() } else { concurrent_init() })
     }
 
     /// Claims the storage for an initialization that no HA lock protects. The marker is checked after
@@ -260,7 +264,7 @@ impl Node {
         }
         let Some(unfinished) = unfinished else { return Ok(true) };
         if !self.has_ha() {
-            return Err(Error::invalid(SHARED));
+            return Err(concurrent_init());
         }
         tracing::warn!("{DELETING}");
         self.clean_up(&unfinished, lease).await.map(|()| true)

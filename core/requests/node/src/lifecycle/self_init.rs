@@ -17,7 +17,9 @@ use std::{
 use async_trait::async_trait;
 use futures_util::future::BoxFuture;
 use ha::{HeldLock, LeaderLease};
-use logical::{Code, Data, Error, Flag, Namespace, Operation, Peer, Request, Response, Result};
+use logical::{
+    Code, Data, Error, Flag, Namespace, Operation, Peer, Reason, Request, Response, Result,
+};
 use plugin_api::Secret;
 use tokio::time::sleep;
 
@@ -215,7 +217,9 @@ impl Node {
         }
         match written {
             // Without an HA lock, this server would take the storage away from the other one.
-            Err(error) if error.public == SHARED => Ok(Err(SelfInitOutcome::Failed(SHARED.into()))),
+            Err(error) if error.reason == Reason::ConcurrentInit => {
+                Ok(Err(SelfInitOutcome::Failed(SHARED.into())))
+            }
             written => Ok(written?.map_err(SelfInitOutcome::Failed)),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use logical::{Auth, Call, Caller, PeekView};
+use logical::{Auth, Call, Caller, PeekView, TokenType};
 use sdk::{
     Context, Engine, Flag, FlagIndex, JsonSchema, Keys, Nothing, Outcome, PathAuth, Reply, Result,
     Routes, SignedSeconds, Warning, Writes,

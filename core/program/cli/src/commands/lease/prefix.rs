@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use client::{ApiRequest, Reply};
+use client::{ApiRequest, Reason, Reply};
 use serde_json::Value;
 use terminal::{Failure, Outcome};
 use tokio::time::sleep;
@@ -17,9 +17,6 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Time without progress after which the command stops waiting.
 const STALL_MAX: Duration = Duration::from_secs(60);
-
-/// Words in the error of a server that has committed the revocation, but waits no longer.
-const CONTINUES: &str = "continues in the background";
 
 /// The leases whose revocation has not ended.
 struct Remaining {
@@ -49,7 +46,7 @@ pub(super) fn revoke(
     let Err(error) = session.send_during(request, show)?.and_then(Reply::check) else {
         return Ok(());
     };
-    let continues = error.errors().iter().any(|text| text.contains(CONTINUES));
+    let continues = error.reason() == Reason::RevocationContinues;
     match continues.then(|| session.block_on(wait(session, prefix))).flatten() {
         None => Err(Failure::request(context, &error)),
         Some(Remaining { pending: 0, failed: 0, .. }) => Ok(()),

@@ -2,7 +2,7 @@
 
 use std::io::{IsTerminal, stdin};
 
-use client::{ApiRequest, Reason, Token};
+use client::{ApiRequest, Reason, Reply, Token};
 use serde_json::{Map, Value, json};
 use terminal::{Failure, Outcome, out, show::Secret, warnings};
 
@@ -11,8 +11,6 @@ use crate::{prompt, session::Session};
 
 /// Number of times that the user can enter the codes.
 const TRIES_MAX: usize = 3;
-/// The refusals after which other codes can succeed.
-const RETRIED: [&str; 2] = ["failed to validate TOTP", "code already used"];
 
 /// Asks for the codes that a response demands, and returns the response with the token. Without a
 /// terminal, returns the demand, so that a script can call `sys/mfa/validate`.
@@ -45,14 +43,16 @@ pub(super) fn complete(attempt: &Attempt<'_>, secret: Secret) -> Outcome<Secret>
     let mut tries = 1;
     loop {
         let body = json!({"mfa_request_id": id, "mfa_payload": ask(&methods)?});
-        match send(&attempt.session, "sys/mfa/validate", body) {
-            Err(Failure::Remote(why))
-                if tries < TRIES_MAX && RETRIED.iter().any(|it| why.contains(it)) =>
-            {
+        match attempt
+            .session
+            .send(&ApiRequest::put("sys/mfa/validate", body))?
+            .and_then(Reply::check)
+        {
+            Err(error) if tries < TRIES_MAX && error.reason() == Reason::WrongMfaCode => {
                 out::warning("A code is wrong, or was used before. Enter the next one.");
                 tries += 1;
             }
-            result => return result,
+            reply => return secret_of(reply),
         }
     }
 }
@@ -79,7 +79,7 @@ fn send_unwrapped(
 ) -> Outcome<Secret> {
     let mut session = Session::without_stored_token(attempt.args)?.without_wrapping();
     session.use_token(token);
-    send(&session, path, body)
+    secret_of(session.send(&ApiRequest::put(path, body))?.and_then(Reply::check))
 }
 
 fn ask(methods: &[&Value]) -> Outcome<Map<String, Value>> {
@@ -97,8 +97,8 @@ fn ask(methods: &[&Value]) -> Outcome<Map<String, Value>> {
     methods.iter().map(code_of).collect()
 }
 
-fn send(session: &Session, path: &str, body: Value) -> Outcome<Secret> {
-    let reply = session.request("Error validating MFA", &ApiRequest::put(path, body))?;
+fn secret_of(reply: client::Result<Reply>) -> Outcome<Secret> {
+    let reply = reply.map_err(|error| Failure::request("Error validating MFA", &error))?;
     Secret::of(&reply).ok_or_else(|| Failure::remote("Error validating MFA: the response is empty"))
 }
 

@@ -60,25 +60,18 @@ pub(super) const COMMAND: Command = Command {
     flags: &[FLAGS],
     globals: Globals::Format,
     arguments: Arguments::Between(0, 1),
-    run: generate_root,
+    run,
 };
 
 /// Remedy for key holders without a token that the server accepts.
-const WITHOUT_TOKEN: &str = "This needs a token whose policies allow it. If no such token is left, \
+const WITHOUT_TOKEN: &str = "\n\n\
+    This needs a token whose policies allow it. If no such token is left, \
     set disable_unauthed_generate_root_endpoints = false in a listener of the server, restart and \
     unseal the server, and repeat this command there without a token. A performance secondary also \
     accepts an orphan batch token of its primary.";
 
-fn generate_root(args: &Args) -> Outcome {
-    run(args).map_err(|failure| match failure {
-        Failure::Remote(text)
-            if kind(args) == "root"
-                && ["Code: 403", "Code: 405"].iter().any(|it| text.contains(it)) =>
-        {
-            Failure::Remote(format!("{}\n\n{WITHOUT_TOKEN}", text.trim_end()))
-        }
-        other => other,
-    })
+fn remedy(error: &client::Error) -> Option<&'static str> {
+    matches!(error.status()?.as_u16(), 403 | 405).then_some(WITHOUT_TOKEN)
 }
 
 /// Returns the name of the token that the flags ask for.
@@ -103,6 +96,7 @@ fn run(args: &Args) -> Outcome {
         return Ok(());
     }
     let session = Session::open(args)?.without_wrapping();
+    let session = if kind(args) == "root" { session.with_remedy(remedy) } else { session };
     let folder = match session.client().settings().token {
         _ if flags.is("recovery-token") => "sys/generate-recovery-token",
         _ if flags.is("dr-token") => "sys/replication/dr/secondary/generate-operation-token",

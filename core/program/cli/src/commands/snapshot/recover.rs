@@ -1,6 +1,6 @@
 //! `operator snapshot recover`: recovers one mount, KV path or policy from a snapshot.
 
-use client::{ApiRequest, Method, Transfer};
+use client::{ApiRequest, Method, Reason, Transfer};
 use serde_json::{Map, Value};
 use terminal::{
     Args, Arguments, Command, Failure, Flag, Globals, Outcome,
@@ -71,9 +71,9 @@ fn run(args: &Args) -> Outcome {
     super::check_saves_first(args, &session, &request, &request.path)?;
 
     let progress = Progress::reading("Recovering from the snapshot", &file);
-    let session = session.reporting(&progress);
+    let session = session.reporting(&progress).with_remedy(remedy);
     let context = "Error recovering from the snapshot";
-    let reply = session.transfer(context, &request, Transfer::Upload(&file)).map_err(explain)?;
+    let reply = session.transfer(context, &request, Transfer::Upload(&file))?;
     drop(progress);
     let data = show::data(&reply);
     let text = summary(&data, kind, args.flags.is("dry-run"));
@@ -82,13 +82,9 @@ fn run(args: &Args) -> Outcome {
 }
 
 /// Explains the error of a server without the endpoint, which takes the snapshot for JSON.
-fn explain(failure: Failure) -> Failure {
-    match failure.text().filter(|text| text.contains("failed to decode JSON input")) {
-        Some(text) => Failure::Remote(format!(
-            "{text}\nThe server is too old for this command. Upgrade all nodes first."
-        )),
-        None => failure,
-    }
+fn remedy(error: &client::Error) -> Option<&'static str> {
+    (error.reason() == Reason::InvalidJson)
+        .then_some("\nThe server is too old for this command. Upgrade all nodes first.")
 }
 
 fn summary(data: &Map<String, Value>, kind: &str, is_dry_run: bool) -> String {

@@ -1,6 +1,6 @@
 //! `token lookup`, `token renew`, `token revoke` and `token capabilities`.
 
-use client::ApiRequest;
+use client::{ApiRequest, Reason};
 use serde_json::{Map, Value, json};
 use terminal::{
     Args, Failure, Outcome, api_path, durations, out, pasted,
@@ -111,21 +111,17 @@ pub(super) fn revoke(args: &Args) -> Outcome {
         (Some(_), other) => return Err(Failure::Local(format!("Invalid mode: {other}"))),
     };
 
-    Session::open(args)?.request("Error revoking token", &request).map_err(with_remedy)?;
+    Session::open(args)?.with_remedy(remedy).request("Error revoking token", &request)?;
     out::line("Success! Revoked token (if it existed)");
     Ok(())
 }
 
-/// Adds the remedy to the error for a batch token. The API keeps the text that clients know.
-fn with_remedy(failure: Failure) -> Failure {
-    match failure {
-        Failure::Remote(text) if text.contains("batch tokens cannot be revoked") => {
-            let remedy = "The token stays valid until it expires. To block it, revoke its parent \
-                          token or disable its entity.";
-            Failure::Remote(format!("{}\n\n{remedy}", text.trim_end()))
-        }
-        other => other,
-    }
+/// Returns the remedy for a batch token. The API keeps the text that clients know.
+fn remedy(error: &client::Error) -> Option<&'static str> {
+    (error.reason() == Reason::BatchTokenNotRevocable).then_some(
+        "\n\nThe token stays valid until it expires. To block it, revoke its parent token or \
+         disable its entity.",
+    )
 }
 
 pub(super) fn capabilities(args: &Args) -> Outcome {

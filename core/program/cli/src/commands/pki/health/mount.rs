@@ -2,7 +2,7 @@
 
 use std::{cell::RefCell, collections::HashMap, rc::Rc};
 
-use client::{ApiRequest, Reply, StatusCode};
+use client::{ApiRequest, Reason, Reply, StatusCode};
 use serde_json::Value;
 use terminal::{Failure, Outcome};
 
@@ -98,7 +98,7 @@ impl<'a> Mount<'a> {
                     format!("The check is incomplete; it needs {capability} on this path.");
                 return unreadable(Status::InsufficientPermissions, message);
             }
-            Err(error) if error.errors().iter().any(|it| it.contains("unsupported path")) => {
+            Err(error) if error.reason() == Reason::UnsupportedPath => {
                 let message =
                     "The server lacks this endpoint; check that the mount has the type pki.";
                 return unreadable(Status::InvalidVersion, message.to_owned());

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{ApiRequest, ClientSettings, Reply};
+use client::{ApiRequest, ClientSettings, Reply, TransportKind};
 use serde_json::Value;
 use terminal::{
     Args, Failure, Outcome, pasted,
@@ -127,12 +127,12 @@ impl Side {
             change(settings);
         })?;
         let context = format!("Error reading the status of the {word} cluster");
-        let reply = session.request(&context, &ApiRequest::get("sys/seal-status"));
-        let reply = reply.map_err(|failure| match failure.text() {
-            Some(text) if word == "new" && text.contains("certificate") => {
-                Failure::Remote(format!("{text}\n\n-to-ca-cert names the new cluster's authority."))
-            }
-            _ => failure,
+        let reply = session.send(&ApiRequest::get("sys/seal-status"))?.and_then(Reply::check);
+        let reply = reply.map_err(|error| match error.transport_kind() {
+            Some(TransportKind::Untrusted) if word == "new" => Failure::Remote(format!(
+                "{context}: {error}\n\n-to-ca-cert names the new cluster's authority."
+            )),
+            _ => Failure::request(&context, &error),
         })?;
         let text = |name| printable(reply.member(name).and_then(Value::as_str).unwrap_or_default());
         let address = &session.client().settings().address;
