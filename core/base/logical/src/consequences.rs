@@ -17,8 +17,8 @@ pub struct Consequences {
     pub on_other_clusters: Option<&'static str>,
     /// Warning of a deletion that changes no stored value.
     pub if_absent: Option<&'static str>,
-    /// Whether the operation changes the caller's cubbyhole, which must end with the token.
-    pub changes_cubbyhole: bool,
+    /// Whether the operation stores data in the caller's cubbyhole, which must end with the token.
+    pub fills_cubbyhole: bool,
 }
 
 impl Consequences {
@@ -28,7 +28,7 @@ impl Consequences {
         leaves_tokens: false,
         on_other_clusters: None,
         if_absent: None,
-        changes_cubbyhole: false,
+        fills_cubbyhole: false,
     };
 }
 

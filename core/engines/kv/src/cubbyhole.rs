@@ -34,9 +34,8 @@ impl Engine for Cubbyhole {
             .at(":path*", "Stores data that only the token that wrote it can read.")
             .read(read)
             .write(write)
-            .changing_cubbyhole()
+            .filling_cubbyhole()
             .delete(delete)
-            .changing_cubbyhole()
             .list(list)
             .exists(exists);
     }

@@ -53,9 +53,9 @@ impl<E: Engine> Endpoint<E> {
         self.declare(|route| route.consequences.if_absent = Some(NOTHING_DELETED))
     }
 
-    /// Declares that the handler before this call changes the cubbyhole of the caller's token.
-    pub fn changing_cubbyhole(&mut self) -> &mut Self {
-        self.declare(|route| route.consequences.changes_cubbyhole = true)
+    /// Declares that the handler before this call stores data in the cubbyhole of the caller's token.
+    pub fn filling_cubbyhole(&mut self) -> &mut Self {
+        self.declare(|route| route.consequences.fills_cubbyhole = true)
     }
 
     /// Returns the warning of the endpoint, if one of its paths begins with the segments of `prefix`.

@@ -50,7 +50,7 @@ pub(crate) async fn execute(
     if response.refusal.is_some() {
         return Ok(Box::new(Response { refusal: response.refusal, ..Response::none() }));
     }
-    if target.endpoint.consequences.changes_cubbyhole
+    if target.endpoint.consequences.fills_cubbyhole
         && let Some(caller) = identified.caller()
     {
         Box::pin(identified.namespace().access.tokens.attach_cubbyhole(view, caller)).await?;

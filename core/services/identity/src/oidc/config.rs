@@ -52,7 +52,7 @@ pub(super) fn warn_of_default(
     ))
 }
 
-/// Returns the path below `oidc/` of an object that lacks an `issuer`, although a role or client needs it.
+/// Returns the path within the mount of an object that lacks an `issuer`, although a role or client needs it.
 pub async fn default_issuer_user(view: &dyn View) -> Result<Option<String>> {
     let has_roles = !ROLES.page(view, "", 1).await?.keys.is_empty();
     if has_roles && CONFIG.get(view).await?.unwrap_or_default().issuer.is_empty() {
