@@ -4,6 +4,7 @@ Prints the port. One KMS key has a fixed ID and fixed key material, so that the 
 blobs of earlier releases and of Vault. The argument --ideal turns throttling off.
 """
 
+import os
 import sys
 from pathlib import Path
 
@@ -29,3 +30,5 @@ def add_golden_key():
 add_golden_key()
 print(serve("--ideal" in sys.argv), flush=True)
 sys.stdin.read()
+# Unloading moto would keep this process alive after its test.
+os._exit(0)

@@ -9,6 +9,7 @@ use std::{
 use client::{Client, ClientSettings, InitRequest, InitResult};
 use serde_json::{Value, json};
 use tempfile::TempDir;
+pub(crate) use testkit::process::KillOnDrop;
 
 /// Number of log lines that a failed test prints.
 const LOG_LINES: usize = 40;
@@ -121,7 +122,7 @@ impl TestServer {
         command.args(["-c", &format!("ulimit {limit} && exec \"$0\" \"$@\"")]);
         let serve = serve(&server.config);
         command.arg(serve.get_program()).args(serve.get_args());
-        server.child = spawn(command, server.folder.path(), &server.variables);
+        server.replace_process(command);
         server.ready().await;
         server
     }
@@ -293,14 +294,19 @@ impl TestServer {
     pub(crate) async fn start_in_recovery_mode(&mut self) {
         let mut command = serve_with(&self.program, &self.config);
         command.arg("-recovery");
-        self.child = spawn(command, self.folder.path(), &self.variables);
+        self.replace_process(command);
         self.ready().await;
     }
 
     /// Starts the server process again without waiting until it responds.
     pub(crate) fn launch(&mut self) {
-        self.child =
-            spawn(serve_with(&self.program, &self.config), self.folder.path(), &self.variables);
+        self.replace_process(serve_with(&self.program, &self.config));
+    }
+
+    fn replace_process(&mut self, command: Command) {
+        // A running server would answer in place of the new one, and outlive the test.
+        self.ended();
+        self.child = spawn(command, self.folder.path(), &self.variables);
     }
 
     /// Starts the server process again. Returns whether it responds; otherwise it has ended with
@@ -479,14 +485,4 @@ pub(crate) async fn create_token(client: &Client, parameters: Value) -> String {
 /// Returns the parameters of an initialization with one recovery key.
 pub(crate) fn one_recovery_key() -> InitRequest {
     InitRequest { recovery_shares: Some(1), recovery_threshold: Some(1), ..InitRequest::default() }
-}
-
-/// A child process that is killed on drop.
-pub(crate) struct KillOnDrop(pub(crate) Child);
-
-impl Drop for KillOnDrop {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
 }

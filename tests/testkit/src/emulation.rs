@@ -3,17 +3,17 @@
 use std::{
     io::{BufRead, BufReader},
     path::PathBuf,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
 };
 
-use crate::{repository, target};
+use crate::{process::KillOnDrop, repository, target};
 
 const MISSING: &str =
     "the emulation needs Python and some of its packages; install them with: tests/run tools";
 
 /// A running emulation of a cloud service. Dropping it ends its process.
 pub struct Emulation {
-    process: Child,
+    _process: KillOnDrop,
     port: u16,
 }
 
@@ -31,19 +31,12 @@ impl Emulation {
             .expect(MISSING);
         let mut line = String::new();
         BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
-        Self { port: line.trim().parse().expect(MISSING), process }
+        Self { port: line.trim().parse().expect(MISSING), _process: KillOnDrop(process) }
     }
 
     /// Returns the emulated service's address, as `host:port`.
     pub fn address(&self) -> String {
         format!("127.0.0.1:{}", self.port)
-    }
-}
-
-impl Drop for Emulation {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
     }
 }
 

@@ -3,28 +3,18 @@
 use std::{
     fs,
     path::Path,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     sync::Arc,
 };
 
 use rustls::{ServerConfig, ServerConnection, StreamOwned, crypto::aws_lc_rs};
 use serde_json::json;
 use tempfile::TempDir;
-use testkit::vault::Vault;
+use testkit::{process::KillOnDrop, vault::Vault};
 
 use crate::support::{op, open, round_trip, stub, stub_over, until};
 
 const NAME: &str = "transit.invalid";
-
-/// A child process that is killed on drop.
-struct KillOnDrop(Child);
-
-impl Drop for KillOnDrop {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
 
 /// Creates a self-signed certificate in a folder of its own. Returns its file and that of its key.
 fn certificate(folder: &Path, name: &str) -> [String; 2] {

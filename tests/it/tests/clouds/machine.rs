@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::tofu::{files, output};
+use crate::setup::machine::kill_wizard_server;
 use crate::support::{Variables, binary};
 
 const SETUP: &str = "opt/strongroom-setup";
@@ -114,13 +115,11 @@ impl Machine {
 
 impl Drop for Machine {
     fn drop(&mut self) {
-        let server = fs::read_to_string(self.path("node/strongroom.pid")).ok();
-        let group = self.script.as_ref().map(|script| format!("-{}", script.id()));
-        for id in server.into_iter().chain(group) {
-            let _ = Command::new("kill").args(["-KILL", "--", id.trim()]).output();
-        }
         if let Some(script) = &mut self.script {
+            let _ =
+                Command::new("kill").args(["-KILL", "--", &format!("-{}", script.id())]).output();
             let _ = script.wait();
         }
+        kill_wizard_server(&self.path("node"));
     }
 }

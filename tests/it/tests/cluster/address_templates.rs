@@ -7,7 +7,7 @@ use std::{
     fs,
     net::IpAddr,
     path::Path,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     thread::sleep,
     time::{Duration, Instant},
 };
@@ -16,7 +16,7 @@ use client::InitRequest;
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::support::{INMEM, RAFT, TestServer, binary, free_address};
+use crate::support::{INMEM, KillOnDrop, RAFT, TestServer, binary, free_address};
 
 /// Creates the interfaces of a network namespace, which has no link to the machine.
 const NETWORK: &str = "ip link set lo up
@@ -59,16 +59,6 @@ const SELECTED: [(&str, &str); 20] = [
 ];
 /// Port of the first listener. Each listener leaves the next port to its cluster address.
 const FIRST_PORT: usize = 9000;
-
-/// A process that ends with the test.
-struct Process(Child);
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
 
 fn in_namespace(program: &Path) -> Command {
     let mut command = Command::new("unshare");
@@ -113,7 +103,7 @@ fn check_selected_addresses(program: &Path) {
     let mut command = in_namespace(program);
     command.args(["server", "-config"]).arg(config).env("HOME", folder.path());
     command.stdout(Stdio::null()).stderr(fs::File::create(&log).unwrap());
-    let mut server = Process(command.spawn().unwrap());
+    let mut server = KillOnDrop(command.spawn().unwrap());
     let namespace = |process: &str| fs::read_link(format!("/proc/{process}/ns/net")).ok();
     let (id, start) = (server.0.id(), Instant::now());
     let last_port = FIRST_PORT + 2 * (SELECTED.len() - 1);

@@ -101,17 +101,7 @@ impl Machine {
 
     /// Kills the server, if it runs, and waits for its end.
     pub(crate) fn kill_server(&self) {
-        let Ok(lock) = File::open(self.dir.join("setup/server.lock")) else { return };
-        eventually("the end of the server", || {
-            if lock.try_lock().is_ok() {
-                return Some(());
-            }
-            let read =
-                |name| fs::read_to_string(self.dir.join(name)).ok().filter(|it| !it.is_empty());
-            let pid = read("setup/server.lock").or_else(|| read("strongroom.pid"))?;
-            Command::new("kill").args(["-KILL", &pid]).stderr(Stdio::null()).status().unwrap();
-            None
-        });
+        kill_wizard_server(&self.dir);
     }
 }
 
@@ -119,6 +109,20 @@ impl Drop for Machine {
     fn drop(&mut self) {
         self.kill_server();
     }
+}
+
+/// Kills the server that the wizard has started in `dir`, even if it has no PID file yet.
+pub(crate) fn kill_wizard_server(dir: &Path) {
+    let Ok(lock) = File::open(dir.join("setup/server.lock")) else { return };
+    eventually("the end of the server", || {
+        if lock.try_lock().is_ok() {
+            return Some(());
+        }
+        let read = |name| fs::read_to_string(dir.join(name)).ok().filter(|it| !it.is_empty());
+        let pid = read("setup/server.lock").or_else(|| read("strongroom.pid"))?;
+        Command::new("kill").args(["-KILL", &pid]).stderr(Stdio::null()).status().unwrap();
+        None
+    });
 }
 
 /// Checks that a command has failed with this text in its last line, and has printed no result.

@@ -65,7 +65,9 @@ async fn a_storage_that_loses_data_stops_the_move() {
     }
     check_move(&old, &new, "-prepare", 0, &["entries are equal", "without -prepare"]);
     // The node itself would notice the loss of its last writes.
+    new.end("TERM", &[0]);
     new.restart_all().await;
+    new.catch_up(DR, &old).await;
     let file = |name: &str| {
         let found = Command::new("find").arg(new[0].server.folder()).args(["-name", name]).output();
         String::from_utf8(found.unwrap().stdout).unwrap().trim().to_owned()
