@@ -15,7 +15,7 @@ const REPORT: &str = "STRONGROOM_LEFT_OUT";
 #[track_caller]
 pub fn skip(reason: &str) {
     assert!(env::var_os("CI").is_none_or(|it| it.is_empty()), "this test cannot run: {reason}");
-    println!("skipped: {reason}");
+    print_skipped(reason);
     if let Some(report) = env::var_os(REPORT) {
         let line = format!("{reason}\t{}\n", thread::current().name().unwrap_or("a test"));
         let mut report = File::options().create(true).append(true).open(report).unwrap();
@@ -33,11 +33,14 @@ pub fn lacks(program: &str) -> bool {
     if exists || env::var_os(REPORT).is_some() {
         return false;
     }
-    // The test harness would hide the output of `eprintln!`.
-    let test = thread::current().name().unwrap_or("a test").to_owned();
-    let line = format!("skipped {test}: it needs {program}; tests/run runs it\n");
-    io::stderr().write_all(line.as_bytes()).unwrap();
+    print_skipped(&format!("it needs {program}; tests/run runs it"));
     true
+}
+
+fn print_skipped(reason: &str) {
+    let line = format!("skipped {}: {reason}\n", thread::current().name().unwrap_or("a test"));
+    // The test harness would hide the output of `eprintln!`.
+    io::stderr().write_all(line.as_bytes()).unwrap();
 }
 
 /// Returns the path of a file of a Debian package, which `tests/run` may have only unpacked.
