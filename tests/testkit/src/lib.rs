@@ -32,6 +32,7 @@ pub mod objects;
 pub mod oidc;
 pub mod poll;
 pub mod postgresql;
+mod prepared;
 pub mod process;
 pub mod slapd;
 pub mod sshd;

@@ -89,6 +89,15 @@ struct Program {
 impl Service {
     /// Starts the service, and creates [`BUCKET`].
     pub fn start(cloud: Cloud) -> Self {
+        Self::launch(cloud).warmed_up()
+    }
+
+    /// Starts two services, which warm up at the same time.
+    pub fn start_two(cloud: Cloud) -> [Self; 2] {
+        [cloud; 2].map(Self::launch).map(Self::warmed_up)
+    }
+
+    fn launch(cloud: Cloud) -> Self {
         if cloud == Cloud::Gcs {
             let double = Emulation::start("tests/testkit/objects/gcs.py", &[EMAIL, TOKEN]);
             let service =
@@ -103,7 +112,7 @@ impl Service {
             let address = format!("127.0.0.1:{}", program.ports[0]);
             let mut service = Self { cloud, address, program: Some(program), _double: None };
             match service.wait_for_bucket() {
-                Ok(()) => return service.warmed_up(),
+                Ok(()) => return service,
                 Err(text) => log = text,
             }
         }

@@ -13,6 +13,8 @@ use std::{
 
 use tempfile::TempDir;
 
+use crate::prepared;
+
 /// Superuser of a [`Server`].
 pub const USER: &str = "postgres";
 /// Password of [`USER`].
@@ -132,13 +134,17 @@ pub fn program(name: &str) -> io::Result<PathBuf> {
 
 /// Creates the data of a PostgreSQL server in `folder`, with further options of `initdb`. The user
 /// of the server becomes the owner of the folder and all its files.
+///
+/// Options name files relative to `folder`. Equal options must give equal data, because tests share it.
 pub fn create(folder: &Path, options: &[&str]) -> io::Result<()> {
-    let mut initdb = command(&program("initdb")?);
-    initdb.arg("-D").arg(folder.join("data")).args(["--encoding=UTF8", "--locale=C"]);
     if is_root() {
         run(Command::new("chown").args(["-R", "nobody"]).arg(folder))?;
     }
-    run(initdb.args(options)).map(drop)
+
+    let data = std::path::absolute(folder.join("data"))?;
+    let mut initdb = command(&program("initdb")?);
+    initdb.current_dir(folder).arg("-D").arg(&data).args(["--encoding=UTF8", "--locale=C"]);
+    prepared::copy_or_create(&data, ("postgresql", options), || run(initdb.args(options)).map(drop))
 }
 
 /// Returns the command that runs the PostgreSQL server of `folder` on a local port.

@@ -53,7 +53,7 @@ impl Postgres {
         let options = [
             "--username=strongroom",
             "--auth=scram-sha-256",
-            &format!("--pwfile={}", path("password").display()),
+            "--pwfile=password",
             "--no-sync",
             // With the order of a language, listings are right only if all columns have the
             // collation C.

@@ -174,7 +174,7 @@ async fn no_schedule_saves_among_the_entries_of_the_storage_backend() {
     for (cloud, label, rejected, accepted) in
         [(Cloud::S3, "s3", "/prod/", "prod/backups"), (Cloud::Gcs, "gcs", "prod/backups", "prod2")]
     {
-        let service = Service::start(cloud);
+        let [service, other] = Service::start_two(cloud);
         let settings = service.stanza(BUCKET);
         let stanza = format!("storage \"{label}\" {{\n{settings}\n path = \"prod\"\n}}\n");
         let (_server, root, _keys) = TestServer::unsealed(&stanza).await;
@@ -187,7 +187,6 @@ async fn no_schedule_saves_among_the_entries_of_the_storage_backend() {
         assert_eq!(notice(&root, path, at(BUCKET, accepted)).await, "");
         assert_eq!(notice(&root, path, at("other", rejected)).await, "");
 
-        let other = Service::start(cloud);
         let mut elsewhere = schedule(cloud, &other.address(), BUCKET);
         elsewhere["path_prefix"] = json!(rejected);
         assert!(notice(&root, path, elsewhere).await.contains("could not check"));
