@@ -11,6 +11,7 @@ mod node;
 mod pins;
 mod provider_names;
 mod providers;
+mod targets;
 mod troubleshooting;
 
 use std::{

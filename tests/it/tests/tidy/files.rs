@@ -1,6 +1,6 @@
 //! Tests that all source files follow the style rules, such as the line limit.
 
-use super::{File, assert_none, files};
+use super::{File, assert_none, files, targets::UNIT};
 
 const LINES_MAX: usize = 500;
 const UI_LINES_MAX: usize = 400;
@@ -190,9 +190,12 @@ fn tests_share_code_through_the_testkit() {
         "plugins/examples/seal-azure-http/src/lib.rs",
         "tests/bench/src/bin/plugins.rs",
         "core/program/cli/examples/linked.rs",
+        // This rule searches for the attribute.
+        "tests/it/tests/tidy/targets.rs",
     ];
     let complaint = |file: File| {
-        let includes = file.text.contains("#[path") && !allowed.contains(&file.path.as_str());
+        let includes = file.text.replace(UNIT, "").contains("#[path")
+            && !allowed.contains(&file.path.as_str());
         includes
             .then(|| format!("{}: instead of #[path], put the code in tests/testkit", file.path))
     };
