@@ -54,8 +54,8 @@ async fn convert_all(run: &Run<'_>, source: &Scratch) -> Result {
 
 async fn convert_mounts(tenant: &Tenant<'_>) -> Result {
     for mount in tenant.mounts.iter().filter(|mount| mount.state == MountState::Moved) {
-        if let Some(converter) = mount.converter {
-            stop_part_on_error(&mount.part, converter.convert(&mount.part).await)?;
+        if let Some(kind) = mount.kind {
+            stop_part_on_error(&mount.part, kind.converter.convert(&mount.part).await)?;
         }
     }
     let part = &tenant.builtin("identity")?.part;

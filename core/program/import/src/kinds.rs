@@ -10,9 +10,6 @@ use crate::{Error, Result, auth, engines, part::Part, record::Record};
 /// Converts the data of one type of engine or auth method.
 #[async_trait(?Send)]
 pub(crate) trait Converter {
-    /// Returns the backend of a mount in the result.
-    fn open(&self, record: &MountRecord) -> Result<Arc<dyn Backend>>;
-
     /// Converts all entries of a mount.
     async fn convert(&self, part: &Part<'_>) -> Result;
 
@@ -46,25 +43,38 @@ pub(crate) struct OldLogin {
     pub(crate) terms: logical::Login,
 }
 
-/// Returns the converter for a type of mount, if there is one.
-pub(crate) fn converter(class: MountClass, kind: &str) -> Option<&'static dyn Converter> {
-    Some(match (class, kind) {
-        (MountClass::Secret, "kv" | "generic") => &engines::kv::Kv,
-        (MountClass::Secret, "aws") => &engines::aws::Aws,
-        (MountClass::Secret, "database") => &engines::database::Database,
-        (MountClass::Secret, "pki") => &engines::pki::Pki,
-        (MountClass::Secret, "ssh") => &engines::ssh::Ssh,
-        (MountClass::Secret, "totp") => &engines::totp::Totp,
-        (MountClass::Secret, "transit") => &engines::transit::Transit,
-        (MountClass::Auth, "approle") => &auth::approle::AppRole,
-        (MountClass::Auth, "aws") => &auth::aws::Aws,
-        (MountClass::Auth, "azure") => &auth::azure::Azure,
-        (MountClass::Auth, "cert") => &auth::cert::Cert,
-        (MountClass::Auth, "github") => &auth::github::GitHub,
-        (MountClass::Auth, "jwt" | "oidc") => &auth::jwt::Jwt,
-        (MountClass::Auth, "kubernetes") => &auth::kubernetes::Kubernetes,
-        (MountClass::Auth, "ldap") => &auth::ldap::Ldap,
-        (MountClass::Auth, "userpass") => &auth::userpass::Userpass,
+/// Function that returns the backend of a mount in the result.
+type Open = fn(&MountRecord) -> Result<Arc<dyn Backend>>;
+
+/// A type of mount that can move.
+#[derive(Clone, Copy)]
+pub(crate) struct MountType {
+    pub(crate) converter: &'static dyn Converter,
+    pub(crate) open: Open,
+}
+
+/// Returns the built-in type with this name, if its mounts can move.
+pub(crate) fn built_in(class: MountClass, name: &str) -> Option<MountType> {
+    use MountClass::{Auth, Secret};
+
+    let (converter, open): (&dyn Converter, Open) = match (class, name) {
+        (Secret, "kv" | "generic") => (&engines::kv::Kv, engines::kv::open),
+        (Secret, "aws") => (&engines::aws::Aws, |_| Ok(engine_aws::open())),
+        (Secret, "database") => (&engines::database::Database, |_| Ok(engine_database::open())),
+        (Secret, "pki") => (&engines::pki::Pki, |_| Ok(engine_pki::open())),
+        (Secret, "ssh") => (&engines::ssh::Ssh, |_| Ok(engine_ssh::open())),
+        (Secret, "totp") => (&engines::totp::Totp, |_| Ok(engine_totp::open())),
+        (Secret, "transit") => (&engines::transit::Transit, |_| Ok(engine_transit::open())),
+        (Auth, "approle") => (&auth::approle::AppRole, |_| Ok(auth_approle::open())),
+        (Auth, "aws") => (&auth::aws::Aws, |_| Ok(auth_aws::open())),
+        (Auth, "azure") => (&auth::azure::Azure, |_| Ok(auth_azure::open())),
+        (Auth, "cert") => (&auth::cert::Cert, |_| Ok(auth_cert::open())),
+        (Auth, "github") => (&auth::github::GitHub, |_| Ok(auth_github::open())),
+        (Auth, "jwt" | "oidc") => (&auth::jwt::Jwt, |_| Ok(auth_jwt::open())),
+        (Auth, "kubernetes") => (&auth::kubernetes::Kubernetes, |_| Ok(auth_kubernetes::open())),
+        (Auth, "ldap") => (&auth::ldap::Ldap, |_| Ok(auth_ldap::open())),
+        (Auth, "userpass") => (&auth::userpass::Userpass, |_| Ok(auth_userpass::open())),
         _ => return None,
-    })
+    };
+    Some(MountType { converter, open })
 }

@@ -95,6 +95,38 @@ impl Part<'_> {
         Ok(())
     }
 
+    /// Like [`Self::each`], for JSON records that move through an endpoint. `convert` turns the
+    /// fields into parameters, which are written to `at` followed by the entry's name.
+    pub(crate) async fn write_each(
+        &self,
+        key: &str,
+        at: &str,
+        what: &'static str,
+        convert: &dyn Fn(&mut Record) -> Result,
+    ) -> Result {
+        self.each(key, at, what, async |entry, target| {
+            let mut record = entry.record()?;
+            convert(&mut record)?;
+            target.write(&format!("{at}{}", entry.name), record.finish()?).await.map(drop)
+        })
+        .await
+    }
+
+    /// Like [`Self::write_each`], for records whose `fields` are parameters of the same names.
+    pub(crate) async fn copy_each(
+        &self,
+        key: &str,
+        at: &str,
+        what: &'static str,
+        fields: &[&str],
+    ) -> Result {
+        let keep = |record: &mut Record| {
+            record.keep(fields);
+            Ok(())
+        };
+        self.write_each(key, at, what, &keep).await
+    }
+
     /// Converts one item in a transaction of its own, unless `-skip` names it. An error of the item
     /// goes into the report. Returns the result of `convert` if the item has moved.
     pub(crate) async fn item<T>(

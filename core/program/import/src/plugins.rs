@@ -3,19 +3,23 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use logical::{Backend, Data, Login, Program, ProgramKind};
+use logical::{Data, Login, Program, ProgramKind};
 use mount::{MountClass, MountRecord, UnsupportedBackend};
 
 use crate::{
     Error, Result,
-    kinds::{Converter, OldLogin},
+    kinds::{Converter, MountType, OldLogin},
     part::Part,
     record::Record,
     shown,
 };
 
 /// The converter of all such mounts. An import runs no plugin.
-pub(crate) struct Plugin;
+struct Plugin;
+
+/// The type of all mounts that an external plugin serves.
+pub(crate) const EXTERNAL: MountType =
+    MountType { converter: &Plugin, open: |_| Ok(Arc::new(UnsupportedBackend)) };
 
 /// Returns the version that the source has pinned for a plugin. It replaces the version of each mount
 /// and connection, in all namespaces.
@@ -71,10 +75,6 @@ pub(crate) fn missing(cause: &str, kind: ProgramKind, name: &str, version: &str)
 
 #[async_trait(?Send)]
 impl Converter for Plugin {
-    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(Arc::new(UnsupportedBackend))
-    }
-
     async fn convert(&self, part: &Part<'_>) -> Result {
         part.note("An external plugin serves this mount. The import has not run it.");
         part.each("", "", "entries", async |entry, target| {

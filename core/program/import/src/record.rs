@@ -68,6 +68,17 @@ impl Record {
         self
     }
 
+    /// Keeps text fields, except empty ones, for which the endpoint's default applies.
+    pub(crate) fn keep_non_empty(&mut self, names: &[&str]) -> Result {
+        for name in names {
+            let text: String = self.take(name)?;
+            if !text.is_empty() {
+                self.set(name, text);
+            }
+        }
+        Ok(())
+    }
+
     /// Makes a parameter of a field, unless the field is missing or `null`.
     pub(crate) fn rename(&mut self, field: &str, parameter: &str) -> &mut Self {
         match self.fields.remove(field) {

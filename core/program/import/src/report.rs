@@ -9,7 +9,7 @@ use std::{
     fmt::{self, Display, Formatter},
 };
 
-use self::security::{ChangedPolicies, WeakeningSkips};
+use self::security::Findings;
 use crate::shown;
 
 /// Maximum number of problems whose paths and reasons the report keeps.
@@ -25,8 +25,8 @@ pub struct Report {
     moved: u64,
     problems: usize,
     unused_skips: Vec<String>,
-    weakening_skips: WeakeningSkips,
-    changed_policies: ChangedPolicies,
+    weakening_skips: Findings,
+    changed_policies: Findings,
 }
 
 #[derive(Debug, Default)]
@@ -67,7 +67,7 @@ impl Report {
 
     /// Returns the section about skips that weaken security. It is empty if there are none.
     pub fn weakening_skips(&self) -> String {
-        self.weakening_skips.to_string()
+        self.weakening_skips.section("WARNING! Leaving these items behind weakens security:")
     }
 
     /// Adds a line for a mount, even if the mount is empty.
@@ -81,7 +81,7 @@ impl Report {
     }
 
     pub(crate) fn add_skipped(&mut self, part: &str, what: &'static str, path: &str) {
-        self.weakening_skips.add(what, path);
+        self.weakening_skips.add_skip(what, path);
         *self.part(part).skipped.entry(what).or_default() += 1;
     }
 
@@ -93,7 +93,7 @@ impl Report {
         path: String,
         reason: String,
     ) {
-        self.weakening_skips.add(what, &path);
+        self.weakening_skips.add_skip(what, &path);
         self.problems += 1;
         match self.problems <= PROBLEMS_MAX {
             true => self.part(part).problems.push(Problem { path, reason, what }),
@@ -114,7 +114,7 @@ impl Report {
 
     /// Adds a policy whose rule at `line` has another meaning, which the sentence `change` describes.
     pub(crate) fn add_changed_policy(&mut self, change: &'static str, path: &str, line: u32) {
-        self.changed_policies.add(change, path, line);
+        self.changed_policies.add_policy(change, path, line);
     }
 
     pub(crate) fn add_unused_skip(&mut self, path: &str) {
@@ -169,7 +169,9 @@ impl Display for Report {
                 path => write!(f, "{}{part}", shown(path))?,
             }
         }
-        write!(f, "{}{}", self.changed_policies, self.weakening_skips)?;
+        let heading =
+            "The meaning of these policies changes. Check that clients keep their access:";
+        write!(f, "{}{}", self.changed_policies.section(heading), self.weakening_skips())?;
         for path in &self.unused_skips {
             writeln!(
                 f,

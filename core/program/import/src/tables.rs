@@ -8,7 +8,7 @@ use mount::{MountClass, MountRecord, NamespaceView, enable::MOUNTS_MAX, translat
 use self::entry::TableEntry;
 use crate::{
     Error, Result,
-    kinds::{self, Converter},
+    kinds::{self, MountType},
     part::Part,
     plugins,
     run::Run,
@@ -46,7 +46,7 @@ pub(crate) struct Mounted<'a> {
     /// The data of the mount. It has a backend if the mount has a converter and moves.
     pub(crate) part: Part<'a>,
     /// `None` for a built-in mount, and for a type that Strongroom lacks.
-    pub(crate) converter: Option<&'static dyn Converter>,
+    pub(crate) kind: Option<MountType>,
     pub(crate) state: MountState,
 }
 
@@ -144,10 +144,10 @@ async fn convert_mount<'a>(
     let run = system.run;
     let (mut record, mut obstacle) = entry.into_mount(class)?;
     obstacle = plugins::apply_pin(system, class, &mut record).err().or(obstacle);
-    let mut converter = kinds::converter(class, &record.kind).filter(|_| !record.is_external);
-    if converter.is_none() && !BUILT_IN.contains(&record.kind.as_str()) {
+    let mut kind = kinds::built_in(class, &record.kind).filter(|_| !record.is_external);
+    if kind.is_none() && !BUILT_IN.contains(&record.kind.as_str()) {
         match plugins::choose(run.options.programs, class, &mut record) {
-            Ok(()) => converter = Some(&plugins::Plugin),
+            Ok(()) => kind = Some(plugins::EXTERNAL),
             Err(missing) => obstacle = Some(missing),
         }
     } else {
@@ -158,7 +158,7 @@ async fn convert_mount<'a>(
     let folder = format!("{}{}/", class.data(), record.uuid);
     let part = area(system, &info.path, &folder, &folder);
     let part = Part { mount: info, ..part };
-    let mut mount = Mounted { class, record, part, converter, state: MountState::Skipped };
+    let mut mount = Mounted { class, record, part, kind, state: MountState::Skipped };
     let path = mount.part.path.clone();
     if mount.record.kind == AGENT_REGISTRY && !run.old.has_any(&mount.part.from)? {
         run.report()
@@ -192,8 +192,8 @@ async fn convert_mount<'a>(
 
 async fn enable(mount: &mut Mounted<'_>, obstacle: Option<Error>) -> Result {
     obstacle.map_or(Ok(()), Err)?;
-    let converter = mount.converter.ok_or_else(|| Error::item("its type cannot move"))?;
-    let backend = converter.open(&mount.record)?;
+    let kind = mount.kind.ok_or_else(|| Error::item("its type cannot move"))?;
+    let backend = (kind.open)(&mount.record)?;
     store(mount).await?;
     mount.part.backend = Some(backend);
     mount.part.run.report().add_moved(&mount.part.path, "mounts");

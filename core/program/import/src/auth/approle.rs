@@ -1,18 +1,12 @@
 //! Converts the auth method `approle`.
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
 use auth_approle::import;
-use logical::{Backend, Data};
-use mount::MountRecord;
+use logical::Data;
 use sdk::{Lockout, Seconds};
 use zeroize::Zeroizing;
 
-use super::{
-    check_name, lockouts, take_time, text,
-    token_params::{self, Old},
-};
+use super::{check_name, lockouts, take_time, text, token_params};
 use crate::{
     Error, Result,
     kinds::{Converter, OldLogin},
@@ -21,7 +15,7 @@ use crate::{
     target::Target,
 };
 
-const OLD: &[Old] = &[Old::Period("period"), Old::Policies("policies")];
+const OLD: &[&str] = &["period", "policies"];
 
 /// The folders of the secret IDs of a role, and of their accessors, in the source.
 struct Folders {
@@ -33,10 +27,6 @@ pub(crate) struct AppRole;
 
 #[async_trait(?Send)]
 impl Converter for AppRole {
-    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(auth_approle::open())
-    }
-
     async fn convert(&self, part: &Part<'_>) -> Result {
         // The server builds its own indexes. No login reaches a secret ID without a role.
         part.covered(&["role/", "role_id/", "salt"]);

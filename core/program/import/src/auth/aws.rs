@@ -1,16 +1,10 @@
 //! Converts the auth method `aws`.
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
 use auth_aws::import;
-use logical::{Backend, Data};
-use mount::MountRecord;
+use logical::Data;
 
-use super::{
-    IDLE_ENTERPRISE_FIELDS, check_name, text,
-    token_params::{self, Old},
-};
+use super::{IDLE_ENTERPRISE_FIELDS, check_name, text, token_params};
 use crate::{
     Error, Result,
     kinds::{Converter, OldLogin},
@@ -19,8 +13,7 @@ use crate::{
     target::Target,
 };
 
-const OLD: &[Old] =
-    &[Old::MaxTtl("max_ttl"), Old::Period("period"), Old::Policies("policies"), Old::Ttl("ttl")];
+const OLD: &[&str] = &["max_ttl", "period", "policies", "ttl"];
 
 /// Version of the stored roles since Vault 1.1, which upgrades all roles when it starts.
 const ROLE_VERSION: u32 = 3;
@@ -46,17 +39,14 @@ pub(crate) struct Aws;
 
 #[async_trait(?Send)]
 impl Converter for Aws {
-    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(auth_aws::open())
-    }
-
     async fn convert(&self, part: &Part<'_>) -> Result {
         part.covered(&["config/version"]);
         for folder in EC2_FOLDERS {
             part.left_behind(folder, "The settings and lists of the login type ec2 stay behind.")?;
         }
-        part.each("config/identity", "config/identity", "settings", identity).await?;
-        part.each("config/sts/", "config/sts/", "accounts", account).await?;
+        part.write_each("config/identity", "config/identity", "settings", &identity).await?;
+        part.copy_each("config/sts/", "config/sts/", "accounts", &["external_id", "sts_role"])
+            .await?;
         part.each("role/", "role/", "roles", async |entry, target| role(part, entry, target).await)
             .await?;
         convert_client(part).await
@@ -112,14 +102,9 @@ async fn client(mut record: Record, target: &Target<'_>) -> Result {
     target.write("config/client", record.finish()?).await.map(drop)
 }
 
-async fn identity(entry: Entry, target: &Target<'_>) -> Result {
-    let mut record = entry.record()?;
+fn identity(record: &mut Record) -> Result {
     for kind in ["ec2", "iam"] {
-        let name = format!("{kind}_alias");
-        let alias: String = record.take(&name)?;
-        if !alias.is_empty() {
-            record.set(&name, alias);
-        }
+        record.keep_non_empty(&[&format!("{kind}_alias")])?;
         // `null` stands for the default fields, and the empty list for none.
         let mut handler = record.take_record(&format!("{kind}_auth_metadata_handler"))?;
         if let Some(fields) = handler.take::<Option<Vec<String>>>("auth_metadata")? {
@@ -127,13 +112,7 @@ async fn identity(entry: Entry, target: &Target<'_>) -> Result {
         }
         handler.finish()?;
     }
-    target.write("config/identity", record.finish()?).await.map(drop)
-}
-
-async fn account(entry: Entry, target: &Target<'_>) -> Result {
-    let mut record = entry.record()?;
-    record.keep(&["external_id", "sts_role"]);
-    target.write(&format!("config/sts/{}", entry.name), record.finish()?).await.map(drop)
+    Ok(())
 }
 
 async fn role(part: &Part<'_>, entry: Entry, target: &Target<'_>) -> Result {

@@ -1,16 +1,10 @@
 //! Converts the auth method `azure`.
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
 use auth_azure::import;
-use logical::{Backend, Data};
-use mount::MountRecord;
+use logical::Data;
 
-use super::{
-    IDLE_ENTERPRISE_FIELDS, check_name, take_time, text,
-    token_params::{self, Old},
-};
+use super::{IDLE_ENTERPRISE_FIELDS, check_name, take_time, text, token_params};
 use crate::{
     Result,
     kinds::{Converter, OldLogin},
@@ -18,13 +12,7 @@ use crate::{
     target::Target,
 };
 
-const OLD: &[Old] = &[
-    Old::MaxTtl("max_ttl"),
-    Old::NumUses("num_uses"),
-    Old::Period("period"),
-    Old::Policies("policies"),
-    Old::Ttl("ttl"),
-];
+const OLD: &[&str] = &["max_ttl", "num_uses", "period", "policies", "ttl"];
 
 /// The fields of the configuration that only `rotate-root` uses.
 const ROTATION_FIELDS: &[&str] = &[
@@ -39,10 +27,6 @@ pub(crate) struct Azure;
 
 #[async_trait(?Send)]
 impl Converter for Azure {
-    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(auth_azure::open())
-    }
-
     async fn convert(&self, part: &Part<'_>) -> Result {
         let note = "An interrupted rotate-root may have left an unused secret in the application.";
         part.left_behind("wal/", note)?;

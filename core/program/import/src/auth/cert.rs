@@ -1,32 +1,23 @@
 //! Converts the auth method `cert`.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use auth_cert::import;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use logical::{Backend, Data};
-use mount::MountRecord;
+use logical::Data;
 use serde::de::IgnoredAny;
 
-use super::{
-    check_name, take_time, text,
-    token_params::{self, Old},
-};
+use super::{check_name, take_time, text, token_params};
 use crate::{
     Error, Result,
     kinds::{Converter, OldLogin},
     part::{Entry, Part},
+    record::Record,
     target::Target,
 };
 
-const OLD: &[Old] = &[
-    Old::BoundCidrs("BoundCIDRs"),
-    Old::MaxTtl("MaxTTL"),
-    Old::Period("Period"),
-    Old::Policies("Policies"),
-    Old::Ttl("TTL"),
-];
+const OLD: &[&str] = &["BoundCIDRs", "MaxTTL", "Period", "Policies", "TTL"];
 
 /// The stored fields of a role, with their parameters.
 const ROLE_FIELDS: [(&str, &str); 17] = [
@@ -57,12 +48,8 @@ pub(crate) struct Cert;
 
 #[async_trait(?Send)]
 impl Converter for Cert {
-    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(auth_cert::open())
-    }
-
     async fn convert(&self, part: &Part<'_>) -> Result {
-        part.each("config", "config", "settings", config).await?;
+        part.write_each("config", "config", "settings", &config).await?;
         part.each("cert/", "certs/", "roles", role).await?;
         let mut has_all_lists = !part.has_damaged("crls/");
         part.covered(&["crls/"]);
@@ -92,8 +79,7 @@ impl Converter for Cert {
     }
 }
 
-async fn config(entry: Entry, target: &Target<'_>) -> Result {
-    let mut record = entry.record()?;
+fn config(record: &mut Record) -> Result {
     record.keep(&[
         "disable_binding",
         "enable_identity_alias_metadata",
@@ -101,7 +87,7 @@ async fn config(entry: Entry, target: &Target<'_>) -> Result {
         "ocsp_cache_size",
         "role_cache_size",
     ]);
-    target.write("config", record.finish()?).await.map(drop)
+    Ok(())
 }
 
 async fn role(entry: Entry, target: &Target<'_>) -> Result {

@@ -1,19 +1,14 @@
 //! Converts the auth method `github`.
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
-use logical::{Backend, Data};
-use mount::MountRecord;
+use logical::Data;
 
-use super::{
-    text,
-    token_params::{self, Old},
-};
+use super::{text, token_params};
 use crate::{
     Error, Result,
     kinds::{Converter, OldLogin},
     part::{Entry, Part},
+    record::Record,
     target::Target,
 };
 
@@ -21,12 +16,8 @@ pub(crate) struct GitHub;
 
 #[async_trait(?Send)]
 impl Converter for GitHub {
-    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(auth_github::open())
-    }
-
     async fn convert(&self, part: &Part<'_>) -> Result {
-        part.each("config", "config", "settings", config).await?;
+        part.write_each("config", "config", "settings", &config).await?;
         for (at, what) in [("map/teams/", "teams"), ("map/users/", "users")] {
             let convert = async |entry, target: &Target<'_>| mapping(at, entry, target).await;
             part.each(&format!("struct/{at}"), at, what, convert).await?;
@@ -40,16 +31,15 @@ impl Converter for GitHub {
     }
 }
 
-async fn config(entry: Entry, target: &Target<'_>) -> Result {
-    let mut record = entry.record()?;
+fn config(record: &mut Record) -> Result {
     // Without the ID, the write would call GitHub.
     let id: u64 = record.take("organization_id")?;
     if id == 0 {
         return Err(Error::item("it has no organization_id; set it in the source"));
     }
-    token_params::convert(&mut record, &[Old::MaxTtl("max_ttl"), Old::Ttl("ttl")])?;
+    token_params::convert(record, &["max_ttl", "ttl"])?;
     record.set("organization_id", id).keep(&["organization", "base_url"]);
-    target.write("config", record.finish()?).await.map(drop)
+    Ok(())
 }
 
 async fn mapping(at: &str, entry: Entry, target: &Target<'_>) -> Result {

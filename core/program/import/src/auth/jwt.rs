@@ -1,16 +1,10 @@
 //! Converts the auth method `jwt`, which also has the name `oidc`.
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
 use auth_jwt::import;
-use logical::{Backend, Data};
-use mount::MountRecord;
+use logical::Data;
 
-use super::{
-    check_name, text,
-    token_params::{self, Old},
-};
+use super::{check_name, text, token_params};
 use crate::{
     Error, Result,
     kinds::{Converter, OldLogin},
@@ -18,23 +12,12 @@ use crate::{
     target::Target,
 };
 
-const OLD: &[Old] = &[
-    Old::BoundCidrs("bound_cidrs"),
-    Old::MaxTtl("max_ttl"),
-    Old::NumUses("num_uses"),
-    Old::Period("period"),
-    Old::Policies("policies"),
-    Old::Ttl("ttl"),
-];
+const OLD: &[&str] = &["bound_cidrs", "max_ttl", "num_uses", "period", "policies", "ttl"];
 
 pub(crate) struct Jwt;
 
 #[async_trait(?Send)]
 impl Converter for Jwt {
-    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(auth_jwt::open())
-    }
-
     async fn convert(&self, part: &Part<'_>) -> Result {
         part.each("config", "config", "settings", config).await?;
         part.each("role/", "role/", "roles", role).await?;

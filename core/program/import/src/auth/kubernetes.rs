@@ -1,16 +1,10 @@
 //! Converts the auth method `kubernetes`.
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
 use auth_kubernetes::import;
-use logical::{Backend, Data};
-use mount::MountRecord;
+use logical::Data;
 
-use super::{
-    check_name, text,
-    token_params::{self, Old},
-};
+use super::{check_name, text, token_params};
 use crate::{
     Result,
     kinds::{Converter, OldLogin},
@@ -18,23 +12,12 @@ use crate::{
     target::Target,
 };
 
-const OLD: &[Old] = &[
-    Old::BoundCidrs("BoundCIDRs"),
-    Old::MaxTtl("max_ttl"),
-    Old::NumUses("num_uses"),
-    Old::Period("period"),
-    Old::Policies("policies"),
-    Old::Ttl("ttl"),
-];
+const OLD: &[&str] = &["BoundCIDRs", "max_ttl", "num_uses", "period", "policies", "ttl"];
 
 pub(crate) struct Kubernetes;
 
 #[async_trait(?Send)]
 impl Converter for Kubernetes {
-    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(auth_kubernetes::open())
-    }
-
     async fn convert(&self, part: &Part<'_>) -> Result {
         part.each("config", "config", "settings", async |entry, target| {
             config(part, &entry, target)

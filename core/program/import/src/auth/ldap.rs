@@ -1,11 +1,8 @@
 //! Converts the auth method `ldap`.
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
 use auth_ldap::import;
-use logical::{Backend, Data};
-use mount::MountRecord;
+use logical::Data;
 
 use super::{IDLE_ENTERPRISE_FIELDS, lockouts, text, token_params};
 use crate::{
@@ -49,10 +46,6 @@ pub(crate) struct Ldap;
 
 #[async_trait(?Send)]
 impl Converter for Ldap {
-    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(auth_ldap::open())
-    }
-
     async fn convert(&self, part: &Part<'_>) -> Result {
         part.each("config", "config", "settings", async |entry, target| {
             target.write("config", config(part, entry.record()?)?).await?;

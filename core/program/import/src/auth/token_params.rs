@@ -7,41 +7,20 @@ use serde_json::Value;
 
 use crate::{Error, Result, record::Record};
 
-/// An older field of a record, with its stored name.
-#[derive(Clone, Copy)]
-pub(crate) enum Old {
-    BoundCidrs(&'static str),
-    MaxTtl(&'static str),
-    NumUses(&'static str),
-    Period(&'static str),
-    Policies(&'static str),
-    Ttl(&'static str),
-}
-
 /// The parameters that have an older name, without the prefix `token_`.
 const RENAMED: [&str; 6] = ["bound_cidrs", "max_ttl", "num_uses", "period", "policies", "ttl"];
 
-impl Old {
-    /// Returns the stored name, if this is the older field of a parameter.
-    fn field_of(self, parameter: &str) -> Option<&'static str> {
-        match (self, parameter) {
-            (Self::BoundCidrs(field), "bound_cidrs")
-            | (Self::MaxTtl(field), "max_ttl")
-            | (Self::NumUses(field), "num_uses")
-            | (Self::Period(field), "period")
-            | (Self::Policies(field), "policies")
-            | (Self::Ttl(field), "ttl") => Some(field),
-            _ => None,
-        }
-    }
+/// Reports whether a stored field is the older form of a parameter, such as `MaxTTL` for `max_ttl`.
+fn is_older_field(field: &str, parameter: &str) -> bool {
+    field == parameter || field.eq_ignore_ascii_case(&parameter.replace('_', ""))
 }
 
 /// Makes the `token_*` parameters of a record. `old` names its older fields.
-pub(crate) fn convert(record: &mut Record, old: &[Old]) -> Result {
+pub(crate) fn convert(record: &mut Record, old: &[&str]) -> Result {
     let mut max_ttl = None;
     for parameter in RENAMED {
         let name = format!("token_{parameter}");
-        let older = match old.iter().find_map(|old| old.field_of(parameter)) {
+        let older = match old.iter().find(|field| is_older_field(field, parameter)) {
             Some(field) => take(record, field, parameter)?,
             None => None,
         };

@@ -1,17 +1,11 @@
 //! Converts the auth method `userpass`.
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
 use auth_userpass::import;
-use logical::{Backend, Data};
-use mount::MountRecord;
+use logical::Data;
 use sdk::{Base64, Lockout};
 
-use super::{
-    check_name, lockouts, text,
-    token_params::{self, Old},
-};
+use super::{check_name, lockouts, text, token_params};
 use crate::{
     Result,
     kinds::{Converter, OldLogin},
@@ -19,21 +13,12 @@ use crate::{
     target::Target,
 };
 
-const OLD: &[Old] = &[
-    Old::BoundCidrs("BoundCIDRs"),
-    Old::MaxTtl("MaxTTL"),
-    Old::Policies("Policies"),
-    Old::Ttl("TTL"),
-];
+const OLD: &[&str] = &["BoundCIDRs", "MaxTTL", "Policies", "TTL"];
 
 pub(crate) struct Userpass;
 
 #[async_trait(?Send)]
 impl Converter for Userpass {
-    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(auth_userpass::open())
-    }
-
     async fn convert(&self, part: &Part<'_>) -> Result {
         part.each("user/", "users/", "users", user).await?;
         lockouts::convert(part, |view, name, last| Lockout::lock(view, name, false, last)).await

@@ -2,13 +2,12 @@
 //!
 //! Nothing here calls AWS.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use engine_aws::import::{self, StaticAccount};
 use jiff::Timestamp;
-use logical::{Backend, Data};
-use mount::MountRecord;
+use logical::Data;
 use sdk::Seconds;
 
 use crate::{
@@ -52,14 +51,10 @@ pub(crate) struct Aws;
 
 #[async_trait(?Send)]
 impl Converter for Aws {
-    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(engine_aws::open())
-    }
-
     async fn convert(&self, part: &Part<'_>) -> Result {
         check_config(part)?;
-        part.each("config/root", "config/root", "settings", config).await?;
-        part.each("config/lease", "config/lease", "settings", lifetimes).await?;
+        part.write_each("config/root", "config/root", "settings", &config).await?;
+        part.write_each("config/lease", "config/lease", "settings", &lifetimes).await?;
         // A role of before Vault 0.11 is one text. A role in the present format replaces it.
         part.each("policy/", "roles/", "roles", legacy_role).await?;
         part.each("role/", "roles/", "roles", role).await?;
@@ -104,19 +99,17 @@ fn check_config(part: &Part<'_>) -> Result {
     Ok(())
 }
 
-async fn config(entry: Entry, target: &Target<'_>) -> Result {
-    let mut record = entry.record()?;
+fn config(record: &mut Record) -> Result {
     record.keep(CONFIG_FIELDS).ignore(IDLE_ENTERPRISE_FIELDS);
-    target.write("config/root", record.finish()?).await.map(drop)
+    Ok(())
 }
 
-async fn lifetimes(entry: Entry, target: &Target<'_>) -> Result {
-    let mut record = entry.record()?;
+fn lifetimes(record: &mut Record) -> Result {
     for (field, parameter) in [("Lease", "lease"), ("LeaseMax", "lease_max")] {
         let seconds = record.take_seconds(field)?.max(0);
         record.set(parameter, format!("{seconds}s"));
     }
-    target.write("config/lease", record.finish()?).await.map(drop)
+    Ok(())
 }
 
 async fn legacy_role(entry: Entry, target: &Target<'_>) -> Result {

@@ -2,13 +2,10 @@
 //!
 //! Nothing here calls a database. `wal` reads the rotations that the source has not finished.
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
 use engine_database::import::{self, StaticAccount};
 use jiff::Timestamp;
-use logical::{BUILT_IN_DATABASES, Backend, Data, FieldType, Program, ProgramKind};
-use mount::MountRecord;
+use logical::{BUILT_IN_DATABASES, Data, FieldType, Program, ProgramKind};
 use serde_json::Value;
 
 use self::wal::Unfinished;
@@ -53,10 +50,6 @@ pub(crate) struct Database;
 
 #[async_trait(?Send)]
 impl Converter for Database {
-    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(engine_database::open())
-    }
-
     async fn convert(&self, part: &Part<'_>) -> Result {
         let unfinished = &Unfinished::read(part).await?;
         part.each("config/", "config/", "connections", async |entry, target| {

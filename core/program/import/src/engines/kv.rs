@@ -14,12 +14,13 @@ mod versioned;
 
 pub(crate) struct Kv;
 
+/// Returns the backend for the KV version of a mount.
+pub(crate) fn open(record: &MountRecord) -> Result<Arc<dyn Backend>> {
+    Ok(kv::open(&record.options.clone().unwrap_or_default())?)
+}
+
 #[async_trait(?Send)]
 impl Converter for Kv {
-    fn open(&self, record: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(kv::open(&record.options.clone().unwrap_or_default())?)
-    }
-
     async fn convert(&self, part: &Part<'_>) -> Result {
         if part.mount.options.get("version").is_some_and(|version| version == "2") {
             return versioned::convert(part).await;

@@ -6,13 +6,10 @@ mod revocations;
 mod roles;
 mod settings;
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
 use engine_pki::import;
 use jiff::Timestamp;
-use logical::{Backend, Data};
-use mount::MountRecord;
+use logical::Data;
 
 use crate::{Error, Result, kinds::Converter, part::Part, record::Record};
 
@@ -20,10 +17,6 @@ pub(crate) struct Pki;
 
 #[async_trait(?Send)]
 impl Converter for Pki {
-    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(engine_pki::open())
-    }
-
     async fn convert(&self, part: &Part<'_>) -> Result {
         let revoked_issuers = issuers::convert(part).await?;
         settings::convert(part).await?;

@@ -4,11 +4,8 @@ mod issuers;
 mod passwords;
 mod roles;
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
-use logical::{Backend, Data};
-use mount::MountRecord;
+use logical::Data;
 
 use crate::{Result, kinds::Converter, part::Part, record::Record};
 
@@ -16,10 +13,6 @@ pub(crate) struct Ssh;
 
 #[async_trait(?Send)]
 impl Converter for Ssh {
-    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(engine_ssh::open())
-    }
-
     async fn convert(&self, part: &Part<'_>) -> Result {
         issuers::convert(part).await?;
         roles::convert(part).await?;

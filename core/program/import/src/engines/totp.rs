@@ -1,10 +1,6 @@
 //! Converts the engine `totp`. The source keeps used codes only in memory, so only keys move.
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
-use logical::Backend;
-use mount::MountRecord;
 
 use crate::{Error, Result, kinds::Converter, part::Part};
 
@@ -15,18 +11,13 @@ pub(crate) struct Totp;
 
 #[async_trait(?Send)]
 impl Converter for Totp {
-    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(engine_totp::open())
-    }
-
     async fn convert(&self, part: &Part<'_>) -> Result {
-        part.each("key/", "keys/", "keys", async |entry, target| {
-            let mut key = entry.record()?;
+        part.write_each("key/", "keys/", "keys", &|key| {
             let algorithm = ALGORITHMS.get(key.take::<usize>("algorithm")?);
             let algorithm = algorithm.ok_or_else(|| Error::item("its algorithm is unknown"))?;
             key.set("algorithm", *algorithm);
             key.keep(&["key", "issuer", "account_name", "period", "digits", "skew"]);
-            target.write(&format!("keys/{}", entry.name), key.finish()?).await.map(drop)
+            Ok(())
         })
         .await
     }

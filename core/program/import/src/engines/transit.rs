@@ -3,12 +3,8 @@
 //! The source stores a key as `policy/<name>` and `archive/<name>`. Together they are the document
 //! of a backup, which the engine can read.
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
 use engine_transit::migration;
-use logical::Backend;
-use mount::MountRecord;
 use serde_json::json;
 use zeroize::Zeroizing;
 
@@ -48,28 +44,14 @@ pub(crate) struct Transit;
 
 #[async_trait(?Send)]
 impl Converter for Transit {
-    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
-        Ok(engine_transit::open())
-    }
-
     async fn convert(&self, part: &Part<'_>) -> Result {
         // An archive without its key is the remainder of a deletion.
         part.covered(&["policy/", "archive/"]);
         for name in part.names("policy/") {
             convert_key(part, &name?).await?;
         }
-        for (key, path, field) in [
-            ("config/keys", "config/keys", "disable_upsert"),
-            ("config/cache", "cache-config", "size"),
-        ] {
-            part.each(key, path, "settings", async |entry, target| {
-                let mut record = entry.record()?;
-                record.keep(&[field]);
-                target.write(path, record.finish()?).await.map(drop)
-            })
-            .await?;
-        }
-        Ok(())
+        part.copy_each("config/keys", "config/keys", "settings", &["disable_upsert"]).await?;
+        part.copy_each("config/cache", "cache-config", "settings", &["size"]).await
     }
 }
 

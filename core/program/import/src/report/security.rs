@@ -1,9 +1,6 @@
 //! The parts of the report about security: skips that weaken it, and policies whose meaning changes.
 
-use std::{
-    collections::BTreeMap,
-    fmt::{self, Display, Formatter},
-};
+use std::collections::BTreeMap;
 
 use crate::shown;
 
@@ -49,7 +46,7 @@ pub(super) fn consequence(what: &str) -> Option<&'static str> {
 
 /// Items by the sentence that applies to them.
 #[derive(Debug, Default)]
-struct Findings(BTreeMap<&'static str, Items>);
+pub(super) struct Findings(BTreeMap<&'static str, Items>);
 
 #[derive(Debug, Default)]
 struct Items {
@@ -58,6 +55,18 @@ struct Items {
 }
 
 impl Findings {
+    /// Adds an item that stays behind, if that weakens security.
+    pub(super) fn add_skip(&mut self, what: &str, path: &str) {
+        if let Some(sentence) = consequence(what) {
+            self.add(sentence, shown(path), SKIPS_MAX);
+        }
+    }
+
+    /// Adds a line of a policy whose meaning changes.
+    pub(super) fn add_policy(&mut self, change: &'static str, path: &str, line: u32) {
+        self.add(change, format!("{}, line {line}", shown(path)), POLICIES_MAX);
+    }
+
     fn add(&mut self, sentence: &'static str, item: String, listed_max: usize) {
         let items = self.0.entry(sentence).or_default();
         if items.listed.contains(&item) {
@@ -69,55 +78,17 @@ impl Findings {
         }
     }
 
-    fn write(&self, f: &mut Formatter<'_>, heading: &str) -> fmt::Result {
-        if !self.0.is_empty() {
-            writeln!(f, "\n{heading}")?;
-        }
+    /// Returns the section of the report, which is empty without findings.
+    pub(super) fn section(&self, heading: &str) -> String {
+        let mut text = String::new();
         for (sentence, Items { listed, unlisted }) in &self.0 {
-            writeln!(f, "\n  {sentence}")?;
-            listed.iter().try_for_each(|item| writeln!(f, "    {item}"))?;
+            text += &format!("\n  {sentence}\n");
+            text.extend(listed.iter().map(|item| format!("    {item}\n")));
             if *unlisted > 0 {
-                writeln!(f, "    and {unlisted} more")?;
+                text += &format!("    and {unlisted} more\n");
             }
         }
-        Ok(())
-    }
-}
 
-/// The items that stay behind, or cannot move, and whose loss weakens security.
-#[derive(Debug, Default)]
-pub(super) struct WeakeningSkips(Findings);
-
-impl WeakeningSkips {
-    /// Adds an item, unless the loss of such items is harmless.
-    pub(super) fn add(&mut self, what: &str, path: &str) {
-        if let Some(sentence) = consequence(what) {
-            self.0.add(sentence, shown(path), SKIPS_MAX);
-        }
-    }
-}
-
-impl Display for WeakeningSkips {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        self.0.write(f, "WARNING! Leaving these items behind weakens security:")
-    }
-}
-
-/// The policies that move with their text, but may decide otherwise.
-#[derive(Debug, Default)]
-pub(super) struct ChangedPolicies(Findings);
-
-impl ChangedPolicies {
-    pub(super) fn add(&mut self, change: &'static str, path: &str, line: u32) {
-        self.0.add(change, format!("{}, line {line}", shown(path)), POLICIES_MAX);
-    }
-}
-
-impl Display for ChangedPolicies {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        self.0.write(
-            f,
-            "The meaning of these policies changes. Check that clients keep their access:",
-        )
+        if text.is_empty() { text } else { format!("\n{heading}\n{text}") }
     }
 }

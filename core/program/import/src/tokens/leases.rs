@@ -74,9 +74,10 @@ fn put(
     old: OldLease,
 ) -> Result {
     let OldLease { issued, expires, renewed, mut rest } = old;
-    let converter = mount.converter.ok_or_else(|| Error::item("this mount has no leases here"))?;
+    let kind = mount.kind.ok_or_else(|| Error::item("this mount has no leases here"))?;
     let (mut secret, data) = (rest.take_record("secret")?, rest.take::<Data>("data")?);
-    let internal = converter.lease(&mount.part, secret.take_record("internal_data")?, &data)?;
+    let internal =
+        kind.converter.lease(&mount.part, secret.take_record("internal_data")?, &data)?;
     let error: String = rest.take("revokeErr")?;
     let mut lease = Lease {
         path: rest.take::<String>("path")?.trim_matches('/').to_owned(),
@@ -105,30 +106,18 @@ fn put(
     secret.finish()?;
     rest.ignore(&["login_role"]);
     rest.finish()?;
-    if !token.expose().is_empty() {
-        set_owner(lineage, mount, target, token.expose(), &mut lease)?;
-    }
-    Ok(import::put_lease(target.namespace, id, &lease)?)
-}
 
-/// Lets a lease end with a token.
-fn set_owner(
-    lineage: &Lineage<'_, '_>,
-    mount: &Mounted<'_>,
-    target: &Target<'_>,
-    token: &str,
-    lease: &mut Lease,
-) -> Result {
-    match lineage.fate(token)? {
-        Fate::Moves => lease.owner = lineage.attach(target.namespace, token)?,
-        Fate::Ended => lease.expires = lease.expires.min(mount.part.run.now),
-        // An application may still use the secret.
-        Fate::Skipped => {
-            lease.renewable = false;
-            mount
-                .part
-                .note("The leases of skipped tokens last until they expire, without renewal.");
+    if !token.expose().is_empty() {
+        match lineage.fate(token.expose())? {
+            Fate::Moves => lease.owner = lineage.attach(target.namespace, token.expose())?,
+            Fate::Ended => lease.expires = lease.expires.min(mount.part.run.now),
+            // An application may still use the secret.
+            Fate::Skipped => {
+                lease.renewable = false;
+                let note = "The leases of skipped tokens last until they expire, without renewal.";
+                mount.part.note(note);
+            }
         }
     }
-    Ok(())
+    Ok(import::put_lease(target.namespace, id, &lease)?)
 }

@@ -68,9 +68,8 @@ fn put(
     rest.finish()?;
     let login = lease.map(|lease| lease.complete(&mut entry)).transpose()?;
     if let (Some(method), Some(login)) = (method, login) {
-        let converter =
-            method.converter.ok_or_else(|| Error::item("its auth method cannot move"))?;
-        entry.login = Some(converter.login(&method.part, &login)?);
+        let kind = method.kind.ok_or_else(|| Error::item("its auth method cannot move"))?;
+        entry.login = Some(kind.converter.login(&method.part, &login)?);
         entry.mount_accessor = Some(method.part.mount.accessor.clone());
     }
     if !parent.expose().is_empty() {

@@ -5,16 +5,14 @@ use logical::Data;
 use sdk::Base64;
 use zeroize::Zeroizing;
 
-use super::{
-    settings::{keep_duration, setting},
-    take_time,
-};
+use super::{settings::keep_duration, take_time};
 use crate::{Error, Result, part::Part, record::Record, target::Target};
 
 const ACCOUNTS: &str = "acme/accounts/";
 
 pub(super) async fn convert(part: &Part<'_>) -> Result {
-    setting(part, "config/acme", "config/acme", |record| config(part, record)).await?;
+    part.write_each("config/acme", "config/acme", "settings", &|record| config(part, record))
+        .await?;
     part.each("acme/eab/", "eab/", "keys for ACME accounts", async |entry, target| {
         let mut record = entry.record()?;
         let key = Zeroizing::new(record.take::<Base64>("private-bytes")?.0);

@@ -61,8 +61,7 @@ struct Network {
 }
 
 pub(super) async fn convert(part: &Part<'_>) -> Result {
-    part.each("role/", "roles/", "roles", async |entry, target| {
-        let mut record = entry.record()?;
+    part.write_each("role/", "roles/", "roles", &|record| {
         if record.take("allow_token_displayname")? {
             part.note(
                 "A role had allow_token_displayname, which has no effect now. Use \
@@ -76,10 +75,9 @@ pub(super) async fn convert(part: &Part<'_>) -> Result {
                  allow_globs_in_identity_templates.",
             );
         }
-        names(&mut record)?;
-        lifetimes(&mut record)?;
-        others(&mut record)?;
-        target.write(&format!("roles/{}", entry.name), record.finish()?).await.map(drop)
+        names(record)?;
+        lifetimes(record)?;
+        others(record)
     })
     .await?;
     let reason = "Strongroom has no roles in CEL; replace it with an ordinary role";
@@ -111,12 +109,7 @@ fn lifetimes(record: &mut Record) -> Result {
             None => record.set(name, seconds),
         };
     }
-    for name in ["not_before_bound", "not_after_bound"] {
-        let bound: String = record.take(name)?;
-        if !bound.is_empty() {
-            record.set(name, bound);
-        }
-    }
+    record.keep_non_empty(&["not_before_bound", "not_after_bound"])?;
     record.duration("not_before_duration", "not_before_duration").map(drop)
 }
 

@@ -43,25 +43,11 @@ const TIDY_DURATIONS: [&str; 8] = [
 
 pub(super) async fn convert(part: &Part<'_>) -> Result {
     part.covered(&["config/auto-tidy-last-run"]);
-    setting(part, "config/cluster", "config/cluster", cluster).await?;
-    setting(part, "urls", "config/urls", urls).await?;
-    setting(part, "config/crl", "config/crl", crl).await?;
-    setting(part, "config/auto-tidy", "config/auto-tidy", auto_tidy).await
-}
-
-/// Writes the entry `key` to the endpoint `path`, with the parameters that `convert` makes.
-pub(super) async fn setting(
-    part: &Part<'_>,
-    key: &str,
-    path: &str,
-    convert: impl Fn(&mut Record) -> Result,
-) -> Result {
-    part.each(key, path, "settings", async |entry, target| {
-        let mut record = entry.record()?;
-        convert(&mut record)?;
-        target.write(path, record.finish()?).await.map(drop)
-    })
-    .await
+    part.copy_each("config/cluster", "config/cluster", "settings", &["path", "aia_path"]).await?;
+    let url_fields = [URL_LISTS.as_slice(), &["enable_templating"]].concat();
+    part.copy_each("urls", "config/urls", "settings", &url_fields).await?;
+    part.write_each("config/crl", "config/crl", "settings", &crl).await?;
+    part.write_each("config/auto-tidy", "config/auto-tidy", "settings", &auto_tidy).await
 }
 
 /// Makes a parameter of a duration, unless it is zero. The source then uses the default too.
@@ -73,25 +59,15 @@ pub(super) fn keep_duration(record: &mut Record, name: &str) -> Result {
     Ok(())
 }
 
-fn cluster(record: &mut Record) -> Result {
-    record.keep(&["path", "aia_path"]);
-    Ok(())
-}
-
-fn urls(record: &mut Record) -> Result {
-    record.keep(&URL_LISTS).keep(&["enable_templating"]);
-    Ok(())
-}
-
 fn crl(record: &mut Record) -> Result {
     take_version(record, 2)?;
     // Earlier formats lack these durations, or have empty ones.
-    for name in ["expiry", "ocsp_expiry", "auto_rebuild_grace_period", "delta_rebuild_interval"] {
-        let text: String = record.take(name)?;
-        if !text.is_empty() {
-            record.set(name, text);
-        }
-    }
+    record.keep_non_empty(&[
+        "expiry",
+        "ocsp_expiry",
+        "auto_rebuild_grace_period",
+        "delta_rebuild_interval",
+    ])?;
     record.keep(&["disable", "ocsp_disable", "auto_rebuild", "enable_delta", "max_crl_entries"]);
     record.keep(&["allow_expired_cert_revocation", "cross_cluster_revocation"]);
     record.keep(&["unified_crl", "unified_crl_on_existing_paths"]);

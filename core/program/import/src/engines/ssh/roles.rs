@@ -77,12 +77,7 @@ fn role(part: &Part<'_>, mut record: Record) -> Result<Data> {
              several principals. Turn it off if users can choose their own names or metadata.",
         );
     }
-    for name in ["ttl", "max_ttl"] {
-        let text: String = record.take(name)?;
-        if !text.is_empty() {
-            record.set(name, text);
-        }
-    }
+    record.keep_non_empty(&["ttl", "max_ttl"])?;
     match version {
         ..3 => record.ignore(&["not_before_duration"]),
         _ => record.duration("not_before_duration", "not_before_duration")?,
