@@ -9,6 +9,7 @@ use crate::{
 };
 
 mod equivalents;
+mod error_codes;
 mod implied;
 mod nulls;
 

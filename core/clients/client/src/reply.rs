@@ -108,8 +108,8 @@ impl Reply {
             errors.iter().map(|error| error.as_str().unwrap_or_default().to_owned()).collect()
         });
 
-        let code = self.headers.get(codes::ERROR_HEADER).and_then(|code| code.to_str().ok());
-        let reason = Reason::of_message(code, &listed.as_deref().unwrap_or_default().concat());
+        let text = self.member("errors").and(listed.as_deref()).unwrap_or_default().concat();
+        let reason = Reason::of_message(self.header(codes::ERROR_HEADER), &text);
         Error::Api(Box::new(ApiError {
             method: self.method,
             url: self.url,

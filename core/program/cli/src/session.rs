@@ -108,7 +108,8 @@ impl Session {
         Self { remedy, ..self }
     }
 
-    fn failure(&self, context: &str, error: &client::Error) -> Failure {
+    /// Converts the error of a request, and appends the command's advice.
+    pub(crate) fn failure(&self, context: &str, error: &client::Error) -> Failure {
         match (Failure::request(context, error), (self.remedy)(error)) {
             (Failure::Remote(text), Some(remedy)) => {
                 Failure::Remote(format!("{}{remedy}", text.trim_end()))

@@ -21,7 +21,7 @@ pub enum Error {
         "invalid snapshot: it has the format version {0}, and this server reads versions up to \
          {VERSION}; restore it with a newer server"
     )]
-    Newer(u32),
+    Newer(u64),
     /// The file that contains the snapshot archive cannot be read or written.
     #[error("cannot access the file of the snapshot: {0}")]
     Io(io::Error),

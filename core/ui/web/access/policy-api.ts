@@ -1,7 +1,7 @@
 // Reads and writes policies, and finds the line to which an error of the server refers.
 
 import { api } from "../lib/api";
-import { hasStatus } from "../lib/http";
+import { hasCode, hasStatus } from "../lib/http";
 
 export interface Policy {
   name: string;
@@ -43,8 +43,7 @@ export async function writePolicy(name: string, text: string, base: Policy | nul
   });
 }
 
-export const isConflict = (error: unknown): boolean =>
-  hasStatus(error, 400) && error.message.startsWith("check-and-set");
+export const isConflict = (error: unknown): boolean => hasCode(error, "cas_mismatch", "cas_required");
 
 /** Reports whether a rule of the token permits writing some policies, such as all that begin with `team-`. */
 export async function mayWriteSomePolicy(): Promise<boolean> {
@@ -64,7 +63,7 @@ export interface Fault {
 /** Returns the line and the message of an error in a policy's text, if the error tells where it is. */
 export function locateFault(error: unknown, text: string): Fault | undefined {
   const prefix = /^failed to parse policy: (\d+ errors? occurred:\s*\* )?/;
-  if (!hasStatus(error, 400) || !prefix.test(error.message)) return undefined;
+  if (!hasCode(error, "invalid_policy")) return undefined;
   const message = error.message.replace(prefix, "").replace(/\s*\n\s*\* /g, "; ");
   const lines = text.split("\n");
   // Quoted parts are the user's text, which could look like a position.

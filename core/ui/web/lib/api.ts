@@ -1,5 +1,6 @@
 // Requests with the user's token in the namespace of the page. They notice an expired token and a seal.
 
+import { codeOf } from "./codes";
 import { ApiError, hasStatus, jsonOf, type RequestOptions, send } from "./http";
 import { isObject, type JsonObject } from "./json";
 import { route } from "./router";
@@ -52,9 +53,9 @@ async function call<T = Answer>(method: string, path: string, options: RequestOp
   const page = route.value;
   const token = options.token ?? session.value?.token;
   const source = [options.namespace ?? page.namespace, path].filter(Boolean).join("/");
-  const settle = (warnings: string[]): void => {
+  const settle = (warnings: string[], codes?: string[]): void => {
     const isRelevant = method !== "GET" || route.value === page;
-    if (isRelevant && session.value && !options.isQuiet) reportWarnings(source, warnings);
+    if (isRelevant && session.value && !options.isQuiet) reportWarnings(source, warnings, codes);
     // Otherwise the next request of an action would go to the other namespace.
     if (options.namespace === undefined && route.value.namespace !== page.namespace)
       throw new Error("The namespace changed during the request.");
@@ -70,7 +71,9 @@ async function call<T = Answer>(method: string, path: string, options: RequestOp
   if (lease_id && !path.startsWith("sys/")) addDependent(token, `Credentials from ${source}`);
   const warnings = warningsOf(answer, response.headers);
   if (method !== "GET" && !options.isQuiet) dismissWarnings((it) => it.path === source);
-  settle(warnings);
+  const sent = response.headers.get("X-Strongroom-Warning-Codes")?.split(",");
+  const codes = warningsOf(answer).map((text, position) => codeOf(sent?.[position], text));
+  settle(warnings, codes);
   return warnings.length > 0 ? { ...answer, warnings } : answer;
 }
 

@@ -1,5 +1,6 @@
 // One request to the server, and its errors. Pages use `api.ts`, which adds the token and the namespace.
 
+import { codeOf } from "./codes";
 import { isObject, type Json, parseJson } from "./json";
 import { encodePath, encodeQuery, type Query } from "./router";
 import { reportWarnings } from "./warnings";
@@ -31,6 +32,7 @@ export class ApiError extends Error {
     readonly status: number,
     message: string,
     readonly body: Json = null,
+    readonly code: string = "other",
   ) {
     super(message);
   }
@@ -38,6 +40,10 @@ export class ApiError extends Error {
 
 export function hasStatus(error: unknown, ...statuses: number[]): error is ApiError {
   return error instanceof ApiError && statuses.includes(error.status);
+}
+
+export function hasCode(error: unknown, ...codes: string[]): error is ApiError {
+  return error instanceof ApiError && codes.includes(error.code);
 }
 
 export function messageOf(error: unknown): string {
@@ -111,5 +117,6 @@ async function errorOf(response: Response): Promise<ApiError> {
   const fallback =
     response.status === 404 ? "Nothing was found at this path." : `The server returned status ${response.status}.`;
   const text = errors.map(withoutList).join("\n");
-  return new ApiError(response.status, text || fallback, body);
+  const code = codeOf(response.headers.get("X-Strongroom-Error-Code"), errors.join(""));
+  return new ApiError(response.status, text || fallback, body, code);
 }

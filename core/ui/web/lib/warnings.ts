@@ -8,6 +8,8 @@ export interface Warning {
   /** The API path of the request, with its namespace. */
   path: string;
   text: string;
+  /** Only the warnings in the body of a successful answer have a code. */
+  code?: string;
 }
 
 export const serverWarnings = new Store<Warning[]>([]);
@@ -16,9 +18,10 @@ export function dismissWarnings(matches: (warning: Warning) => boolean = () => t
   if (serverWarnings.value.some(matches)) serverWarnings.set(serverWarnings.value.filter((it) => !matches(it)));
 }
 
-export function reportWarnings(path: string, texts: string[]): void {
+export function reportWarnings(path: string, texts: string[], codes: string[] = []): void {
   const added = [...new Set(texts)].filter((text) => !serverWarnings.value.some((it) => it.text === text));
-  if (added.length > 0) serverWarnings.set([...serverWarnings.value, ...added.map((text) => ({ path, text }))]);
+  const warnings = added.map((text) => ({ path, text, code: codes[texts.indexOf(text)] }));
+  if (added.length > 0) serverWarnings.set([...serverWarnings.value, ...warnings]);
 }
 
 // `go` does not send this event, so the page that opens after a save still shows the warnings of the save.

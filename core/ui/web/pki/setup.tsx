@@ -121,7 +121,7 @@ function intermediateSteps({ mount, root, name, years, key, address }: Plan): St
         results.signed = chain.join("\n");
         results.root = chain.find((it) => parseCertificate(it).isRoot);
         // The server warns of the path length 0, which is intended.
-        dismissWarnings(({ text }) => text.includes("path length is zero"));
+        dismissWarnings(({ code }) => code === "zero_path_length");
       },
     },
     {

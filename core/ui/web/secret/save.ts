@@ -2,7 +2,7 @@
 
 import { apiPath } from "../kv/mount";
 import { type Answer, api } from "../lib/api";
-import { hasStatus } from "../lib/http";
+import { hasCode, hasStatus } from "../lib/http";
 import type { JsonObject } from "../lib/json";
 import { route } from "../lib/router";
 import { isSame, mergePatch } from "./compare";
@@ -20,7 +20,7 @@ export interface Write {
 export type Outcome = { saved: string; version?: number } | { theirs: Snapshot };
 
 export function isCasMismatch(error: unknown): boolean {
-  return hasStatus(error, 400) && /check-and-set parameter (did|does) not match/.test(error.message);
+  return hasCode(error, "cas_mismatch");
 }
 
 function saved({ mount }: Secret, version?: number): Outcome {

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren, VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { hasStatus, messageOf, sendJson } from "../lib/http";
+import { hasCode, hasStatus, messageOf, sendJson } from "../lib/http";
 import { type Action, useAction, useLoad } from "../lib/load";
 import { go, link, mayLeave, route } from "../lib/router";
 import { type Session, session } from "../lib/session";
@@ -59,7 +59,7 @@ export function Login(): VNode {
   const namespace = trimSlashes(typed).replace(/^root$/, "");
   const { mounts, error } = useMounts(namespace);
   const [isOpen, setOpen] = useState(false);
-  if (hasStatus(error, 400) && error.message.includes("DR secondary")) return <Secondary />;
+  if (hasCode(error, "dr_secondary")) return <Secondary />;
   if (!mounts) return <Loading />;
   const chooser = (
     <details open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>

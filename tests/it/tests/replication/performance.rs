@@ -41,6 +41,19 @@ fn index_of(reply: &RawReply) -> &str {
     reply.text.lines().find_map(|line| line.strip_prefix("x-vault-index: ")).unwrap()
 }
 
+/// Checks the codes of errors that only the active node of the primary can find.
+async fn check_error_codes(site: &Site, number: usize) {
+    for (path, body, code) in [
+        ("kv/data/a", r#"{"data": {"k": "v"}, "options": {"cas": 99}}"#, "cas_mismatch"),
+        ("sys/mounts/a", r#"{"type": "unsupported path"}"#, "other"),
+    ] {
+        let head = format!("PUT /v1/{path} HTTP/1.1\r\nX-Vault-Token: {}", site.token);
+        let reply = raw(&site[number].server, &head, body).await;
+        let header = format!("x-strongroom-error-code: {code}\r\n");
+        assert_eq!(reply.text.matches(&header).count(), 1, "{} {number}: {reply:?}", site.name);
+    }
+}
+
 #[tokio::test]
 async fn standbys_and_secondaries_say_that_a_revocation_has_found_nothing() {
     let west = SiteSettings { nodes: 2, ..SiteSettings::new("west", Storage::Raft) };
@@ -54,6 +67,9 @@ async fn standbys_and_secondaries_say_that_a_revocation_has_found_nothing() {
         let reply = west.write("sys/policies/mount-change", json!({"from": from, "to": to})).await;
         assert_eq!(reply.data().unwrap()["needs_confirmation"], asks, "{}", reply.text);
         assert_eq!(reply.text.contains("on the other clusters"), asks);
+    }
+    for (site, number) in [(&west, 0), (&west, 1), (&south, 0)] {
+        check_error_codes(site, number).await;
     }
     // The first write creates the user.
     for (site, count) in [(&west, 0), (&west, 1), (&south, 1)] {

@@ -1,0 +1,40 @@
+//! Tests that errors have their codes.
+
+use client::Reason;
+use serde_json::json;
+
+use super::World;
+use crate::{advisories::raw, support::create_token};
+
+#[tokio::test]
+async fn errors_have_codes_that_quoted_input_cannot_change() {
+    let world = World::with(&["transit"]).await;
+    let root = create_token(&world.root, json!({})).await;
+    let weak = world.token(&["a read"]).await;
+    let batch = create_token(&world.root, json!({"type": "batch", "policies": ["default"]})).await;
+    let revocation = json!({ "token": batch }).to_string();
+    world.put("secret/metadata/a", json!({"cas_required": true})).await;
+
+    for (token, line, body, code) in [
+        ("", "GET /v1/sys/mounts", "", "unauthenticated"),
+        ("unknown", "GET /v1/sys/mounts", "", "invalid_token"),
+        (&weak, "GET /v1/sys/mounts", "", "denied_by_policy"),
+        (&weak, "GET /v1/sys/internal/ui/mounts/transit", "", "mount_not_visible"),
+        (&root, "GET /v1/missing/a", "", "mount_not_found"),
+        (&root, "GET /v1/transit/missing", "", "unsupported_path"),
+        (&root, "PUT /v1/secret/data/a", "{a: 1}", "invalid_json"),
+        (&root, "PUT /v1/secret/data/a", r#"{"data": {"k": "v"}}"#, "cas_required"),
+        (&root, "PUT /v1/sys/policies/acl/a", r#"{"policy": "path {"}"#, "invalid_policy"),
+        (&root, "PUT /v1/auth/token/revoke", &revocation, "batch_token_not_revocable"),
+    ] {
+        let head = format!("{line} HTTP/1.1\r\nX-Vault-Token: {token}");
+        let reply = raw(&world.server, &head, body).await;
+        let header = format!("x-strongroom-error-code: {code}\r\n");
+        assert!(reply.text.contains(&header), "{line}: {reply:?}");
+    }
+
+    let mount = json!({"type": "unsupported path"});
+    let error = world.root.write("sys/mounts/a", &mount).await.unwrap_err();
+    assert_eq!(Reason::of_legacy_text(&error.summary()), Reason::UnsupportedPath);
+    assert_eq!(error.reason(), Reason::Other);
+}
