@@ -3,21 +3,14 @@
 //! The SDK's own client trusts only the authorities of the system, and has other rules for
 //! `NO_PROXY` than Vault.
 
-use std::{collections::HashMap, path::Path, sync::Arc, time::Duration};
+use std::{collections::HashMap, path::Path, sync::Arc};
 
 use aws_smithy_runtime_api::{
     box_error::BoxError,
-    client::{
-        http::{
-            HttpClient, HttpConnector, HttpConnectorFuture, HttpConnectorSettings,
-            SharedHttpConnector,
-        },
-        orchestrator::{HttpRequest, HttpResponse},
-        result::ConnectorError,
-        runtime_components::RuntimeComponents,
-    },
+    client::orchestrator::{HttpRequest, HttpResponse},
 };
 use aws_smithy_types::body::SdkBody;
+use cloud::aws::SdkSender;
 use outbound::{Pause, Proxies};
 use plugin_api::{EnvironmentLookup, Error, ErrorKind, Result};
 use tls::{Identity, Trust};
@@ -45,8 +38,10 @@ impl Http {
         let client = outbound::client(trust, identity(environment)?, proxies)?;
         Ok(Self { client, pause: Arc::default() })
     }
+}
 
-    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, BoxError> {
+impl SdkSender for Http {
+    async fn send_for_sdk(&self, request: HttpRequest) -> Result<HttpResponse, BoxError> {
         let request = request.try_into_http1x()?;
         // The requests of KMS, STS and SSO have no streamed bodies.
         let request = request.map(|body| body.bytes().unwrap_or_default().to_vec());
@@ -66,39 +61,6 @@ impl Http {
         let mut response = HttpResponse::new(status.try_into()?, body);
         *response.headers_mut() = headers;
         Ok(response)
-    }
-}
-
-impl HttpClient for Http {
-    fn http_connector(
-        &self,
-        settings: &HttpConnectorSettings,
-        _: &RuntimeComponents,
-    ) -> SharedHttpConnector {
-        // The SDK has short time limits for metadata services, which most machines do not have.
-        let time_limit = settings.read_timeout();
-        SharedHttpConnector::new(Connector { http: self.clone(), time_limit })
-    }
-}
-
-/// The HTTP client with the time limit of one service.
-#[derive(Debug)]
-struct Connector {
-    http: Http,
-    /// Time limit of a request. Without it, only the deadline of the seal's call applies.
-    time_limit: Option<Duration>,
-}
-
-impl HttpConnector for Connector {
-    fn call(&self, request: HttpRequest) -> HttpConnectorFuture {
-        let (http, time_limit) = (self.http.clone(), self.time_limit);
-        HttpConnectorFuture::new(async move {
-            let sent = match time_limit {
-                Some(limit) => tokio::time::timeout(limit, http.send(request)).await,
-                None => Ok(http.send(request).await),
-            };
-            sent.map_err(|error| ConnectorError::timeout(error.into()))?.map_err(ConnectorError::io)
-        })
     }
 }
 

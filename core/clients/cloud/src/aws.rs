@@ -22,12 +22,12 @@ use http::Request;
 use plugin_api::Result;
 use tracing::{instrument::WithSubscriber, subscriber::NoSubscriber};
 
-use self::transport::Transport;
 pub use self::{
     chain::{account, ca_file, endpoint_variant, profile_changes, sdk_config, variables},
     errors::{explanation, is_temporary, retries},
     propagation::Propagation,
     stanza::{storage_account, storage_credentials},
+    transport::SdkSender,
 };
 pub use crate::aws_partitions::{EndpointVariant, domains, iam_endpoint, partition_of, url};
 use crate::{Http, Variables, failed, invalid, reason};
@@ -51,7 +51,7 @@ pub struct Signer<'a> {
 impl Environment {
     /// Reads the settings. Asks the instance for its region if no variable or profile names one.
     pub async fn load(http: &Http, variables: Variables) -> Self {
-        Self(sdk_config(variables, Transport { http: http.clone(), time_limit: None }).await)
+        Self(sdk_config(variables, http.clone()).await)
     }
 
     /// Returns the region, if one was found.
@@ -87,36 +87,31 @@ impl Signer<'_> {
         headers: &[(&str, &str)],
         body: String,
     ) -> Result<Request<Bytes>> {
-        let signing = || self.signed(url, headers, body);
+        let signing = || -> Result<_, BoxError> {
+            let identity = Identity::from(self.credentials.clone());
+            let parameters = SigningParams::builder()
+                .identity(&identity)
+                .region(self.region)
+                .name(self.service)
+                .time(SystemTime::now())
+                .settings(SigningSettings::default())
+                .build()?;
+
+            let mut request = Request::post(url);
+            for (name, value) in headers {
+                request = request.header(*name, *value);
+            }
+            let content = SignableBody::Bytes(body.as_bytes());
+            let signable = SignableRequest::new("POST", url, headers.iter().copied(), content)?;
+            let (signature, _) = sign(signable, &parameters.into())?.into_parts();
+            for (name, value) in signature.headers() {
+                request = request.header(name, value);
+            }
+            Ok(request.body(body.into())?)
+        };
+
         tracing::subscriber::with_default(NoSubscriber::new(), signing)
             .map_err(|error| failed(format!("cannot sign a request: {error}")))
-    }
-
-    fn signed(
-        &self,
-        url: &str,
-        headers: &[(&str, &str)],
-        body: String,
-    ) -> Result<Request<Bytes>, BoxError> {
-        let identity = Identity::from(self.credentials.clone());
-        let parameters = SigningParams::builder()
-            .identity(&identity)
-            .region(self.region)
-            .name(self.service)
-            .time(SystemTime::now())
-            .settings(SigningSettings::default())
-            .build()?;
-        let mut request = Request::post(url);
-        for (name, value) in headers {
-            request = request.header(*name, *value);
-        }
-        let content = SignableBody::Bytes(body.as_bytes());
-        let signable = SignableRequest::new("POST", url, headers.iter().copied(), content)?;
-        let (signature, _) = sign(signable, &parameters.into())?.into_parts();
-        for (name, value) in signature.headers() {
-            request = request.header(name, value);
-        }
-        Ok(request.body(body.into())?)
     }
 }
 

@@ -227,6 +227,12 @@ impl Session {
         self.send_with(&self.client.with_wrap_ttl(""), request)
     }
 
+    /// Like [`Self::send_preparatory`], but fails on an error response. `context` begins the message.
+    pub(crate) fn prepare(&self, context: &str, request: &ApiRequest) -> Outcome<Reply> {
+        let reply = self.send_preparatory(request);
+        reply.and_then(Reply::check).map_err(|error| Failure::request(context, &error))
+    }
+
     /// Sends an API request without retries or response wrapping.
     pub(crate) fn send_once(&self, request: &ApiRequest) -> Result<Reply, client::Error> {
         self.send_with(&self.client.with_wrap_ttl("").without_retries(), request)

@@ -18,13 +18,15 @@ use aws_runtime::env_config::{
     EnvConfigValue,
     file::{EnvConfigFileKind, EnvConfigFiles},
 };
-use aws_smithy_runtime_api::client::http::HttpClient;
 use parking_lot::Mutex;
 use plugin_api::{Account, Result};
 use tracing::{instrument::WithSubscriber, subscriber::NoSubscriber};
 use watched::{Files, Watched};
 
-use super::EndpointVariant;
+use super::{
+    EndpointVariant,
+    transport::{SdkSender, Transport},
+};
 use crate::{Variables, invalid};
 
 /// Environment variables that affect the credentials and endpoints of a provider.
@@ -103,14 +105,14 @@ pub fn variables(environment: &dyn Fn(&str) -> Option<String>) -> Variables {
 
 /// Reads the settings of the SDK. Asks the instance for its region if no variable or profile names
 /// one. The result sends its requests with `http`, and repeats none.
-pub async fn sdk_config(variables: Variables, http: impl HttpClient + 'static) -> SdkConfig {
+pub async fn sdk_config(variables: Variables, http: impl SdkSender) -> SdkConfig {
     let variant = login_variant(&variables);
     let loader = aws_config::defaults(BehaviorVersion::latest())
         .profile_files(last_complete_files(&variables))
         .use_fips(variant.fips)
         .use_dual_stack(variant.dual_stack)
         .env(variables.into())
-        .http_client(http)
+        .http_client(Transport { http, time_limit: None })
         .retry_config(RetryConfig::disabled());
     // The SDK would write requests and profiles to the log.
     loader.load().with_subscriber(NoSubscriber::new()).await

@@ -1,6 +1,6 @@
-//! The HTTP client through which the AWS SDK asks for the region and for credentials.
+//! The adapter through which the AWS SDK uses our HTTP clients.
 
-use std::time::Duration;
+use std::{fmt::Debug, time::Duration};
 
 use aws_smithy_runtime_api::{
     box_error::BoxError,
@@ -20,36 +20,47 @@ use tokio::time::timeout;
 
 use crate::Http;
 
-#[derive(Clone, Debug)]
-pub(super) struct Transport {
-    pub(super) http: Http,
+/// An HTTP client that can send the requests of the AWS SDK.
+pub trait SdkSender: Clone + Debug + Send + Sync + 'static {
+    /// Sends a request, and reads its whole response.
+    fn send_for_sdk(
+        &self,
+        request: HttpRequest,
+    ) -> impl Future<Output = Result<HttpResponse, BoxError>> + Send;
+}
+
+#[derive(Debug)]
+pub(super) struct Transport<S> {
+    pub(super) http: S,
     /// The SDK has short time limits for metadata services, which most machines do not have.
     pub(super) time_limit: Option<Duration>,
 }
 
-impl Transport {
-    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, BoxError> {
+impl SdkSender for Http {
+    async fn send_for_sdk(&self, request: HttpRequest) -> Result<HttpResponse, BoxError> {
         let request = request.try_into_http1x()?;
         let request = request.map(|body| Bytes::copy_from_slice(body.bytes().unwrap_or_default()));
-        Ok(self.http.send(request).await?.map(SdkBody::from).try_into()?)
+        Ok(self.send(request).await?.map(SdkBody::from).try_into()?)
     }
 }
 
-impl HttpClient for Transport {
+impl<S: SdkSender> HttpClient for Transport<S> {
     fn http_connector(
         &self,
         settings: &HttpConnectorSettings,
         _: &RuntimeComponents,
     ) -> SharedHttpConnector {
-        SharedHttpConnector::new(Self { time_limit: settings.read_timeout(), ..self.clone() })
+        let time_limit = settings.read_timeout();
+        SharedHttpConnector::new(Self { http: self.http.clone(), time_limit })
     }
 }
 
-impl HttpConnector for Transport {
+impl<S: SdkSender> HttpConnector for Transport<S> {
     fn call(&self, request: HttpRequest) -> HttpConnectorFuture {
-        let this = self.clone();
+        let http = self.http.clone();
+        let time_limit = self.time_limit.unwrap_or(Duration::MAX);
         HttpConnectorFuture::new(async move {
-            let sent = timeout(this.time_limit.unwrap_or(Duration::MAX), this.send(request)).await;
+            let sent = timeout(time_limit, http.send_for_sdk(request)).await;
             sent.map_err(|error| ConnectorError::timeout(error.into()))?.map_err(ConnectorError::io)
         })
     }

@@ -41,7 +41,7 @@ pub(super) const COMMANDS: &[Command] = &[
         flags: &[],
         globals: Globals::Listing,
         arguments: Arguments::Exactly(0),
-        run: list,
+        run: |args| mounts::list(args, "sys/auth", "enabled authentications", true),
     },
     Command {
         name: "auth enable",
@@ -95,10 +95,6 @@ pub(super) const COMMANDS: &[Command] = &[
         run: disable,
     },
 ];
-
-fn list(args: &Args) -> Outcome {
-    mounts::list(args, "sys/auth", "enabled authentications", true)
-}
 
 fn enable(args: &Args) -> Outcome {
     let kind = mounts::new_type(args);

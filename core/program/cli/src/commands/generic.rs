@@ -59,7 +59,7 @@ pub(super) const COMMANDS: &[Command] = &[
         flags: &[FORCE],
         globals: Globals::Field,
         arguments: Arguments::AtLeast(1),
-        run: write,
+        run: |args| send_data(args, Method::PUT),
     },
     Command {
         name: "patch",
@@ -74,7 +74,7 @@ pub(super) const COMMANDS: &[Command] = &[
         flags: &[FORCE],
         globals: Globals::Field,
         arguments: Arguments::AtLeast(1),
-        run: patch,
+        run: |args| send_data(args, Method::PATCH),
     },
     Command {
         name: "delete",
@@ -135,14 +135,6 @@ fn read(args: &Args) -> Outcome {
         Some(secret) => show::secret(args, &secret),
         None => Err(Failure::Remote(format!("No value found at {path}"))),
     }
-}
-
-fn write(args: &Args) -> Outcome {
-    send_data(args, Method::PUT)
-}
-
-fn patch(args: &Args) -> Outcome {
-    send_data(args, Method::PATCH)
 }
 
 fn send_data(args: &Args, method: Method) -> Outcome {

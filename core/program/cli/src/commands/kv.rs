@@ -22,7 +22,7 @@ use terminal::{
     warnings,
 };
 
-use crate::session::Session;
+use crate::{commands::listing::Depth, session::Session};
 
 const MOUNT: &[Flag] =
     &[Flag::text("mount", "The mount path. The argument is then relative to the mount.")];
@@ -120,7 +120,7 @@ pub(super) const COMMANDS: &[Command] = &[
         flags: &[MOUNT, VERSIONS],
         globals: Globals::Field,
         arguments: Arguments::Exactly(1),
-        run: versions::undelete,
+        run: |args| versions::change(args, "undelete"),
     },
     Command {
         name: "kv destroy",
@@ -131,7 +131,7 @@ pub(super) const COMMANDS: &[Command] = &[
         flags: &[MOUNT, VERSIONS],
         globals: Globals::Field,
         arguments: Arguments::Exactly(1),
-        run: versions::destroy,
+        run: |args| versions::change(args, "destroy"),
     },
     Command {
         name: "kv rollback",
@@ -157,7 +157,7 @@ pub(super) const COMMANDS: &[Command] = &[
         flags: &[MOUNT],
         globals: Globals::Listing,
         arguments: Arguments::Between(0, 1),
-        run: read::list,
+        run: |args| read::list(args, Depth::Children),
     },
     Command {
         name: "kv scan",
@@ -168,7 +168,7 @@ pub(super) const COMMANDS: &[Command] = &[
         flags: &[MOUNT],
         globals: Globals::Listing,
         arguments: Arguments::Between(0, 1),
-        run: read::scan,
+        run: |args| read::list(args, Depth::Descendants),
     },
     Command {
         name: "kv enable-versioning",

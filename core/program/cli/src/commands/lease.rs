@@ -85,62 +85,50 @@ fn renew(args: &Args) -> Outcome {
     show::reply(args, &reply)
 }
 
-/// Sends the request that revokes the lease `id`.
-fn revoke_one(
-    session: &Session,
-    context: &str,
-    id: &str,
-    sync: bool,
-    request: &ApiRequest,
-) -> Outcome {
-    match session.send(request)?.and_then(client::Reply::check) {
-        // A policy for Vault's command line names the lease in the path.
-        Err(error) if error.status() == Some(StatusCode::FORBIDDEN) => {
-            let path = format!("sys/leases/revoke/{id}");
-            session.request(context, &ApiRequest::put(path, json!({ "sync": sync }))).map(drop)
-        }
-        reply => reply.map(drop).map_err(|error| Failure::request(context, &error)),
-    }
-}
-
 fn revoke(args: &Args) -> Outcome {
-    let (force, prefix) = (args.flags.is("force"), args.flags.is("prefix"));
+    let force = args.flags.is("force");
+    let prefix = args.flags.is("prefix");
+    let sync = args.flags.is("sync");
     // An ID ends in random letters, but a prefix can end in the space of a name.
     let id = if prefix { args.name(0).trim_start() } else { args.argument(0).trim() };
     if force && !prefix {
         return Err(Failure::local("Specifying -force requires also specifying -prefix"));
     }
-    let (sync, path) = (args.flags.is("sync"), id.trim_end_matches('/'));
-    let request = match (force, prefix) {
-        (true, _) => {
-            out::warning(
-                "Warning! The server deletes these leases even if it cannot revoke their secrets:\nsuch \
-                 secrets remain valid in the external system.",
-            );
-            ApiRequest::put(format!("sys/leases/revoke-force/{path}"), json!({}))
-        }
-        (false, true) => {
-            ApiRequest::put(format!("sys/leases/revoke-prefix/{path}"), json!({ "sync": sync }))
-        }
-        (false, false) => {
-            ApiRequest::put("sys/leases/revoke", json!({ "lease_id": id, "sync": sync }))
-        }
-    };
-    let context = match (force, prefix) {
-        (true, _) => format!("Error force revoking leases with prefix {id}"),
-        (false, true) => format!("Error revoking leases with prefix {id}"),
-        (false, false) => format!("Error revoking lease {id}"),
-    };
-    let session = Session::open(args)?;
-    match prefix {
-        true => prefix::revoke(&session, &context, &request, path)?,
-        false => revoke_one(&session, &context, path, sync, &request)?,
+
+    if force {
+        out::warning(
+            "Warning! The server deletes these leases even if it cannot revoke their secrets:\nsuch \
+             secrets remain valid in the external system.",
+        );
     }
-    out::line(&match (force, prefix, sync) {
-        (true, _, _) => format!("Success! Force revoked any leases with prefix: {id}"),
-        (false, true, true) => format!("Success! Revoked any leases with prefix: {id}"),
-        (false, false, true) => format!("Success! Revoked lease: {id}"),
-        (false, _, false) => "All revocation operations queued successfully!".to_owned(),
-    });
+
+    let path = id.trim_end_matches('/');
+    let session = Session::open(args)?;
+    let success = if force {
+        let context = format!("Error force revoking leases with prefix {id}");
+        let request = ApiRequest::put(format!("sys/leases/revoke-force/{path}"), json!({}));
+        prefix::revoke(&session, &context, &request, path)?;
+        format!("Success! Force revoked any leases with prefix: {id}")
+    } else if prefix {
+        let context = format!("Error revoking leases with prefix {id}");
+        let request =
+            ApiRequest::put(format!("sys/leases/revoke-prefix/{path}"), json!({ "sync": sync }));
+        prefix::revoke(&session, &context, &request, path)?;
+        format!("Success! Revoked any leases with prefix: {id}")
+    } else {
+        let request = ApiRequest::put("sys/leases/revoke", json!({ "lease_id": id, "sync": sync }));
+        let mut reply = session.send(&request)?.and_then(client::Reply::check);
+        // A policy for Vault's command line names the lease in the path.
+        if reply.as_ref().is_err_and(|error| error.status() == Some(StatusCode::FORBIDDEN)) {
+            let request =
+                ApiRequest::put(format!("sys/leases/revoke/{path}"), json!({ "sync": sync }));
+            reply = session.send(&request)?.and_then(client::Reply::check);
+        }
+        reply.map_err(|error| Failure::request(&format!("Error revoking lease {id}"), &error))?;
+        format!("Success! Revoked lease: {id}")
+    };
+
+    let is_done = force || sync;
+    out::line(if is_done { &success } else { "All revocation operations queued successfully!" });
     Ok(())
 }

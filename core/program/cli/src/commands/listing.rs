@@ -33,23 +33,31 @@ pub(super) const COMMANDS: &[Command] = &[
         flags: &[],
         globals: Globals::Listing,
         arguments: Arguments::Exactly(1),
-        run: scan,
+        run: |args| print(args, &Session::open(args)?, &args.path(0), Depth::Descendants),
     },
 ];
 
 fn list(args: &Args) -> Outcome {
     lacking::refuse(args, lacking::SNAPSHOT_ID)?;
-    let path = args.path(0);
-    print(args, &path, &ApiRequest::list(&path), "listing")
+    print(args, &Session::open(args)?, &args.path(0), Depth::Children)
 }
 
-fn scan(args: &Args) -> Outcome {
-    let path = args.path(0);
-    print(args, &path, &ApiRequest::scan(&path), "scanning")
+/// How far a listing reaches.
+#[derive(Clone, Copy)]
+pub(super) enum Depth {
+    Children,
+    Descendants,
 }
 
-/// Sends a list request and prints the names.
-fn print(args: &Args, path: &str, request: &ApiRequest, action: &str) -> Outcome {
-    let reply = Session::open(args)?.find(&format!("Error {action} {path}"), request)?;
+/// Prints the names below an API path.
+pub(super) fn print(args: &Args, session: &Session, path: &str, depth: Depth) -> Outcome {
+    let reply = match depth {
+        Depth::Children => {
+            session.find(&format!("Error listing {path}"), &ApiRequest::list(path))?
+        }
+        Depth::Descendants => {
+            session.find(&format!("Error scanning {path}"), &ApiRequest::scan(path))?
+        }
+    };
     show::listing(args, path, reply.as_ref().and_then(Secret::of).as_ref())
 }

@@ -176,7 +176,7 @@ pub(super) fn new_type(args: &Args) -> &str {
 
 /// Returns the path for a new mount, without surrounding slashes. The default is its type.
 pub(super) fn new_path<'a>(args: &'a Args, kind: &'a str) -> &'a str {
-    api_path::trim(args.flags.text("path").filter(|path| !path.is_empty()).unwrap_or(kind))
+    api_path::trim(args.flags.non_empty("path").unwrap_or(kind))
 }
 
 fn member(flag: &str) -> String {

@@ -139,11 +139,7 @@ fn delete(args: &Args) -> Outcome {
 }
 
 fn format(args: &Args) -> Outcome {
-    let given = args.argument(0).trim();
-    let path = &match (given.strip_prefix("~/"), std::env::var("HOME")) {
-        (Some(rest), Ok(home)) => format!("{home}/{rest}"),
-        _ => given.to_owned(),
-    };
+    let path = &super::ssh::with_home(args.argument(0).trim());
     let text = pairs::read_file(path)
         .map_err(|error| Failure::Local(format!("Error reading source file: {error}")))?;
     let formatted = policy_format::format(&hcl::text::with_line_feeds(&text))

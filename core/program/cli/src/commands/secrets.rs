@@ -22,7 +22,7 @@ pub(super) const COMMANDS: &[Command] = &[
         flags: &[],
         globals: Globals::Listing,
         arguments: Arguments::Exactly(0),
-        run: list,
+        run: |args| mounts::list(args, "sys/mounts", "secrets engines", false),
     },
     Command {
         name: "secrets enable",
@@ -63,7 +63,7 @@ pub(super) const COMMANDS: &[Command] = &[
         flags: &[],
         globals: Globals::Http,
         arguments: Arguments::Exactly(2),
-        run: relocate,
+        run: |args| mounts::relocate(args, "secrets engine"),
     },
     Command {
         name: "secrets disable",
@@ -78,10 +78,6 @@ pub(super) const COMMANDS: &[Command] = &[
         run: disable,
     },
 ];
-
-fn list(args: &Args) -> Outcome {
-    mounts::list(args, "sys/mounts", "secrets engines", false)
-}
 
 fn enable(args: &Args) -> Outcome {
     let kind = mounts::new_type(args);
@@ -99,10 +95,6 @@ fn tune(args: &Args) -> Outcome {
     Session::open(args)?.request(&format!("Error tuning secrets engine {path}/"), &request)?;
     out::line(&format!("Success! Tuned the secrets engine at: {path}/"));
     Ok(())
-}
-
-fn relocate(args: &Args) -> Outcome {
-    mounts::relocate(args, "secrets engine")
 }
 
 fn disable(args: &Args) -> Outcome {

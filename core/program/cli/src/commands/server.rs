@@ -285,12 +285,12 @@ fn parse_flag<T>(
     flag: &str,
     parse: fn(&str) -> Result<T, String>,
 ) -> Outcome<Option<T>> {
-    let text = args.flags.text(flag).filter(|text| !text.is_empty());
+    let text = args.flags.non_empty(flag);
     text.map(parse).transpose().map_err(|problem| Failure::Local(format!("-{flag}: {problem}")))
 }
 
 fn dev_options(args: &Args) -> DevOptions {
-    let folder = args.flags.text("dev-tls-cert-dir").filter(|path| !path.is_empty());
+    let folder = args.flags.non_empty("dev-tls-cert-dir");
     DevOptions {
         root_token: text(args, "dev-root-token-id", "DEV_ROOT_TOKEN_ID"),
         listen_address: text(args, "dev-listen-address", "DEV_LISTEN_ADDRESS")

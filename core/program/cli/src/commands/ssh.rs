@@ -107,7 +107,7 @@ fn program(args: &Args) -> String {
 }
 
 /// Replaces `~/`, which a shell leaves unchanged after `-flag=`.
-fn with_home(path: &str) -> String {
+pub(super) fn with_home(path: &str) -> String {
     match (path.strip_prefix("~/"), env::var("HOME")) {
         (Some(rest), Ok(home)) => format!("{home}/{rest}"),
         _ => path.to_owned(),
@@ -206,8 +206,7 @@ fn with_password(args: &Args, session: &Session, target: &Target) -> Outcome {
 /// Returns the role for passwords that covers an address, if there is exactly one.
 fn only_role(args: &Args, session: &Session, address: &str) -> Outcome<String> {
     let request = ApiRequest::put(format!("{}/lookup", mount(args)), json!({"ip": address}));
-    let reply = session.send_preparatory(&request).and_then(Reply::check);
-    let reply = reply.map_err(|error| Failure::request("Error looking up the role", &error))?;
+    let reply = session.prepare("Error looking up the role", &request)?;
     let roles = reply.data().and_then(|data| data.get("roles")?.as_array());
     match roles.map(Vec::as_slice).unwrap_or_default() {
         [role] => Ok(text::of(role)),

@@ -146,7 +146,7 @@ pub(super) const COMMANDS: &[Command] = &[
 
 fn create(args: &Args) -> Outcome {
     let flags = &args.flags;
-    let path = match flags.text("role").filter(|role| !role.is_empty()) {
+    let path = match flags.non_empty("role") {
         Some(role) => format!("auth/token/create/{role}"),
         None => "auth/token/create".to_owned(),
     };

@@ -1,7 +1,7 @@
 //! `transit import` and `transit import-version`: encrypt a key for a transit mount, and send it.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use client::{ApiRequest, Reply};
+use client::ApiRequest;
 use keypair::{Digest, PublicKey};
 use serde_json::{Map, Value};
 use terminal::{Args, Arguments, Command, Failure, Globals, Outcome, out, pairs};
@@ -109,8 +109,7 @@ fn digest(body: &Map<String, Value>) -> Outcome<Digest> {
 fn wrapping_key(session: &Session, mount: &str) -> Outcome<PublicKey> {
     let context = "Error reading the wrapping key";
     let request = ApiRequest::get(format!("{mount}/wrapping_key"));
-    let reply = session.send_preparatory(&request).and_then(Reply::check);
-    let reply = reply.map_err(|error| Failure::request(context, &error))?;
+    let reply = session.prepare(context, &request)?;
     let pem = reply.data().and_then(|data| data.get("public_key")?.as_str()).unwrap_or_default();
     PublicKey::parse(pem.as_bytes()).map_err(|_| {
         Failure::Remote(format!(

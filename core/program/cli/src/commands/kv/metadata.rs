@@ -55,7 +55,7 @@ pub(super) const PUT: Command = Command {
     flags: &[MOUNT, SETTINGS],
     globals: Globals::Field,
     arguments: Arguments::Exactly(1),
-    run: put,
+    run: |args| change(args, Method::PUT),
 };
 
 pub(super) const PATCH: Command = Command {
@@ -71,7 +71,7 @@ pub(super) const PATCH: Command = Command {
     flags: &[MOUNT, SETTINGS, REMOVE],
     globals: Globals::Field,
     arguments: Arguments::Exactly(1),
-    run: patch,
+    run: |args| change(args, Method::PATCH),
 };
 
 pub(super) const DELETE: Command = Command {
@@ -123,14 +123,6 @@ fn get(args: &Args) -> Outcome {
         print_members(&format!("Version {number}"), version);
     }
     Ok(())
-}
-
-fn put(args: &Args) -> Outcome {
-    change(args, Method::PUT)
-}
-
-fn patch(args: &Args) -> Outcome {
-    change(args, Method::PATCH)
 }
 
 fn change(args: &Args, method: Method) -> Outcome {

@@ -8,6 +8,7 @@ use terminal::{
 
 use crate::{
     commands::kv::{SecretPath, expect_secret, print_members, print_path},
+    commands::listing::{self, Depth},
     session::Session,
 };
 
@@ -61,17 +62,9 @@ fn print(args: &Args, secret_path: &SecretPath, path: &str, secret: &Secret) -> 
     Ok(())
 }
 
-pub(super) fn list(args: &Args) -> Outcome {
-    names(args, "listing", |path| ApiRequest::list(path))
-}
-
-pub(super) fn scan(args: &Args) -> Outcome {
-    names(args, "scanning", |path| ApiRequest::scan(path))
-}
-
-fn names(args: &Args, action: &str, request: impl Fn(&str) -> ApiRequest) -> Outcome {
+/// Prints the names in a folder, or all paths below it.
+pub(super) fn list(args: &Args, depth: Depth) -> Outcome {
     let session = Session::open(args)?;
     let path = SecretPath::find(args, &session)?.api("metadata");
-    let reply = session.find(&format!("Error {action} {path}"), &request(&path))?;
-    show::listing(args, &path, reply.as_ref().and_then(Secret::of).as_ref())
+    listing::print(args, &session, &path, depth)
 }

@@ -35,15 +35,7 @@ pub(super) fn delete(args: &Args) -> Outcome {
     generic::print_delete_reply(args, &path, &reply)
 }
 
-pub(super) fn undelete(args: &Args) -> Outcome {
-    change(args, "undelete")
-}
-
-pub(super) fn destroy(args: &Args) -> Outcome {
-    change(args, "destroy")
-}
-
-fn change(args: &Args, operation: &str) -> Outcome {
+pub(super) fn change(args: &Args, operation: &str) -> Outcome {
     let versions = args.flags.list("versions");
     if versions.is_empty() {
         return Err(Failure::Local(format!(

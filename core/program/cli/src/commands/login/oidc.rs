@@ -85,8 +85,7 @@ fn begin(attempt: &Attempt<'_>, role: &str, redirect_uri: &str, nonce: &str) -> 
 /// Writes to an endpoint below `oidc/`. The response is never wrapped.
 fn prepare(attempt: &Attempt<'_>, endpoint: &str, body: Value) -> Outcome<Reply> {
     let request = ApiRequest::put(format!("auth/{}/oidc/{endpoint}", attempt.mount), body);
-    let reply = attempt.session.send_preparatory(&request).and_then(Reply::check);
-    reply.map_err(|error| Failure::request(CONTEXT, &error))
+    attempt.session.prepare(CONTEXT, &request)
 }
 
 fn show_url(url: &Url, skips_browser: bool, aborts: bool) -> Outcome {

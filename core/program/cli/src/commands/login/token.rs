@@ -1,6 +1,6 @@
 //! `login -method=token`: checks a token that the user already has.
 
-use client::{ApiRequest, Reply, Token};
+use client::{ApiRequest, Token};
 use serde_json::{Map, Value};
 use terminal::{
     Failure, Outcome, pairs, pasted,
@@ -32,9 +32,8 @@ fn login(attempt: &mut Attempt<'_>) -> Outcome<Secret> {
     attempt.session.use_token(Some(token.clone()));
     let request = ApiRequest::get("auth/token/lookup-self");
     attempt.session.print_all(std::slice::from_ref(&request))?;
-    let reply = attempt.session.send_preparatory(&request).and_then(Reply::check);
-    let context = "Error authenticating: error looking up token";
-    let reply = reply.map_err(|error| Failure::request(context, &error))?;
+    let reply =
+        attempt.session.prepare("Error authenticating: error looking up token", &request)?;
     Ok(Secret::of_auth(auth_of(&token, &show::data(&reply))))
 }
 

@@ -73,7 +73,7 @@ pub(super) const COMMAND: Command = Command {
 };
 
 fn run(args: &Args) -> Outcome {
-    let text = |name| args.flags.text(name).filter(|text| !text.is_empty());
+    let text = |name| args.flags.non_empty(name);
     let from = text("from").ok_or_else(|| {
         Failure::local("Must specify a snapshot or the old server's configuration using -from")
     })?;

@@ -56,9 +56,7 @@ fn init(args: &Args) -> Outcome {
     if args.flags.is("status") {
         return status(args, &session);
     }
-    let state =
-        session.send_preparatory(&ApiRequest::get("sys/seal-status")).and_then(Reply::check);
-    let state = state.map_err(|error| Failure::request("Error initializing", &error))?;
+    let state = session.prepare("Error initializing", &ApiRequest::get("sys/seal-status"))?;
     let recovery = state.member("recovery_seal").and_then(Value::as_bool).unwrap_or_default();
     let request = init_request(args, recovery)?;
     let body = serde_json::to_value(&request)

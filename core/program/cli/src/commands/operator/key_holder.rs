@@ -1,6 +1,6 @@
 //! Functions for all commands that ask for an unseal key or a recovery key.
 
-use client::{ApiRequest, Reply};
+use client::ApiRequest;
 use serde_json::{Map, Value, json};
 use terminal::{
     Args, Failure, Flag, Outcome, out, pairs, pasted,
@@ -30,8 +30,7 @@ pub(super) fn is_last_key(state: &Members) -> bool {
 
 /// Reads the state of the rekey or root token generation in progress.
 pub(super) fn in_progress(args: &Args, session: &Session, path: &str) -> Outcome<Members> {
-    let reply = session.send_preparatory(&ApiRequest::get(path)).and_then(Reply::check);
-    let state = data(&reply.map_err(|error| session.failure("Error reading the status", &error))?);
+    let state = data(&session.prepare("Error reading the status", &ApiRequest::get(path))?);
     // With its nonce, a finished operation still responds to its last key.
     if is(&state, "started") || args.flags.has("nonce") {
         return Ok(state);

@@ -33,39 +33,35 @@ pub(super) const ORDER: [&str; 7] = [
     "upgrade_version",
 ];
 
+/// Headings of the table, each with its field.
+const COLUMNS: [(&str, &str); 7] = [
+    ("Host Name", "hostname"),
+    ("API Address", "api_address"),
+    ("Cluster Address", "cluster_address"),
+    ("Active Node", "active_node"),
+    ("Version", "version"),
+    ("Upgrade Version", "upgrade_version"),
+    ("Last Echo", "last_echo"),
+];
+
 type Node = Map<String, Value>;
 
 fn members(args: &Args) -> Outcome {
-    let nodes = nodes(args, "Error reading the nodes of the cluster", "sys/ha-status")?;
-    let header = [
-        "Host Name",
-        "API Address",
-        "Cluster Address",
-        "Active Node",
-        "Version",
-        "Upgrade Version",
-        "Last Echo",
-    ];
-    let row = |node: &Node| {
-        let of = |name| text::of_member(node, name);
-        vec![
-            of("hostname"),
-            of("api_address"),
-            of("cluster_address"),
-            of("active_node"),
-            of("version"),
-            of("upgrade_version"),
-            last_echo(node),
-        ]
-    };
-    show::output(args, &table::with_header(&header, nodes.iter().map(row)), &document(&nodes));
-    Ok(())
-}
-
-fn nodes(args: &Args, context: &str, path: &str) -> Outcome<Vec<Node>> {
-    let reply = Session::open(args)?.request(context, &ApiRequest::get(path))?;
+    let request = ApiRequest::get("sys/ha-status");
+    let reply = Session::open(args)?.request("Error reading the nodes of the cluster", &request)?;
     let nodes = reply.data().and_then(|data| data.get("nodes")).and_then(Value::as_array);
-    Ok(nodes.into_iter().flatten().filter_map(Value::as_object).cloned().collect())
+    let nodes = nodes.into_iter().flatten().filter_map(Value::as_object);
+
+    let cell = |node: &Node, field| match field {
+        "last_echo" => last_echo(node),
+        _ => text::of_member(node, field),
+    };
+    let rows = nodes.clone().map(|node| COLUMNS.map(|(_, field)| cell(node, field)).to_vec());
+    let table = table::with_header(&COLUMNS.map(|(heading, _)| heading), rows);
+
+    let list = Document::List(nodes.map(|node| Document::ordered(node, &ORDER)).collect());
+    show::output(args, &table, &Document::Members(vec![("Nodes".to_owned(), list)]));
+    Ok(())
 }
 
 /// Formats the time of a node's last heartbeat, without fractions of a second.
@@ -75,9 +71,4 @@ fn last_echo(node: &Node) -> String {
         Ok(time) => time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
         Err(_) => text,
     }
-}
-
-fn document(nodes: &[Node]) -> Document {
-    let nodes = nodes.iter().map(|node| Document::ordered(node, &ORDER)).collect();
-    Document::Members(vec![("Nodes".to_owned(), Document::List(nodes))])
 }

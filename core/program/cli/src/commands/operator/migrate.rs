@@ -63,10 +63,10 @@ pub(super) const COMMAND: Command = Command {
 };
 
 fn run(args: &Args) -> Outcome {
-    let file = args.flags.text("config").filter(|file| !file.is_empty());
+    let file = args.flags.non_empty("config");
     let file =
         file.ok_or_else(|| Failure::local("Must specify exactly one config path using -config"))?;
-    let start = args.flags.text("start").filter(|key| !key.is_empty()).map(str::to_owned);
+    let start = args.flags.non_empty("start").map(str::to_owned);
     let parallel = parallel(args)?;
     let mut actions =
         ["reset", "mark-source", "unmark-source"].into_iter().filter(|flag| args.flags.is(flag));

@@ -125,9 +125,7 @@ fn keys(args: &Args, session: &Session) -> Outcome<Option<Vec<String>>> {
              command in a terminal.",
         ));
     }
-    let status = session.send_preparatory(&ApiRequest::get("sys/seal-status"));
-    let status =
-        status.and_then(Reply::check).map_err(|error| Failure::request(CONTEXT, &error))?;
+    let status = session.prepare(CONTEXT, &ApiRequest::get("sys/seal-status"))?;
     let is_recovery = status.member("recovery_seal") == Some(&Value::Bool(true));
     let kind = if is_recovery { "Recovery" } else { "Unseal" };
     let needed = status.member("t").and_then(Value::as_u64).unwrap_or_default().max(1);
