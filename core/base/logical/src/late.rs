@@ -66,10 +66,10 @@ pub fn client_left() -> Error {
 ///
 /// No waker is needed, because [`without_client`] polls the request again. The step is pinned by the
 /// caller, so that the future of the request contains it only once.
-pub fn unless_abandoned<T, F: Future<Output = Result<T>>>(
+pub fn unless_abandoned<T, E: From<Error>, F: Future<Output = Result<T, E>>>(
     may_cancel: bool,
     mut step: Pin<&mut F>,
-) -> impl Future<Output = Result<T>> {
+) -> impl Future<Output = Result<T, E>> {
     let mut timer = None;
     poll_fn(move |context| {
         let polled = step.as_mut().poll(context);
@@ -77,6 +77,6 @@ pub fn unless_abandoned<T, F: Future<Output = Result<T>>>(
             return polled;
         }
         let timer = timer.get_or_insert_with(|| Box::pin(sleep(ABANDONED_WAIT_MAX)));
-        timer.as_mut().poll(context).map(|()| Err(client_left()))
+        timer.as_mut().poll(context).map(|()| Err(client_left().into()))
     })
 }

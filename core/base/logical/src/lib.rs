@@ -34,6 +34,7 @@ mod parsed;
 pub mod path;
 mod pattern;
 mod prefix_view;
+mod prerequisite;
 mod program;
 pub mod record;
 mod report;
@@ -90,11 +91,13 @@ pub use crate::{
     parsed::{Parse, Parsed, Parser},
     pattern::Pattern,
     prefix_view::{LOCAL, PrefixView},
+    prerequisite::{EarlyWrite, Reauthorization},
     program::{Program, ProgramKind},
     report::{Report, report_progress, warn_early, with_reports},
     request::{POLICY_OVERRIDE_HEADER, Peer, Request, TlsSession, Upload, Wrap, WrapFormat},
     response::{
-        HEADER_SEPARATOR, LeaseTerms, NodeAction, Outcome, Raw, Refusal, Response, WrapInfo,
+        AwaitedRevocation, HEADER_SEPARATOR, LeaseTerms, NodeAction, Outcome, Raw, Refusal,
+        Response, WrapInfo,
     },
     rotation::{RotationCheck, RotationWarnings, ServerAccounts},
     stored::{CredentialKind, RotatedCredential, StoredFeature},

@@ -1,6 +1,12 @@
 //! The response types of request handlers, independent of HTTP.
 
-use std::{borrow::Cow, collections::BTreeMap, fs::File, sync::Arc, time::Duration};
+use std::{
+    borrow::Cow,
+    collections::BTreeMap,
+    fs::File,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use bytes::Bytes;
 use jiff::Timestamp;
@@ -8,7 +14,7 @@ use plugin_api::Secret;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, value::RawValue};
 
-use crate::{Auth, Code, Data, Error, Login, Reason, Result, Warnings, Wrap};
+use crate::{Auth, Code, Data, Error, Login, Memo, Reason, Result, Warnings, Wrap};
 
 /// Separates the values of a header that is sent several times. No valid value contains it.
 pub const HEADER_SEPARATOR: &str = "\0";
@@ -63,6 +69,8 @@ pub struct Response {
     /// before it sends the response. If the first attempt fails, the client gets an error with the
     /// code `Unconfirmed`, and the node tries again later.
     pub awaited_intent: Option<String>,
+    /// Revoked leases that must be gone before the node sends the response.
+    pub awaited_revocation: Option<Box<AwaitedRevocation>>,
     /// Additional HTTP headers of the response. [`HEADER_SEPARATOR`] separates several values.
     pub headers: BTreeMap<String, String>,
     /// Names of `data` members, at any depth, that are not secret. Audit entries contain their
@@ -88,6 +96,29 @@ pub struct Response {
     pub mount_type: Option<Box<str>>,
     /// Action that the node takes after the request is committed and audited.
     pub then: Option<NodeAction>,
+}
+
+/// The revocation of a prefix for which a response waits.
+#[derive(Clone, Debug)]
+pub struct AwaitedRevocation {
+    /// Prefix of lease IDs.
+    pub prefix: String,
+    /// Whether remaining leases cause an error instead of a warning.
+    pub must_finish: bool,
+    /// Start of the time limit.
+    pub started: Instant,
+}
+
+impl AwaitedRevocation {
+    /// Starts the time limit, or continues the limit of an earlier attempt of the request.
+    pub fn start(memo: &Memo, prefix: &str, must_finish: bool) -> Self {
+        memo.get(&()).unwrap_or_else(|| {
+            let prefix = prefix.trim_matches('/').to_owned();
+            let revocation = Self { prefix, must_finish, started: Instant::now() };
+            memo.insert((), revocation.clone());
+            revocation
+        })
+    }
 }
 
 /// An error that keeps the writes of the request, such as the count of failed logins.

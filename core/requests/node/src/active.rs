@@ -20,10 +20,7 @@ pub(crate) mod read_state;
 pub(crate) mod versions;
 mod write_pause;
 
-use std::{
-    sync::{Arc, atomic::Ordering},
-    time::Duration,
-};
+use std::sync::{Arc, atomic::Ordering};
 
 use audit::{Broker, DeclaredDevice};
 use barrier::{Barrier, Claim, Stream, Transaction};
@@ -60,9 +57,6 @@ use crate::{
 pub(crate) const ACTIVATION: &str = "core/activation";
 /// Storage key of the active node's addresses.
 pub(crate) const LEADER: &str = "core/leader";
-
-/// Maximum number of attempts when commits keep failing with conflicts.
-pub(crate) const ATTEMPTS_MAX: u32 = 24;
 
 /// The namespaces and audit devices of one activation, that is, one period in which this node is
 /// active. A new activation reads them from the storage again.
@@ -187,7 +181,7 @@ impl Active {
     }
 
     /// Commits a transaction. After a conflict ([`Error::is_conflict`]) the caller must retry with
-    /// a new transaction, up to [`ATTEMPTS_MAX`] times.
+    /// a new transaction, as [`mount::retry_conflicts`] does.
     pub(crate) async fn commit(&self, transaction: Transaction) -> Result<()> {
         if transaction.has_writes() {
             self.admit_writes(&transaction, None).await?;
@@ -310,13 +304,6 @@ async fn load_quotas(
         tracing::warn!("{warning}");
     }
     Ok(quotas)
-}
-
-/// Waits for a random time before a retry. The maximum doubles with each attempt, up to 12.8 ms.
-pub(crate) async fn back_off(tried: u32) {
-    let [jitter] = crypto::random::bytes::<1>();
-    let most = 50u64 << tried.min(8);
-    tokio::time::sleep(Duration::from_micros(most * u64::from(jitter) / 255)).await;
 }
 
 /// Stores a claim again if the stored keyring cannot decrypt it, because a restore has undone a key

@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use access::{AwaitedRevocation, LEASES_FOLLOW, Lease, LeaseId, LeaseState, RevokeMode};
+use access::{LEASES_FOLLOW, Lease, LeaseId, LeaseState, RevokeMode};
+use logical::AwaitedRevocation;
 use sdk::{
     Context, Error, Flag, JsonSchema, Keys, LeaseTerms, Nothing, Outcome, PathAuth, Reply, Result,
     Routes, Seconds, SignedSeconds, Writes,
@@ -354,13 +355,17 @@ async fn revoke_below(
     let prefix = prefixes.first().map_or(prefix, String::as_str);
     let warnings = survivors::below(sys, cx.view, prefix, mode).await?;
     let matches = sys.leases.matches(cx.view, prefix).await?;
-    if matches && mode != RevokeMode::Queued {
+    let awaited = (matches && mode != RevokeMode::Queued).then(|| {
         // Tokens are invalid from the commit on, and a forced revocation must not fail.
         let must_finish = mode == RevokeMode::InlineThenQueued && !is_of_tokens(prefix);
-        AwaitedRevocation::request(cx.memo, prefix, must_finish);
-    }
+        AwaitedRevocation::start(cx.memo, prefix, must_finish)
+    });
     sys.leases.revoke_prefixes(cx.view, &prefixes, mode, cx.now).await?;
-    let reply = if matches { revoked(prefix) } else { Reply::unmatched("lease") };
+    let reply = if matches {
+        revoked(prefix).awaiting_revocation(awaited)
+    } else {
+        Reply::unmatched("lease")
+    };
     let reply = survivors::warn(reply, warnings);
     Ok(match warning {
         Some(text) => reply.with_warning(text),

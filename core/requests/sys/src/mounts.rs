@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use access::{AwaitedRevocation, RevokeMode};
-use logical::budget;
+use access::RevokeMode;
+use logical::{AwaitedRevocation, budget};
 use mount::MountClass;
 use sdk::{Context, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Warning};
 use serde::Deserialize;
@@ -159,8 +159,8 @@ async fn disable(sys: &Services, cx: Context<'_>, input: MountPath) -> Result<Re
         // Revoking a lease calls the backend, so the leases end before the mount is removed.
         let prefix = mount.path();
         if sys.leases.matches(cx.view, prefix).await? {
-            AwaitedRevocation::request(cx.memo, prefix, false);
-            reply = crate::leases::revoked(prefix);
+            let awaited = AwaitedRevocation::start(cx.memo, prefix, false);
+            reply = crate::leases::revoked(prefix).awaiting_revocation(Some(awaited));
         }
         // Only an auth method itself accepts its credentials, so they all end with it.
         if class == MountClass::Secret {

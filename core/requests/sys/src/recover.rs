@@ -11,7 +11,7 @@
 use std::sync::Arc;
 
 use audit::Effect;
-use logical::{Memo, Operation};
+use logical::{Memo, Operation, Reauthorization};
 use sdk::{Code, Context, Error, Flag, JsonSchema, PathAuth, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
 
@@ -147,11 +147,11 @@ impl Recovery<'_> {
         }
     }
 
-    /// Keeps the result of a slow step, and returns the conflict that repeats the handler.
+    /// Keeps the result of a slow step, and returns the error that repeats the handler.
     /// The step has no time limit, so the token, its policies and the time must be checked again.
     fn repeat_with<T: Send + 'static>(&self, prepared: T) -> Error {
         self.cx.memo.insert((), prepared);
-        mount::conflict()
+        Error::needs(Reauthorization)
     }
 
     /// Records the API paths of the recovered secrets for the audit log. The path of the `whole`

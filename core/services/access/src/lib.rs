@@ -38,7 +38,7 @@ pub use crate::{
         records::LEASES,
         timers::LeaseId,
         undelivered::UndeliveredLease,
-        unfinished::{AwaitedRevocation, LEASES_FOLLOW, UnfinishedLeases},
+        unfinished::{LEASES_FOLLOW, UnfinishedLeases},
     },
     mounts::{MountLookup, TokenRenewal},
     policies::{

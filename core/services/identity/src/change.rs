@@ -3,14 +3,11 @@
 //! Entities are shared data and tokens are local, so a login cannot write both in one commit. The
 //! deletion or merge of many entities does not fit into one commit.
 //!
-//! The request leaves such a [`Change`] in its [`Memo`] and fails with a conflict. The node then
+//! The request names such a [`Change`] as its [prerequisite](logical::Error::needs). The node then
 //! applies the change, and runs the request again.
 
-use std::sync::Arc;
-
 use jiff::Timestamp;
-use logical::{Code, Error, Memo, Result, View};
-use parking_lot::Mutex;
+use logical::{Memo, Result, View};
 use serde::{Deserialize, Serialize};
 
 use crate::{Identities, Link, merge::Merge, mfa::keys::Guess};
@@ -30,18 +27,7 @@ pub(crate) enum Work {
     Guess(Box<Guess>),
 }
 
-/// Key in the memo of the change that waits for the node.
-#[derive(PartialEq)]
-struct Requested;
-
-type Slot = Arc<Mutex<Option<Change>>>;
-
 impl Change {
-    /// Removes the change that the last attempt of a request has asked for from its memo.
-    pub fn take_requested(memo: &Memo) -> Option<Self> {
-        memo.get::<_, Slot>(&Requested)?.lock().take()
-    }
-
     /// Reports whether this is the change of a login or a renewal, the only kind that a performance
     /// secondary sends to its primary.
     pub const fn is_of_login(&self) -> bool {
@@ -56,15 +42,6 @@ impl Change {
     /// Reports whether the node has committed this change for the request.
     pub(crate) fn is_confirmed(&self, memo: &Memo) -> bool {
         memo.get::<_, ()>(self).is_some()
-    }
-
-    /// Asks the node for this change. The handler must return the error.
-    pub(crate) fn request(self, memo: &Memo) -> Error {
-        match memo.get::<_, Slot>(&Requested) {
-            Some(slot) => *slot.lock() = Some(self),
-            None => memo.insert(Requested, Slot::new(Mutex::new(Some(self)))),
-        }
-        Error::new(Code::Conflict, "the identity store must change first; retry the request")
     }
 }
 

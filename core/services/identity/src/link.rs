@@ -94,15 +94,15 @@ impl Link {
 impl Identities {
     /// Returns the entity of a user, or `None` if the alias is unknown and the link creates none.
     ///
-    /// Writes nothing. If the stored alias differs, this fails with a conflict after it has asked
-    /// for a [`Change`]. A disabled entity is returned unchanged, unless this is a renewal.
+    /// Writes nothing. If the stored alias differs, this fails with a [`Change`] as its
+    /// prerequisite. A disabled entity is returned unchanged, unless this is a renewal.
     pub async fn link(&self, view: &dyn View, memo: &Memo, link: Link) -> Result<Option<Entity>> {
         link.check()?;
         let mount_view = self.mount_view(view)?;
         let view: &dyn View = &PeekView(&mount_view);
         let change = || Change(Work::Link(link.clone()));
         let Some((entity, alias)) = Entity::of_login(view, &link.alias_key()).await? else {
-            return if link.creates { Err(change().request(memo)) } else { Ok(None) };
+            return if link.creates { Err(Error::needs(change())) } else { Ok(None) };
         };
         if (entity.disabled && link.creates)
             || link.is_stored_in(&alias, &link.external_groups(view).await?)
@@ -111,7 +111,7 @@ impl Identities {
         {
             return Ok(Some(entity));
         }
-        Err(change().request(memo))
+        Err(Error::needs(change()))
     }
 
     /// Returns the profile that an entity will have with the groups of a link. Takes the view of the

@@ -5,7 +5,6 @@
 
 use std::{
     collections::HashSet,
-    fmt,
     hash::{BuildHasher, RandomState},
     sync::{Arc, LazyLock},
 };
@@ -36,16 +35,8 @@ struct Leases {
 /// The room of a lease that is not committed yet. Dropping this value frees the room.
 pub struct Admission(Option<(Arc<Counter>, u64)>);
 
-/// Cause of a conflict: the leases of this quota must be counted with [`Quota::fill`] first.
-#[derive(thiserror::Error)]
-#[error("the leases of a quota are not counted yet")]
+/// The prerequisite of a new lease: the leases of this quota must be counted with [`Quota::fill`].
 pub struct Uncounted(pub Arc<Quota>);
-
-impl fmt::Debug for Uncounted {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Uncounted").field(&self.0.name).finish()
-    }
-}
 
 impl Quota {
     /// Reserves room for a new lease. `path` is the path of the request, for the error.
@@ -53,8 +44,7 @@ impl Quota {
         let Limit::Leases(max) = self.record.limit else { return Ok(Admission(None)) };
         let mut leases = self.counter.state.lock();
         if !leases.is_filled {
-            let source = Some(Uncounted(Arc::clone(self)).into());
-            return Err(Error { source, ..Error::new(Code::Conflict, "retry the request") });
+            return Err(Error::needs(Uncounted(Arc::clone(self))));
         }
         if leases.live.len() as u64 >= max {
             metrics::counter!("vault.quota.lease_count.violation", "name" => self.name.clone())

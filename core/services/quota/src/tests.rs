@@ -122,7 +122,7 @@ async fn leases_count_once_and_only_while_they_exist() {
     view.commit();
     let quota = quotas.get(Kind::LeaseCount, "q").unwrap();
     let error = quota.admit("a", "p").err().unwrap();
-    assert!(error.is_conflict() && error.chain::<Uncounted>().next().is_some());
+    assert!(!error.is_conflict() && error.prerequisite::<Uncounted>().is_some());
     let list = async {
         quotas.remove_lease(&root, "ended");
         ["ended", "old", "old"].into_iter().for_each(|id| quota.add(id));

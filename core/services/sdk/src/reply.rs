@@ -166,6 +166,11 @@ impl<T> Reply<T> {
         self.edit(|response| response.awaited_intent = Some(task.into()))
     }
 
+    /// Makes the node wait for revoked leases before it answers.
+    pub fn awaiting_revocation(self, revocation: Option<logical::AwaitedRevocation>) -> Self {
+        self.edit(|response| response.awaited_revocation = revocation.map(Box::new))
+    }
+
     /// Names the fields, at any depth, that audit entries show in plain text. Everything inside
     /// the fields `hashed` is hashed all the same, because it comes from clients.
     pub fn audited(self, plain: &'static [&'static str], hashed: &'static [&'static str]) -> Self {

@@ -26,7 +26,6 @@ mod store;
 mod subkeys;
 pub(super) mod transfer;
 
-pub use crate::kv::v2::archival::Archival;
 pub use crate::kv::v2::custom::{
     CUSTOM_METADATA_KEY_BYTES_MAX, CUSTOM_METADATA_KEYS_MAX, CUSTOM_METADATA_VALUE_BYTES_MAX,
 };

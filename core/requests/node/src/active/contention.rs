@@ -11,7 +11,6 @@
 
 use std::{
     collections::BTreeMap,
-    pin::pin,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -66,24 +65,22 @@ impl Contention {
 }
 
 impl Turn {
-    /// Locks the keys that earlier attempts have noted, and runs the next attempt. `tried` is the
-    /// number of earlier attempts. After a conflict, the request keeps its locks.
-    pub(crate) async fn run<T>(
-        &self,
-        contention: &Contention,
-        tried: u32,
-        attempt: impl Future<Output = Result<T>>,
-    ) -> Result<T> {
+    /// Locks the keys that earlier attempts have noted. `tried` is the number of these attempts.
+    /// After a conflict, the request keeps its locks.
+    pub(crate) async fn wait(&self, contention: &Contention, tried: u32) -> Result<()> {
         if tried.is_multiple_of(ATTEMPTS_PER_TURN) {
             self.release();
         }
-        self.acquire(contention, tried >= ATTEMPTS_PER_TURN).await?;
-        let mut attempt = pin!(attempt);
-        if let Ok(result) = timeout(HOLD_MAX, attempt.as_mut()).await {
+        self.acquire(contention, tried >= ATTEMPTS_PER_TURN).await
+    }
+
+    /// Runs work under the locks, and releases them if it takes longer than [`HOLD_MAX`].
+    pub(crate) async fn run<T>(&self, mut work: impl Future<Output = T> + Unpin) -> T {
+        if let Ok(result) = timeout(HOLD_MAX, &mut work).await {
             return result;
         }
         self.release();
-        attempt.await
+        work.await
     }
 
     /// Prepares the commit of an attempt. Returns a conflict if the commit would replace a key for

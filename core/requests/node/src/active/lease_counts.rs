@@ -6,9 +6,9 @@ use std::{
 };
 
 use access::{Lease, LeaseObserver};
-use logical::{Error, Operation, PeekView, Result, View, read_each};
+use logical::{Operation, PeekView, Result, View, read_each};
 use mount::{MountTable, TransactionView};
-use quota::{Kind, Place, Quota, Quotas, Uncounted};
+use quota::{Kind, Place, Quota, Quotas};
 use sys::NamespaceRecord;
 
 use crate::active::{Active, namespaces::NamespaceState};
@@ -82,12 +82,6 @@ impl LeaseObserver for NamespaceQuotas {
 }
 
 impl Active {
-    /// Counts the leases of a quota, if that is what a conflict asks for.
-    pub(crate) async fn count_leases_for(&self, conflict: &Error) -> Result<()> {
-        let Some(Uncounted(quota)) = conflict.chain::<Uncounted>().next() else { return Ok(()) };
-        Box::pin(self.count_leases(quota)).await.map(drop)
-    }
-
     /// Returns the number of a quota's leases. The first call of an activation lists them.
     pub(crate) async fn count_leases(&self, quota: &Arc<Quota>) -> Result<usize> {
         let list = async {

@@ -6,87 +6,60 @@
 use std::sync::Arc;
 
 use audit::{AuditedRequest, AuditedResult, Effect, Permission, Trail};
-use barrier::Transaction;
-use futures_util::future::Either;
-use logical::{Code, Data, Error, Memo, Request, Response, Result};
+use logical::{Code, Data, Error, Request, Response, Result};
 use mount::Mount;
 
 use crate::{
     active::Active,
-    request::{
-        space,
-        stages::{Decided, mount_info},
-    },
+    request::stages::{Decided, mount_info},
 };
 
 /// The request that would have an effect.
-struct Equivalent {
+pub(super) struct Equivalent {
     request: Request,
     mount: Option<Arc<Mount>>,
 }
 
-/// Commits a request's transaction, and audits its effects if it has any. This is no `async`
-/// function, because its future would contain the transaction twice.
-pub(super) fn commit(
+/// Writes the request entries of effects. After an error, the caller must not commit.
+pub(super) async fn open(
     active: &Active,
     decided: &Decided<'_>,
-    transaction: Transaction,
-    awaited: Option<String>,
-    memo: &Memo,
     effects: Vec<Effect>,
-) -> impl Future<Output = Result<()>> {
-    if effects.is_empty() {
-        return Either::Left(space::commit(active, decided, transaction, awaited, memo));
-    }
-    Either::Right(Box::pin(audit_and_commit(active, decided, transaction, awaited, memo, effects)))
-}
-
-/// Commits a transaction between the request entries and the response entries of its effects.
-/// Commits nothing if no audit device accepts one of the request entries.
-async fn audit_and_commit(
-    active: &Active,
-    decided: &Decided<'_>,
-    transaction: Transaction,
-    awaited: Option<String>,
-    memo: &Memo,
-    effects: Vec<Effect>,
-) -> Result<()> {
+) -> Result<Vec<(Equivalent, Trail)>> {
     let parent = decided.audit_info();
     let mut trails = Vec::new();
-    let audited_commit = async {
-        for effect in effects {
-            let equivalent = Equivalent::new(active, parent.request, effect);
-            let trail = active.audit.open(&equivalent.audit_info(parent), None).await?;
-            trails.push((equivalent, trail));
+    for effect in effects {
+        let equivalent = Equivalent::new(active, parent.request, effect);
+        match active.audit.open(&equivalent.audit_info(parent), None).await {
+            Ok(trail) => trails.push((equivalent, trail)),
+            Err(error) => return close(trails, decided, Err(error)).await.map(|()| Vec::new()),
         }
-        space::commit(active, decided, transaction, awaited, memo).await
-    };
-    let result = audited_commit.await;
+    }
+    Ok(trails)
+}
 
+/// Writes all response entries, even after one has failed. `result` is that of the commit, whose
+/// error takes precedence.
+pub(super) async fn close(
+    trails: Vec<(Equivalent, Trail)>,
+    decided: &Decided<'_>,
+    result: Result<()>,
+) -> Result<()> {
     // A query for successful reads must also find a commit whose outcome is unknown.
     let failure = result.as_ref().err().filter(|error| error.code != Code::Unconfirmed);
     let failure = failure.map(|it| Error::new(it.code, "this attempt was not committed"));
-    let closed = close(trails, parent, failure.as_ref()).await;
-
-    let text = "the request has taken effect, but its result cannot be audited and is withheld";
-    result.and(closed.map_err(|error| Error::unconfirmed(text, error)))
-}
-
-/// Writes all response entries, even after one has failed.
-async fn close(
-    trails: Vec<(Equivalent, Trail)>,
-    parent: AuditedRequest<'_>,
-    failure: Option<&Error>,
-) -> Result<()> {
     let response = Response::none();
-    let outcome =
-        AuditedResult { result: failure.map_or(Ok(&response), Err), issued_to: "", mfa: None };
+    let audited = failure.as_ref().map_or(Ok(&response), Err);
+    let outcome = AuditedResult { result: audited, issued_to: "", mfa: None };
 
+    let parent = decided.audit_info();
     let mut closed = Ok(());
     for (equivalent, trail) in trails {
         closed = closed.and(trail.close(&equivalent.audit_info(parent), &outcome).await);
     }
-    closed
+
+    let text = "the request has taken effect, but its result cannot be audited and is withheld";
+    result.and(closed.map_err(|error| Error::unconfirmed(text, error)))
 }
 
 impl Equivalent {

@@ -1,55 +1,127 @@
-//! The last stages before the commit: call the backend, register a lease or token, wrap the
-//! response.
+//! The stage `execute`: calls the backend, registers a lease or token, and wraps the response.
 
 use std::{
+    pin::pin,
     sync::{Arc, atomic::Ordering},
     time::Instant,
 };
 
 use access::{LoginContext, Registration};
+use barrier::Transaction;
 use identity::mfa::{Codes, PendingLogin};
-use logical::{Error, Login, Memo, PathAuth, Reason, Response, Result, TokenType, View, Warning};
+use logical::{
+    Code, Error, Login, Memo, Operation, PathAuth, Reason, Response, Result, TokenType, View,
+    Warning, client_left, has_client_left, unless_abandoned,
+};
 use mount::{IssuedTokens, Mount, MountClass, Scope};
 
 use crate::{
     active::{Active, mounts::limits},
     background::dr_wait,
     request::{
-        external, listing, live_tokens, login_names, remote, replica::Replica, role,
-        stages::Authorized, wrapping::wrap,
+        external, help, listing, live_tokens, login_names, notices,
+        pipeline::RequestAudit,
+        remote,
+        replica::Replica,
+        rerun::{Plan, Rerun, Stop},
+        role,
+        stages::{Answer, Authorized, Decided},
+        wrapping::wrap,
     },
 };
 
 const MFA_HEADER: &str = "x-vault-mfa";
 
-/// Returns the response to an authorized request. All writes go into the transaction of `view`.
-pub(crate) async fn execute(
+/// Returns the answer to an audited request. `view` is the namespace's view of the transaction.
+pub(super) async fn execute(
+    active: &Active,
+    audited: &RequestAudit<'_>,
+    transaction: &Transaction,
+    view: &dyn View,
+    plan: &Plan,
+) -> Result<Answer, Stop> {
+    let request = match &audited.decided {
+        Decided::Allowed(request) => request,
+        // The cause stays with the audit trail.
+        Decided::Refused(refused) => {
+            return Err(fail(transaction, refused.error.without_cause()).await);
+        }
+    };
+
+    let handled = if request.operation.reads() && has_client_left() {
+        Err(Stop::Failed(client_left()))
+    } else if request.target.endpoint.is_external {
+        // A plugin must run only once, so the stage `complete` calls it.
+        Ok(Box::new(Response::pending()))
+    } else if request.operation == Operation::Help {
+        Box::pin(help::answer(&request.target)).await.map(Box::new).map_err(Stop::from)
+    } else if let Some(deferred) = Replica(active).defer(request, plan) {
+        return Ok(Answer::Deferred(deferred));
+    } else {
+        let handler = pin!(handle(active, request, view, &audited.memo));
+        unless_abandoned(request.only_reads(), handler).await
+    };
+    let mut response = match handled {
+        Err(Stop::Failed(error)) => return Err(fail(transaction, error).await),
+        handled => handled?,
+    };
+
+    // A login with a batch token may have no commit, which would notice that a lockout has begun.
+    let is_login = response.auth.is_some() && request.target.endpoint.auth == PathAuth::None;
+    if is_login && !transaction.has_writes() {
+        Box::pin(check_reads(transaction)).await?;
+    }
+    if request.operation == Operation::Delete {
+        Box::pin(notices::warn_if_absent(request, transaction, &mut response)).await;
+    }
+    Ok(Answer::Response(response))
+}
+
+/// Ends an attempt with an error. An internal error may come from entries that were read before and
+/// after another commit, so it counts only if they are still current.
+async fn fail(transaction: &Transaction, error: Error) -> Stop {
+    if error.code == Code::Internal
+        && let Err(stop) = Box::pin(check_reads(transaction)).await
+    {
+        return stop;
+    }
+    Stop::Failed(error)
+}
+
+/// Checks without a commit that the values which a transaction has read are unchanged.
+async fn check_reads(transaction: &Transaction) -> Result<(), Stop> {
+    let is_outdated = transaction.is_outdated().await.map_err(mount::translate)?;
+    if is_outdated { Err(Stop::Rerun(Rerun::Conflict)) } else { Ok(()) }
+}
+
+/// Runs a built-in handler and processes its response. All writes go into the transaction of `view`.
+pub(super) async fn handle(
     active: &Active,
     authorized: &Authorized<'_>,
     view: &dyn View,
     memo: &Memo,
-) -> Result<Box<Response>> {
+) -> Result<Box<Response>, Stop> {
     let Authorized { identified, target, .. } = authorized;
-    if Replica(active).defers(authorized, memo) {
-        return Ok(Box::default());
-    }
     if let Some(remote) = identified.routed.remote {
         Box::pin(remote.admit(active, authorized, view, memo)).await?;
     }
+
     let mount_view = target.mount.view_for(view, target.endpoint.writes);
     // The login may delete what names its role, such as the state of a browser login.
     let quota_role = role::for_lease_count(authorized, view).await?;
     let mut response = call_backend(active, authorized, &mount_view, memo).await?;
-    Replica(active).check_handled(authorized, memo, mount_view.chosen(), &response)?;
+    Replica(active).check_handled(authorized, mount_view.chosen(), &response)?;
+
     if response.is_pending && response.awaited_intent.is_none() {
-        return identified
-            .routed
-            .remote
-            .map_or(Ok(response), |_| Err(external::only_for_clients()));
+        return match identified.routed.remote {
+            Some(_) => Err(Stop::Failed(external::only_for_clients())),
+            None => Ok(response),
+        };
     }
     if response.refusal.is_some() {
         return Ok(Box::new(Response { refusal: response.refusal, ..Response::none() }));
     }
+
     if target.endpoint.consequences.fills_cubbyhole
         && let Some(caller) = identified.caller()
     {
@@ -62,15 +134,16 @@ pub(crate) async fn execute(
     }
     if response.is_pending {
         // The lease is stored with the task. The detached call adds the data after the task.
-        return Box::pin(register(authorized, view, memo, response)).await;
+        return Ok(Box::pin(register(authorized, view, memo, response)).await?);
     }
+
     listing::filter(authorized, view, &mut response).await?;
     if let Some(login) = &mut response.login {
         login.quota_role = quota_role;
     }
     match identified.routed.remote {
-        Some(_) => remote::respond(authorized, view, *response).map(Box::new),
-        None => deliver(active, authorized, view, memo, response).await,
+        Some(_) => Ok(remote::respond(authorized, view, response)?),
+        None => Ok(deliver(active, authorized, view, memo, response).await?),
     }
 }
 

@@ -15,10 +15,8 @@ use crate::{
         execute::{call_backend, deliver},
         forward::commit_tokens,
         headers::{filter_error, redirect_refusal},
-        listing,
-        pipeline::{RequestAudit, for_client},
-        remote, role,
-        stages::{Authorized, Decided, Identified, Routed},
+        listing, remote, role,
+        stages::{Authorized, Identified, Routed},
         undelivered,
     },
 };
@@ -57,38 +55,41 @@ pub(super) fn only_for_clients() -> Error {
 /// client.
 pub(super) async fn complete(
     active: &Active,
-    audited: &RequestAudit<'_>,
-    first: &mut Response,
-) -> Result<Response> {
-    let Decided::Allowed(request) = &audited.decided else { return Err(Error::denied()) };
+    request: &Authorized<'_>,
+    memo: &Memo,
+    mut first: Box<Response>,
+) -> Result<Box<Response>> {
     let _running = active.detached.begin(&request.target.mount.record.uuid);
-    let called = call(active, request, &audited.memo).await;
-    if let Some(secret) = audited.memo.take_late() {
+    let called = call(active, request, memo).await;
+    if let Some(secret) = memo.take_late() {
         undelivered::revoke_later(active, request, secret);
     }
+
     if first.awaited_intent.is_some() {
         let lease_id = first.lease_id.clone();
-        return match complete_task(active, request, &audited.memo, first, called).await {
-            Ok(response) => for_client(&audited.decided, response),
+        return match complete_task(active, request, memo, &mut first, called).await {
+            Ok(response) => Ok(response),
             Err(error) => Err(revoke_stored(active, request, &lease_id, error).await),
         };
     }
+
     let mut response = called.map_err(|error| restrict(request, error))?;
     if let Some(error) = redirect_refusal(&request.target.mount, &response) {
         return Err(abandon(active, request, &response, error).await);
     }
+
     let headers = std::mem::take(&mut response.headers);
-    match settle(active, request, &audited.memo, &mut response).await {
-        // The headers of a plugin may be as secret as its data.
-        Ok(settled)
-            if request.target.endpoint.is_external
-                && (settled.wrap_info.is_some() || settled.mfa_requirement.is_some()) =>
-        {
-            for_client(&audited.decided, settled)
-        }
-        Ok(settled) => for_client(&audited.decided, Response { headers, ..settled }),
-        Err(error) => Err(abandon(active, request, &response, error).await),
+    let mut settled = match settle(active, request, memo, &mut response).await {
+        Ok(settled) => settled,
+        Err(error) => return Err(abandon(active, request, &response, error).await),
+    };
+
+    // The headers of a plugin may be as secret as its data.
+    let withholds_data = settled.wrap_info.is_some() || settled.mfa_requirement.is_some();
+    if !(request.target.endpoint.is_external && withholds_data) {
+        settled.headers = headers;
     }
+    Ok(settled)
 }
 
 /// Removes the parts of a plugin's error that the client may not see.
@@ -108,8 +109,8 @@ async fn complete_task(
     request: &Authorized<'_>,
     memo: &Memo,
     first: &mut Response,
-    called: Result<Response>,
-) -> Result<Response> {
+    called: Result<Box<Response>>,
+) -> Result<Box<Response>> {
     let mut response = called?;
     (response.lease, response.lease_id) = (first.lease.take(), std::mem::take(&mut first.lease_id));
     response.warn_all(first.warnings.take_body());
@@ -150,7 +151,7 @@ async fn revoke_stored(
     }
 }
 
-async fn call(active: &Active, request: &Authorized<'_>, memo: &Memo) -> Result<Response> {
+async fn call(active: &Active, request: &Authorized<'_>, memo: &Memo) -> Result<Box<Response>> {
     let transaction = active.begin();
     let view = request.identified.namespace().view(&transaction);
     active.write_pause.check_mount(&request.target.mount)?;
@@ -161,7 +162,7 @@ async fn call(active: &Active, request: &Authorized<'_>, memo: &Memo) -> Result<
     memo.detach();
     let quota_role = role::for_lease_count(request, &view).await?;
     let unused = request.target.mount.view_for(&view, Writes::Nothing);
-    let mut response = *call_backend(active, request, &unused, memo).await?;
+    let mut response = call_backend(active, request, &unused, memo).await?;
     if let Some(login) = &mut response.login {
         login.quota_role = quota_role;
     }
@@ -174,7 +175,7 @@ async fn settle(
     request: &Authorized<'_>,
     memo: &Memo,
     response: &mut Response,
-) -> Result<Response> {
+) -> Result<Box<Response>> {
     let transaction = active.begin();
     let view = request.identified.namespace().view(&transaction);
     listing::filter(request, &view, response).await?;
@@ -194,9 +195,7 @@ async fn settle(
     }
     let settled = match response.lease.is_some() || response.login.is_some() || is_wrapped {
         true => commit_tokens(active, request, memo, response).await,
-        false => deliver(active, request, &view, memo, Box::new(std::mem::take(response)))
-            .await
-            .map(|it| *it),
+        false => deliver(active, request, &view, memo, Box::new(std::mem::take(response))).await,
     };
     match settled {
         Ok(settled) if !settled.lease_id.is_empty() => Ok(settled),

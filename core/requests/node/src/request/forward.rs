@@ -1,42 +1,39 @@
 //! Requests to a performance secondary whose handler runs on the primary.
 //!
-//! The pipeline authorizes and audits such a request, and commits the use of its token. Then [`run`]
+//! The pipeline authorizes and audits such a request, and commits the use of its token. Then [`send`]
 //! sends it, at most once. The secondary waits for the primary's commit, and issues the token of a
 //! login or the wrapping token itself.
 
 use access::RemoteCaller;
 use identity::Change;
 use logical::{
-    Code, Error, Flag, LoginRecord, Memo, Reason, Request, Response, Result, Warning, Writes,
+    Code, Error, Flag, LoginRecord, Memo, Reason, Reauthorization, Request, Response, Result,
+    Warning,
 };
+use mount::Retries;
 use replication::link::CallError;
 
 use crate::{
-    active::{ATTEMPTS_MAX, Active, back_off, namespaces::NamespaceState},
+    active::{Active, namespaces::NamespaceState},
     performance::{
         index,
         messages::{Origin, PrimaryAnswer, PrimaryCall, SentRequest, decode, encode},
     },
-    request::{
-        execute::deliver,
-        identity_change::commit_requested,
-        notices,
-        pipeline::RequestAudit,
-        placement::{self, Placement},
-        role,
-        stages::{Authorized, Decided},
-    },
+    request::{execute::deliver, live_tokens, placement, rerun::Stop, role, stages::Authorized},
 };
 
 const LATE: &str = "The primary has stored the change, but this performance secondary has not \
                     received it yet. Reads here may return older data.";
 
-/// Key in the memo of a request that the primary must handle. Its value is the key of the failed
-/// logins that this cluster has counted for the user.
-#[derive(PartialEq)]
-struct Pending;
+/// A request that the primary must handle.
+#[derive(Clone, Default)]
+pub(super) struct Deferred {
+    /// Key of the failed logins that this cluster has counted for the user.
+    pub(super) failures_key: Option<String>,
+}
 
-/// Key in the memo of a login whose records the primary has not taken.
+/// Key in the memo of a login whose records the primary has not taken. It saves later
+/// attempts the slow call.
 #[derive(PartialEq)]
 struct Unrecorded;
 
@@ -60,66 +57,17 @@ pub(super) async fn admit(active: &Active, request: &Request) -> Result<()> {
     active.performance.enter().await.map(drop)
 }
 
-/// Reports whether the handler must not run on this secondary, and leaves the request to [`run`] then.
-pub(super) fn defers(active: &Active, request: &Authorized<'_>, memo: &Memo) -> bool {
-    if placement::of(active, request) == Placement::Primary && !is_pending(memo) {
-        memo.insert(Pending, None::<String>);
-    }
-    is_pending(memo)
-}
-
-/// Checks the result of a handler that may write shared or local data, and has `written` one of them.
-/// Fails with a conflict, which discards the writes, if the primary must handle the request.
-pub(super) fn check_handled(
+/// Lets the primary run the handler of a request, and returns the response for the client.
+pub(super) async fn send(
     active: &Active,
     request: &Authorized<'_>,
     memo: &Memo,
-    written: Option<Writes>,
-    response: &Response,
-) -> Result<()> {
-    // The object of a deletion that has found nothing may not have arrived yet.
-    let is_idle = written.is_none() && response.login.is_none() && response.refusal.is_none();
-    if placement::of(active, request) == Placement::Undecided
-        && (is_idle || written == Some(Writes::Shared))
-    {
-        memo.insert(Pending, response.login.as_ref().and_then(|it| it.failures_key.clone()));
-        return Err(mount::conflict());
-    }
-    Ok(())
-}
-
-fn is_pending(memo: &Memo) -> bool {
-    memo.get::<_, Option<String>>(&Pending).is_some()
-}
-
-/// Completes a request whose last attempt has succeeded: sends it to the primary if its handler has
-/// not run, and gives the response to a write its index.
-pub(super) async fn complete(
-    active: &Active,
-    audited: Option<&RequestAudit<'_>>,
-    mut result: Result<Response>,
-    committed: &mut bool,
-) -> Result<Response> {
-    if let Some(RequestAudit { decided: Decided::Allowed(request), memo, .. }) = audited
-        && is_pending(memo)
-    {
-        (result, *committed) = (run(active, request, memo).await, true);
-    }
-    if let Some(RequestAudit { decided: Decided::Allowed(request), .. }) = audited
-        && let Ok(response) = &mut result
-    {
-        notices::warn_of_other_clusters(request, response);
-    }
-    if let (Ok(response), true) = (&mut result, *committed) {
-        index::add(active, response).await;
-    }
-    result
-}
-
-/// Lets the primary run the handler of a request, and returns the response for the client.
-async fn run(active: &Active, request: &Authorized<'_>, memo: &Memo) -> Result<Response> {
-    let (routed, namespace) = (&request.identified.routed, request.identified.namespace());
+    deferred: Deferred,
+) -> Result<Box<Response>> {
+    let routed = &request.identified.routed;
+    let namespace = routed.namespace;
     let quota_role = role::for_lease_count(request, &namespace.view(&active.begin())).await?;
+
     let accessor = placement::parameter(request, "mount_accessor");
     let named = accessor.and_then(|it| namespace.mounts.by_accessor(it.as_str()?));
     let origin = Origin {
@@ -132,22 +80,25 @@ async fn run(active: &Active, request: &Authorized<'_>, memo: &Memo) -> Result<R
     if request.identified.caller().is_some_and(|it| it.num_uses != 0) {
         sent.headers.retain(|(name, _)| name != logical::CAN_CONFIRM_HEADER);
     }
+
     let message = PrimaryCall::Request(Box::new(sent), Box::new(origin));
     let (mut response, has_arrived) = call(active, &message).await?;
     if !has_arrived {
         response.warn(Warning::in_body(LATE));
     }
+
     if let Some(login) = &mut response.login {
         login.quota_role = quota_role;
-        login.failures_key = memo.get::<_, Option<String>>(&Pending).flatten();
+        login.failures_key = deferred.failures_key;
     } else if routed.request.wrap.is_none() {
-        if let Some(tokens) = super::live_tokens::declared(request) {
+        if let Some(tokens) = live_tokens::declared(request) {
             let transaction = active.begin();
             let view = namespace.view(&transaction);
-            Box::pin(super::live_tokens::warn(tokens, request, &view, &mut response)).await;
+            Box::pin(live_tokens::warn(tokens, request, &view, &mut response)).await;
         }
-        return Ok(response);
+        return Ok(Box::new(response));
     }
+
     let headers = std::mem::take(&mut response.headers);
     let mut delivered =
         commit_tokens(active, request, memo, &response).await.map_err(undelivered)?;
@@ -161,32 +112,33 @@ pub(super) async fn commit_tokens(
     request: &Authorized<'_>,
     memo: &Memo,
     response: &Response,
-) -> Result<Response> {
+) -> Result<Box<Response>> {
     let namespace = request.identified.namespace();
-    for tried in 0..ATTEMPTS_MAX {
+    let mut retries = Retries::default();
+    loop {
         let attempt = async {
-            let (mark, transaction) = (active.performance.enter().await?, active.begin());
+            let mark = active.performance.enter().await?;
+            let transaction = active.begin();
             let view = namespace.view(&transaction);
             // Nothing would revoke the lease or the token.
             if !request.target.mount.is_enabled(&view).await? {
                 return Err(Error::invalid("the mount was disabled during the request"));
             }
+
             let delivered = deliver(active, request, &view, memo, Box::new(response.clone())).await;
             active.performance.check(mark)?;
             let delivered = delivered?;
             namespace.admit(&transaction, true).await?;
-            active.commit(transaction).await.map(|()| *delivered)
+            active.commit(transaction).await.map(|()| delivered)
         };
-        match attempt.await {
-            Err(error) if error.is_conflict() => {
-                commit_requested(active, namespace, memo).await?;
-                active.count_leases_for(&error).await?;
-                back_off(tried).await;
-            }
-            result => return result,
+
+        match attempt.await.map_err(Stop::from) {
+            Ok(delivered) => return Ok(delivered),
+            Err(Stop::Failed(error)) => return Err(error),
+            Err(Stop::Rerun(reason)) => Box::pin(reason.prepare(active, request, memo)).await?,
         }
+        retries.back_off().await.ok_or_else(mount::conflict)?;
     }
-    Err(mount::conflict())
 }
 
 /// Returns the error for a request that the primary has carried out, so that nobody repeats it.
@@ -244,7 +196,7 @@ pub(super) async fn login_records(
         records: records.to_vec(),
     };
     match call(active, &message).await {
-        Ok((_, true)) => Err(mount::conflict()),
+        Ok((_, true)) => Err(Error::needs(Reauthorization)),
         Ok((_, false)) => Err(Error::new(
             Code::Unavailable,
             "the user's names have not arrived from the primary yet; retry the request",

@@ -1,13 +1,10 @@
 //! Warnings that a handler cannot give, because it knows neither its transaction nor other clusters.
 
 use barrier::Transaction;
-use logical::{Memo, Response, Result, Writes};
+use logical::{Response, Writes};
 use mount::MountClass;
 
-use crate::{
-    active::Active,
-    request::{execute::execute, live_tokens, replica::Replica, stages::Authorized},
-};
+use crate::request::{live_tokens, stages::Authorized};
 
 const OF_LOGINS: &str = "With performance replication, tokens on other clusters are not counted, \
     and stay valid. To revoke them, run \"strongroom lease revoke -prefix\" on each cluster, with \
@@ -33,21 +30,16 @@ pub(super) fn warn_of_other_clusters(request: &Authorized<'_>, response: &mut Re
     }
 }
 
-/// Executes a deletion, and adds the declared warning if its object did not exist.
-pub(super) async fn delete(
-    active: &Active,
+/// Adds the declared warning to the response of a deletion whose object did not exist.
+pub(super) async fn warn_if_absent(
     request: &Authorized<'_>,
     transaction: &Transaction,
-    memo: &Memo,
-) -> Result<Box<Response>> {
-    let view = request.identified.namespace().view(transaction);
-    let mut response = execute(active, request, &view, memo).await?;
-
+    response: &mut Response,
+) {
     let mount = &request.target.mount;
     let of_class = (mount.class == MountClass::Auth).then_some(sdk::NOTHING_DELETED);
     // A plugin may keep its objects in another system.
-    let is_handled =
-        !(mount.record.is_external || response.is_pending || Replica(active).defers(request, memo));
+    let is_handled = !(mount.record.is_external || response.is_pending);
     if let Some(warning) = request.target.endpoint.consequences.if_absent.or(of_class)
         && is_handled
         && response.is_empty()
@@ -56,5 +48,4 @@ pub(super) async fn delete(
     {
         response.warn(warning);
     }
-    Ok(response)
 }

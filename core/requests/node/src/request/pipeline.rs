@@ -1,38 +1,40 @@
-//! The request pipeline of an active node: route, identify, authorize, audit the request, call the
-//! backend, register leases and tokens, wrap, commit, audit the response.
+//! The request pipeline of an active node. [`serve_from`] and [`attempt`] list its stages in order.
 //!
-//! Each attempt runs in one transaction. If another request changes data that the attempt has read,
-//! the commit fails with a conflict, and the pipeline retries from the start. Each audited request
-//! gets exactly one request entry and one response entry, however many attempts it takes.
+//! Each attempt runs in one transaction, which it either commits or discards. [`Rerun`] lists the
+//! reasons for another attempt. An audited request gets exactly one request entry and one response
+//! entry, however many attempts it takes.
 //!
 //! Steps that few requests need are boxed. A future is as large as its largest step, and the future
 //! of each request is copied and wiped. The response is boxed too, because each step moves it.
 
-use std::{borrow::BorrowMut, pin::pin, time::Instant};
+use std::{pin::pin, time::Instant};
 
 use access::{Use, namespace_of_token};
 use audit::{AuditedResult, Effect, Trail};
 use barrier::Transaction;
 use logical::{
     Code, Error, Memo, Operation, Reason, Request, Response, Result, View, WriteTarget, budget,
-    client_left, has_client_left, unless_abandoned,
+    unless_abandoned,
 };
+use mount::{ATTEMPTS_MAX, Retries};
 use policy::{AccessRequest, Decision, PathAuth, Verbatim};
 
 use crate::{
-    active::{ATTEMPTS_MAX, Active, back_off, contention::Turn},
+    active::Active,
     request::{
-        admission::admit_writes,
-        effects,
+        commit::{commit, count_use},
+        complete::complete,
         execute::execute,
-        external, headers, help,
+        external, headers,
         locate::locate,
-        notices,
         remote::Remote,
         replica::Replica,
-        revocation, space,
-        stages::{Authorized, Decided, Identified, Received, Routed, Target, capability},
-        token_use::{count_failed_use, count_use, end_token},
+        rerun::{Plan, Rerun, Stop},
+        space::Space,
+        stages::{
+            Answer, Authorized, Committed, Completed, Decided, Identified, Impact, Received,
+            Routed, Target, capability,
+        },
     },
 };
 
@@ -53,149 +55,135 @@ pub(crate) fn serve(
 }
 
 /// Runs a request of a client, or one that a performance secondary has forwarded.
-pub(super) async fn serve_from(
+#[expect(clippy::manual_async_fn, reason = "an async function stores its arguments twice")]
+pub(super) fn serve_from(
     active: &Active,
     mut request: Request,
     remote: Option<Box<Remote>>,
-) -> Result<Box<Response>> {
-    let received = match locate(active, &mut request).await {
-        Ok(namespace) => Received { remote, ..headers::withhold(namespace, request) },
-        Err(error) => return Box::pin(active.confirm(Err(error))).await,
-    };
-    let request = &received.request;
-    if request.operation.writes() && request.path.ends_with('/') {
-        return Err(Error::invalid("cannot write to a path ending in '/'"));
-    }
-    let _in_flight = active.metrics.begin();
-    // Policies, audit devices and the engine each process all data of the request.
-    budget::spend(budget::of_data(&request.data)).await;
-    let (mut audited, mut committed, format) = (None, false, active.format.get());
-    let result = run_with_retries(active, &received, &mut audited, &mut committed).await;
-    let mut result = if committed { result } else { active.confirm(result).await };
-    if let (Some(audited), Ok(first)) = (&audited, &mut result)
-        && first.is_pending
-    {
-        let completed = Box::pin(external::complete(active, audited, first)).await;
-        (result, committed) = (completed.map(Box::new), true);
-    }
-    if let (Some(RequestAudit { memo, .. }), Ok(response)) = (&audited, &mut result)
-        && access::AwaitedRevocation::requested(memo).is_some()
-    {
-        let done = Box::pin(revocation::finish(active, &received.namespace, memo, response)).await;
-        result = done.and(result);
-    }
-    if committed && let Ok(response) = &mut result {
-        response.warn_all(audited.as_ref().and_then(|audited| audited.memo.task_warning()));
-        response.warn_all(active.format.warning_since(format));
-    }
-    let result = Replica(active).complete(audited.as_ref(), result, &mut committed).await;
-    match audited {
-        Some(audited) => write_response_entry(audited, result, committed).await,
-        None => result,
-    }
-}
-
-/// Runs a request until its commit has no conflict, up to [`ATTEMPTS_MAX`] times.
-async fn run_with_retries<'r>(
-    active: &Active,
-    received: &'r Received,
-    audited: &mut Option<RequestAudit<'r>>,
-    committed: &mut bool,
-) -> Result<Box<Response>> {
-    let turn = Turn::default();
-    let retries = match attempt(active, received, audited, committed, &turn).await {
-        Err(error) if error.is_conflict() => {
-            Box::pin(retry(active, received, audited, committed, turn, error))
+) -> impl Future<Output = Result<Box<Response>>> {
+    async move {
+        let received = match locate(active, &mut request).await {
+            Ok(namespace) => Received { remote, ..headers::withhold(namespace, request) },
+            Err(error) => return Box::pin(active.confirm(Err(error))).await,
+        };
+        if received.request.operation.writes() && received.request.path.ends_with('/') {
+            return Err(Error::invalid("cannot write to a path ending in '/'"));
         }
-        result => return result,
-    };
-    retries.await
-}
 
-/// Repeats a request after its first conflict, in turns with others that change the same records.
-async fn retry<'r>(
-    active: &Active,
-    received: &'r Received,
-    audited: &mut Option<RequestAudit<'r>>,
-    committed: &mut bool,
-    turn: Turn,
-    mut conflict: Error,
-) -> Result<Box<Response>> {
-    for tried in 1..ATTEMPTS_MAX {
-        active.count_leases_for(&conflict).await?;
-        back_off(tried - 1).await;
-        let next = Box::pin(attempt(active, received, audited, committed, &turn));
-        match turn.run(&active.contention, tried, next).await {
-            Err(error) if error.is_conflict() => conflict = error,
-            result => return result,
+        let _in_flight = active.metrics.begin();
+        // Policies, audit devices and the engine each process all data of the request.
+        budget::spend(budget::of_data(&received.request.data)).await;
+        let format_before = active.format.get();
+
+        // The first attempt that reaches `write_request_entry` opens the audit trail. From then on,
+        // each result must reach `write_response_entry`.
+        let mut audited = None;
+        let plan = Plan::default();
+        let committed = match attempt(active, &received, &mut audited, &plan).await {
+            Ok(committed) => Ok(committed),
+            Err(Stop::Failed(error)) => Err(error),
+            Err(Stop::Rerun(reason)) => {
+                Box::pin(rerun(active, &received, &mut audited, plan, reason)).await
+            }
+        };
+
+        let completed = complete(active, audited.as_ref(), committed, format_before).await;
+        match audited {
+            Some(audited) => write_response_entry(audited, completed).await,
+            None => completed.map(|completed| completed.response),
         }
     }
-    let why = format!(
-        "the request conflicted with concurrent requests {ATTEMPTS_MAX} times; retry the request"
-    );
-    Err(Error::unavailable(why, "too many storage transaction conflicts"))
 }
 
-/// Runs all stages of the request pipeline once, up to and including the commit. Returns conflicts
-/// to the caller. Sets `committed` if the request has written something, so that the client must
-/// get the result.
+/// Runs the stages from `route` to `commit` once, in one transaction.
 async fn attempt<'r>(
     active: &Active,
     received: &'r Received,
     audited: &mut Option<RequestAudit<'r>>,
-    committed: &mut bool,
-    turn: &Turn,
-) -> Result<Box<Response>> {
-    let mark = Replica(active).enter(&received.request).await?;
+    plan: &Plan,
+) -> Result<Committed, Stop> {
+    let replica = Replica(active);
+    let mark = replica.enter(&received.request).await?;
+
     let mut routed = route(received)?;
     let invalid = check_without_caller(active, &mut routed).await?;
-    let (start, transaction, replica) = (Instant::now(), active.begin(), Replica(active));
-    let (view, reads) = (routed.namespace.view(&transaction), routed.request.operation.reads());
+
+    let start = Instant::now();
+    let transaction = active.begin();
+    let view = routed.namespace.view(&transaction);
+    let reads = routed.request.operation.reads();
     let identified = unless_abandoned(reads, pin!(replica.identify(routed, &transaction))).await?;
+
+    // A request that the policies deny uses its token too, and is audited and committed as usual.
     let (used, decided) = match early_refusal(active, &identified, invalid) {
         Some(error) => (Use::Unlimited, Decided::refused_early(identified, error)),
         None => (count_use(&identified, &transaction).await?, authorize(identified, &view).await?),
     };
     active.metrics.checked_token(start);
-    let RequestAudit { decided, memo, .. } = write_request_entry(active, audited, decided).await?;
-    let mut result = match decided {
-        Decided::Allowed(_) if reads && has_client_left() => Err(client_left()),
-        Decided::Allowed(it) if it.target.endpoint.is_external => Ok(Box::new(Response::pending())),
-        Decided::Allowed(it) => match it.operation {
-            Operation::Help => Box::pin(help::answer(&it.target)).await.map(Box::new),
-            Operation::Delete => Box::pin(notices::delete(active, it, &transaction, memo)).await,
-            _ => unless_abandoned(it.only_reads(), pin!(execute(active, it, &view, memo))).await,
-        },
-        Decided::Refused(refused) => Err(client_error(&refused.error)),
-    };
-    let effects = Effect::take_all(memo);
-    mark.map_or(Ok(()), |mark| active.performance.check(mark))?;
-    if result.as_ref().map_or(true, |response| response.auth.is_some()) {
-        result = Box::pin(detect_stale_read(&transaction, decided, result)).await;
+
+    let audited = write_request_entry(active, audited, decided).await?;
+
+    let executed = execute(active, audited, &transaction, &view, plan).await;
+    // Each attempt takes its effects, so that a later attempt does not audit discarded ones.
+    let effects = Effect::take_all(&audited.memo);
+    if let Some(mark) = mark {
+        active.performance.check(mark)?;
     }
-    if result.as_ref().is_err_and(Error::is_conflict) {
-        turn.note(&transaction);
-        return Box::pin(space::prepare_retry(active, decided, memo, turn)).await.and(result);
-    }
-    if result.is_ok() || matches!(decided, Decided::Refused(_)) {
-        if used == Use::Last {
-            Box::pin(end_token(decided, &transaction)).await?;
+    let answer = match executed {
+        Ok(answer) => Ok(answer),
+        Err(Stop::Failed(error)) => Err(error),
+        Err(Stop::Rerun(reason)) => {
+            plan.turn.note(&transaction);
+            // Only an early write needs the locks. An identity change would wait for them.
+            if !matches!(reason, Rerun::WriteEarly(_)) {
+                plan.turn.release();
+            }
+            return Err(Stop::Rerun(reason));
         }
-        admit_writes(active, decided, &transaction, memo, turn).await?;
-        let (has_writes, awaited) = (transaction.has_writes(), decided.awaited_intent(&result));
-        effects::commit(active, decided, transaction, awaited, memo, effects).await?;
-        *committed = has_writes;
-    } else if used != Use::Unlimited {
-        // The writes of a failed handler are discarded. Only the use of the token is counted, and
-        // another node must not count it again.
-        drop(transaction);
-        Box::pin(count_failed_use(active, decided, memo, turn)).await?;
-        *committed = true;
-    }
-    if result.as_ref().is_ok_and(|response| response.auth.is_some()) {
+    };
+
+    let impact = commit(active, audited, transaction, &answer, used, effects, plan).await?;
+
+    if matches!(&answer, Ok(Answer::Response(response)) if response.auth.is_some()) {
         active.metrics.logged_in(start);
     }
-    result.and_then(|response| for_client(decided, response))
+    Ok(Committed { answer, impact })
+}
+
+/// Runs the second and later attempts, in turns with other requests that change the same records.
+async fn rerun<'r>(
+    active: &Active,
+    received: &'r Received,
+    audited: &mut Option<RequestAudit<'r>>,
+    mut plan: Plan,
+    mut reason: Rerun,
+) -> Result<Committed> {
+    let mut retries = Retries::default();
+    loop {
+        match (reason, &*audited) {
+            (Rerun::Forward(deferred), _) => plan.deferred = Some(deferred),
+            (Rerun::StorageFull, _) => plan.space = Space::Full,
+            (work, Some(RequestAudit { decided: Decided::Allowed(request), memo, .. })) => {
+                plan.turn.run(Box::pin(work.prepare(active, request, memo))).await?;
+            }
+            // No handler has run, so the reason is a conflict.
+            _ => {}
+        }
+
+        let Some(tried) = retries.back_off().await else { break };
+        plan.turn.wait(&active.contention, tried).await?;
+
+        reason = match plan.turn.run(Box::pin(attempt(active, received, audited, &plan))).await {
+            Ok(committed) => return Ok(committed),
+            Err(Stop::Failed(error)) => return Err(error),
+            Err(Stop::Rerun(reason)) => reason,
+        };
+    }
+
+    let why = format!(
+        "the request conflicted with concurrent requests {ATTEMPTS_MAX} times; retry the request"
+    );
+    Err(Error::unavailable(why, "too many storage transaction conflicts"))
 }
 
 /// Returns why a request is refused, whoever has sent it.
@@ -220,37 +208,6 @@ fn early_refusal(
     let invalid = invalid.or_else(|| Replica(active).refusal(identified));
     let invalid = invalid.or_else(|| super::damage::refusal(identified));
     invalid.or_else(|| headers::preview_refusal(identified))
-}
-
-/// Returns a response with only the headers that its mount allows, or the error of a handler that
-/// has refused the request and kept its writes.
-pub(super) fn for_client<R: BorrowMut<Response>>(decided: &Decided<'_>, mut owner: R) -> Result<R> {
-    let response: &mut Response = owner.borrow_mut();
-    if let Decided::Allowed(allowed) = decided {
-        headers::filter_response(&allowed.target.mount, response);
-    }
-    response.refusal.take().map_or(Ok(owner), |it| Err((*it).into()))
-}
-
-/// Turns two kinds of results into a conflict if data that the handler read has changed in the
-/// meantime. An internal error may come from inconsistent entries. A login with a batch token may
-/// have no commit, which would notice that a lockout has begun.
-async fn detect_stale_read(
-    transaction: &Transaction,
-    decided: &Decided<'_>,
-    result: Result<Box<Response>>,
-) -> Result<Box<Response>> {
-    let needs_check = match (&result, decided) {
-        (Ok(_), Decided::Allowed(allowed)) => {
-            allowed.target.endpoint.auth == PathAuth::None && !transaction.has_writes()
-        }
-        (Ok(_), Decided::Refused(_)) => false,
-        (Err(error), _) => error.code == Code::Internal,
-    };
-    if needs_check && transaction.is_outdated().await.map_err(mount::translate)? {
-        return Err(mount::conflict());
-    }
-    result
 }
 
 /// Returns an error if the given wrapping token is invalid. Clients get this error whether or not
@@ -434,22 +391,25 @@ async fn check_policies(
 /// error instead of the response.
 pub(super) async fn write_response_entry(
     audited: RequestAudit<'_>,
-    mut result: Result<Box<Response>>,
-    committed: bool,
+    completed: Result<Completed>,
 ) -> Result<Box<Response>> {
     let RequestAudit { trail, decided, memo } = audited;
+    let has_changed = completed.as_ref().is_ok_and(|it| it.impact == Impact::Changed);
+    let mut result = completed.map(|completed| completed.response);
     if let Ok(response) = &mut result {
         let reads = decided.identified().routed.request.operation.reads();
         // A login with a batch token may have no commit.
-        response.is_repeatable = reads && !committed && response.auth.is_none();
+        response.is_repeatable = reads && !has_changed && response.auth.is_none();
     }
+
     let mfa = identity::mfa::user_of_request(&memo);
     let issued = result.as_ref().ok().and_then(|response| response.auth.as_ref());
     let issued_to = issued.map_or("", |auth| auth.display_name.as_str());
     let outcome = AuditedResult { result: result.as_deref(), issued_to, mfa: mfa.as_ref() };
     let closed = trail.close(&decided.audit_info(), &outcome).await;
+
     match closed {
-        Err(error) if committed && result.is_ok() => Err(Error::unconfirmed(
+        Err(error) if has_changed => Err(Error::unconfirmed(
             "the request has taken effect, but its response cannot be audited and is withheld",
             error,
         )),
@@ -473,9 +433,4 @@ fn with_storage_cause(identified: &Identified<'_>, mut error: Error) -> Error {
         error.public = format!("{error} ({})", cause.message).into();
     }
     error
-}
-
-/// Copies the error of a refused request. The original stays with the audit trail.
-fn client_error(error: &Error) -> Error {
-    error.without_cause()
 }

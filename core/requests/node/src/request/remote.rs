@@ -187,8 +187,8 @@ impl Remote {
 pub(super) fn respond(
     request: &Authorized<'_>,
     view: &dyn View,
-    mut response: Response,
-) -> Result<Response> {
+    mut response: Box<Response>,
+) -> Result<Box<Response>> {
     let mount = &request.target.mount;
     if response.lease.is_some() || response.auth.is_some() || response.then.is_some() {
         let path = mount.path();

@@ -10,10 +10,15 @@ use replication::Mode;
 
 use crate::{
     active::{Active, namespaces::NamespaceState, performance::Mark},
+    performance::index,
     request::{
-        dr_secondary, forward, identity_change,
-        pipeline::{RequestAudit, identify_client},
-        stages::{Authorized, Identified, Routed},
+        dr_secondary,
+        forward::{self, Deferred},
+        identity_change, notices,
+        pipeline::identify_client,
+        placement::{self, Placement},
+        rerun::{Plan, Rerun, Stop},
+        stages::{Authorized, Identified, Impact, Routed},
     },
 };
 
@@ -63,23 +68,31 @@ impl Replica<'_> {
         roles.is_dr_secondary().then(|| dr_secondary::missing_token(identified, roles.relays))?
     }
 
-    /// Reports whether the primary runs the handler. [`complete`](Self::complete) then sends it.
-    pub(super) fn defers(self, request: &Authorized<'_>, memo: &Memo) -> bool {
-        self.forwards() && forward::defers(self.0, request, memo)
+    /// Leaves a request to the primary, if its endpoint or an earlier attempt demands that.
+    pub(super) fn defer(self, request: &Authorized<'_>, plan: &Plan) -> Option<Deferred> {
+        match self.placement(request) {
+            Placement::Here => None,
+            Placement::Primary => Some(Deferred::default()),
+            Placement::Undecided => plan.deferred.clone(),
+        }
     }
 
-    /// Fails with a conflict if the result of a handler shows that the primary must run it.
+    /// Stops an attempt if what its handler has `written` shows that the primary must run it.
     pub(super) fn check_handled(
         self,
         request: &Authorized<'_>,
-        memo: &Memo,
         written: Option<Writes>,
         response: &Response,
-    ) -> Result<()> {
-        match self.forwards() {
-            true => forward::check_handled(self.0, request, memo, written, response),
-            false => Ok(()),
+    ) -> Result<(), Stop> {
+        // The object of a deletion that has found nothing may not have arrived yet.
+        let is_idle = written.is_none() && response.login.is_none() && response.refusal.is_none();
+        if self.placement(request) == Placement::Undecided
+            && (is_idle || written == Some(Writes::Shared))
+        {
+            let failures_key = response.login.as_ref().and_then(|it| it.failures_key.clone());
+            return Err(Stop::Rerun(Rerun::Forward(Deferred { failures_key })));
         }
+        Ok(())
     }
 
     /// Commits a change of the identity store on the cluster that owns it.
@@ -113,18 +126,23 @@ impl Replica<'_> {
         Ok(())
     }
 
-    /// Sends a deferred request to the primary, and gives the response to a write its index.
-    pub(super) async fn complete(
+    /// Adds the warnings about other clusters, and gives the response to a write its index.
+    pub(super) async fn annotate(
         self,
-        audited: Option<&RequestAudit<'_>>,
-        result: Result<Box<Response>>,
-        committed: &mut bool,
-    ) -> Result<Box<Response>> {
-        if self.0.roles.performance == Mode::Disabled {
-            return result;
+        request: &Authorized<'_>,
+        response: &mut Response,
+        impact: Impact,
+    ) {
+        if self.0.roles.performance != Mode::Disabled {
+            notices::warn_of_other_clusters(request, response);
+            if impact == Impact::Changed {
+                Box::pin(index::add(self.0, response)).await;
+            }
         }
-        let response = result?;
-        Box::pin(forward::complete(self.0, audited, Ok(*response), committed)).await.map(Box::new)
+    }
+
+    fn placement(self, request: &Authorized<'_>) -> Placement {
+        if self.forwards() { placement::of(self.0, request) } else { Placement::Here }
     }
 
     fn forwards(self) -> bool {

@@ -5,9 +5,9 @@
 
 use std::time::Duration;
 
-use access::{AwaitedRevocation, UnfinishedLeases};
+use access::UnfinishedLeases;
 use backoff::Backoff;
-use logical::{Error, Memo, Reason, Response, Result};
+use logical::{AwaitedRevocation, Error, Reason, Response, Result};
 use tokio::time::{Instant, sleep};
 
 use crate::active::{Active, namespaces::NamespaceState};
@@ -18,15 +18,14 @@ const ERROR_AFTER: Duration = Duration::from_secs(45);
 /// Time after which remaining leases cause a warning. Unit tests often stop the workers.
 const WARNING_AFTER: Duration = Duration::from_millis(if cfg!(test) { 500 } else { 10_000 });
 
-/// Waits for the revocation that the handler of a committed request has started, if there is one.
+/// Waits for the revocation that the handler of a committed request has started.
 /// Names the remaining leases in an error, or in a warning of the response.
 pub(super) async fn finish(
     active: &Active,
     namespace: &NamespaceState,
-    memo: &Memo,
+    awaited: &AwaitedRevocation,
     response: &mut Response,
 ) -> Result<()> {
-    let Some(awaited) = AwaitedRevocation::requested(memo) else { return Ok(()) };
     let limit = if awaited.must_finish { ERROR_AFTER } else { WARNING_AFTER };
     // After a slow first commit, there must still be time to find the remaining leases.
     let time = limit.saturating_sub(awaited.started.elapsed()).max(limit / 5);
@@ -38,7 +37,7 @@ pub(super) async fn finish(
         () = active.ended() => {}
         () = sleep(time) => {}
     }
-    let abandoned = namespace.access.leases.abandoned(&awaited);
+    let abandoned = namespace.access.leases.abandoned(awaited);
     if !abandoned.is_empty() {
         response.warn(describe_abandoned(&abandoned));
     }

@@ -3,7 +3,7 @@
 //!
 //! A request is [`Routed`] to its mount, then [`Identified`] by its token. The authorization turns
 //! it into [`Authorized`] or [`Refused`]. Only [`Authorized`] holds the [`Grant`] that a call of a
-//! backend requires.
+//! backend requires. The execution gives an [`Answer`], which is [`Committed`] and then [`Completed`].
 
 use std::sync::Arc;
 
@@ -11,14 +11,17 @@ use access::Identity;
 use audit::{AuditedMount, AuditedRequest, Permission};
 use jiff::Timestamp;
 use logical::{
-    Call, Caller, EndpointInfo, Error, Field, INTENTS, Memo, Operation, PathAuth, Request,
-    Response, Result, View,
+    Call, Caller, EndpointInfo, Error, Field, Memo, Operation, PathAuth, Request, Response, Result,
+    View,
 };
 use mount::{Mount, Scope};
 use policy::{Acl, Capability, Grant};
 use sys::TOKEN_REQUIRED;
 
-use crate::{active::namespaces::NamespaceState, request::remote::Remote};
+use crate::{
+    active::namespaces::NamespaceState,
+    request::{forward::Deferred, remote::Remote},
+};
 
 /// A request whose headers are limited to those that its backend may see.
 pub(crate) struct Received {
@@ -76,6 +79,32 @@ pub(crate) struct Refused<'r> {
 pub(crate) enum Decided<'r> {
     Allowed(Box<Authorized<'r>>),
     Refused(Box<Refused<'r>>),
+}
+
+/// The result of the stage `execute`.
+pub(super) enum Answer {
+    Response(Box<Response>),
+    /// The handler has not run. The stage `complete` sends the request to the primary.
+    Deferred(Deferred),
+}
+
+/// Whether a request has changed anything, so that nobody may repeat it.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Impact {
+    Unchanged,
+    Changed,
+}
+
+/// A request after its last attempt. Even a failed request may have committed the use of its token.
+pub(super) struct Committed {
+    pub(super) answer: Result<Answer>,
+    pub(super) impact: Impact,
+}
+
+/// A successful request that lacks only the audit entry of its response.
+pub(super) struct Completed {
+    pub(super) response: Box<Response>,
+    pub(super) impact: Impact,
 }
 
 // === impl Routed ===
@@ -203,14 +232,6 @@ impl<'r> Decided<'r> {
             Self::Allowed(authorized) => &authorized.identified,
             Self::Refused(refused) => &refused.identified,
         }
-    }
-
-    /// Returns the key, within the namespace, of the intent whose background work must be done before the response
-    /// is sent.
-    pub(crate) fn awaited_intent(&self, result: &Result<Box<Response>>) -> Option<String> {
-        let Self::Allowed(allowed) = self else { return None };
-        let name = result.as_ref().ok()?.awaited_intent.as_ref()?;
-        Some(format!("{INTENTS}{}{name}", allowed.target.mount.data_prefix()))
     }
 
     pub(crate) fn error(&self) -> Option<&Error> {

@@ -16,15 +16,14 @@ use crate::{
         read_state::{Confirmation, Conflict, ReadState, Reads},
     },
     request::{
-        execute::execute,
+        complete::for_client,
+        execute::handle,
         headers,
         locate::{counted_path, locate},
-        pipeline::{
-            RequestAudit, authorize, for_client, route, write_request_entry, write_response_entry,
-        },
+        pipeline::{RequestAudit, authorize, route, write_request_entry, write_response_entry},
         replica::Replica,
         role,
-        stages::{Authorized, Decided, Received, Routed},
+        stages::{Authorized, Completed, Decided, Impact, Received, Routed},
     },
 };
 
@@ -98,9 +97,10 @@ pub(crate) async fn serve(state: &ReadState, mut request: Request) -> Result<Res
     let mut audited = None;
     let result = run_with_retries(state, &received, start, &mut audited).await;
     match (result, audited) {
-        (result, None) => result,
+        (result, None) => result.map(|it| *it),
         (Ok(response), Some(audited)) => {
-            let closed = write_response_entry(audited, Ok(Box::new(response)), false).await;
+            let completed = Completed { response, impact: Impact::Unchanged };
+            let closed = write_response_entry(audited, Ok(completed)).await;
             closed.map(|it| *it).map_err(|_| audit_failure(state))
         }
         (Err(reason), Some(audited)) => {
@@ -115,11 +115,11 @@ async fn run_with_retries<'r>(
     received: &'r Received,
     start: u64,
     audited: &mut Option<RequestAudit<'r>>,
-) -> Result<Response, Forward> {
+) -> Result<Box<Response>, Forward> {
     let (mut starts, began) = (Starts { request: start, attempt: start }, Instant::now());
     for tried in 1..=ATTEMPTS_MAX {
         match attempt(state, received, starts, audited).await? {
-            Validated::Current(response) => return Ok(*response),
+            Validated::Current(response) => return Ok(response),
             Validated::Outdated(number) if tried < ATTEMPTS_MAX => {
                 starts.attempt = state.catch_up(number, began).await.ok_or(Forward::Conflict)?;
             }
@@ -160,14 +160,14 @@ async fn attempt<'r>(
     let entry = write_request_entry(active, audited, decided).await;
     let RequestAudit { decided, memo, .. } = entry.map_err(|_| audit_failure(state))?;
     let Decided::Allowed(allowed) = decided else { return Err(Forward::Refused) };
-    let response =
-        unless_abandoned(allowed.only_reads(), pin!(execute(active, allowed, &view, memo)))
+    let mut response =
+        unless_abandoned(allowed.only_reads(), pin!(handle(active, allowed, &view, memo)))
             .await
             .map_err(|_| Forward::Refused)?;
     if transaction.has_writes() || needs_active_node(&response) {
         return Err(Forward::Endpoint);
     }
-    let response = for_client(decided, *response).map_err(|_| Forward::Refused)?;
+    for_client(allowed, &mut response).map_err(|_| Forward::Refused)?;
     let confirmation = state.confirmation().await.ok_or(Forward::Unavailable)?;
     if !is_current(state, allowed, starts, &keys, &confirmation)? {
         return Ok(Validated::Outdated(confirmation.number));
@@ -175,7 +175,7 @@ async fn attempt<'r>(
     drop(view);
     // Without writes, this only runs the callbacks, which may rely on what was read.
     transaction.commit().await.map_err(|_| Forward::Refused)?;
-    Ok(Validated::Current(Box::new(response)))
+    Ok(Validated::Current(response))
 }
 
 /// Reports whether an attempt has read only current data. Fails if another attempt cannot help.

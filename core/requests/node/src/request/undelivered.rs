@@ -14,6 +14,7 @@ use backoff::Backoff;
 use jiff::Timestamp;
 use logical::{Data, Error, Late, LateSecret, LeaseCall, Result, Writes};
 use mount::Mount;
+use quota::Uncounted;
 
 use crate::{
     active::{Active, namespaces::NamespaceState},
@@ -105,7 +106,9 @@ impl Origin {
         let (leases, path) =
             (&namespace.access.leases, [self.mount.path(), self.path.as_str()].concat());
         if let Err(error) = leases.register_revoked(&view, &path, prefix, internal, self.issued) {
-            active.count_leases_for(&error).await?;
+            if let Some(Uncounted(quota)) = error.prerequisite() {
+                Box::pin(active.count_leases(quota)).await?;
+            }
             return Err(error);
         }
         // The deletion of a namespace may have finished with its leases already.

@@ -53,6 +53,7 @@ pub(super) async fn wrap(
     Ok(Response {
         wrap_info: Some(Box::new(info)),
         mount_type: Some("".into()),
+        awaited_revocation: response.awaited_revocation,
         awaited_intent: response.awaited_intent,
         ..outer
     })

@@ -3,7 +3,9 @@
 use std::time::Instant;
 
 use jiff::Timestamp;
-use logical::{Memo, PeekView, ReadAhead, Result, View, Walk, budget, keys_below, read_each};
+use logical::{
+    AwaitedRevocation, PeekView, ReadAhead, Result, View, Walk, budget, keys_below, read_each,
+};
 
 use crate::{
     Lease, LeaseState, Leases,
@@ -26,30 +28,6 @@ const NAMED_MAX: usize = 10;
 
 /// Number of failed forced revocations that a namespace keeps in memory.
 const ABANDONED_MAX: usize = 256;
-
-/// The revocation of a prefix for which a response waits. The handler stores it in the memo.
-#[derive(Clone, Debug)]
-pub struct AwaitedRevocation {
-    /// Prefix of lease IDs.
-    pub prefix: String,
-    /// Whether remaining leases cause an error instead of a warning.
-    pub must_finish: bool,
-    /// Start of the time limit.
-    pub started: Instant,
-}
-
-impl AwaitedRevocation {
-    /// Makes the response wait until the revoked leases below a prefix are gone.
-    pub fn request(memo: &Memo, prefix: &str, must_finish: bool) {
-        let prefix = prefix.trim_matches('/').to_owned();
-        memo.insert((), Self { prefix, must_finish, started: Instant::now() });
-    }
-
-    /// Returns the revocation that the handler of a request has asked to wait for.
-    pub fn requested(memo: &Memo) -> Option<Self> {
-        memo.get(&())
-    }
-}
 
 /// The leases below a prefix whose revocation has begun but not ended.
 #[derive(Clone, Debug, Default)]

@@ -47,7 +47,7 @@ async fn a_token_has_the_policies_of_its_own_namespace() -> Result<()> {
     Ok(())
 }
 
-/// A renewal that asks the node to create an entity would fail with a conflict on the test server.
+/// A renewal that asks the node to create an entity would fail on the test server.
 #[tokio::test]
 async fn a_renewal_does_not_restore_a_deleted_alias() -> Result<()> {
     let server = TestServer::new().await?;

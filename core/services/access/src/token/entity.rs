@@ -62,7 +62,7 @@ impl Holder {
 }
 
 impl Tokens {
-    /// Returns the ID of the entity that has an alias in `auth/token`. Fails with a conflict if the
+    /// Returns the ID of the entity that has an alias in `auth/token`. Fails if the
     /// node must first apply an [`identity::Change`].
     pub(crate) async fn entity_of_alias(&self, call: &Call<'_>, name: &str) -> Result<String> {
         let link = link(&call.mount.accessor, name, &[]);

@@ -173,7 +173,7 @@ impl Tokens {
             return Err(Error::IdTaken.into());
         }
         // The children of a revoked token with the same ID must not become children of the new
-        // token. Their records are deleted soon, so the request is retried as after a conflict.
+        // token. Their records are deleted soon, so the client can retry.
         if is_custom
             && (Intent::has_token_cleanup(view, &id).await? || has_dependents(view, &id).await?)
         {

@@ -217,7 +217,7 @@ async fn batch_delete(
         return Ok(reply);
     }
     let change = Change(Work::Delete(ids));
-    if change.is_confirmed(cx.memo) { Ok(reply) } else { Err(change.request(cx.memo)) }
+    if change.is_confirmed(cx.memo) { Ok(reply) } else { Err(Error::needs(change)) }
 }
 
 async fn merge(backend: &IdentityBackend, cx: Context<'_>, mut input: Merge) -> Result<Reply> {
@@ -248,7 +248,7 @@ async fn merge(backend: &IdentityBackend, cx: Context<'_>, mut input: Merge) -> 
         return Ok(reply(warnings));
     }
     cx.memo.insert(MergeWarnings, warnings);
-    Err(change.request(cx.memo))
+    Err(Error::needs(change))
 }
 
 async fn list_ids(

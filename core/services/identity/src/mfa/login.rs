@@ -242,8 +242,8 @@ pub(super) fn unknown_request() -> Error {
 
 impl Identities {
     /// Gives a login its entity, and applies the enforcements. Returns `None` if the login may get its
-    /// token, and else the member `mfa_requirement` of the response. May fail with a conflict after
-    /// asking for a [`Change`].
+    /// token, and else the member `mfa_requirement` of the response. May fail with a [`Change`] as
+    /// its prerequisite.
     ///
     /// The groups and the metadata of an alias give rights to existing tokens. So they change only
     /// when the login has passed all its factors.
@@ -442,7 +442,7 @@ fn verify(
     for (enforcement, guess) in demands.guesses(pending, codes, &id)? {
         let change = Change(Work::Guess(Box::new(guess.clone())));
         if !change.is_confirmed(memo) {
-            return Err(change.request(memo));
+            return Err(Error::needs(change));
         }
         if let Some(why) = guess.objection(&demands.keys, now)? {
             return Err(refusal(enforcement, why.to_string()).with_reason(why.reason));

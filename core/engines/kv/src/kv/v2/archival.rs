@@ -1,11 +1,14 @@
 //! Moves the data of the current version to an entry of its own, when a secret gets a new version.
 //!
-//! The old and the new data may not fit into one commit together. The handler then fails with a
-//! conflict, the node commits a copy of the old data, and the handler runs again. Readers ignore the
-//! copy of a current version, so a crash in between changes nothing for them.
+//! The old and the new data may not fit into one commit together. The node then commits a copy of
+//! the old data first, and the handler runs again. Readers ignore the copy of a current version, so
+//! a crash in between changes nothing for them.
 
+use std::sync::Arc;
+
+use async_trait::async_trait;
 use bytes::Bytes;
-use logical::{Call, Code, Memo};
+use logical::{Call, Code, EarlyWrite};
 use sdk::{Error, Result, View};
 use serde_json::value::RawValue;
 
@@ -20,24 +23,20 @@ const LARGE_BYTES: usize = 4 << 10;
 /// Length in bytes from which a path may be too long for the key of a version.
 const LONG_PATH_BYTES: usize = 128;
 
-/// The request of a handler to copy the current version of a secret in a commit of its own.
-#[derive(Clone)]
-pub struct Archival {
+/// The copy of a secret's current version, in a commit of its own.
+struct Archival {
     path: String,
 }
 
-/// The key of an [`Archival`] in the memo of a request.
+/// The memo key by which a handler remembers that it has asked for a copy. Only then is the copy
+/// worth a read.
 #[derive(PartialEq)]
 struct Requested;
 
-impl Archival {
-    /// Returns the copy that an attempt of a request has asked for.
-    pub fn requested(memo: &Memo) -> Option<Self> {
-        memo.get(&Requested)
-    }
-
-    /// Writes the copy to the view of the mount. The commit checks that the secret is unchanged.
-    pub async fn write(&self, view: &dyn View) -> Result<()> {
+#[async_trait]
+impl EarlyWrite for Archival {
+    /// Writes the copy. The commit checks that the secret is unchanged.
+    async fn write(&self, view: &dyn View) -> Result<()> {
         let record = Store::default().load(view, &self.path).await?;
         let Some(record) = record.filter(is_large) else { return Ok(()) };
         let (key, data) = (version_key(&self.path, record.current), data_of(&record));
@@ -61,7 +60,7 @@ pub(super) async fn keep_current(
         return Ok(false);
     }
     let (key, data) = (version_key(path, record.current), data_of(record));
-    if Archival::requested(call.memo).is_some()
+    if call.memo.get::<_, ()>(&Requested).is_some()
         && call.view.get(&key).await?.is_some_and(|copy| copy == data)
     {
         return Ok(false);
@@ -72,8 +71,9 @@ pub(super) async fn keep_current(
 
 /// Asks the node for an [`Archival`]. The handler must fail with the returned error.
 pub(super) fn request(call: &Call<'_>, path: &str) -> Error {
-    call.memo.insert(Requested, Archival { path: path.to_owned() });
-    Error::new(Code::Conflict, "the previous version must be stored first; retry the request")
+    call.memo.insert(Requested, ());
+    let copy: Arc<dyn EarlyWrite> = Arc::new(Archival { path: path.to_owned() });
+    Error::needs(copy)
 }
 
 /// Returns the number of the current version if it may have a copy, which must not outlive it. The

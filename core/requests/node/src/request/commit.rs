@@ -1,0 +1,160 @@
+//! The stage `commit`: stores the writes of an attempt and the use of its token in one atomic batch.
+
+use std::future::ready;
+
+use access::{REVOKE_INTENTS, Use};
+use audit::Effect;
+use barrier::Transaction;
+use futures_util::future::{BoxFuture, Either};
+use logical::{INTENTS, Result};
+
+use crate::{
+    active::{Active, intent_queue::written_intents},
+    background::intents,
+    request::{
+        effects,
+        pipeline::RequestAudit,
+        rerun::{Plan, Rerun, Stop},
+        space::{self, Space},
+        stages::{Answer, Decided, Identified, Impact},
+    },
+};
+
+/// Commits an attempt. The writes of a failed handler are discarded, but its token use counts.
+///
+/// This is no async function, because the future of each request would contain the transaction twice.
+pub(super) fn commit<'a>(
+    active: &'a Active,
+    audited: &'a RequestAudit<'_>,
+    mut transaction: Transaction,
+    answer: &Result<Answer>,
+    used: Use,
+    effects: Vec<Effect>,
+    plan: &'a Plan,
+) -> impl Future<Output = Result<Impact, Stop>> {
+    let unchanged = || Either::Left(ready(Ok(Impact::Unchanged)));
+    let boxed = |commit: BoxFuture<'a, _>| Either::Right(commit);
+
+    let awaited = match (&audited.decided, answer) {
+        (Decided::Allowed(_), Err(_)) if used == Use::Unlimited => return unchanged(),
+        (Decided::Allowed(_), Err(_)) => return boxed(Box::pin(commit_use(active, audited, plan))),
+        (Decided::Allowed(request), Ok(Answer::Response(response))) => {
+            let key = |name| format!("{INTENTS}{}{name}", request.target.mount.data_prefix());
+            response.awaited_intent.as_ref().map(key)
+        }
+        (Decided::Allowed(_), Ok(Answer::Deferred(_))) | (Decided::Refused(_), _) => None,
+    };
+
+    let has_more_work = used == Use::Last || awaited.is_some() || !effects.is_empty();
+    if !has_more_work && transaction.commit_if_read_only() {
+        return unchanged();
+    }
+    boxed(Box::pin(commit_writes(active, audited, transaction, used, awaited, effects, plan)))
+}
+
+/// Commits a transaction between the audit entries of its effects. Then carries out the intent whose
+/// key in the namespace is `awaited`.
+async fn commit_writes(
+    active: &Active,
+    audited: &RequestAudit<'_>,
+    transaction: Transaction,
+    used: Use,
+    awaited: Option<String>,
+    effects: Vec<Effect>,
+    plan: &Plan,
+) -> Result<Impact, Stop> {
+    let RequestAudit { decided, memo, .. } = audited;
+    if used == Use::Last {
+        Box::pin(end_token(decided, &transaction)).await?;
+    }
+    let impact = admit_writes(active, audited, &transaction, plan).await?;
+    space::grant_reserve(decided, &transaction);
+
+    let mut trails = Vec::new();
+    if !effects.is_empty() {
+        trails = Box::pin(effects::open(active, decided, effects)).await?;
+    }
+
+    let namespace = decided.identified().namespace();
+    let revokes = awaited.is_none() && !written_intents(&transaction, &[REVOKE_INTENTS]).is_empty();
+    let mut result = if revokes && plan.space == Space::Full {
+        Box::pin(space::commit_revocation(active, namespace, transaction, memo)).await
+    } else {
+        intents::commit(active, namespace, transaction, awaited, memo).await
+    };
+
+    if !trails.is_empty() {
+        result = Box::pin(effects::close(trails, decided, result)).await;
+    }
+    if revokes && plan.space == Space::Unknown && result.as_ref().is_err_and(space::is_full) {
+        return Err(Stop::Rerun(Rerun::StorageFull));
+    }
+    result?;
+    Ok(impact)
+}
+
+/// Commits only the token use of a failed request, in a new transaction.
+async fn commit_use(
+    active: &Active,
+    audited: &RequestAudit<'_>,
+    plan: &Plan,
+) -> Result<Impact, Stop> {
+    let identified = audited.decided.identified();
+    let transaction = active.begin();
+    if count_use(identified, &transaction).await? == Use::Last {
+        end_token(&audited.decided, &transaction).await?;
+    }
+
+    admit_writes(active, audited, &transaction, plan).await?;
+    identified.home().admit(&transaction, true).await?;
+    active.commit_awaiting(transaction, "").await?;
+
+    // Another node must not repeat the request, and count the use again.
+    Ok(Impact::Changed)
+}
+
+/// Returns the impact that a commit will have. Fails with a conflict if the request must wait for
+/// its turn, or writes to what a recovery replaces.
+async fn admit_writes(
+    active: &Active,
+    audited: &RequestAudit<'_>,
+    transaction: &Transaction,
+    plan: &Plan,
+) -> Result<Impact> {
+    plan.turn.admit(&active.contention, transaction)?;
+    if !transaction.has_writes() {
+        return Ok(Impact::Unchanged);
+    }
+    active.admit_writes(transaction, Some(&audited.memo)).await?;
+
+    // A slow handler can outlast a whole recovery.
+    if let Decided::Allowed(request) = &audited.decided
+        && let Some(current) = request.identified.namespace().mounts.at(request.target.mount.path())
+        && current.record.uuid != request.target.mount.record.uuid
+    {
+        return Err(mount::conflict());
+    }
+    Ok(Impact::Changed)
+}
+
+/// Counts one use of the token, unless the path requires no token.
+pub(super) async fn count_use(
+    identified: &Identified<'_>,
+    transaction: &Transaction,
+) -> Result<Use> {
+    match &identified.identity {
+        Some(identity) if !identified.routed.is_open() => {
+            let home = identified.home();
+            home.access.tokens.use_once(&home.view(transaction), identity).await
+        }
+        Some(_) | None => Ok(Use::Unlimited),
+    }
+}
+
+/// Revokes a token after its last permitted use.
+async fn end_token(decided: &Decided<'_>, transaction: &Transaction) -> Result<()> {
+    let identified = decided.identified();
+    let (Some(caller), home) = (identified.caller(), identified.home()) else { return Ok(()) };
+    let view = home.view(transaction);
+    home.access.tokens.revoke(&view, &caller.token_id, identified.now).await.map(drop)
+}
