@@ -10,7 +10,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use plugin_api::{Check, ErrorKind, Op, Provider, Settings, Storage, Version, Write};
+use plugin_api::{Check, ErrorKind, Op, Provider, Settings, Storage, Write};
 use storage_postgresql::PostgresqlProvider;
 use tokio::{
     task::JoinSet,
@@ -118,34 +118,49 @@ async fn a_lost_server_loses_no_write() {
     }
 }
 
-/// Checks that each of many conflicting transactions either succeeds or reports that its version
-/// check failed.
+/// Checks that concurrent increments of one counter each count once, and that the backend repeats
+/// a transaction after a serialization failure. A trigger makes the first five writes fail.
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_transactions_are_repeated() {
+    const INCREMENTS: u64 = 50;
     let server = Postgres::start();
     let storage = server.storage().await;
+    // A sequence keeps its value after a rollback.
+    server.sql(
+        "CREATE SEQUENCE writes;
+        CREATE FUNCTION fail_first() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+            IF nextval('public.writes') <= 5 THEN RAISE serialization_failure; END IF;
+            RETURN NEW;
+        END $$;
+        CREATE TRIGGER fail_first BEFORE INSERT ON openbao_kv_store
+            FOR EACH ROW WHEN (NEW.key = 'shared') EXECUTE FUNCTION fail_first()",
+    );
+
+    storage.apply(op(), &[], &[Write::Put("shared".to_owned(), Bytes::from("0"))]).await.unwrap();
+    assert_eq!(server.sql("SELECT last_value FROM writes"), "6");
+
     let mut writers = JoinSet::new();
     for writer in 0..WRITERS {
         let storage = storage.clone();
         writers.spawn(async move {
-            let (mut done, mut version) = (0, Version::NONE);
-            while done < 50 {
-                let check = match version {
-                    Version::NONE => Check::Absent("shared".to_owned()),
-                    version => Check::VersionIs("shared".to_owned(), version),
-                };
-                let other = Write::Put(format!("other/{}", writer % 2), Bytes::from("v"));
-                let shared = Write::Put("shared".to_owned(), Bytes::from("v"));
+            let mut done = 0;
+            while done < INCREMENTS {
+                let entry = storage.get(op(), "shared").await.unwrap().unwrap();
+                let check = Check::VersionIs("shared".to_owned(), entry.version);
+                let next = Bytes::from((number(&entry.value) + 1).to_string());
+                let other = Write::Put(format!("other/{}", writer % 2), next.clone());
+                let shared = Write::Put("shared".to_owned(), next);
                 match storage.apply(op(), &[check], &[other, shared]).await {
                     Ok(_) => done += 1,
-                    Err(error) => assert_eq!(error.kind, ErrorKind::Conflict, "{error:?}"),
+                    Err(error) => assert_eq!(error.failed_check, Some(0), "{error:?}"),
                 }
-                let entry = storage.get(op(), "shared").await.unwrap();
-                version = entry.map_or(Version::NONE, |entry| entry.version);
             }
         });
     }
     writers.join_all().await;
+
+    let counter = storage.get(op(), "shared").await.unwrap().unwrap();
+    assert_eq!(number(&counter.value), WRITERS as u64 * INCREMENTS);
 }
 
 #[tokio::test(flavor = "multi_thread")]

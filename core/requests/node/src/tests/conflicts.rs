@@ -10,8 +10,8 @@ use std::{
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
-use logical::{Backend, Call, Error, Response, Result};
-use mount::{BackendCatalog, BackendType, MountClass, TransactionView};
+use logical::{Backend, Call, Code, EarlyWrite, Error, Reauthorization, Response, Result, View};
+use mount::{ATTEMPTS_MAX, BackendCatalog, BackendType, MountClass, TransactionView};
 use serde_json::json;
 use tokio::{sync::Notify, time::timeout};
 
@@ -82,6 +82,37 @@ impl Backend for HangingEngine {
     }
 }
 
+/// A test engine that needs an early write. At the path `endless`, it always asks to run again.
+#[derive(Default)]
+struct NeedyEngine {
+    calls: AtomicUsize,
+}
+
+#[async_trait]
+impl Backend for NeedyEngine {
+    async fn handle(&self, call: Call<'_>) -> Result<Response> {
+        self.calls.fetch_add(1, Ordering::SeqCst);
+        if call.path == "endless" {
+            return Err(Error::needs(Reauthorization));
+        }
+
+        assert!(call.view.get("discarded").await?.is_none());
+        if call.view.get("entry").await?.is_some() {
+            return Ok(Response::none());
+        }
+        call.view.put("discarded", "value".into())?;
+        let write: Arc<dyn EarlyWrite> = Arc::new(Entry);
+        Err(Error::internal(RoleError(Error::needs(write))))
+    }
+}
+
+#[async_trait]
+impl EarlyWrite for Entry {
+    async fn write(&self, view: &dyn View) -> Result<()> {
+        view.put("entry", "value".into())
+    }
+}
+
 /// Starts a server with an engine at `kv/`.
 async fn start(engine: Arc<dyn Backend>) -> Server {
     let server = Server::start().await;
@@ -103,6 +134,31 @@ async fn a_wrapped_conflict_is_retried() {
     let server = start(engine.clone()).await;
     server.send(TestRequest::new(WRITE, "kv/role")).await.unwrap();
     assert_eq!(engine.calls.load(Ordering::SeqCst), 3);
+}
+
+#[tokio::test]
+async fn a_prerequisite_is_committed_between_two_attempts() {
+    let engine = Arc::new(NeedyEngine::default());
+    let server = start(engine.clone()).await;
+    server.send(TestRequest::new(WRITE, "kv/role")).await.unwrap();
+    assert_eq!(engine.calls.swap(0, Ordering::SeqCst), 2);
+
+    let error = server.send(TestRequest::new(WRITE, "kv/endless")).await.unwrap_err();
+    assert_eq!(error.code, Code::Unavailable);
+    assert_eq!(engine.calls.load(Ordering::SeqCst), ATTEMPTS_MAX as usize);
+}
+
+#[tokio::test]
+async fn only_conflicts_repeat_a_transaction_and_not_for_ever() {
+    for (code, expected) in [(Code::Conflict, ATTEMPTS_MAX), (Code::Unavailable, 1)] {
+        let mut attempts = Vec::new();
+        let attempt = |tried| {
+            attempts.push(tried);
+            std::future::ready(Err::<(), _>(Error::new(code, "failed")))
+        };
+        assert_eq!(mount::retry_conflicts(attempt).await.unwrap_err().code, code);
+        assert_eq!(attempts, Vec::from_iter(0..expected));
+    }
 }
 
 /// Checks that a slow write succeeds although fast writes to another path would change its entry
