@@ -1,7 +1,6 @@
 //! Watches what only the server knows, and reports it to the node: free space and certificates.
 
 use std::{
-    convert::Infallible,
     path::{Path, PathBuf},
     time::{Duration, SystemTime},
 };
@@ -9,13 +8,17 @@ use std::{
 use api::Server;
 use config::{Config, ListenerStanza};
 use enrollment::PeerFolder;
+use health_checks::{Check, Next, async_trait};
 use jiff::Timestamp;
 use node::{Condition, Fault, Node};
 use plugin_api::Properties;
 use tls::Identity;
-use tokio::{task::spawn_blocking, time::sleep};
+use tokio::task::spawn_blocking;
 
-use crate::criteria::{FREE_BYTES_MIN, VALIDITY_MIN, advertised_host, authorities, local_folder};
+use crate::{
+    criteria::{FREE_BYTES_MIN, VALIDITY_MIN, advertised_host, authorities, local_folder},
+    error::Error,
+};
 
 #[cfg(test)]
 mod tests;
@@ -39,20 +42,25 @@ struct Served {
     is_own: bool,
 }
 
-/// Checks the disk and the certificates again and again. `servers` begins with the listeners, in
-/// the order of the configuration.
-pub(crate) async fn watch(
-    node: &Node,
-    config: &Config,
-    storage: Properties,
-    servers: &[Server],
-) -> Infallible {
-    loop {
+/// The check of the disk and the certificates.
+pub(crate) struct MachineCheck<'a> {
+    pub(crate) node: &'a Node,
+    pub(crate) config: &'a Config,
+    pub(crate) storage: Properties,
+    /// Begins with the listeners, in the order of the configuration.
+    pub(crate) servers: &'a [Server],
+}
+
+#[async_trait]
+impl Check<Error> for MachineCheck<'_> {
+    async fn run(&mut self) -> Next<Error> {
+        let Self { node, config, storage, servers } = *self;
         let listeners = config.listeners.iter().zip(servers);
         let served: Vec<Served> =
             listeners.filter_map(|(stanza, server)| Served::new(config, stanza, server)).collect();
         let folder = local_folder(&config.storage, storage).map(Path::to_owned);
         let is_clustered = config.raft.is_some();
+
         let check = move || {
             let disk = folder.and_then(|folder| {
                 let space = rustix::fs::statvfs(&folder).ok()?;
@@ -61,11 +69,12 @@ pub(crate) async fn watch(
             let now = SystemTime::now();
             disk.into_iter().chain(served.iter().flat_map(|it| it.conditions(now))).collect()
         };
+
         // A disk may hang.
         if let Ok(found) = spawn_blocking(check).await {
             node.report("machine", found);
         }
-        sleep(PERIOD).await;
+        Next::After(PERIOD)
     }
 }
 

@@ -7,6 +7,7 @@
 
 use std::time::{Duration, Instant};
 
+use health_checks::{Check, Next, async_trait};
 use node::{HEARTBEAT_KEY, Node};
 use plugin_api::{ErrorKind, Op, Placement, Storage};
 
@@ -22,27 +23,43 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 /// Time limit for one health check of the storage.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Waits until the storage reports damage or a conflict, and returns the error to stop the server with.
-/// The node gets the result of each check.
-pub(crate) async fn wait_for_damage(storage: &dyn Storage, node: &Node) -> Error {
-    let is_shared = node.settings().storage_placement == Placement::Shared;
-    let mut passed = None;
-    let mut last_read: Option<Instant> = None;
-    loop {
-        tokio::time::sleep(INTERVAL).await;
-        if is_shared && passed.is_some_and(|at| node.is_storage_idle_since(at, IDLE_INTERVAL)) {
-            continue;
+struct StorageCheck<'a> {
+    storage: &'a dyn Storage,
+    node: &'a Node,
+    /// The end of the last check, if that has passed.
+    passed: Option<Instant>,
+    /// The end of the last test read, if that has succeeded.
+    last_read: Option<Instant>,
+}
+
+/// Returns the check that gives the node each result, and stops the server after damage or a conflict.
+pub(crate) fn check<'a>(storage: &'a dyn Storage, node: &'a Node) -> impl Check<Error> {
+    StorageCheck { storage, node, passed: None, last_read: None }
+}
+
+#[async_trait]
+impl Check<Error> for StorageCheck<'_> {
+    fn first_pause(&self) -> Duration {
+        INTERVAL
+    }
+
+    async fn run(&mut self) -> Next<Error> {
+        let Self { storage, node, .. } = *self;
+        let is_shared = node.settings().storage_placement == Placement::Shared;
+        if is_shared && self.passed.is_some_and(|at| node.is_storage_idle_since(at, IDLE_INTERVAL))
+        {
+            return Next::After(INTERVAL);
         }
 
         let mut result = storage.health(Op::within(TIMEOUT)).await;
         if let Some(error) = result.as_ref().err().and_then(reason_to_stop) {
-            return error;
+            return Next::Stop(error);
         }
 
         // A plugin may have no health check, or pass it while its reads hang.
         let has_failed = result.as_ref().is_err_and(|error| error.kind != ErrorKind::Unsupported);
         let answers_reads = node.is_storage_idle_since(Instant::now(), IDLE_INTERVAL)
-            || last_read.is_some_and(|at| at.elapsed() < IDLE_INTERVAL);
+            || self.last_read.is_some_and(|at| at.elapsed() < IDLE_INTERVAL);
         if is_shared
             && node.has_ha()
             && node.unsealed_period().is_some()
@@ -50,11 +67,12 @@ pub(crate) async fn wait_for_damage(storage: &dyn Storage, node: &Node) -> Error
             && !answers_reads
         {
             result = storage.get(Op::within(TIMEOUT), HEARTBEAT_KEY).await.map(drop);
-            last_read = result.is_ok().then(Instant::now);
+            self.last_read = result.is_ok().then(Instant::now);
         }
 
         node.note_storage_health(&result);
-        passed = result.is_ok().then(Instant::now);
+        self.passed = result.is_ok().then(Instant::now);
+        Next::After(INTERVAL)
     }
 }
 

@@ -1,7 +1,7 @@
 //! What a node knows about itself and its cluster.
 //!
 //! Health, readiness and connectivity are functions of the [`Facts`]. The facts give no access to the
-//! HA lock, and only `transition` can replace the `state`.
+//! HA lock beyond asking for a step-down, and only `transition` can replace the `state`.
 
 pub(crate) mod checks;
 pub(crate) mod observed;
@@ -28,7 +28,7 @@ use crate::{
         checks::Checks,
         observed::Observed,
         probes::ProbeProgress,
-        state::{State, Unsealed},
+        state::{LeadershipCommand, State, Unsealed},
         transition::CurrentState,
     },
     settings::NodeSettings,
@@ -204,6 +204,17 @@ impl Facts {
         match &**self.state.load() {
             State::Standby(unsealed) if !self.is_removed() => Some(Arc::clone(unsealed)),
             _ => None,
+        }
+    }
+
+    /// Makes this node a standby, so that another node can become active. Returns before that has
+    /// happened. A single server stays active.
+    pub(crate) fn step_down(&self, reason: &str) {
+        if let State::Active(activation) = &**self.state.load()
+            && self.has_ha()
+        {
+            tracing::info!("this node steps down, because {reason}");
+            activation.unsealed.send(LeadershipCommand::StepDown);
         }
     }
 

@@ -8,6 +8,7 @@
 
 mod activation;
 mod audit_stanzas;
+mod checks;
 pub(crate) mod hold;
 mod init;
 mod leadership;

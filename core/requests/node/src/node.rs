@@ -215,7 +215,7 @@ impl Node {
             match response.then.clone() {
                 None => {}
                 Some(NodeAction::Seal) => self.seal().await?,
-                Some(NodeAction::StepDown) => self.step_down("a client has requested it"),
+                Some(NodeAction::StepDown) => self.facts.step_down("a client has requested it"),
                 Some(NodeAction::Restore { archive, rejects_losses, is_forced }) => {
                     let restore = crate::lifecycle::restore::Restore {
                         archive,

@@ -9,23 +9,26 @@ mod view;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::Arc,
     time::Duration,
 };
 
 use barrier::Barrier;
 use futures_util::future::BoxFuture;
-use logical::{Error, Result};
+use logical::{Error, ProbeKind, Result};
+use replication::link::DifferenceKind;
 use tokio::{
-    sync::{Mutex, Semaphore},
+    sync::Semaphore,
     task::JoinSet,
     time::{Instant, timeout, timeout_at},
 };
 
-use crate::{active::Active, facts::Facts, snapshots::Archives, storage_calls::IDLE_READ_PERIOD};
+use crate::{
+    active::Active,
+    facts::{Facts, probes::Depth},
+    snapshots::Archives,
+    storage_calls::IDLE_READ_PERIOD,
+};
 
 /// Time for which a call waits for its probes. Slower ones continue.
 const WAIT_MAX: Duration = Duration::from_secs(10);
@@ -49,8 +52,7 @@ const TEXT_CHARS_MAX: usize = 400;
 /// The result of one probe.
 #[derive(Clone, Debug)]
 pub(crate) struct Outcome {
-    /// `mount`, `plugin`, `audit`, `database`, `ldap` or `file`.
-    pub(crate) kind: &'static str,
+    pub(crate) kind: DifferenceKind,
     /// Names the first mount or configuration that needs what was tried.
     pub(crate) subject: String,
     /// Digest of the stored settings. Empty for an audit device of this node's configuration.
@@ -61,6 +63,7 @@ pub(crate) struct Outcome {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) enum Verdict {
     Works,
+    Running,
     /// The cause and the remedy.
     Fails(String),
     /// The reason why there is no result.
@@ -69,22 +72,16 @@ pub(crate) enum Verdict {
 
 /// The probes of a node, and their latest results. Dropping this value ends them.
 pub(crate) struct Probes {
-    state: Mutex<State>,
-    is_outdated: AtomicBool,
     permits: Arc<Semaphore>,
     /// Requests also try plugins out, and must not wait for a long queue of probes.
     plugin_permit: Arc<Semaphore>,
-}
-
-#[derive(Default)]
-struct State {
     entries: BTreeMap<Key, Entry>,
     next_scan: Option<Instant>,
     earlier: Option<view::EarlierReads>,
 }
 
 /// The kind of a probe, and a text that is equal for all mounts that can share its result.
-type Key = (&'static str, String);
+type Key = (ProbeKind, String);
 
 /// A probe that a scan has found. It does nothing until `check` is awaited.
 struct Probe {
@@ -113,8 +110,9 @@ struct Entry {
 impl Default for Probes {
     fn default() -> Self {
         Self {
-            state: Mutex::default(),
-            is_outdated: AtomicBool::new(false),
+            entries: BTreeMap::new(),
+            next_scan: None,
+            earlier: None,
             permits: Arc::new(Semaphore::new(RUNNING_MAX)),
             plugin_permit: Arc::new(Semaphore::new(1)),
         }
@@ -122,45 +120,41 @@ impl Default for Probes {
 }
 
 impl Probes {
-    /// Makes the next run scan the storage. It repeats only the probes whose inputs have changed.
-    pub(crate) fn outdate(&self) {
-        self.is_outdated.store(true, Ordering::Relaxed);
-    }
-
-    /// Runs the probes that are due, or all with `is_fresh`, and returns all results. Fails if the
+    /// Runs the probes that `depth` asks for, and returns all results. Fails if the
     /// storage cannot be read. The call may be cancelled.
     pub(crate) async fn run(
-        &self,
+        &mut self,
         facts: &Facts,
         archives: &Archives,
         barrier: &Barrier,
-        is_fresh: bool,
+        depth: Depth,
     ) -> Result<Vec<Outcome>> {
-        let mut state = self.state.lock().await;
-        let is_due = state.next_scan.is_none_or(|time| time <= Instant::now());
-        let is_outdated = self.is_outdated.swap(false, Ordering::Relaxed) || is_fresh;
+        let is_fresh = depth == Depth::Fresh;
+        let is_due = self.next_scan.is_none_or(|time| time <= Instant::now());
+        let is_outdated = depth > Depth::Routine;
 
         let mut deadline = None;
         if is_outdated || is_due {
             let is_current =
                 |it: &view::EarlierReads| facts.store.is_idle_since(it.since, IDLE_READ_PERIOD);
-            let earlier = state.earlier.take().filter(|it| !is_outdated && is_current(it));
+            let earlier = self.earlier.take().filter(|it| !is_outdated && is_current(it));
             let earlier = parking_lot::Mutex::new(earlier.unwrap_or_default());
 
-            state.next_scan = None;
+            self.next_scan = None;
             let (found, reads) = scan::scan(facts, archives, barrier, &earlier).await?;
             // The values are decrypted, so they stay only if the next scan may use them.
-            state.earlier = Some(earlier.into_inner()).filter(is_current);
+            self.earlier = Some(earlier.into_inner()).filter(is_current);
 
-            self.start_due(&mut state, found, facts.clock.now().as_second(), is_fresh);
+            self.start_due(found, facts.clock.now().as_second(), is_fresh);
             let pause = (PAUSE_PER_READ * reads).clamp(PAUSE_MIN, PAUSE_MAX);
-            state.next_scan = Some(Instant::now() + pause);
+            self.next_scan = Some(Instant::now() + pause);
             deadline = Some(Instant::now() + WAIT_MAX);
         }
         let mut outcomes = Vec::new();
-        for entry in state.entries.values_mut() {
+        for entry in self.entries.values_mut() {
             if let Some(deadline) = deadline
-                && (is_fresh || matches!(entry.outcome.verdict, Verdict::NotChecked(_)))
+                && (is_fresh
+                    || matches!(entry.outcome.verdict, Verdict::Running | Verdict::NotChecked(_)))
                 && let Ok(Some(ended)) = timeout_at(deadline, entry.task.join_next()).await
             {
                 entry.finish(ended.ok());
@@ -171,11 +165,11 @@ impl Probes {
         Ok(outcomes)
     }
 
-    fn start_due(&self, state: &mut State, found: BTreeMap<Key, Probe>, now: i64, is_fresh: bool) {
-        state.entries.retain(|key, _| found.contains_key(key));
+    fn start_due(&mut self, found: BTreeMap<Key, Probe>, now: i64, is_fresh: bool) {
+        self.entries.retain(|key, _| found.contains_key(key));
         for (key, Probe { subject, revision, fingerprint, period_seconds, check }) in found {
             let (kind, inputs) = (key.0, Some((fingerprint, now / period_seconds)));
-            let entry = state.entries.entry(key).or_insert_with(|| Entry::new(kind));
+            let entry = self.entries.entry(key).or_insert_with(|| Entry::new(kind));
             entry.poll();
             if entry.started_with.is_some_and(|it| it.0 != fingerprint) {
                 *entry = Entry::new(kind);
@@ -189,7 +183,7 @@ impl Probes {
             let retries = entry.retry.is_some_and(|it| it.0 <= Instant::now());
             if entry.task.is_empty() && (retries || entry.started_with != inputs) {
                 let (permits, counted) = match kind {
-                    "plugin" => (&self.plugin_permit, PROBE_TIME_MAX),
+                    ProbeKind::Plugin => (&self.plugin_permit, PROBE_TIME_MAX),
                     _ => (&self.permits, COUNTED_TIME),
                 };
                 entry.task.spawn(run_limited(check, Arc::clone(permits), counted));
@@ -202,7 +196,10 @@ impl Probes {
 /// Counts the plugins that run on the active node as working. A process outlives the loss of its file,
 /// but a successor must start a new one.
 pub(crate) fn accept_running_plugins(active: &Active, outcomes: &mut [Outcome]) {
-    if !outcomes.iter().any(|it| it.kind == "plugin" && matches!(it.verdict, Verdict::Fails(_))) {
+    if !outcomes
+        .iter()
+        .any(|it| it.kind == DifferenceKind::Plugin && matches!(it.verdict, Verdict::Fails(_)))
+    {
         return;
     }
     let mut running = BTreeSet::new();
@@ -237,10 +234,17 @@ async fn run_limited(
 // === impl Entry ===
 
 impl Entry {
-    fn new(kind: &'static str) -> Self {
+    fn new(kind: ProbeKind) -> Self {
         let (subject, revision) = (String::new(), String::new());
-        let kind = if kind == "mysql" { "database" } else { kind };
-        let outcome = Outcome { kind, subject, revision, verdict: Verdict::running() };
+        let kind = match kind {
+            ProbeKind::Audit => DifferenceKind::Audit,
+            ProbeKind::Database | ProbeKind::Mysql => DifferenceKind::Database,
+            ProbeKind::File => DifferenceKind::File,
+            ProbeKind::Ldap => DifferenceKind::Ldap,
+            ProbeKind::Mount => DifferenceKind::Mount,
+            ProbeKind::Plugin => DifferenceKind::Plugin,
+        };
+        let outcome = Outcome { kind, subject, revision, verdict: Verdict::Running };
         Self {
             outcome,
             started_with: None,
@@ -253,18 +257,21 @@ impl Entry {
 
     /// Asks for a new result. A failure counts until then, because a probe that hangs ends only after
     /// the caller has stopped waiting.
-    fn demand(&mut self, kind: &str) {
+    fn demand(&mut self, kind: ProbeKind) {
         match (kind, &self.outcome.verdict) {
             (_, Verdict::Fails(_)) => {}
-            ("plugin", Verdict::Works) if self.finished.elapsed() < PLUGIN_REUSE_TIME => return,
-            ("mysql", _) if self.logins >= LOGINS_MAX => {
+            (ProbeKind::Plugin, Verdict::Works) if self.finished.elapsed() < PLUGIN_REUSE_TIME => {
+                return;
+            }
+            (ProbeKind::Mysql, _) if self.logins >= LOGINS_MAX => {
                 let reason = "more test logins could get the node banned; try again in 10 minutes";
                 self.outcome.verdict = Verdict::NotChecked(reason.to_owned());
                 return;
             }
             _ => {
-                self.logins += u32::from(kind == "mysql" && self.outcome.verdict == Verdict::Works);
-                self.outcome.verdict = Verdict::running();
+                self.logins +=
+                    u32::from(kind == ProbeKind::Mysql && self.outcome.verdict == Verdict::Works);
+                self.outcome.verdict = Verdict::Running;
             }
         }
         // A slow probe would never finish if each demand started it again.
@@ -297,10 +304,6 @@ impl Verdict {
         result.map_or_else(|it: Error| Self::Fails(printable(&it.to_string())), |()| Self::Works)
     }
 
-    pub(crate) fn running() -> Self {
-        Self::NotChecked("the check is still running".to_owned())
-    }
-
     fn held() -> Self {
         Self::NotChecked(
             "a cluster on hold starts no plugin and contacts no other system".to_owned(),
@@ -331,7 +334,7 @@ mod tests {
     }
 
     /// Reports whether a demand repeats a probe that has just succeeded.
-    fn repeats(entry: &mut Entry, kind: &str) -> bool {
+    fn repeats(entry: &mut Entry, kind: ProbeKind) -> bool {
         entry.started_with = Some((1, 1));
         entry.finish(Some(Verdict::Works));
         entry.demand(kind);
@@ -340,26 +343,26 @@ mod tests {
 
     #[test]
     fn frequent_demands_cause_few_logins_and_plugin_starts() {
-        let mut entry = Entry::new("mysql");
-        assert!((0..LOGINS_MAX).all(|_| repeats(&mut entry, "mysql")));
-        assert!(!repeats(&mut entry, "mysql"));
+        let mut entry = Entry::new(ProbeKind::Mysql);
+        assert!((0..LOGINS_MAX).all(|_| repeats(&mut entry, ProbeKind::Mysql)));
+        assert!(!repeats(&mut entry, ProbeKind::Mysql));
         assert!(matches!(entry.outcome.verdict, Verdict::NotChecked(_)));
 
-        let mut entry = Entry::new("plugin");
-        assert!(!repeats(&mut entry, "plugin"));
+        let mut entry = Entry::new(ProbeKind::Plugin);
+        assert!(!repeats(&mut entry, ProbeKind::Plugin));
         assert_eq!(entry.outcome.verdict, Verdict::Works);
         entry.finished -= PLUGIN_REUSE_TIME;
-        entry.demand("plugin");
+        entry.demand(ProbeKind::Plugin);
         assert_eq!(entry.started_with, None);
     }
 
     #[test]
     fn a_demand_outdates_a_success_and_keeps_a_failure() {
         let failure = Verdict::Fails("no answer".to_owned());
-        for (before, after) in [(Verdict::Works, Verdict::running()), (failure.clone(), failure)] {
-            let mut entry = Entry { started_with: Some((1, 1)), ..Entry::new("ldap") };
+        for (before, after) in [(Verdict::Works, Verdict::Running), (failure.clone(), failure)] {
+            let mut entry = Entry { started_with: Some((1, 1)), ..Entry::new(ProbeKind::Ldap) };
             entry.finish(Some(before));
-            entry.demand("ldap");
+            entry.demand(ProbeKind::Ldap);
             assert_eq!((entry.outcome.verdict, entry.started_with), (after, None));
         }
     }

@@ -11,7 +11,7 @@ mod tests;
 
 use std::{collections::BTreeMap, sync::atomic::Ordering::SeqCst};
 
-use replication::link::{Failure, Profile};
+use replication::link::{DifferenceKind, Failure, Profile};
 use seal::SHAMIR;
 use sys::Fault;
 
@@ -39,12 +39,17 @@ pub(crate) fn profile(facts: &Facts) -> Profile {
             // An open device works even if it could not be opened again, but a successor must open it.
             let failing = active.audit.health().failures;
             profile.failures.retain(|it| {
-                it.kind != "audit" || failing.iter().any(|(path, _)| *path == it.subject)
+                it.kind != DifferenceKind::Audit
+                    || failing.iter().any(|(path, _)| *path == it.subject)
             });
         }
     } else {
         for key in facts.protection.key_mismatches().iter().filter(|it| it.is_retired) {
-            profile.failures.push(Failure::new("seal-key", key.seal.as_str(), &key.message));
+            profile.failures.push(Failure::new(
+                DifferenceKind::SealKey,
+                key.seal.as_str(),
+                &key.message,
+            ));
         }
     }
     profile.bounded()
@@ -58,15 +63,21 @@ pub(crate) fn cluster_profile(facts: &Facts, outages: &[Fault]) -> Profile {
     // reason against replacing it.
     let ignored = [Fault::SECONDARY_INCOMPLETE, Fault::NEW_CLUSTER];
     if let Some(fault) = outages.iter().find(|it| !ignored.contains(it)) {
-        profile.failures.insert(0, Failure::new("outage", fault.code, fault.public));
+        profile.failures.insert(0, Failure::new(DifferenceKind::Outage, fault.code, fault.public));
     }
     for failure in facts.protection.failures() {
-        profile.failures.push(Failure::new("seal", failure.seal.as_str(), Fault::SEAL.public));
+        profile.failures.push(Failure::new(
+            DifferenceKind::Seal,
+            failure.seal.as_str(),
+            Fault::SEAL.public,
+        ));
     }
     for standby in facts.current_standbys() {
         let (address, found) = (&standby.api_address, standbys::readiness_of(facts, &standby));
         let failures = found.differences.iter();
-        profile.failures.extend(failures.map(|it| Failure::new("standby", address, &it.message)));
+        profile
+            .failures
+            .extend(failures.map(|it| Failure::new(DifferenceKind::Standby, address, &it.message)));
         let reason = found.reason.map(|why| format!("the standby {address}: {why}"));
         profile.untried = profile.untried.or(reason);
     }

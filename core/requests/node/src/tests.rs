@@ -15,6 +15,7 @@ use crate::{
 };
 
 mod audited;
+mod checks;
 mod classes;
 mod cluster;
 mod conflicts;

@@ -1,5 +1,6 @@
 //! The result of the readiness check, as the test of a cluster and the replication status show it.
 
+use replication::link::DifferenceKind;
 use sdk::JsonSchema;
 use serde::Serialize;
 
@@ -34,7 +35,8 @@ pub enum ReadinessState {
 #[derive(Clone, Debug, Eq, JsonSchema, PartialEq, Serialize)]
 pub struct Difference {
     /// Type of difference, such as "setting" or "plugin".
-    pub kind: String,
+    #[schemars(with = "String")]
+    pub kind: DifferenceKind,
     /// What differs, such as the name of the setting. May be empty.
     pub subject: String,
     /// The difference and how to fix it.

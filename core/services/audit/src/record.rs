@@ -92,6 +92,13 @@ impl DeclaredDevice {
         parts.join(", ")
     }
 
+    /// Parses [summaries](Self::summary), and returns their options that weaken the audit log.
+    pub fn weak_options<'a>(summaries: impl Iterator<Item = &'a String>) -> Vec<&'static str> {
+        let options: Vec<&str> = summaries.flat_map(|summary| summary.split(", ")).collect();
+        let weak = ["log_raw = true", "hmac_accessor = false", "file_path = discard"];
+        weak.into_iter().filter(|option| options.contains(option)).collect()
+    }
+
     /// Returns the record of the audit device. The UUID is derived from the name, so that hashes
     /// are the same after a restart and on every node.
     pub(crate) fn record(&self) -> DeviceRecord {

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use jiff::Timestamp;
 use logical::{Error, Result, View};
 
 use crate::{
-    Broker, DeclaredDevice, Device, DeviceRecord, DeviceRestrictions, delivery::write_test,
+    DeclaredDevice, Device, DeviceRecord, DeviceRestrictions, delivery::write_test,
     entry::EntryFormat, store::stored_records,
 };
 
@@ -45,6 +46,13 @@ impl DeviceTrial {
         device.reach().await.map_err(|error| Error::invalid(format!("{error}; check the receiver")))
     }
 
+    /// Opens the device, writes a test entry, and closes the device.
+    pub async fn write_entry(&self, now: Timestamp) -> Result<()> {
+        let Some(device) = self.open().map_err(|error| self.failure(error))? else { return Ok(()) };
+        let entry = EntryFormat::test_entry(now);
+        write_test(&*device, &entry).await.map_err(|error| self.failure(error))
+    }
+
     fn probe_file(&self) -> Result<()> {
         let (location, mode) = self.record.destination(self.limits.as_ref())?;
         location
@@ -63,45 +71,5 @@ impl DeviceTrial {
 
     fn failure(&self, cause: impl std::fmt::Display) -> Error {
         Error::invalid(format!("the audit device {} fails: {cause}", self.record.path))
-    }
-}
-
-impl Broker {
-    /// Opens and closes each device that [`load`](Self::load) would use with this view. With
-    /// `writes_entry`, each must also accept a test entry. The devices in use do not change.
-    pub async fn try_devices(
-        &self,
-        view: &dyn View,
-        declared: &[DeclaredDevice],
-        writes_entry: bool,
-    ) -> Result<()> {
-        self.try_each(view, declared, writes_entry).await?.into_iter().collect()
-    }
-
-    /// Reports whether requests could be logged with this view: one device accepts a test entry, or
-    /// there is none.
-    pub async fn would_log(&self, view: &dyn View, declared: &[DeclaredDevice]) -> Result<bool> {
-        let results = self.try_each(view, declared, true).await?;
-        Ok(results.is_empty() || results.iter().any(Result::is_ok))
-    }
-
-    async fn try_each(
-        &self,
-        view: &dyn View,
-        declared: &[DeclaredDevice],
-        writes_entry: bool,
-    ) -> Result<Vec<Result<()>>> {
-        let mut results = Vec::new();
-        for trial in DeviceTrial::all(view, declared, &self.restrictions).await? {
-            results.push(self.try_one(&trial, writes_entry).await);
-        }
-        Ok(results)
-    }
-
-    async fn try_one(&self, trial: &DeviceTrial, writes_entry: bool) -> Result<()> {
-        let opened = trial.open().map_err(|error| trial.failure(error))?;
-        let Some(device) = opened.filter(|_| writes_entry) else { return Ok(()) };
-        let entry = EntryFormat::test_entry(self.clock.now());
-        write_test(&*device, &entry).await.map_err(|error| trial.failure(error))
     }
 }

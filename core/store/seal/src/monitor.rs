@@ -2,9 +2,8 @@
 
 use std::{
     future::pending,
-    pin::pin,
     sync::{
-        Arc,
+        Arc, Weak,
         atomic::{AtomicBool, Ordering},
     },
     time::{Duration, Instant},
@@ -12,7 +11,7 @@ use std::{
 
 use async_trait::async_trait;
 use crypto::{Secret, random};
-use futures_util::future::{Either, select};
+use health_checks::{Check, Next, Scheduler};
 use metrics::{counter, histogram};
 use plugin_api::{Blob, Error, ErrorKind, Op, Result, Seal, SealStatus};
 use tokio::{
@@ -58,6 +57,41 @@ pub(crate) struct MonitoredSeal {
     check_now: Arc<Notify>,
 }
 
+/// The regular test of a provider.
+struct ProviderCheck {
+    seal: Weak<MonitoredSeal>,
+    check_now: Arc<Notify>,
+    timing: HealthChecks,
+    /// The end of the last test. `None` makes the next test due.
+    tested: Option<tokio::time::Instant>,
+}
+
+#[async_trait]
+impl Check for ProviderCheck {
+    async fn run(&mut self) -> Next {
+        let Some(seal) = self.seal.upgrade() else { return Next::Stop(()) };
+        let HealthChecks { interval, interval_unhealthy, timeout } = self.timing;
+        let pause = if seal.health.failure().is_some() { interval_unhealthy } else { interval };
+        if let Some(passed) = self.tested.map(|at| at.elapsed())
+            && passed < pause
+        {
+            return Next::After(pause - passed);
+        }
+
+        seal.test(Op::within(timeout)).await;
+        self.tested = Some(tokio::time::Instant::now());
+        // The proof that follows the test has its result only later, so the next run chooses the pause.
+        Next::After(interval.min(interval_unhealthy))
+    }
+
+    async fn wake(&mut self) {
+        self.check_now.notified().await;
+        self.tested = None;
+        // The delay leaves the KMS to the servers that now unseal themselves.
+        sleep(CHECK_DELAY).await;
+    }
+}
+
 impl MonitoredSeal {
     pub(crate) fn new(name: &str, provider: Arc<dyn Seal>) -> Self {
         Self {
@@ -75,29 +109,13 @@ impl MonitoredSeal {
 
     /// Checks the seal provider regularly, until it is dropped.
     pub(crate) fn watch(self: &Arc<Self>, checks: HealthChecks) {
-        let (seal, check_now) = (Arc::downgrade(self), Arc::clone(&self.check_now));
-        tokio::spawn(async move {
-            while let Some(seal) = seal.upgrade() {
-                seal.test(Op::within(checks.timeout)).await;
-                let health = Arc::clone(&seal.health);
-                drop(seal);
-
-                let pause = async {
-                    // The proof that follows the test has its result only later.
-                    let first = checks.interval.min(checks.interval_unhealthy);
-                    sleep(first).await;
-                    let whole = match health.failure() {
-                        None => checks.interval,
-                        Some(_) => checks.interval_unhealthy,
-                    };
-                    sleep(whole.saturating_sub(first)).await;
-                };
-                if let Either::Right(_) = select(pin!(pause), pin!(check_now.notified())).await {
-                    // The delay leaves the KMS to the servers that now unseal themselves.
-                    sleep(CHECK_DELAY).await;
-                }
-            }
-        });
+        let check = ProviderCheck {
+            seal: Arc::downgrade(self),
+            check_now: Arc::clone(&self.check_now),
+            timing: checks,
+            tested: None,
+        };
+        tokio::spawn(Scheduler::new(check).run());
     }
 
     /// Wraps a test secret. Also unwraps it, unless a proof with the stored key follows.

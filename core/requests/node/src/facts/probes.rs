@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use replication::link::Profile;
+use replication::link::{ProbeRequest, Profile};
 use seal::WrappingKey;
 
 /// How much a round repeats.
@@ -21,8 +21,8 @@ pub(crate) enum Depth {
 pub(crate) struct ProbeProgress {
     /// The part of the profile that the rounds find out.
     pub(crate) results: Profile,
-    /// The number in the last response to a heartbeat of this standby, or 0.
-    pub(crate) heard: u64,
+    /// The request in the last response to a heartbeat of this standby.
+    pub(crate) heard: ProbeRequest,
     /// Minimum depth of the next round. It completes a round that was cancelled or has failed.
     pub(crate) owed: Depth,
     /// The subject of a plugin probe that has no result yet.

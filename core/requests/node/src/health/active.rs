@@ -1,20 +1,19 @@
-//! The conditions that only the active node knows, and the worker that keeps them current.
+//! The conditions that only the active node knows, and the checks that keep them current.
 
 use std::{
     sync::{
-        Arc, Weak,
+        Arc,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
     time::Duration,
 };
 
-use logical::Result;
+use health_checks::{Check, Next, async_trait};
 use parking_lot::Mutex;
 use quota::Kind;
 use sys::{Condition, Fault};
-use tokio::time::sleep;
 
-use crate::{active::Active, background::workers::StepResult, facts::Facts, health::successor};
+use crate::active::Active;
 
 /// Time between two tests of what has failed.
 const PERIOD: Duration = Duration::from_secs(2);
@@ -114,15 +113,25 @@ fn damage(active: &Active) -> Vec<Condition> {
     all
 }
 
-/// Tests what has failed, because no request may come that would notice a repair.
-pub(crate) async fn run(active: Arc<Active>, facts: Weak<Facts>) -> Result<StepResult> {
-    // What has stopped the previous active node may stop this one too.
-    if facts.upgrade().is_some_and(|facts| successor::take_audit_doubt(&facts)) {
-        active.audit.suspect_devices();
+/// Tests the audit devices that have failed, because no request may come that would notice a repair.
+pub(crate) struct AuditCheck(pub(crate) Arc<Active>);
+
+#[async_trait]
+impl Check for AuditCheck {
+    async fn run(&mut self) -> Next {
+        self.0.audit.test_failed_devices().await;
+        Next::After(PERIOD)
     }
-    loop {
-        active.audit.test_failed_devices().await;
-        active.health.is_applying.store(active.performance.enter().await.is_err(), Relaxed);
-        sleep(PERIOD).await;
+}
+
+/// Tests whether a change set blocks the requests to a performance secondary.
+pub(crate) struct ChangeSetCheck(pub(crate) Arc<Active>);
+
+#[async_trait]
+impl Check for ChangeSetCheck {
+    async fn run(&mut self) -> Next {
+        let is_applying = self.0.performance.enter().await.is_err();
+        self.0.health.is_applying.store(is_applying, Relaxed);
+        Next::After(PERIOD)
     }
 }

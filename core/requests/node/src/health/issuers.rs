@@ -1,23 +1,25 @@
-//! The worker that finds the issuers of all mounts that expire soon.
+//! The check that finds the issuers of all mounts that expire soon.
 
 use std::{sync::Arc, time::Duration};
 
-use logical::{BackgroundCall, PeekView, Result, budget};
+use health_checks::{Check, Next, async_trait};
+use logical::{BackgroundCall, PeekView, budget};
 use sys::{Condition, Fault};
-use tokio::time::sleep;
 
-use crate::{active::Active, background::workers::StepResult};
+use crate::active::Active;
 
 const PERIOD: Duration = Duration::from_secs(60);
 /// Maximum number of issuers that the conditions name.
 const CONDITIONS_MAX: usize = 16;
 
-/// Checks the issuers at once, and then after each period.
-pub(crate) async fn run(active: Arc<Active>) -> Result<StepResult> {
-    loop {
-        let found = find(&active).await;
-        *active.health.issuers.lock() = found;
-        sleep(PERIOD).await;
+pub(crate) struct IssuerCheck(pub(crate) Arc<Active>);
+
+#[async_trait]
+impl Check for IssuerCheck {
+    async fn run(&mut self) -> Next {
+        let found = find(&self.0).await;
+        *self.0.health.issuers.lock() = found;
+        Next::After(PERIOD)
     }
 }
 

@@ -10,11 +10,12 @@ use std::{
 };
 
 use barrier::{Barrier, Claim, RollbackOptions};
+use health_checks::{Check, Next, async_trait};
 use jiff::Timestamp;
 use logical::Result;
 use mount::translate;
 use sys::Fault;
-use tokio::{sync::Mutex, time::sleep};
+use tokio::sync::Mutex;
 
 use crate::{
     active::{ACTIVATION, gate::Invalidation},
@@ -38,24 +39,31 @@ pub(crate) struct RollbackDetector {
     unstored: Mutex<Option<Timestamp>>,
 }
 
-/// Checks the storage of an unsealed node regularly.
-pub(crate) async fn watch(detector: Weak<RollbackDetector>, barrier: &Barrier) {
-    let mut marker_read = None;
-    let mut warned: Option<Instant> = None;
-    while let Some(detector) = detector.upgrade().filter(|it| it.facts.watches_for_rollback()) {
-        if let Err(error) = detector.check_for_rollback(barrier, &mut marker_read).await
-            && warned.is_none_or(|at| at.elapsed() >= WARNING_PERIOD)
-        {
-            tracing::warn!(
-                error = error.with_cause(),
-                "cannot check for a storage rollback, retrying"
-            );
-            warned = Some(Instant::now());
-        }
+/// The regular check of the storage of an unsealed node.
+struct RollbackCheck {
+    detector: Weak<RollbackDetector>,
+    barrier: Barrier,
+    marker_read: Option<Instant>,
+    warned: Option<Instant>,
+}
 
-        drop(detector);
-        sleep(PERIOD).await;
+#[async_trait]
+impl Check for RollbackCheck {
+    async fn run(&mut self) -> Next {
+        let Some(detector) = self.detector.upgrade() else { return Next::Stop(()) };
+        if let Err(error) = detector.check_for_rollback(&self.barrier, &mut self.marker_read).await
+            && self.warned.is_none_or(|at| at.elapsed() >= WARNING_PERIOD)
+        {
+            let error = error.with_cause();
+            tracing::warn!(error, "cannot check for a storage rollback, retrying");
+            self.warned = Some(Instant::now());
+        }
+        Next::After(PERIOD)
     }
+}
+
+pub(crate) fn check(detector: Weak<RollbackDetector>, barrier: Barrier) -> impl Check {
+    RollbackCheck { detector, barrier, marker_read: None, warned: None }
 }
 
 impl RollbackDetector {

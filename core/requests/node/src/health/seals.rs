@@ -8,12 +8,12 @@ use std::{
 
 use barrier::Barrier;
 use futures_util::future::{join, join_all};
+use health_checks::{Check, Next, async_trait};
 use logical::{Error, Result};
 use mount::translate;
 use plugin_api::Storage;
 use seal::{Protection, RESCUE, SealFailure, SealName, StoredKeys};
 use sys::{Condition, Fault};
-use tokio::time::sleep;
 
 use crate::{
     active::Active,
@@ -25,7 +25,7 @@ use crate::{
 /// Time between two looks for due proofs. A look uses only the memory.
 const PERIOD: Duration = Duration::from_millis(250);
 /// Time between two reads of the stored keys while a seal fails. Another node may rewrap them.
-const FAILING_PERIOD: Duration = Duration::from_secs(1);
+const FAILING_PERIOD: Duration = Duration::from_millis(1250);
 
 /// Tests the seals of a node against the stored keys.
 pub(crate) struct SealProofs {
@@ -35,33 +35,45 @@ pub(crate) struct SealProofs {
 }
 
 /// Runs each proof when it is due.
-pub(crate) async fn watch(proofs: Weak<SealProofs>, barrier: &Barrier) {
-    let mut proved = StoredKeys::default();
-    loop {
-        sleep(PERIOD).await;
-        let Some(proofs) = proofs.upgrade() else { return };
-        let (mut due, failures) = (proofs.protection.take_due(), proofs.protection.failures());
-        if due.is_empty() && failures.is_empty() {
-            continue;
-        }
-        let keys = proofs.stored_keys().await;
-        let is_idle = keys.is_err() || due.is_empty();
-        match keys {
-            Ok(keys) => {
-                if keys != proved && !failures.is_empty() {
-                    due = proofs.protection.names();
-                }
-                proofs.prove(&due, &keys, barrier).await;
-                proved = keys;
-            }
-            // Other conditions report a storage that fails.
-            Err(_) => proofs.protection.request_proofs(),
-        }
-        drop(proofs);
-        if is_idle {
-            sleep(FAILING_PERIOD).await;
-        }
+struct ProofCheck {
+    proofs: Weak<SealProofs>,
+    barrier: Barrier,
+    /// The stored keys at the last proof.
+    proved: StoredKeys,
+}
+
+#[async_trait]
+impl Check for ProofCheck {
+    fn first_pause(&self) -> Duration {
+        PERIOD
     }
+
+    async fn run(&mut self) -> Next {
+        let Some(proofs) = self.proofs.upgrade() else { return Next::Stop(()) };
+        let mut due = proofs.protection.take_due();
+        let has_failures = !proofs.protection.failures().is_empty();
+        if due.is_empty() && !has_failures {
+            return Next::After(PERIOD);
+        }
+
+        let Ok(keys) = proofs.stored_keys().await else {
+            // Other conditions report a storage that fails.
+            proofs.protection.request_proofs();
+            return Next::After(FAILING_PERIOD);
+        };
+
+        let pause = if due.is_empty() { FAILING_PERIOD } else { PERIOD };
+        if has_failures && keys != self.proved {
+            due = proofs.protection.names();
+        }
+        proofs.prove(&due, &keys, &self.barrier).await;
+        self.proved = keys;
+        Next::After(pause)
+    }
+}
+
+pub(crate) fn check(proofs: Weak<SealProofs>, barrier: Barrier) -> impl Check {
+    ProofCheck { proofs, barrier, proved: StoredKeys::default() }
 }
 
 /// Returns a warning for each seal whose key is not the stored one.

@@ -9,10 +9,12 @@ use std::{
     time::Duration,
 };
 
-use audit::Broker;
+use audit::DeviceTrial;
+use health_checks::{Check, Next, async_trait};
+use logical::{Result, View};
 use plugin_api::Op;
 use sys::{Condition, Fault, HaNode, ReadinessState};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::{
     active::served_view,
@@ -57,22 +59,30 @@ enum Extent {
 }
 
 /// Makes an active node step down for a lasting outage that a standby does not share.
-pub(crate) async fn watch(facts: Weak<Facts>, step_down: impl Fn(&str)) {
-    let mut known = None;
-    let mut since = Instant::now();
-    let mut stepped_down = None;
-    let mut warned = None;
-    loop {
-        sleep(PERIOD).await;
-        let Some(facts) = facts.upgrade().filter(|it| it.has_ha()) else { return };
+struct OutageCheck {
+    facts: Weak<Facts>,
+    known: Option<(Fault, Extent)>,
+    /// The last change of `known`.
+    since: Instant,
+    stepped_down: Option<Instant>,
+    warned: Option<Instant>,
+}
 
+#[async_trait]
+impl Check for OutageCheck {
+    fn first_pause(&self) -> Duration {
+        PERIOD
+    }
+
+    async fn run(&mut self) -> Next {
+        let Some(facts) = self.facts.upgrade() else { return Next::Stop(()) };
         let found = outage(&facts).map(|fault| (fault, extent(&facts)));
-        if found != known {
-            known = found;
-            since = Instant::now();
+        if found != self.known {
+            self.known = found;
+            self.since = Instant::now();
         }
-        let lasting = known.filter(|(fault, _)| since.elapsed() >= patience(*fault));
-        let Some((fault, extent)) = lasting else { continue };
+        let lasting = self.known.filter(|(fault, _)| self.since.elapsed() >= patience(*fault));
+        let Some((fault, extent)) = lasting else { return Next::After(PERIOD) };
 
         let should_yield = match extent {
             Extent::Own => true,
@@ -80,14 +90,19 @@ pub(crate) async fn watch(facts: Weak<Facts>, step_down: impl Fn(&str)) {
             Extent::Unknown => fault == Fault::STORAGE_UNREACHABLE && !can_read(&facts).await,
             Extent::Shared => false,
         };
-        if should_yield && is_due(&mut stepped_down) {
+        if should_yield && is_due(&mut self.stepped_down) {
             let untested = (!TESTED.contains(&fault)).then(|| (fault, Instant::now()));
             facts.checks.lock().succession.last_outage = untested;
-            step_down(&format!("it {}", describe(fault)));
-        } else if !should_yield && is_due(&mut warned) {
+            facts.step_down(&format!("it {}", describe(fault)));
+        } else if !should_yield && is_due(&mut self.warned) {
             tracing::warn!("this node {}, and no standby can take over", describe(fault));
         }
+        Next::After(PERIOD)
     }
+}
+
+pub(crate) fn check(facts: Weak<Facts>) -> impl Check {
+    OutageCheck { facts, known: None, since: Instant::now(), stepped_down: None, warned: None }
 }
 
 /// Returns the outage of an active node, unless its cause lies in the data or in another cluster.
@@ -200,10 +215,21 @@ pub(super) fn follow_audit_outage(facts: &Arc<Facts>, has_outage: bool) {
 async fn would_log(facts: &Facts) -> bool {
     let state = facts.state.load_full();
     let State::Standby(unsealed) = &*state else { return false };
-    let (transaction, roles) = (unsealed.barrier.begin(), *unsealed.roles.lock());
-    let broker = Broker::new(facts.clock.clone(), facts.settings.audit_restrictions.clone());
-    let (view, declared) = (served_view(&transaction, roles), facts.declared_audit.load_full());
-    broker.would_log(&view, &declared).await.unwrap_or(false)
+    let transaction = unsealed.barrier.begin();
+    let view = served_view(&transaction, *unsealed.roles.lock());
+    let tested = test_audit_devices(facts, &view).await;
+    tested.is_ok_and(|results| results.is_empty() || results.iter().any(Result::is_ok))
+}
+
+/// Writes a test entry to each audit device that this node would use with a view, and returns the
+/// results. The devices in use do not change.
+pub(crate) async fn test_audit_devices(facts: &Facts, view: &dyn View) -> Result<Vec<Result<()>>> {
+    let declared = facts.declared_audit.load_full();
+    let mut results = Vec::new();
+    for device in DeviceTrial::all(view, &declared, &facts.settings.audit_restrictions).await? {
+        results.push(device.write_entry(facts.clock.now()).await);
+    }
+    Ok(results)
 }
 
 /// Returns the condition of a standby that has not passed the test.
@@ -214,7 +240,7 @@ pub(super) fn standby_audit_condition(facts: &Facts) -> Option<Condition> {
 }
 
 /// Reports whether the last active node had an outage of the audit log, and forgets that.
-pub(super) fn take_audit_doubt(facts: &Facts) -> bool {
+pub(crate) fn take_audit_outage(facts: &Facts) -> bool {
     facts.checks.lock().succession.would_log.take().is_some()
 }
 

@@ -25,8 +25,7 @@ use crate::{
         HoldFlag,
         state::{Activation, LeadershipCommand, SealedBy, State, Unsealed},
     },
-    health,
-    lifecycle::{hold, read_ahead, reopen, seals},
+    lifecycle::{checks, hold, read_ahead, reopen, seals},
     node::control::NodeControl,
     replication_metrics, roles,
     snapshots::{schedules, stage},
@@ -135,7 +134,6 @@ impl Node {
                 start(active, "loading namespaces", namespaces::load_all),
                 start(active, "unfinished background work", intents::carry_out),
                 start(active, "periodic maintenance of mounts", periodic::run),
-                start(active, "checking the expiry of issuers", health::issuers::run),
             ]);
         }
         workers.extend([
@@ -147,7 +145,7 @@ impl Node {
                 crate::background::stream::trim,
             ),
             start(active, "the hold on work", with(node, hold::run)),
-            start(active, "testing what has failed", with(facts, health::active::run)),
+            checks::start_while_active(self, active),
             start(active, "finding the data format", crate::data_format::search::run),
             start(active, "keyring maintenance", keyring::run),
             start(active, "updating the seals", with(node, seals::run)),

@@ -15,10 +15,11 @@ use crate::{
     Node,
     errors::{explain_damage, lock_error},
     facts::{
-        state::{LeadershipCommand, State, Unsealed},
+        state::{LeadershipCommand, Unsealed},
         transition::Transition,
     },
-    health, metrics, readiness,
+    lifecycle::checks,
+    metrics,
     storage_calls::STORAGE_TIMEOUT,
 };
 
@@ -38,7 +39,7 @@ impl Node {
     /// each unsealed node runs.
     pub(crate) fn start_leadership(&self, unsealed: &Arc<Unsealed>) {
         tokio::spawn(run(self.weak_self.clone(), Arc::clone(unsealed)));
-        tokio::spawn(run_checks(self.weak_self.clone(), Arc::clone(unsealed)));
+        checks::start_while_unsealed(self, Arc::clone(unsealed));
     }
 
     /// Acquires the HA lock when no other node is expected to hold it.
@@ -120,17 +121,6 @@ impl Node {
         }
         Ok(())
     }
-
-    /// Makes this node a standby, so that another node can become active. Returns before that has
-    /// happened. A single server stays active.
-    pub(crate) fn step_down(&self, reason: &str) {
-        if let State::Active(activation) = &**self.facts.state.load()
-            && self.has_ha()
-        {
-            tracing::info!("this node steps down, because {reason}");
-            activation.unsealed.send(LeadershipCommand::StepDown);
-        }
-    }
 }
 
 /// Holds the HA lock while the node is active, and otherwise waits for the lock. Ends when the
@@ -202,30 +192,5 @@ fn describe(loss: &LockLoss) -> String {
     match loss {
         LockLoss::Taken => "another node holds the HA lock".to_owned(),
         LockLoss::Expired(error) => format!("the HA lock has expired: {error}"),
-    }
-}
-
-/// Runs the checks of an unsealed node until it is sealed.
-async fn run_checks(node: Weak<Node>, unsealed: Arc<Unsealed>) {
-    let Some(parts) = node.upgrade() else { return };
-    let seals = health::seals::watch(Arc::downgrade(&parts.seal_proofs), &unsealed.barrier);
-    let rollback = health::rollback::watch(Arc::downgrade(&parts.rollback), &unsealed.barrier);
-    let probes = readiness::rounds::watch(Arc::downgrade(&parts.rounds));
-    let outages = health::successor::watch(Arc::downgrade(&parts.facts), |reason| {
-        if let Some(node) = node.upgrade() {
-            node.step_down(reason);
-        }
-    });
-    drop(parts);
-
-    tokio::select! {
-        biased;
-        () = unsealed.wait_for_seal() => {}
-        () = probes => {}
-        _ = futures_util::future::join3(seals, rollback, outages) => {}
-    }
-    if let Some(node) = node.upgrade() {
-        node.facts.protection.end_proofs();
-        node.rounds.forget().await;
     }
 }

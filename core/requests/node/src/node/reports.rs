@@ -38,12 +38,12 @@ impl Node {
 
     /// Returns the number with which this active node asks its standbys for a round, or 0.
     pub fn probes_asked(&self) -> u64 {
-        self.facts.probes.lock().results.asked
+        self.facts.probes.lock().results.asked.into()
     }
 
     /// Records the number that the active node has sent to this standby.
     pub fn note_probes_asked(&self, number: u64) {
-        self.facts.probes.lock().heard = number;
+        self.facts.probes.lock().heard = number.into();
     }
 
     /// Returns the signal for a new result of the probes, which a heartbeat should carry at once.

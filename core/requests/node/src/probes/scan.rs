@@ -18,7 +18,7 @@ use futures_util::{
 };
 use logical::{
     Code, Dependency, DependencyCheck, Error, MountInfo, Namespace, Parse, PluginId, PrefixView,
-    Program, Programs, Result, View, read_each,
+    ProbeKind, Program, Programs, Result, View, read_each,
 };
 use mount::{BackendCatalog, MountClass, MountRecord, TransactionView};
 use parking_lot::Mutex;
@@ -139,7 +139,7 @@ impl Scan<'_> {
                 period_seconds: if record.kind == "file" { FILE_SECONDS } else { NETWORK_SECONDS },
                 check: trial.reach().map(Verdict::of).boxed(),
             };
-            self.found.insert(("audit", probe.subject.clone()), probe);
+            self.found.insert((ProbeKind::Audit, probe.subject.clone()), probe);
         }
         Ok(())
     }
@@ -198,7 +198,7 @@ impl Scan<'_> {
             Ok(backend) => (Some(backend), Ok(())),
             Err(error) => (None, Err(error)),
         };
-        let key = ("mount", digest(&format!("{} {}", class.name(), record.kind)));
+        let key = (ProbeKind::Mount, digest(&format!("{} {}", class.name(), record.kind)));
         if self.takes(&key, PROBES_MAX) {
             self.add_verdict(key, info.path.clone(), Verdict::of(result));
         }
@@ -216,7 +216,7 @@ impl Scan<'_> {
         is_in_root: bool,
     ) -> Result<()> {
         let name = format!("{} {}", plugin.name, plugin.version);
-        let key = ("plugin", plugin_revision(&plugin, is_in_root));
+        let key = (ProbeKind::Plugin, plugin_revision(&plugin, is_in_root));
         if !self.takes(&key, PROBES_MAX) {
             return Ok(());
         }
@@ -241,7 +241,7 @@ impl Scan<'_> {
         }
         let check = check.map(Verdict::of).boxed();
         match key.0 {
-            "file" => self.add(key, subject, (0, FILE_SECONDS), check),
+            ProbeKind::File => self.add(key, subject, (0, FILE_SECONDS), check),
             _ if self.is_held => self.add_verdict(key, subject, Verdict::held()),
             _ => self.add(key, subject, (0, NETWORK_SECONDS), check),
         }
@@ -258,7 +258,7 @@ impl Scan<'_> {
         let reason =
             format!("the mounts use more than {RESOURCES_MAX} different plugins and servers");
         self.add_verdict(
-            ("mount", "limit".to_owned()),
+            (ProbeKind::Mount, "limit".to_owned()),
             "table".to_owned(),
             Verdict::NotChecked(reason),
         );

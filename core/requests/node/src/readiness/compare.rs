@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use replication::link::Profile;
+use audit::DeclaredDevice;
+use replication::link::{DifferenceKind as Kind, Profile};
 use sys::{Difference, Readiness, ReadinessState};
 
 /// Value of a stanza that a node does not have.
@@ -44,7 +45,10 @@ pub(crate) fn compare(active: &Profile, own: &Profile, kind: Candidate, who: &st
         comparison.settings();
     }
     match kind {
-        Candidate::Standby => comparison.stanzas(),
+        Candidate::Standby => {
+            comparison.stanzas(Kind::AuditStanza, audit_stanzas);
+            comparison.stanzas(Kind::Seal, seal_stanzas);
+        }
         _ => comparison.missing_protections(),
     }
     let is_complete = !active.is_partial && !own.is_partial;
@@ -74,33 +78,39 @@ pub(crate) fn compare(active: &Profile, own: &Profile, kind: Candidate, who: &st
 
 /// Returns the `audit` and `seal` stanzas by their headings. Older releases exchange this form.
 pub(super) fn stanzas(profile: &Profile) -> BTreeMap<String, String> {
+    audit_stanzas(profile).into_iter().chain(seal_stanzas(profile)).collect()
+}
+
+fn audit_stanzas(profile: &Profile) -> BTreeMap<String, String> {
     let devices = profile.audit_devices.iter();
-    let devices =
-        devices.map(|(name, it)| (format!("audit \"{name:.100}\""), format!("set ({it})")));
+    devices.map(|(name, it)| (format!("audit \"{name:.100}\""), format!("set ({it})"))).collect()
+}
+
+fn seal_stanzas(profile: &Profile) -> BTreeMap<String, String> {
     let seals = profile.auto_seals.iter();
-    devices.chain(seals.map(|name| (format!("seal \"{name:.100}\""), "set".to_owned()))).collect()
+    seals.map(|name| (format!("seal \"{name:.100}\""), "set".to_owned())).collect()
 }
 
 impl Comparison<'_> {
-    fn add(&mut self, kind: &str, subject: &str, message: String) {
-        self.found.push(Difference { kind: kind.to_owned(), subject: subject.to_owned(), message });
+    fn add(&mut self, kind: Kind, subject: &str, message: String) {
+        self.found.push(Difference { kind, subject: subject.to_owned(), message });
     }
 
     /// Adds what fails only on the candidate. Reports whether requests would fail.
     fn failures(&mut self) -> bool {
         let Self { active, own, names: (who, _), .. } = *self;
         for failure in own.failures_beyond(active) {
-            self.add(&failure.kind, &failure.subject, failure.sentence(who));
+            self.add(failure.kind.clone(), &failure.subject, failure.sentence(who));
         }
         if own.omitted > active.omitted {
             let text =
                 format!("{} more checks fail on {who}; repair the others first", own.omitted);
-            self.add("omitted", "", text);
+            self.add(Kind::Omitted, "", text);
         }
-        self.found.iter().any(|it| !matches!(it.kind.as_str(), "seal" | "standby"))
+        self.found.iter().any(|it| !matches!(it.kind, Kind::Seal | Kind::Standby))
     }
 
-    fn values(&mut self, kind: &str, name: &str, expected: &str, value: &str) {
+    fn values(&mut self, kind: Kind, name: &str, expected: &str, value: &str) {
         let (who, other) = self.names;
         if value != expected {
             let text = format!(
@@ -114,24 +124,24 @@ impl Comparison<'_> {
     fn settings(&mut self) {
         let Self { active, own, .. } = *self;
         for (name, expected) in &active.settings {
-            self.values("setting", name, expected, own.settings.get(name).unwrap_or(expected));
+            self.values(Kind::Setting, name, expected, own.settings.get(name).unwrap_or(expected));
         }
     }
 
-    fn stanzas(&mut self) {
-        let (active, own) = (stanzas(self.active), stanzas(self.own));
+    fn stanzas(&mut self, kind: Kind, of: fn(&Profile) -> BTreeMap<String, String>) {
+        let active = of(self.active);
+        let own = of(self.own);
         for name in active.keys().chain(own.keys()).collect::<BTreeSet<_>>() {
             let [expected, value] =
                 [&active, &own].map(|it| it.get(name).map_or(MISSING, String::as_str));
-            let kind = if name.starts_with("seal") { "seal" } else { "audit-stanza" };
-            self.values(kind, name, expected, value);
+            self.values(kind.clone(), name, expected, value);
         }
     }
 
     /// Names do not count here, because each cluster has its own destinations and keys.
     fn missing_protections(&mut self) {
         let Self { active, own, names: (who, other), .. } = *self;
-        let mut lacks = |kind: &str, is_missing: bool, names: &[String], text: &str| {
+        let mut lacks = |kind: Kind, is_missing: bool, names: &[String], text: &str| {
             if is_missing && !names.is_empty() {
                 let names = names.join(", ");
                 let note = format!("Replication does not copy those of {other} ({names})");
@@ -140,15 +150,15 @@ impl Comparison<'_> {
         };
         let text = "snapshot schedule, so it makes no backups; create one at \
                     sys/storage/raft/snapshot-auto/config/";
-        lacks("no-snapshots", own.schedules.is_empty(), &active.schedules, text);
+        lacks(Kind::NoSnapshots, own.schedules.is_empty(), &active.schedules, text);
         let text = "audit device in its configuration; add an audit stanza, and send SIGHUP";
         let devices: Vec<String> = active.audit_devices.keys().cloned().collect();
-        lacks("no-audit", own.audit_devices.is_empty(), &devices, text);
+        lacks(Kind::NoAudit, own.audit_devices.is_empty(), &devices, text);
         let text = "emergency seal, so no emergency keys can unseal it; run \"strongroom operator \
                     seals create emergency\" on it";
         let both_are_auto = !active.auto_seals.is_empty() && !own.auto_seals.is_empty();
         lacks(
-            "emergency-seal",
+            Kind::EmergencySeal,
             both_are_auto && own.shamir_seals.is_empty(),
             &active.shamir_seals,
             text,
@@ -162,7 +172,7 @@ impl Comparison<'_> {
                 "{who} has an in-memory storage backend, and loses all data when it stops; give it \
                  a durable storage backend"
             );
-            self.add("storage", "inmem", text);
+            self.add(Kind::Storage, "inmem", text);
         }
         let (count, expected) = (own.auto_seals.len(), active.auto_seals.len());
         if count < expected {
@@ -170,16 +180,17 @@ impl Comparison<'_> {
                 "{who} has {count} seal(s) for auto-unseal, but {other} has {expected}; add a seal \
                  stanza, or it may stay sealed after a restart"
             );
-            self.add("seal", "", text);
+            self.add(Kind::Seal, "", text);
         }
-        for option in ["log_raw = true", "hmac_accessor = false", "file_path = discard"] {
-            let has = |it: &Profile| it.audit_devices.values().any(|text| text.contains(option));
-            if has(own) && !has(active) && !active.audit_devices.is_empty() {
+
+        let accepted = DeclaredDevice::weak_options(active.audit_devices.values());
+        for option in DeclaredDevice::weak_options(own.audit_devices.values()) {
+            if !accepted.contains(&option) && !active.audit_devices.is_empty() {
                 let text = format!(
                     "an audit stanza of {who} has {option}, unlike those of {other}; change the \
                      option, and send SIGHUP"
                 );
-                self.add("audit-stanza", option, text);
+                self.add(Kind::AuditStanza, option, text);
             }
         }
     }
@@ -193,7 +204,7 @@ impl Comparison<'_> {
                  would reject new tokens; run \"strongroom write {path} issuer=https://HOST:PORT\" \
                  with an address that does not change"
             );
-            self.add("issuer", path, text);
+            self.add(Kind::Issuer, path, text);
         }
     }
 }

@@ -11,10 +11,11 @@ use std::{
 };
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use health_checks::{Check, Next, async_trait};
 use logical::{Error, PeekView, Result, budget};
 use replication::{
     Kind, Phase,
-    link::{Failure, Profile},
+    link::{DifferenceKind, Failure, ProbeRequest, Profile},
 };
 use sys::HaNode;
 use tokio::{
@@ -43,8 +44,6 @@ const FRESH_MAX: Duration = Duration::from_secs(20);
 const CURRENT_MAX: Duration = Duration::from_secs(4);
 /// Time between two looks for the results of the standbys.
 const POLL: Duration = Duration::from_millis(25);
-/// Amount by which a fresh round raises [`Profile::asked`]. A scan raises it by 1.
-const FRESH_STEP: u64 = 1 << 32;
 
 /// Runs the probes of a node, and adds their results to its facts.
 pub(crate) struct Rounds {
@@ -87,7 +86,7 @@ impl Rounds {
     }
 
     /// Returns the depth of a new round, and the request that it answers.
-    fn begin(&self, active: Option<&Active>, is_demanded: bool) -> (Depth, u64) {
+    fn begin(&self, active: Option<&Active>, is_demanded: bool) -> (Depth, ProbeRequest) {
         let keys = self.facts.protection.wrapping_keys();
         let ProbeProgress { results, heard, owed, wrapping_keys, .. } =
             &mut *self.facts.probes.lock();
@@ -99,14 +98,20 @@ impl Rounds {
             results.tried = None;
         }
         if active.is_some() {
-            if results.asked == 0 {
-                // The numbers of two nodes must differ, so they begin at random.
-                results.asked = 1 + (u64::from(u32::from_be_bytes(crypto::random::bytes())) << 20);
+            let asked = &mut results.asked;
+            if *asked == ProbeRequest::NONE {
+                // The requests of two nodes must differ, so they begin at random, far from an overflow.
+                let random = || 1 + (u32::from_be_bytes(crypto::random::bytes()) >> 12);
+                *asked = ProbeRequest { fresh_rounds: random(), scans: random() };
             }
-            results.asked +=
-                if is_demanded { FRESH_STEP } else { u64::from(is_outdated || has_new_keys) };
+            if is_demanded {
+                asked.fresh_rounds += 1;
+            } else if is_outdated || has_new_keys {
+                asked.scans += 1;
+            }
         }
-        if is_demanded || *heard / FRESH_STEP != results.answered / FRESH_STEP {
+
+        if is_demanded || heard.fresh_rounds != results.answered.fresh_rounds {
             *owed = Depth::Fresh;
         } else if is_outdated || *heard != results.answered {
             *owed = Depth::Scan.max(*owed);
@@ -125,7 +130,8 @@ impl Rounds {
                 && self.has_candidates(active);
         }
         let progress = self.facts.probes.lock();
-        progress.heard != 0 && (is_time || progress.heard != progress.results.answered)
+        progress.heard != ProbeRequest::NONE
+            && (is_time || progress.heard != progress.results.answered)
     }
 
     /// Reports whether a standby newly fails to reach a server that this active node has reached.
@@ -135,7 +141,7 @@ impl Rounds {
         for standby in self.facts.current_standbys() {
             let Some(profile) = &standby.profile else { continue };
             for failure in profile.failures_beyond(&own) {
-                if matches!(failure.kind.as_str(), "database" | "ldap") {
+                if matches!(failure.kind, DifferenceKind::Database | DifferenceKind::Ldap) {
                     disputed.insert((standby.cluster_address.clone(), failure.subject.clone()));
                 }
             }
@@ -148,7 +154,7 @@ impl Rounds {
 
     /// Runs the probes of this node. With `is_demanded`, the round is a fresh one.
     pub(crate) async fn run_round(&self, is_demanded: bool) {
-        let probes = self.probes.lock().await;
+        let mut probes = self.probes.lock().await;
         let state = self.facts.state.load_full();
         let Some(unsealed) = state.unsealed() else { return };
         let active = state.active().map(|active| &**active);
@@ -158,19 +164,17 @@ impl Rounds {
             drop(probes);
             return self.forget().await;
         }
+
         let is_disputed = active.is_some() && self.has_new_dispute();
         let (depth, answered) = self.begin(active, is_demanded || is_disputed);
-        if depth == Depth::Scan {
-            probes.outdate();
-        }
         if active.is_none() && depth > Depth::Routine {
             // Changed records make the proofs due, which also report records that cannot be read.
             drop(Box::pin(self.facts.protection.reload(self.facts.storage.as_ref())).await);
         }
+
         let before = self.facts.probe_results();
-        let is_fresh = depth == Depth::Fresh;
         let mut outcomes =
-            Box::pin(probes.run(&self.facts, &self.archives, &unsealed.barrier, is_fresh)).await;
+            Box::pin(probes.run(&self.facts, &self.archives, &unsealed.barrier, depth)).await;
         if let (Some(active), Ok(outcomes)) = (active, &mut outcomes)
             && active.roles.owns_shared_data()
         {
@@ -180,13 +184,15 @@ impl Rounds {
             Some(active) if depth > Depth::Routine => Box::pin(default_issuer(active)).await,
             _ => before.default_issuer.clone(),
         };
+
         let found = outcomes.as_deref().map_or_else(untried, summarize);
         let results = Profile { default_issuer, asked: before.asked, answered, ..found }.bounded();
-        let (mut progress, is_new) = (self.facts.probes.lock(), results != before);
+        let is_new = results != before;
+        let mut progress = self.facts.probes.lock();
         progress.results = results;
-        let mut plugins = outcomes.iter().flatten().filter(|it| it.kind == "plugin");
+        let mut plugins = outcomes.iter().flatten().filter(|it| it.kind == DifferenceKind::Plugin);
         progress.starting_plugin =
-            plugins.find(|it| it.verdict == Verdict::running()).map(|it| it.subject.clone());
+            plugins.find(|it| it.verdict == Verdict::Running).map(|it| it.subject.clone());
         if outcomes.is_ok() && progress.owed == depth {
             progress.owed = Depth::Routine;
         }
@@ -213,7 +219,7 @@ impl Rounds {
                         && !(first..=own.asked).contains(&it.answered)
                 })
             };
-            while first != 0 && self.facts.current_standbys().iter().any(is_late) {
+            while first != ProbeRequest::NONE && self.facts.current_standbys().iter().any(is_late) {
                 sleep(POLL).await;
             }
         };
@@ -221,21 +227,34 @@ impl Rounds {
     }
 }
 
-/// Runs the rounds of an unsealed node.
-pub(crate) async fn watch(rounds: Weak<Rounds>) {
-    let mut last = Instant::now();
-    loop {
-        sleep(TICK).await;
-        let Some(rounds) = rounds.upgrade() else { return };
-        if rounds.is_round_due(last.elapsed() >= PERIOD) {
-            let start = Instant::now();
-            rounds.run_round(false).await;
-            drop(rounds);
-            last = Instant::now();
-            // A series of new mounts must not keep the node busy with probes.
-            sleep((start.elapsed() * 4).min(PERIOD)).await;
-        }
+/// Runs each round when it is due.
+struct RoundCheck {
+    rounds: Weak<Rounds>,
+    last_round: Instant,
+}
+
+#[async_trait]
+impl Check for RoundCheck {
+    fn first_pause(&self) -> Duration {
+        TICK
     }
+
+    async fn run(&mut self) -> Next {
+        let Some(rounds) = self.rounds.upgrade() else { return Next::Stop(()) };
+        if !rounds.is_round_due(self.last_round.elapsed() >= PERIOD) {
+            return Next::After(TICK);
+        }
+
+        let start = Instant::now();
+        rounds.run_round(false).await;
+        self.last_round = Instant::now();
+        // A series of new mounts must not keep the node busy with probes.
+        Next::After(TICK + (start.elapsed() * 4).min(PERIOD))
+    }
+}
+
+pub(crate) fn check(rounds: Weak<Rounds>) -> impl Check {
+    RoundCheck { rounds, last_round: Instant::now() }
 }
 
 /// Reports whether the data is complete, which it is not during the copy to a secondary.
@@ -264,17 +283,22 @@ fn summarize(outcomes: &[Outcome]) -> Profile {
     let (mut profile, mut tried) = (Profile::default(), Vec::new());
     for Outcome { kind, subject, revision, verdict } in outcomes {
         // The audit stanzas of two nodes may differ.
-        if *kind != "audit" || !revision.is_empty() {
+        if *kind != DifferenceKind::Audit || !revision.is_empty() {
             tried.push(format!("{kind} {subject} {revision}"));
         }
         match verdict {
             Verdict::Works => {}
-            Verdict::Fails(cause) => profile.failures.push(Failure::new(kind, subject, cause)),
+            Verdict::Fails(cause) => {
+                profile.failures.push(Failure::new(kind.clone(), subject, cause))
+            }
+            Verdict::Running => {
+                profile.untried = Some(format!("{kind} {subject}: the check is still running"))
+            }
             Verdict::NotChecked(why) => profile.untried = Some(format!("{kind} {subject}: {why}")),
         }
     }
     // Only the first failures fit into a heartbeat.
-    profile.failures.sort_by_key(|failure| !Failure::prevents_switch(&failure.kind));
+    profile.failures.sort_by_key(|failure| !failure.kind.prevents_switch());
     profile.tried = Some(STANDARD.encode(crypto::sha256(tried.join("\n").as_bytes())));
     profile
 }

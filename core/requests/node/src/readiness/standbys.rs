@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use logical::duration;
-use replication::link::{Profile, supported_format};
+use replication::link::{DifferenceKind, Profile, supported_format};
 use sys::{Condition, Difference, Fault, HaNode, Readiness, ReadinessState};
 
 use super::compare::{Candidate, MISSING, compare, stanzas};
@@ -21,7 +21,8 @@ pub(crate) fn readiness_of(facts: &Facts, standby: &HaNode) -> Readiness {
             "the standby cannot become active, because its release lacks data format {format}; \
              upgrade or stop it"
         );
-        let (kind, subject) = ("outage".to_owned(), "data format".to_owned());
+        let kind = DifferenceKind::Outage;
+        let subject = "data format".to_owned();
         readiness.differences.insert(0, Difference { kind, subject, message });
     }
     readiness

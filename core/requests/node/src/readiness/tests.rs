@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use replication::link::{Failure, Profile};
+use replication::link::{DifferenceKind, Failure, Profile};
 use sys::ReadinessState::{self, Differs, NotChecked, NotReady, Ready};
 
 use super::{
@@ -22,7 +22,7 @@ fn active() -> Profile {
         schedules: vec!["daily".to_owned()],
         default_issuer: Some("identity/oidc/config".to_owned()),
         tried: Some("digest".to_owned()),
-        failures: vec![Failure::new("database", "db/config/down", "refused")],
+        failures: vec![Failure::new(DifferenceKind::Database, "db/config/down", "refused")],
         ..Profile::default()
     }
 }
@@ -32,7 +32,7 @@ fn check(kind: Candidate, change: fn(&mut Profile), state: ReadinessState, kinds
     let mut own = active();
     change(&mut own);
     let found = compare(&active(), &own, kind, "it");
-    assert_eq!(found.differences.iter().map(|it| it.kind.as_str()).collect::<Vec<_>>(), kinds);
+    assert_eq!(found.differences.iter().map(|it| it.kind.to_string()).collect::<Vec<_>>(), kinds);
     assert_eq!(found.state, state);
 }
 
@@ -41,7 +41,7 @@ fn only_what_works_on_the_active_node_must_work() {
     check(Standby, |it| it.failures[0].cause.clear(), Ready, &[]);
     check(Standby, |it| it.failures[0].subject.clear(), NotReady, &["database"]);
     check(Standby, |it| it.omitted = 1, NotReady, &["omitted"]);
-    check(Dr, |it| it.failures[0].kind = "standby".into(), Differs, &["standby"]);
+    check(Dr, |it| it.failures[0].kind = DifferenceKind::Standby, Differs, &["standby"]);
 }
 
 #[test]

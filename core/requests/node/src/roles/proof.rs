@@ -13,7 +13,7 @@ use crate::{
         namespaces::{NamespaceState, SharedServices},
     },
     facts::Facts,
-    health::seals::SealProofs,
+    health::{seals::SealProofs, successor::test_audit_devices},
 };
 
 /// Writes to the audit devices that this secondary would have as the primary, proves a seal, and loads
@@ -21,7 +21,7 @@ use crate::{
 pub(crate) async fn check(facts: &Facts, seals: &SealProofs, active: &Active) -> Result<()> {
     let transaction = active.barrier.begin();
     let root: &dyn View = &TransactionView(&transaction);
-    active.audit.try_devices(root, &facts.declared_audit.load_full(), true).await?;
+    test_audit_devices(facts, root).await?.into_iter().collect::<Result<()>>()?;
     seals.check_restart(&active.barrier).await?;
     let shared = SharedServices {
         batch_keys: Arc::new(BatchKeys::new(&active.cluster.id)),

@@ -9,11 +9,12 @@ use std::{
 
 use cluster::Stream;
 use futures_util::future::BoxFuture;
+use health_checks::{Check, Next, async_trait};
 use logical::Result;
 use replication::link::RelayPermit;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
-use crate::{Node, active::Active, background::workers::StepResult};
+use crate::{Node, active::Active};
 
 /// Time between two tests of the connection to the primary.
 const TEST_PERIOD: Duration = Duration::from_secs(2);
@@ -81,26 +82,42 @@ fn note_outage(active: &Active, outage: Option<&str>) {
 }
 
 /// Tests whether requests can be relayed, so that load balancers learn of a failure.
-pub(super) async fn watch(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
-    let mut worked = Instant::now();
-    loop {
-        sleep(TEST_PERIOD).await;
-        let Some(node) = node.upgrade() else { return Ok(StepResult::Done) };
+struct RelayCheck {
+    node: Weak<Node>,
+    active: Arc<Active>,
+    /// The last time at which a connection has worked.
+    worked: Instant,
+}
+
+#[async_trait]
+impl Check for RelayCheck {
+    fn first_pause(&self) -> Duration {
+        TEST_PERIOD
+    }
+
+    async fn run(&mut self) -> Next {
+        let Some(node) = self.node.upgrade() else { return Next::Stop(()) };
         let problem = match timeout(OUTAGE_TIME, node.connect_relay()).await {
-            Ok(Ok(None)) => continue,
+            Ok(Ok(None)) => return Next::After(TEST_PERIOD),
             Ok(connected) => connected.err(),
             Err(_) => Some("no node of the primary answers; check the network".to_owned()),
         };
+
         if problem.is_none() {
-            worked = Instant::now();
+            self.worked = Instant::now();
         }
-        let is_outage = worked.elapsed() > OUTAGE_TIME;
-        match (active.health.cannot_relay.swap(is_outage, Relaxed), problem) {
+        let is_outage = self.worked.elapsed() > OUTAGE_TIME;
+        match (self.active.health.cannot_relay.swap(is_outage, Relaxed), problem) {
             (false, Some(problem)) if is_outage => {
                 tracing::warn!("cannot relay the requests of clients: {problem}");
             }
             (true, None) => tracing::info!("the requests of clients are relayed again"),
             _ => {}
         }
+        Next::After(TEST_PERIOD)
     }
+}
+
+pub(crate) fn check(node: Weak<Node>, active: Arc<Active>) -> impl Check {
+    RelayCheck { node, active, worked: Instant::now() }
 }

@@ -5,7 +5,7 @@ use futures_util::future::BoxFuture;
 use logical::Result;
 use replication::{
     Compared, ComparisonState, Kind, Mode, Phase, Status,
-    link::{self, Failure, LinkStatus, Links, Profile},
+    link::{self, DifferenceKind, LinkStatus, Links, Profile},
 };
 use sys::{
     ComparisonStatus, CopyStatus, Following, Readiness, ReadinessState, RemoteCluster,
@@ -233,12 +233,12 @@ fn add_differences(
     has_moved: bool,
 ) {
     for difference in &found.differences {
-        let (list, code) = match difference.kind.as_str() {
-            kind if Failure::prevents_switch(kind) => (&mut details.problems, "not-ready"),
-            "no-audit" => (&mut details.warnings, "no-audit"),
+        let (list, code) = match &difference.kind {
+            kind if kind.prevents_switch() => (&mut details.problems, "not-ready"),
+            DifferenceKind::NoAudit => (&mut details.warnings, "no-audit"),
             // The move has shown the other differences.
             _ if has_moved => continue,
-            "no-snapshots" => (&mut details.warnings, "no-snapshots"),
+            DifferenceKind::NoSnapshots => (&mut details.warnings, "no-snapshots"),
             _ => (&mut details.warnings, "differs"),
         };
         list.extend(problem(code, secondary_id, Some(&difference.message)));

@@ -10,7 +10,7 @@ use replication::{Kind, Receiver};
 use sys::ReplicationCommand;
 use tokio::{task::JoinHandle, time::sleep};
 
-use super::{begin::take_schedules, commands::Command, relay, transfers::log_of};
+use super::{begin::take_schedules, commands::Command, transfers::log_of};
 use crate::{
     Node,
     active::Active,
@@ -31,11 +31,6 @@ pub(crate) fn start_all(active: &Arc<Active>, node: &Weak<Node>) -> Vec<JoinHand
         let node = node.clone();
         let step = move |active| succeed(active, node.clone(), kind, Arc::clone(&receiver));
         workers.push(start(active, "taking over from a demoted primary", step));
-    }
-    if active.roles.relays {
-        let node = node.clone();
-        let step = move |active| relay::watch(active, node.clone());
-        workers.push(start(active, "testing the relay to the primary", step));
     }
     if active.roles.is_primary(Kind::Dr) && active.claim.is_some() {
         // This repeats a step of the activation if it has failed.

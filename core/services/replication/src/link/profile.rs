@@ -3,7 +3,7 @@
 //! Heartbeats carry profiles, and all releases accept heartbeats of 64 KiB. The crate `node` creates
 //! and compares profiles (`readiness.rs`).
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fmt};
 
 use serde::{Deserialize, Serialize};
 
@@ -43,18 +43,75 @@ pub struct Profile {
     pub failures: Vec<Failure>,
     /// Number of further failures that did not fit.
     pub omitted: usize,
-    /// Number that an active node raises to make its standbys and secondaries repeat their probes.
-    pub asked: u64,
-    /// The last such number for which this standby has repeated its probes.
-    pub answered: u64,
+    /// The last request of this active node to its standbys and secondaries.
+    pub asked: ProbeRequest,
+    /// The last request for which this standby has repeated its probes.
+    pub answered: ProbeRequest,
+}
+
+/// The counters that an active node raises to make other nodes repeat their probes. A later request
+/// of the same node is greater. Heartbeats carry the counters as the halves of one number.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
+#[serde(from = "u64", into = "u64")]
+pub struct ProbeRequest {
+    /// Counts the requests to repeat all probes.
+    pub fresh_rounds: u32,
+    /// Counts the requests to search for new and changed probes.
+    pub scans: u32,
+}
+
+/// What fails on a node, or differs between two nodes.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DifferenceKind {
+    /// An audit device fails.
+    Audit,
+    /// The `audit` stanzas differ.
+    AuditStanza,
+    /// A database cannot be reached.
+    Database,
+    /// A cluster has no emergency seal.
+    EmergencySeal,
+    /// The files of a service account cannot be read.
+    File,
+    /// The default OIDC issuer differs.
+    Issuer,
+    /// An LDAP server cannot be reached.
+    Ldap,
+    /// A built-in mount cannot be opened.
+    Mount,
+    /// A cluster has no `audit` stanza.
+    NoAudit,
+    /// A cluster has no snapshot schedule.
+    NoSnapshots,
+    /// A failure has no description, because the profile is full.
+    #[default]
+    Omitted,
+    /// The node cannot serve.
+    Outage,
+    /// An external plugin does not start.
+    Plugin,
+    /// A seal fails, or the `seal` stanzas differ.
+    Seal,
+    /// A seal has a retired key.
+    SealKey,
+    /// A setting differs.
+    Setting,
+    /// A standby of the other cluster differs.
+    Standby,
+    /// The storage backend is not durable.
+    Storage,
+    /// A kind that only a newer release knows.
+    #[serde(untagged)]
+    Unknown(String),
 }
 
 /// Something that does not work on a node.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default)]
 pub struct Failure {
-    /// The kind of the probe, such as "plugin", or else "outage", "seal" or "standby".
-    pub kind: String,
+    /// The kind of what fails.
+    pub kind: DifferenceKind,
     /// Name of what fails. It is equal on all nodes.
     pub subject: String,
     /// The cause and the remedy.
@@ -68,7 +125,10 @@ impl Profile {
         let name = |text: &String| clean(text, NAME_MAX);
         let pair = |(key, value): (&String, &String)| (name(key), name(value));
         let failures = self.failures.iter().map(|it| Failure {
-            kind: name(&it.kind),
+            kind: match &it.kind {
+                DifferenceKind::Unknown(kind) => DifferenceKind::Unknown(name(kind)),
+                known => known.clone(),
+            },
             subject: name(&it.subject),
             cause: clean(&it.cause, SENTENCE_MAX),
         });
@@ -93,49 +153,78 @@ impl Profile {
     pub fn failures_beyond<'a>(&'a self, active: &'a Self) -> impl Iterator<Item = &'a Failure> {
         self.failures.iter().filter(|own| {
             // Equal names of seals and standbys mean different things in two clusters.
-            matches!(own.kind.as_str(), "outage" | "seal" | "standby")
-                || !active
-                    .failures
-                    .iter()
-                    .any(|it| it.kind == own.kind && it.subject == own.subject)
+            matches!(
+                own.kind,
+                DifferenceKind::Outage | DifferenceKind::Seal | DifferenceKind::Standby
+            ) || !active.failures.iter().any(|it| it.kind == own.kind && it.subject == own.subject)
         })
     }
 
     /// Returns the part that a secondary stores, which rarely changes.
     pub(super) fn lasting(&self) -> Self {
+        let none = ProbeRequest::NONE;
         let mut lasting =
-            Self { tried: None, untried: None, asked: 0, answered: 0, ..self.clone() };
+            Self { tried: None, untried: None, asked: none, answered: none, ..self.clone() };
         lasting.failures.iter_mut().for_each(|failure| failure.cause.clear());
         lasting
     }
 }
 
+impl ProbeRequest {
+    /// The value before the first request.
+    pub const NONE: Self = Self { fresh_rounds: 0, scans: 0 };
+}
+
+impl From<u64> for ProbeRequest {
+    fn from(number: u64) -> Self {
+        Self { fresh_rounds: (number >> 32) as u32, scans: number as u32 }
+    }
+}
+
+impl From<ProbeRequest> for u64 {
+    fn from(request: ProbeRequest) -> Self {
+        (Self::from(request.fresh_rounds) << 32) | Self::from(request.scans)
+    }
+}
+
+impl DifferenceKind {
+    /// Reports whether this kind prevents a planned switch. A database does not, because it may be
+    /// switched together with the cluster.
+    pub fn prevents_switch(&self) -> bool {
+        matches!(self, Self::Outage | Self::Audit | Self::Mount | Self::Plugin)
+    }
+}
+
+impl fmt::Display for DifferenceKind {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(formatter)
+    }
+}
+
 impl Failure {
     /// Creates a failure.
-    pub fn new(kind: &str, subject: &str, cause: &str) -> Self {
-        Self { kind: kind.to_owned(), subject: subject.to_owned(), cause: cause.to_owned() }
-    }
-
-    /// Reports whether a kind of failure prevents a planned switch. A database does not, because it
-    /// may be switched together with the cluster.
-    pub fn prevents_switch(kind: &str) -> bool {
-        matches!(kind, "outage" | "audit" | "mount" | "plugin")
+    pub fn new(kind: DifferenceKind, subject: &str, cause: &str) -> Self {
+        Self { kind, subject: subject.to_owned(), cause: cause.to_owned() }
     }
 
     /// Describes the failure of the node `who`, such as "the standby".
     pub fn sentence(&self, who: &str) -> String {
         let Self { kind, subject, cause } = self;
-        let noun = match kind.as_str() {
-            "outage" => return format!("{who} cannot serve: {cause}"),
-            "standby" => return format!("{who} has a standby, {subject}, that differs: {cause}"),
-            "seal-key" => return format!("the seal \"{subject}\" is outdated on {who}: {cause}"),
-            "audit" => "audit device",
-            "database" => "database connection",
-            "ldap" => "LDAP server of",
-            "file" => "service account of",
-            other => other,
-        };
-        format!("the {noun} {subject} fails on {who}: {cause}")
+        let fails = |noun: &str| format!("the {noun} {subject} fails on {who}: {cause}");
+        match kind {
+            DifferenceKind::Outage => format!("{who} cannot serve: {cause}"),
+            DifferenceKind::Standby => {
+                format!("{who} has a standby, {subject}, that differs: {cause}")
+            }
+            DifferenceKind::SealKey => {
+                format!("the seal \"{subject}\" is outdated on {who}: {cause}")
+            }
+            DifferenceKind::Audit => fails("audit device"),
+            DifferenceKind::Database => fails("database connection"),
+            DifferenceKind::Ldap => fails("LDAP server of"),
+            DifferenceKind::File => fails("service account of"),
+            other => fails(&other.to_string()),
+        }
     }
 }
 
@@ -154,7 +243,20 @@ fn fit<T: Serialize>(items: impl Iterator<Item = T>, room: usize) -> impl Iterat
 
 #[cfg(test)]
 mod tests {
-    use super::{Failure, Profile};
+    use super::{DifferenceKind, Failure, ProbeRequest, Profile};
+
+    #[test]
+    fn counters_and_kinds_keep_their_form_in_heartbeats() {
+        let json = r#"{"asked":8589934595,"failures":[{"kind":"seal-key"},{"kind":"newer"}]}"#;
+        let profile: Profile = serde_json::from_str(json).unwrap();
+        assert_eq!(profile.asked, ProbeRequest { fresh_rounds: 2, scans: 3 });
+        assert_eq!(profile.failures[0].kind, DifferenceKind::SealKey);
+        assert_eq!(profile.failures[1].kind.to_string(), "newer");
+
+        let sent = serde_json::to_value(profile.bounded()).unwrap();
+        assert_eq!(sent["asked"], 8_589_934_595_u64);
+        assert_eq!(sent["failures"][1]["kind"], "newer");
+    }
 
     #[test]
     fn the_largest_profile_leaves_half_of_a_heartbeat() {
@@ -170,7 +272,9 @@ mod tests {
             default_issuer: Some(long.clone()),
             tried: Some(long.clone()),
             untried: Some(long.clone()),
-            failures: names().map(|name| Failure::new("plugin", &name, &long)).collect(),
+            failures: names()
+                .map(|name| Failure::new(DifferenceKind::Plugin, &name, &long))
+                .collect(),
             ..Profile::default()
         };
         let bounded = profile.bounded();

@@ -8,7 +8,7 @@ use std::{convert::Infallible, sync::atomic::Ordering::SeqCst, time::Duration};
 use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, time::timeout};
 
-use crate::link::{Failure, Kind, Links, Profile, addresses::printable};
+use crate::link::{DifferenceKind, Failure, Kind, Links, Profile, addresses::printable};
 
 /// Time for which a primary waits for the proof of its successor.
 const PROOF_MAX: Duration = Duration::from_secs(40);
@@ -71,7 +71,11 @@ impl Duties {
 impl Report {
     pub(super) fn to_profile(&self) -> Profile {
         self.profile.clone().unwrap_or_else(|| Profile {
-            failures: self.obstacle.iter().map(|cause| Failure::new("outage", "", cause)).collect(),
+            failures: self
+                .obstacle
+                .iter()
+                .map(|cause| Failure::new(DifferenceKind::Outage, "", cause))
+                .collect(),
             ..self.duties.to_profile()
         })
     }
@@ -127,7 +131,7 @@ impl Links {
 
     fn obstacle(&self, kind: Kind, own: &Profile) -> Option<String> {
         let primary = self.state.of(kind).primary_profile.lock().clone().unwrap_or_default();
-        let first = own.failures_beyond(&primary).find(|it| Failure::prevents_switch(&it.kind));
+        let first = own.failures_beyond(&primary).find(|it| it.kind.prevents_switch());
         first.map(|failure| failure.sentence("the secondary"))
     }
 

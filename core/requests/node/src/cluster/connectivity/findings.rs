@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 use logical::duration;
+use replication::link::DifferenceKind;
 use sys::{Condition, Fault, HaNode, NodeConnection, Severity};
 
 use crate::{Profile, facts::Facts, readiness::standbys};
@@ -93,12 +94,12 @@ pub(super) fn check_heartbeat(
     let readiness = standbys::readiness_of(facts, heartbeat);
     let essential = standbys::settings_for_older_releases(facts, &Profile::default());
     for difference in &readiness.differences {
-        let is_warning = match difference.kind.as_str() {
+        let is_warning = match difference.kind {
             // The addresses of the nodes must differ, so the node itself has no problem.
-            "issuer" => true,
+            DifferenceKind::Issuer => true,
             // Scripts change the other settings node by node, and run this test in between.
-            "setting" => !essential.contains_key(&difference.subject),
-            "seal" | "audit-stanza" | "outage" => false,
+            DifferenceKind::Setting => !essential.contains_key(&difference.subject),
+            DifferenceKind::Seal | DifferenceKind::AuditStanza | DifferenceKind::Outage => false,
             // A non-voter cannot become active, so it needs no plugins and databases.
             _ => tested.voter == Some(false),
         };

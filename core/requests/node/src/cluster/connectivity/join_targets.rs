@@ -5,9 +5,10 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
+use health_checks::{Check, Next, Scheduler, async_trait};
 use serde::Deserialize;
 use sys::{Condition, Fault, HaNode, NodeConnection, NodeRole};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use super::{findings::Findings, shared::TIMEOUT};
 use crate::{ClusterContact, cluster::known_nodes::KnownNode, facts::Facts};
@@ -32,16 +33,31 @@ struct SealStatus {
 
 /// Reports a condition while this node is active, and `retry_join` leads to another cluster.
 pub(crate) async fn watch_for_second_cluster(facts: &Facts) {
-    let mut pause = PAUSE_MIN;
-    while !facts.is_removed() {
+    Scheduler::new(SecondClusterCheck { facts, pause: PAUSE_MIN }).run().await;
+}
+
+struct SecondClusterCheck<'a> {
+    facts: &'a Facts,
+    pause: Duration,
+}
+
+#[async_trait]
+impl Check for SecondClusterCheck<'_> {
+    async fn run(&mut self) -> Next {
+        let Self { facts, pause } = *self;
+        if facts.is_removed() {
+            return Next::Stop(());
+        }
+
         let own_id = facts.state.load().active().map(|active| active.cluster.id.clone());
         let found = match &own_id {
             Some(id) => find_other_clusters(facts, id).await,
             None => Vec::new(),
         };
         facts.observed.replace("second cluster", found);
-        sleep(pause).await;
-        pause = if own_id.is_some() { PAUSE_MAX.min(pause * 2) } else { PAUSE_MIN };
+
+        self.pause = if own_id.is_some() { PAUSE_MAX.min(pause * 2) } else { PAUSE_MIN };
+        Next::After(pause)
     }
 }
 

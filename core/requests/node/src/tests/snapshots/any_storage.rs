@@ -213,7 +213,7 @@ async fn a_standby_finishes_the_restore_and_late_writes_change_nothing() {
         // The standby does not take the mixture for the data of another cluster.
         let unsealed = second.node.facts.state.load().unsealed().cloned().unwrap();
         second.node.refresh_keys(&unsealed).await.unwrap_err();
-        first.node.step_down("the test wants it");
+        first.node.facts.step_down("the test wants it");
         until(|| second.node.health_state() == HealthState::Active).await;
         assert_eq!(second.secrets().await, json!(["old", null, "old"]));
         second.write("kv/a", json!({"k": "newest"})).await;

@@ -10,6 +10,7 @@ use testkit::postgresql;
 use tokio::net::TcpListener;
 
 use crate::{
+    facts::probes::Depth,
     probes::{Outcome, Probes, Verdict},
     tests::server::Server,
 };
@@ -23,11 +24,10 @@ async fn connect(server: &Server, path: &str, address: &str, user: &str) {
     server.write(path, connection).await;
 }
 
-async fn databases(probes: &Probes, server: &Server, is_fresh: bool) -> Vec<Outcome> {
-    probes.outdate();
+async fn databases(probes: &mut Probes, server: &Server, depth: Depth) -> Vec<Outcome> {
     let (facts, archives) = (&server.node.facts, &server.node.archives);
-    let mut all = probes.run(facts, archives, &server.active().barrier, is_fresh).await.unwrap();
-    all.retain(|it| it.kind == "database");
+    let mut all = probes.run(facts, archives, &server.active().barrier, depth).await.unwrap();
+    all.retain(|it| it.kind == replication::link::DifferenceKind::Database);
     all.sort_by_key(|it| it.subject.clone());
     all
 }
@@ -43,7 +43,7 @@ async fn a_probe_meets_the_access_rules_of_postgresql_and_needs_no_password() {
     server.write("sys/mounts/db", json!({"type": "database"})).await;
     connect(&server, "db/config/admitted", &database.address(), "postgres").await;
     connect(&server, "db/config/rejected", &database.address(), "other").await;
-    let found = databases(&Probes::default(), &server, false).await;
+    let found = databases(&mut Probes::default(), &server, Depth::Scan).await;
     assert_eq!(found[0].verdict, Verdict::Works);
     assert!(matches!(&found[1].verdict, Verdict::Fails(it) if it.contains("pg_hba")), "{found:?}");
 }
@@ -60,17 +60,17 @@ async fn equal_connections_share_a_probe_and_a_hold_prevents_it() {
             drop(connection);
         }
     });
-    let (server, probes) = (Server::start().await, Probes::default());
+    let (server, mut probes) = (Server::start().await, Probes::default());
     server.write("sys/mounts/db", json!({"type": "database"})).await;
     connect(&server, "db/config/a", &address, "admin").await;
     connect(&server, "db/config/b", &address, "admin").await;
     for round in 1..=2 {
-        let found = databases(&probes, &server, true).await;
+        let found = databases(&mut probes, &server, Depth::Fresh).await;
         assert!(matches!(&found[..], [Outcome { verdict: Verdict::Fails(_), .. }]), "{found:?}");
         assert_eq!(count.load(SeqCst), round);
     }
     server.node.hold_work();
-    let found = databases(&probes, &server, true).await;
+    let found = databases(&mut probes, &server, Depth::Fresh).await;
     assert!(matches!(found[0].verdict, Verdict::NotChecked(_)), "{found:?}");
     assert_eq!(count.load(SeqCst), 2);
 }
