@@ -115,7 +115,7 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
         node: &node,
         plugins: &plugins,
         programs,
-        seals: config.clone().into(),
+        seal_config: config.clone().into(),
         renewals: Renewals::start(&config),
         started_with: &config,
         in_effect: config.clone().into(),

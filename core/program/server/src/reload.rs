@@ -1,4 +1,7 @@
 //! Reload on SIGHUP: certificates, audit devices, the log, plugins and providers.
+//!
+//! `signals.rs` calls [`Reload::run`], one reload at a time. `providers.rs` reloads the seals, the HA
+//! lock and the storage backend. A reload affects only the node that gets the signal.
 
 mod providers;
 
@@ -33,8 +36,8 @@ pub(crate) struct Reload<'s> {
     pub(crate) node: &'s Arc<Node>,
     pub(crate) plugins: &'s Arc<Runtime>,
     pub(crate) programs: external::ExternalPlugins,
-    /// Configuration whose seals and KMS plugins are in use.
-    pub(crate) seals: Mutex<Config>,
+    /// Configuration whose seals and KMS plugins are in use. A refused reload does not change it.
+    pub(crate) seal_config: Mutex<Config>,
     pub(crate) renewals: Renewals,
     /// Configuration with which the server has started.
     pub(crate) started_with: &'s Config,
@@ -42,49 +45,65 @@ pub(crate) struct Reload<'s> {
     pub(crate) in_effect: parking_lot::Mutex<Config>,
 }
 
+/// The outcome of a reload, or of a part of it.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Outcome {
+    /// Nothing was refused, although a change may need a restart.
+    Accepted,
+    /// At least one part keeps its previous state. The node reports this until the next reload.
+    Refused,
+}
+
 impl Reload<'_> {
     /// Reloads all reloadable parts of the running server. A part that fails keeps its previous
     /// state, and the log says why.
     pub(crate) async fn run(&self) {
         self.node.reopen_audit().await;
+
         let loaded = match self.generated.zip(self.options.dev.as_ref()) {
             Some((generated, dev)) => (!dev.config.is_empty()).then(|| generated.reload(dev)),
             None => Some(load_config(self.options)),
         };
-        let config = loaded.as_ref().and_then(|loaded| loaded.as_ref().ok());
-        if let Some(loaded) = config {
-            self.renewals.reload(&loaded.config).await;
+
+        // Certificates are read again even if the configuration is invalid.
+        let config = loaded.as_ref().and_then(|loaded| Some(&loaded.as_ref().ok()?.config));
+        if let Some(config) = config {
+            self.renewals.reload(config).await;
         }
-        let config = config.map(|loaded| &loaded.config);
         listeners::reload(self.servers, config, &mut self.in_effect.lock().listeners);
-        let is_applied = match loaded {
+
+        let outcome = match loaded {
             Some(Ok(loaded)) => self.apply(&loaded).await,
             Some(Err(error)) => {
                 tracing::error!(%error, "cannot reload the configuration, keeping the previous one");
-                false
+                Outcome::Refused
             }
-            None => true,
+            None => Outcome::Accepted,
         };
+
         compared::update(self.node, &self.in_effect.lock());
-        let refused = (!is_applied).then(|| Fault::RELOAD.because(REFUSED));
+        let refused = (outcome == Outcome::Refused).then(|| Fault::RELOAD.because(REFUSED));
         self.node.report("reload", Vec::from_iter(refused));
         tracing::info!("configuration reload finished");
     }
 
-    /// Returns `false` if a part was refused.
-    async fn apply(&self, LoadedConfig { config, warnings }: &LoadedConfig) -> bool {
+    /// Applies the parts of a new configuration independently of each other.
+    async fn apply(&self, LoadedConfig { config, warnings }: &LoadedConfig) -> Outcome {
         self.log.configure(self.options, &config.log);
         for warning in warnings {
             tracing::warn!("{warning}");
         }
         changes_that_need_a_restart(self.started_with, config).into_iter().for_each(needs_restart);
+
         let devices = config.audit.iter().map(setup::declared_device).collect();
         let audit = self.node.configure_audit(devices).await;
         if let Err(error) = &audit {
             let error = error.with_cause();
             tracing::error!(error, "cannot reload the audit stanzas, keeping the previous ones");
         }
-        let (programs, new) = (self.programs.clone(), config.clone());
+
+        let programs = self.programs.clone();
+        let new = config.clone();
         let programs = tokio::task::spawn_blocking(move || programs.reload(&new)).await;
         let programs = programs.unwrap_or_else(|error| Err(error.to_string()));
         if let Err(error) = &programs {
@@ -92,7 +111,9 @@ impl Reload<'_> {
         } else {
             self.in_effect.lock().programs.clone_from(&config.programs);
         }
-        self.replace_providers(config).await && audit.is_ok() && programs.is_ok()
+
+        let providers = self.replace_providers(config).await;
+        if audit.is_ok() && programs.is_ok() { providers } else { Outcome::Refused }
     }
 }
 

@@ -1,13 +1,14 @@
 //! Opens the seals of a configuration: for a check, at the start and on SIGHUP.
 //!
 //! Only an error in the configuration fails. A seal whose KMS is down opens with a later call.
+//! Only SIGHUP also requires that the changed seals work; `reload/providers.rs` has its steps.
 
 use std::sync::Arc;
 
 use config::{Config, SealStanza};
 use node::Node;
 use plugin_api::{ErrorKind, Placement, Seal, Settings};
-use plugin_host::{Catalog, Change, ProviderKind, Reload, Runtime};
+use plugin_host::{Catalog, Change, ProviderKind, Runtime, StagedProviders};
 use seal::{AutoSeal, ConfiguredSeal, HealthChecks, Reopen, SHAMIR, SealName, WrapMode};
 
 use crate::{
@@ -21,104 +22,105 @@ use crate::{
 pub async fn open(plugins: &Runtime, config: &Config) -> Result<Vec<ConfiguredSeal>> {
     names(config)?;
     let mut seals = Vec::new();
-    for stanza in &config.seals {
-        seals.push(open_one(plugins, stanza).await?);
+    for seal in &config.seals {
+        let stanza = &seal.stanza;
+        let mut provider = None;
+        if stanza.label != SHAMIR {
+            let opened = plugins.seal(&stanza.label, Settings::new(stanza.flat())).await;
+            provider = Some(opened.map_err(|error| open_error(stanza, &error))?);
+        }
+        seals.push(configured(&plugins.catalog(), seal, provider)?);
     }
     Ok(seals)
 }
 
-async fn open_one(plugins: &Runtime, seal: &SealStanza) -> Result<ConfiguredSeal> {
-    let stanza = &seal.stanza;
-    let mut provider = None;
-    if stanza.label != SHAMIR {
-        let opened = plugins.seal(&stanza.label, Settings::new(stanza.flat())).await;
-        provider = Some(opened.map_err(|error| open_error(stanza, &error))?);
-    }
-    configured(&plugins.catalog(), seal, provider)
-}
-
 /// Opens the seals of a starting server, and puts them into service.
 pub(crate) async fn start(plugins: &Arc<Runtime>, config: &Config) -> Result<Vec<ConfiguredSeal>> {
-    let mut reload = Reload::new(plugins, plugins.catalog());
-    let seals = NewSeals::open(&mut reload, config, &[]).await?;
-    reload.commit();
-    Ok(seals.watched(plugins))
+    let mut staged = StagedProviders::new(plugins, plugins.catalog());
+    let seals = NewSeals::open(&mut staged, config, &[]).await?;
+    staged.commit();
+    Ok(seals.with_health_checks(plugins))
 }
 
 /// The seals of a configuration, before the node uses them.
 pub(crate) struct NewSeals<'c> {
     stanzas: &'c [SealStanza],
+    /// One seal for each stanza, in the same order.
     all: Vec<ConfiguredSeal>,
     /// The seals that are new, or whose stanza or code has changed.
     changed: Vec<SealName>,
 }
 
 impl<'c> NewSeals<'c> {
-    /// Opens the seals whose settings or code have changed. The others keep their instances.
+    /// Opens the seals whose settings or code have changed. The others keep their instances. `used`
+    /// has the stanzas of the seals that the node uses now.
     pub(crate) async fn open(
-        reload: &mut Reload<'_>,
+        staged: &mut StagedProviders<'_>,
         config: &'c Config,
         used: &[SealStanza],
     ) -> Result<Self> {
         let mut seals = Self { stanzas: &config.seals, all: Vec::new(), changed: Vec::new() };
         for (seal, name) in config.seals.iter().zip(names(config)?) {
             let stanza = &seal.stanza;
-            let mut provider = None;
-            if stanza.label != SHAMIR {
-                let opened = reload.seal(&seal.name, &stanza.label, Settings::new(stanza.flat()));
-                let (opened, change) = opened.await.map_err(|error| open_error(stanza, &error))?;
-                provider = Some(opened);
-
-                let is_same = |old: &SealStanza| {
-                    old.name == seal.name
-                        && old.disabled == seal.disabled
-                        && old.stanza.flat() == stanza.flat()
-                };
-                if change != Change::None || !used.iter().any(is_same) {
-                    seals.changed.push(name);
-                }
+            if stanza.label == SHAMIR {
+                seals.all.push(configured(staged.catalog(), seal, None)?);
+                continue;
             }
-            seals.all.push(configured(reload.catalog(), seal, provider)?);
+
+            let opened = staged.seal(&seal.name, &stanza.label, Settings::new(stanza.flat())).await;
+            let (provider, change) = opened.map_err(|error| open_error(stanza, &error))?;
+            seals.all.push(configured(staged.catalog(), seal, Some(provider))?);
+
+            // A running instance needs the check too, if it gets another name or is enabled again.
+            let is_same = |old: &SealStanza| {
+                old.name == seal.name
+                    && old.disabled == seal.disabled
+                    && old.stanza.flat() == stanza.flat()
+            };
+            if change != Change::None || !used.iter().any(is_same) {
+                seals.changed.push(name);
+            }
         }
         Ok(seals)
     }
 
-    pub(crate) fn differ_from(&self, used: &[SealStanza]) -> bool {
-        !self.changed.is_empty() || self.stanzas != used
+    pub(crate) fn has_changed_seal(&self) -> bool {
+        !self.changed.is_empty()
     }
 
     /// Checks that each changed seal works, and unwraps the stored key if the old seal still does.
-    /// An unchanged seal may be down, so that the others can still be changed.
+    /// An unchanged or disabled seal may be down, so that the others can still be changed.
     pub(crate) async fn check(&self, catalog: &Catalog, node: &Node) -> Result {
         for (seal, SealStanza { stanza, .. }) in self.all.iter().zip(self.stanzas) {
             let name = &seal.name;
-            let is_checked = !seal.is_disabled && self.changed.contains(name);
-            let Some(provider) = seal.provider.as_ref().filter(|_| is_checked) else { continue };
-
+            let needs_check = !seal.is_disabled && self.changed.contains(name);
+            let Some(provider) = seal.provider.as_ref().filter(|_| needs_check) else { continue };
             let refusal = |problem: String| Error::at(&stanza.location, problem);
-            // The comparison comes first, because a call of the new seal may close the old one.
-            let compared = node.check_seal_replacement(name, provider).await;
-            let probed = match &compared {
+
+            // This calls the old seal. It comes first, because a call of the new one may close that.
+            let stored_key_check = node.check_seal_replacement(name, provider).await;
+
+            // The probe wraps and unwraps a random secret, so it tells an outage from another key.
+            let probe = match &stored_key_check {
                 // The probe would repeat a wrong PIN, or wait a second time.
-                Err(seal::Error::Seal(it))
-                    if it.retryable || it.kind == ErrorKind::Unauthenticated =>
+                Err(seal::Error::Seal(error))
+                    if error.retryable || error.kind == ErrorKind::Unauthenticated =>
                 {
-                    Err(seal::Error::Seal(it.clone()))
+                    Err(seal::Error::Seal(error.clone()))
                 }
                 _ => provider.probe().await,
             };
+            probe
+                .map_err(|error| refusal(format!("the seal \"{name}\" does not work: {error}")))?;
 
-            if let Err(error) = probed {
-                return Err(refusal(format!("the seal \"{name}\" does not work: {error}")));
-            }
-
-            // The running instance still has a key whose file is lost.
+            // If the file of a key is lost, the old seal still unwraps from memory, but is unhealthy.
+            // A new key is then the only repair.
             let has_lost_key = has_key_in_memory(catalog, &stanza.label)
                 && node
                     .seal_backends()
                     .iter()
                     .any(|it| it.name == name.as_str() && it.unhealthy_since.is_some());
-            if !has_lost_key && let Err(error) = compared {
+            if !has_lost_key && let Err(error) = stored_key_check {
                 return Err(refusal(format!(
                     "the changed seal cannot decrypt the root key: {error}; if its key is new, \
                      restore the settings and add that key as a second seal, and else check the KMS"
@@ -128,12 +130,12 @@ impl<'c> NewSeals<'c> {
         Ok(())
     }
 
-    /// Starts the health checks of the seals, and returns the seals for the node.
-    pub(crate) fn watched(mut self, plugins: &Arc<Runtime>) -> Vec<ConfiguredSeal> {
-        for (seal, stanza) in
-            self.all.iter_mut().zip(self.stanzas).filter(|(it, _)| !it.is_disabled)
-        {
-            let Some(provider) = &mut seal.provider else { continue };
+    /// Starts the health checks of the enabled seals, and returns all seals for the node.
+    pub(crate) fn with_health_checks(mut self, plugins: &Arc<Runtime>) -> Vec<ConfiguredSeal> {
+        for (seal, stanza) in self.all.iter_mut().zip(self.stanzas) {
+            let Some(provider) = seal.provider.as_mut().filter(|_| !stanza.disabled) else {
+                continue;
+            };
             provider.reopen_with(reopen(Arc::clone(plugins), stanza.clone()));
             if let Some(checks) = stanza.health_checks {
                 let config::HealthChecks { interval, interval_unhealthy, timeout } = checks;
@@ -144,6 +146,7 @@ impl<'c> NewSeals<'c> {
     }
 }
 
+/// Returns the callback with which a health check opens a new instance, as a restart would.
 fn reopen(plugins: Arc<Runtime>, stanza: SealStanza) -> Reopen {
     Arc::new(move || {
         let plugins = Arc::clone(&plugins);
@@ -207,6 +210,7 @@ pub fn names(config: &Config) -> Result<Vec<SealName>> {
     Ok(names)
 }
 
+/// Combines a stanza with its open provider, which is `None` for a Shamir seal.
 pub(crate) fn configured(
     catalog: &Catalog,
     seal: &SealStanza,

@@ -48,7 +48,7 @@ impl Signals {
     pub(crate) async fn wait_for_stop(mut self, reload: &Reload<'_>, check: &StartCheck) {
         let mut after = After::Start;
         loop {
-            let applied = reload.seals.lock().await.clone();
+            let applied = reload.seal_config.lock().await.clone();
             tokio::select! {
                 never = check.watch(after, applied) => match never {},
                 _ = self.hangup.recv() => tokio::select! {

@@ -58,6 +58,6 @@ pub use crate::{
     quiet::{is_quiet, quietly},
     redaction::Redaction,
     report::ReportSummary,
-    runtime::{Change, OpenedStorage, Reload, Runtime},
+    runtime::{Change, OpenedStorage, Runtime, StagedProviders},
     spec::{GrantTls, LoadedPlugin, Loader, PluginLimits, PluginSpec, SandboxGrant, TcpTls},
 };

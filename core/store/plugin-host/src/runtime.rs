@@ -19,10 +19,7 @@ use crate::{
     runtime::{
         ha_lock::ReloadableHaLock,
         metrics::ProviderMetrics,
-        seal::{
-            MeasuredSeal,
-            retrying::{Rejections, RetryingSeal},
-        },
+        seal::{MeasuredSeal, logins::Rejections, retrying::RetryingSeal},
         source::Source,
         storage::ReloadableStorage,
     },
@@ -39,7 +36,7 @@ mod source;
 mod status;
 mod storage;
 
-pub use crate::runtime::reload::{Change, Reload};
+pub use crate::runtime::reload::{Change, StagedProviders};
 
 /// Time after which a seal continues to open in the background.
 const SEAL_OPEN_WAIT: Duration = Duration::from_secs(10);
@@ -168,8 +165,9 @@ impl Runtime {
         Ok(lock)
     }
 
-    /// Opens the provider of a `seal` stanza anew, without putting it into service as a [`Reload`]
-    /// does. If its KMS is down or denies access, the seal's calls return that error.
+    /// Opens the provider of a `seal` stanza anew, without putting it into service. If its KMS is down
+    /// or denies access, the seal's calls return that error. Returns the running instance of a
+    /// provider that allows only one.
     pub async fn seal(&self, label: &str, settings: Settings) -> Result<Arc<dyn Seal>, Error> {
         let source = Source::new(&self.catalog(), ProviderKind::Seal, label, settings)?;
         match (self.open_seal(&source).await, self.running_seal(&source)) {
@@ -182,7 +180,7 @@ impl Runtime {
     }
 
     /// Reports whether [`seal`](Self::seal) would send a PIN that was rejected with other settings.
-    /// A stanza in use is judged only by its own logins.
+    /// For a stanza in use, only its own logins count.
     pub fn would_repeat_pin(&self, label: &str, settings: Settings) -> bool {
         let source = Source::new(&self.catalog(), ProviderKind::Seal, label, settings);
         source.is_ok_and(|source| {
@@ -214,6 +212,7 @@ impl Runtime {
         self.all().into_iter().find(|it| it.kind == kind && it.name == name)
     }
 
+    /// Finds a seal by its code and settings, whatever its name.
     fn running_seal(&self, source: &Source) -> Option<(Arc<OpenProvider>, Arc<MeasuredSeal>)> {
         self.all().iter().find_map(|open| match &open.contract {
             Contract::Seal(seal) if open.source() == *source => Some((open.clone(), seal.clone())),

@@ -105,12 +105,14 @@ impl Protection {
     }
 
     /// Replaces the seals in the configuration. The next [`maintain`](Self::maintain) updates the
-    /// stored seal records.
+    /// stored seal records. A seal inherits the failed proof of the old seal with its name, so a
+    /// reload alone does not make it healthy.
     pub fn configure(&self, seals: Vec<ConfiguredSeal>) {
         for (name, previous) in self.providers() {
             let same = seals.iter().filter(|seal| seal.name == name).flat_map(|it| &it.provider);
             same.for_each(|provider| provider.inherit(&previous));
         }
+
         let seals = Configuration::new(seals);
         let mut state = self.state.lock();
         if let Some(records) = &state.records {

@@ -1,10 +1,21 @@
 //! Reloads the seals, the HA lock and the storage backend, whether they are bundled or plugins.
+//!
+//! The seals change together or not at all:
+//!
+//! 1. Each seal whose settings or code have changed gets a new instance, while the node still uses
+//!    the old one ([`NewSeals::open`]).
+//! 2. Each changed seal is tested ([`NewSeals::check`]).
+//! 3. The HA lock and the storage backend are checked, and the backend is replaced.
+//! 4. The node gets the new seals ([`node::Node::configure_seals`]).
+//!
+//! These steps write no key. The active node then wraps the root key for new seals in the background,
+//! and removes the records of old ones (`node/src/lifecycle/seals.rs`).
 
 use config::{Config, ProgramStanza};
 use plugin_api::Settings;
-use plugin_host::{Catalog, Change, ProviderKind};
+use plugin_host::{Catalog, Change, ProviderKind, StagedProviders};
 
-use super::{Reload, needs_restart};
+use super::{Outcome, Reload, needs_restart};
 use crate::{
     error::{Error, Result},
     plugins,
@@ -15,9 +26,9 @@ use crate::{
 const PLUGIN_KEPT: &str = "cannot replace a plugin, keeping the previous one";
 
 impl Reload<'_> {
-    /// Replaces the providers whose settings or code have changed. Returns `false` if one is refused.
-    pub(super) async fn replace_providers(&self, config: &Config) -> bool {
-        let mut used = self.seals.lock().await;
+    /// Replaces the providers whose settings or code have changed.
+    pub(super) async fn replace_providers(&self, config: &Config) -> Outcome {
+        let mut used = self.seal_config.lock().await;
         let mut config = config.clone();
         // A change of the role needs a restart. Until then, each node keeps its seals.
         if config.witness || self.node.is_witness() {
@@ -25,45 +36,51 @@ impl Reload<'_> {
         }
 
         match self.try_replace(&config, &used).await {
-            Ok(has_backends) => {
+            Ok(backends) => {
                 *used = config;
-                has_backends
+                backends
             }
             Err(error) if used.seals == config.seals => {
                 tracing::error!(%error, "{PLUGIN_KEPT}");
-                false
+                Outcome::Refused
             }
             Err(error) => {
                 tracing::error!(%error, "cannot reload the seals, keeping the previous ones");
-                false
+                Outcome::Refused
             }
         }
     }
 
-    /// Changes nothing if it fails. Returns the result of [`replace_backends`].
-    async fn try_replace(&self, config: &Config, used: &Config) -> Result<bool> {
-        let mut reload = plugin_host::Reload::new(self.plugins, self.catalog(config, used)?);
-        let steps = async {
+    /// Replaces the seals, and returns the outcome for the HA lock and the storage backend. After an
+    /// error, all providers stay as they were.
+    async fn try_replace(&self, config: &Config, used: &Config) -> Result<Outcome> {
+        let mut staged = StagedProviders::new(self.plugins, self.catalog(config, used)?);
+        let fallible_steps = async {
             for spec in plugins::specs(config)? {
-                reload.load(spec).await.map_err(Error::of)?;
+                staged.load(spec).await.map_err(Error::of)?;
             }
-            let seals = NewSeals::open(&mut reload, config, &used.seals).await?;
-            seals.check(reload.catalog(), self.node).await?;
-            Ok::<_, Error>((seals, replace_backends(&mut reload, config).await?))
-        };
-        let prepared = steps.await;
-        let (seals, has_backends) =
-            prepared.inspect_err(|it| reload.note_refusal(&it.to_string()))?;
 
-        reload.commit();
-        if seals.differ_from(&used.seals) {
-            self.node.configure_seals(seals.watched(self.plugins));
+            let seals = NewSeals::open(&mut staged, config, &used.seals).await?;
+            seals.check(staged.catalog(), self.node).await?;
+
+            // A new storage backend takes effect at once, so no later step may fail.
+            let backends = replace_backends(&mut staged, config).await?;
+            Ok::<_, Error>((seals, backends))
+        };
+        let (seals, backends) =
+            fallible_steps.await.inspect_err(|error| staged.note_refusal(&error.to_string()))?;
+
+        staged.commit();
+
+        // The stanzas also differ if a seal was only removed, or has another priority.
+        if seals.has_changed_seal() || config.seals != used.seals {
+            self.node.configure_seals(seals.with_health_checks(self.plugins));
         }
-        Ok(has_backends)
+        Ok(backends)
     }
 
     /// Returns the catalog that a start would begin with, but with the running providers of the
-    /// unchanged KMS plugins.
+    /// unchanged KMS plugins. With new providers, their seals would count as changed.
     fn catalog(&self, config: &Config, used: &Config) -> Result<Catalog> {
         let mut catalog = plugins::catalog(&self.options.providers, config)?;
         let running = self.plugins.catalog();
@@ -82,24 +99,25 @@ impl Reload<'_> {
     }
 }
 
-/// Replaces the HA lock and the storage backend. Returns `false` if a plugin's new settings fail.
-async fn replace_backends(reload: &mut plugin_host::Reload<'_>, config: &Config) -> Result<bool> {
-    let mut has_passed = true;
+/// Stages the HA lock, and replaces the storage backend. Fails if a new plugin file does not work.
+/// New settings that do not work are only logged, so they do not keep the seals from changing.
+async fn replace_backends(staged: &mut StagedProviders<'_>, config: &Config) -> Result<Outcome> {
+    let mut outcome = Outcome::Accepted;
     for (key, kind, stanza) in [
         ("ha_storage", ProviderKind::HaLock, config.ha_storage.as_ref()),
         ("storage", ProviderKind::Storage, Some(&config.storage)),
     ] {
         let Some(stanza) = stanza else { continue };
         let settings = Settings::new(stanza.flat());
-        let change = reload.backend(kind, provider_name(&stanza.label), settings).await;
+        let change = staged.backend(kind, provider_name(&stanza.label), settings).await;
         match change.map_err(|error| open_error(stanza, &error))? {
             Change::None | Change::Replaced => (),
             Change::NeedsRestart => needs_restart(key),
             Change::Refused(error) => {
                 tracing::error!(%error, stanza = key, "{PLUGIN_KEPT}");
-                has_passed = false;
+                outcome = Outcome::Refused;
             }
         }
     }
-    Ok(has_passed)
+    Ok(outcome)
 }

@@ -1,8 +1,8 @@
 //! Replaces the providers whose code or settings have changed, stanza by stanza.
 //!
-//! The caller takes the steps of a [`Reload`] in the order of its methods. Each new instance is
-//! opened beside the old one, and gets no calls until all have passed their checks. A storage that
-//! can be opened only once cannot be checked in advance, so it is the last step that may fail.
+//! The caller takes the steps of [`StagedProviders`] in the order of its methods. A new seal or HA
+//! lock is opened beside the old one, and goes into service with the commit. A storage that can be
+//! opened only once cannot be checked in advance, so its replacement is the last step that may fail.
 
 mod ha_lock;
 mod service;
@@ -29,12 +29,15 @@ const RUNNING_CALLS_MAX: Duration = Duration::from_secs(30);
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// The providers of a new configuration, before they are in use. Only one may exist at a time.
-pub struct Reload<'r> {
+/// Dropping it without a commit keeps the old seals and HA lock.
+pub struct StagedProviders<'r> {
     runtime: &'r Runtime,
     catalog: Catalog,
+    /// All seals of the new configuration: the kept instances and the new ones.
     seals: Vec<Arc<OpenProvider>>,
-    /// The exclusive seals that make way for their replacements.
+    /// The running seals that must close before their replacements can open.
     handovers: Vec<(Arc<OpenProvider>, Arc<Handover>)>,
+    /// The running HA lock, with the source and the checked instance of its replacement.
     ha_lock: Option<(Arc<OpenProvider>, Source, Arc<dyn HaLock>)>,
     /// The running providers that this reload would replace.
     outdated: Vec<Arc<OpenProvider>>,
@@ -54,7 +57,7 @@ pub enum Change {
     Refused(String),
 }
 
-impl<'r> Reload<'r> {
+impl<'r> StagedProviders<'r> {
     /// Begins a reload that takes its providers from `catalog`.
     pub fn new(runtime: &'r Runtime, catalog: Catalog) -> Self {
         for open in runtime.all() {
@@ -96,6 +99,8 @@ impl<'r> Reload<'r> {
         settings: Settings,
     ) -> Result<(Arc<dyn Seal>, Change), Error> {
         let source = Source::new(&self.catalog, ProviderKind::Seal, label, settings)?;
+
+        // An instance cannot be kept if it closes for the replacement of an earlier stanza.
         if let Some((open, seal)) = self.runtime.running_seal(&source)
             && !self.handovers.iter().any(|(it, _)| Arc::ptr_eq(it, &open))
         {
@@ -109,6 +114,9 @@ impl<'r> Reload<'r> {
         // A health check may have tried the new credentials before the KMS knew them.
         self.runtime.rejections.allow_retry(source.clone());
         let mut opened = self.runtime.open_seal(&source).await;
+
+        // A conflict means that only one instance may be open. The old one makes way, unless an
+        // earlier stanza has kept it.
         if opened.as_ref().is_err_and(|error| error.kind == ErrorKind::Conflict)
             && let Some(old) = &old
             && let Contract::Seal(exclusive) = &old.contract
@@ -170,6 +178,7 @@ impl<'r> Reload<'r> {
             open.record_replacement(source);
         }
 
+        // This also removes the seals that have no stanza any more.
         let mut all = self.runtime.all();
         for seal in self.seals.iter().filter(|new| !all.iter().any(|it| Arc::ptr_eq(it, new))) {
             seal.log_replacement();
@@ -187,6 +196,7 @@ impl<'r> Reload<'r> {
         }
     }
 
+    /// Replaces a storage, or stages an HA lock. An error says why the old instance stays.
     async fn replace(&mut self, open: &Arc<OpenProvider>, new: &Source) -> Result<(), String> {
         let old = open.source();
         let service = Service::between(&old, new);

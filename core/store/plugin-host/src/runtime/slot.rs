@@ -3,48 +3,34 @@
 use std::{sync::Arc, time::Duration};
 
 use arc_swap::ArcSwapOption;
-use parking_lot::Mutex;
-use plugin_api::{Error, ErrorKind, Op, Result};
-use tokio::sync::{Notify, oneshot};
+use plugin_api::{Error, ErrorKind, Op, Result, Storage};
+use tokio::{
+    sync::{Notify, watch},
+    time::{error::Elapsed, timeout},
+};
 
-/// Holds the current generation of an open plugin. `T` is the contract, such as `dyn Storage`.
-pub(super) struct Slot<T: ?Sized> {
+/// Holds the current generation of an open storage.
+pub(super) struct Slot {
     /// The plugin in use. `None` while its old version is closed and the new one is not open yet.
-    current: ArcSwapOption<Generation<T>>,
+    current: ArcSwapOption<Generation>,
     filled: Notify,
-    /// Signal that completes when the last reference to the current plugin version is dropped.
-    released: Mutex<oneshot::Receiver<()>>,
 }
 
 /// One loaded version of a plugin. Each running call holds a reference.
-pub(super) struct Generation<T: ?Sized> {
-    pub(super) plugin: Arc<T>,
-    /// Sender that is dropped with this plugin version, which completes [`Slot::released`].
-    _alive: oneshot::Sender<()>,
+pub(super) struct Generation {
+    pub(super) plugin: Arc<dyn Storage>,
+    /// Sends nothing. Its channel closes when the last running call drops this generation.
+    alive: watch::Sender<()>,
 }
 
-/// A version of a plugin that has been replaced and gets no more calls.
-pub(super) struct ReplacedPlugin<T: ?Sized> {
-    pub(super) plugin: Arc<T>,
-    /// Whether all calls of the replaced plugin have ended.
-    pub(super) is_idle: bool,
-}
-
-// === impl Slot ===
-
-impl<T: ?Sized> Slot<T> {
-    pub(super) fn new(plugin: Arc<T>) -> Self {
-        let (generation, released) = Generation::new(plugin);
-        Self {
-            current: ArcSwapOption::new(Some(generation)),
-            filled: Notify::new(),
-            released: Mutex::new(released),
-        }
+impl Slot {
+    pub(super) fn new(plugin: Arc<dyn Storage>) -> Self {
+        Self { current: ArcSwapOption::new(Some(Generation::new(plugin))), filled: Notify::new() }
     }
 
     /// Returns the current version of the plugin for a new call. If no version is in service, waits
     /// for one until the call's deadline.
-    pub(super) async fn current(&self, op: Op) -> Result<Arc<Generation<T>>> {
+    pub(super) async fn current(&self, op: Op) -> Result<Arc<Generation>> {
         if let Some(generation) = self.current.load_full() {
             return Ok(generation);
         }
@@ -57,68 +43,42 @@ impl<T: ?Sized> Slot<T> {
                 filled.await;
             }
         };
-        tokio::time::timeout(op.remaining(), waiting).await.map_err(|_elapsed| {
+        timeout(op.remaining(), waiting).await.map_err(|_elapsed| {
             Error::new(ErrorKind::Unavailable, "the plugin is being replaced by a new version")
         })
     }
 
     /// Returns the plugin in use, or `None` if none is open. The returned reference does not count
     /// as a running call.
-    pub(super) fn plugin(&self) -> Option<Arc<T>> {
+    pub(super) fn plugin(&self) -> Option<Arc<dyn Storage>> {
         self.current.load_full().map(|generation| Arc::clone(&generation.plugin))
     }
 
-    /// Sends new calls to another plugin. Returns the old one once its calls have ended, or after
-    /// `time_max`.
-    pub(super) async fn replace(
-        &self,
-        plugin: Arc<T>,
-        time_max: Duration,
-    ) -> Option<ReplacedPlugin<T>> {
-        let (generation, released) = Generation::new(plugin);
-        let released = std::mem::replace(&mut *self.released.lock(), released);
-        let old = self.current.swap(Some(generation));
+    /// Sends new calls to another plugin. Returns the old generation, whose calls may still run.
+    pub(super) fn replace(&self, plugin: Arc<dyn Storage>) -> Option<Arc<Generation>> {
+        let old = self.current.swap(Some(Generation::new(plugin)));
         self.filled.notify_waiters();
-        Some(wait_for_calls(old?, released, time_max).await)
+        old
     }
 
-    /// Takes the plugin out of service and returns it once its calls have ended. New calls wait. If
-    /// the running calls do not end within `time_max`, the plugin stays and the result is `None`.
-    pub(super) async fn take(&self, time_max: Duration) -> Option<Arc<T>> {
-        let old = self.current.swap(None)?;
-        let (_sender, unused) = oneshot::channel();
-        let released = std::mem::replace(&mut *self.released.lock(), unused);
-        let ReplacedPlugin { plugin, is_idle } = wait_for_calls(old, released, time_max).await;
-        if is_idle {
-            return Some(plugin);
-        }
-        self.fill(plugin);
-        None
-    }
-
-    /// Puts a plugin into the empty slot: the new version, or the old one after a failed reload.
-    pub(super) fn fill(&self, plugin: Arc<T>) {
-        let (generation, released) = Generation::new(plugin);
-        *self.released.lock() = released;
-        self.current.store(Some(generation));
-        self.filled.notify_waiters();
+    /// Takes the plugin out of service once its calls have ended. New calls wait. If the running
+    /// calls do not end within `time_max`, the plugin stays.
+    pub(super) async fn empty(&self, time_max: Duration) -> Result<(), Elapsed> {
+        let Some(old) = self.current.swap(None) else { return Ok(()) };
+        let plugin = Arc::clone(&old.plugin);
+        old.wait_for_calls(time_max).await.inspect_err(|_| drop(self.replace(plugin)))
     }
 }
 
-impl<T: ?Sized> Generation<T> {
-    fn new(plugin: Arc<T>) -> (Arc<Self>, oneshot::Receiver<()>) {
-        let (alive, released) = oneshot::channel();
-        (Arc::new(Self { plugin, _alive: alive }), released)
+impl Generation {
+    fn new(plugin: Arc<dyn Storage>) -> Arc<Self> {
+        Arc::new(Self { plugin, alive: watch::Sender::new(()) })
     }
-}
 
-async fn wait_for_calls<T: ?Sized>(
-    generation: Arc<Generation<T>>,
-    released: oneshot::Receiver<()>,
-    time_max: Duration,
-) -> ReplacedPlugin<T> {
-    let plugin = Arc::clone(&generation.plugin);
-    drop(generation);
-    let is_idle = tokio::time::timeout(time_max, released).await.is_ok();
-    ReplacedPlugin { plugin, is_idle }
+    /// Waits for the running calls of a generation that has left its slot.
+    pub(super) async fn wait_for_calls(self: Arc<Self>, time_max: Duration) -> Result<(), Elapsed> {
+        let mut alive = self.alive.subscribe();
+        drop(self);
+        timeout(time_max, alive.changed()).await.map(drop)
+    }
 }

@@ -5,8 +5,8 @@ use std::{sync::Arc, time::Duration};
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use plugin_api::{
-    Capabilities, Changes, Check, ClusteredStorage, Entry, HaLock, Op, Page, Result, Storage,
-    Version, Write,
+    Capabilities, Changes, Check, ClusteredStorage, Entry, Op, Page, Result, Storage, Version,
+    Write,
 };
 
 use crate::runtime::{
@@ -19,7 +19,7 @@ use crate::runtime::{
 
 /// Forwards the calls of a storage to the current generation of its plugin.
 pub(super) struct ReloadableStorage {
-    pub(super) slot: Slot<dyn Storage>,
+    pub(super) slot: Slot,
     /// The HA lock of the storage's plugin, if the stanza enabled the lock when the server started.
     pub(super) ha_lock: Option<Arc<ReloadableHaLock>>,
     /// Capabilities of the storage. A reloaded plugin must have the same ones.
@@ -65,13 +65,6 @@ impl ReloadableStorage {
             apply: metrics.operation("apply", Access::Writes),
             changes: metrics.operation("changes", Access::Reads),
             health: metrics.operation("health", Access::Reads),
-        }
-    }
-
-    /// Uses the HA lock of a new version of the plugin.
-    pub(super) fn replace_ha_lock(&self, lock: Option<Arc<dyn HaLock>>) {
-        if let Some(current) = &self.ha_lock {
-            current.replace(lock);
         }
     }
 }

@@ -9,7 +9,7 @@ use std::{
 };
 
 use plugin_api::{Bytes, Entry, Settings, Storage};
-use plugin_host::{Catalog, Change, PluginSpec, ProviderKind, Reload, Runtime};
+use plugin_host::{Catalog, Change, PluginSpec, ProviderKind, Runtime, StagedProviders};
 use testkit::native::storage_file;
 
 use crate::fixtures::{everything, op, settings, spec};
@@ -36,7 +36,7 @@ pub(crate) async fn reload(
     spec: PluginSpec,
     settings: Settings,
 ) -> Result<Change, String> {
-    let mut reload = Reload::new(runtime, Catalog::default());
+    let mut reload = StagedProviders::new(runtime, Catalog::default());
     let change = match reload.load(spec.clone()).await {
         Ok(()) => reload.backend(spec.kind, &spec.name, settings).await,
         Err(error) => Err(error),
@@ -188,7 +188,7 @@ async fn each_seal_stanza_has_its_own_instance() {
     for (spec, service, generations) in
         [(&first, "b", [1, 1]), (&first, "c", [1, 2]), (&next, "c", [2, 3]), (&next, "c", [2, 3])]
     {
-        let mut reload = Reload::new(&runtime, Catalog::default());
+        let mut reload = StagedProviders::new(&runtime, Catalog::default());
         reload.load(spec.clone()).await.unwrap();
         reload.seal("a", "tested", settings(&[])).await.unwrap();
         reload.seal("b", "tested", settings(&[("service", service)])).await.unwrap();
@@ -234,7 +234,7 @@ async fn the_lock_of_a_storage_plugin_serves_ha_storage_and_keeps_its_service() 
     let _lock = runtime.ha_lock("tested", settings(&[("service", "locks")])).await.unwrap();
     let with = |service| settings(&[("service", service), ("ha_enabled", "true")]);
 
-    let mut reload = Reload::new(&runtime, runtime.catalog());
+    let mut reload = StagedProviders::new(&runtime, runtime.catalog());
     let change = reload.backend(ProviderKind::HaLock, "tested", with("other locks")).await;
     assert!(
         matches!(change, Ok(Change::Refused(why)) if why.contains("does not see the HA locks"))

@@ -101,7 +101,7 @@ fn digests() {
 pub(crate) async fn loads_again(runtime: &Runtime, spec: &PluginSpec) -> bool {
     let provider = || runtime.catalog().loaded().first().unwrap().1.provider.clone();
     let before = provider();
-    let mut reload = plugin_host::Reload::new(runtime, Catalog::default());
+    let mut reload = plugin_host::StagedProviders::new(runtime, Catalog::default());
     reload.load(spec.clone()).await.unwrap();
     reload.commit();
     !Arc::ptr_eq(&before, &provider())

@@ -3,7 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use plugin_api::{Bytes, Settings};
-use plugin_host::{Change, PluginSpec, ProviderKind, Reload, Runtime};
+use plugin_host::{Change, PluginSpec, ProviderKind, Runtime, StagedProviders};
 use serde_json::{Value, json};
 
 use crate::fixtures::{component, op, runtime, settings, spec};
@@ -20,7 +20,7 @@ fn new_version(first: &PluginSpec, folder: &Path) -> PluginSpec {
 }
 
 async fn reload(runtime: &Runtime, spec: PluginSpec, settings: Settings) -> Result<Change, String> {
-    let mut reload = Reload::new(runtime, runtime.catalog());
+    let mut reload = StagedProviders::new(runtime, runtime.catalog());
     reload.load(spec).await.unwrap();
     reload.backend(ProviderKind::Storage, "tested", settings).await.map_err(|it| it.to_string())
 }

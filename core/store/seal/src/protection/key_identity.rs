@@ -42,6 +42,8 @@ impl Protection {
     pub async fn check_replacement(&self, name: &SealName, new: &AutoSeal) -> Result<()> {
         let seals = self.configuration();
         let Some(records) = self.records() else { return Ok(()) };
+
+        // A seal with a new name or type replaces nothing. It gets a record of its own.
         let old = seals.enabled().find(|it| it.name == *name && it.kind() == new.kind());
         let old = old.and_then(|it| it.provider.as_ref().zip(seals.record(&records, it)));
         let Some((old, record)) = old else { return Ok(()) };

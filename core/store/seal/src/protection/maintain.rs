@@ -67,6 +67,7 @@ impl Protection {
         seals.note_records(&draft.records);
         draft.repair(&root_key)?;
         draft.confirm_verifier(&seals).await;
+
         // The key holders have chosen the new seal, and no rewrap could finish their migration.
         if entered.is_some() && self.is_migrating() {
             draft.on_retired = OnRetired::Reinstate;
@@ -75,6 +76,8 @@ impl Protection {
         if let Some(key) = entered {
             draft.begin_migration(&seals, key, &root_key).await?;
         }
+
+        // No commit both adds and removes a seal, so the new record is stored before the old one goes.
         let has_new_seal = draft.records.others.len() > draft.before.others.len();
         // A configuration with a retired key is outdated, and may lack the seal that other nodes need.
         let is_outdated = failures
@@ -91,12 +94,11 @@ impl Protection {
                 draft = reduced;
             }
         }
+
         let has_removal = removed_seal(&draft.before, &draft.records).is_some();
-        let next = match update_retirement(transaction, &root_key, has_removal).await? {
-            _ if has_new_seal => NextStep::Repeat,
-            true => NextStep::NewRootKey,
-            false => NextStep::Wait,
-        };
+        let after_removal = update_retirement(transaction, &root_key, has_removal).await?;
+        let next = if has_new_seal { NextStep::Repeat } else { after_removal };
+
         let shared_keys = seals_with_shared_key(&seals, &draft.records).await;
         draft.save(self, None)?;
         Ok(MaintenanceOutcome { failures, shared_keys, next })
@@ -119,22 +121,24 @@ fn removed_seal(before: &Records, after: &Records) -> Option<SealName> {
 }
 
 /// Updates [`RETIRED_ROOT_KEY`], the marker of a root key that a removed seal has protected.
-/// Returns whether the root key must be replaced.
+/// Returns [`NextStep::NewRootKey`] while that key is in use.
 async fn update_retirement(
     transaction: &Transaction,
     root_key: &RootKey,
     has_removal: bool,
-) -> Result<bool> {
+) -> Result<NextStep> {
     let tag = Hmac::new(root_key.expose()).sign_hex(RETIRED_ROOT_KEY.as_bytes());
     if has_removal {
         transaction.put(RETIRED_ROOT_KEY, tag);
-        return Ok(true);
+        return Ok(NextStep::NewRootKey);
     }
-    let Some(retired) = transaction.get(RETIRED_ROOT_KEY).await? else { return Ok(false) };
-    if retired != tag {
-        transaction.delete(RETIRED_ROOT_KEY);
+
+    match transaction.get(RETIRED_ROOT_KEY).await? {
+        Some(retired) if retired == tag => return Ok(NextStep::NewRootKey),
+        Some(_) => transaction.delete(RETIRED_ROOT_KEY),
+        None => {}
     }
-    Ok(retired == tag)
+    Ok(NextStep::Wait)
 }
 
 impl Draft<'_> {

@@ -86,9 +86,14 @@ impl<'r> StorageReload<'r> {
     async fn replace(&self, (new, ha_lock): StorageAndLock) {
         let left_over = self.storage.probe.lock().take().map(Probe);
         remove(left_over.as_ref(), new.as_ref()).await;
-        self.storage.replace_ha_lock(ha_lock);
-        if let Some(old) = self.storage.slot.replace(new, RUNNING_CALLS_MAX).await {
-            if !old.is_idle {
+
+        if let Some(current) = &self.storage.ha_lock {
+            current.replace(ha_lock);
+        }
+
+        if let Some(generation) = self.storage.slot.replace(new) {
+            let old = Arc::clone(&generation.plugin);
+            if generation.wait_for_calls(RUNNING_CALLS_MAX).await.is_err() {
                 let plugin = &self.provider.name;
                 tracing::warn!(
                     plugin,
@@ -96,7 +101,7 @@ impl<'r> StorageReload<'r> {
                      {RUNNING_CALLS_MAX:?}; the requests that wait for these calls may fail"
                 );
             }
-            close(old.plugin.as_ref()).await;
+            close(old.as_ref()).await;
         }
     }
 
@@ -132,7 +137,7 @@ impl<'r> StorageReload<'r> {
         let slot = &self.storage.slot;
         let old = slot.plugin().ok_or("another process uses the data")?;
         let probe = self.probe_of_old(old.as_ref()).await?;
-        if slot.take(RUNNING_CALLS_MAX).await.is_none() {
+        if slot.empty(RUNNING_CALLS_MAX).await.is_err() {
             remove(probe.as_ref(), old.as_ref()).await;
             return Err("calls of the old version do not end, so it cannot be closed".to_owned());
         }
@@ -142,7 +147,7 @@ impl<'r> StorageReload<'r> {
             && old.health(op()).await.is_ok()
         {
             remove(probe.as_ref(), old.as_ref()).await;
-            slot.fill(old);
+            slot.replace(old);
             return Err(format!("the old version cannot be closed: {error}"));
         }
         Ok(probe)

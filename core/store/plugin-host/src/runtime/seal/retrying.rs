@@ -1,33 +1,27 @@
 //! Opens a seal. After a failure, each call tries again, but never with rejected credentials.
 
 use std::{
-    path::Path,
     sync::{
         Arc, Weak,
         atomic::{AtomicBool, Ordering},
     },
-    time::{Duration, SystemTime},
+    time::Duration,
 };
 
 use async_trait::async_trait;
-use parking_lot::Mutex;
 use plugin_api::{Blob, Error, ErrorKind, Op, Result, Seal, SealStatus, Secret};
 use tokio::{
-    sync::{OnceCell, OwnedMutexGuard},
+    sync::{Mutex, OnceCell, OwnedMutexGuard},
     task::JoinHandle,
     time::{sleep, timeout},
 };
 
-use crate::{
-    SandboxGrant,
-    runtime::{is_denial, source::Source},
-};
+use super::logins::{Login, Rejections};
+use crate::runtime::{is_denial, source::Source};
 
 #[cfg(test)]
 mod tests;
 
-/// Maximum number of rejected logins that the server remembers.
-const REJECTIONS_MAX: usize = 32;
 /// Number of further attempts after a conflict. A dropped instance closes in the background.
 const CONFLICT_RETRIES: u32 = 50;
 const CONFLICT_PAUSE: Duration = Duration::from_millis(100);
@@ -36,14 +30,16 @@ const CONFLICT_PAUSE: Duration = Duration::from_millis(100);
 pub(crate) struct RetryingSeal {
     source: Source,
     rejections: Arc<Rejections>,
-    state: Arc<tokio::sync::Mutex<State>>,
+    state: Arc<Mutex<State>>,
+    /// Set if this seal replaces an exclusive one. It lives only as long as that reload.
     handover: Weak<Handover>,
 }
 
 /// Keeps an exclusive seal closed from the first call of its successor until this value is dropped.
-/// Calls of the old seal wait meanwhile.
+/// Calls of the old seal wait meanwhile. After a refused reload, its next call opens it again.
 pub(crate) struct Handover {
-    old: Arc<tokio::sync::Mutex<State>>,
+    old: Arc<Mutex<State>>,
+    /// The lock of `old`, which keeps it closed.
     closed: OnceCell<OwnedMutexGuard<State>>,
 }
 
@@ -58,27 +54,6 @@ struct Instance {
     login: Login,
     seal: Arc<dyn Seal>,
     is_rejected: AtomicBool,
-}
-
-/// Identifies the credentials with which a seal was opened.
-#[derive(Clone, PartialEq)]
-struct Login {
-    source: Source,
-    /// The value of a plugin's setting such as `pin` or `user_pin_file`, for each that it has.
-    pins: Vec<String>,
-    /// Modification times of the files that the PINs name, or without a PIN, that any setting names.
-    files: Vec<SystemTime>,
-}
-
-type OpenResult = Result<Arc<dyn Seal>>;
-
-/// The rejected logins, each with the result of its `open`. That result stands in for further
-/// attempts: a new instance would try the PIN again, and an HSM locks itself after a few wrong PINs.
-#[derive(Default)]
-pub(crate) struct Rejections {
-    logins: Mutex<Vec<(Login, OpenResult)>>,
-    /// The logins that have had their second attempt.
-    retried: Mutex<Vec<Login>>,
 }
 
 impl RetryingSeal {
@@ -106,6 +81,7 @@ impl RetryingSeal {
         (Self { source, rejections, state, handover: Arc::downgrade(&handover) }, handover)
     }
 
+    /// Returns the open instance, and opens one if necessary.
     async fn instance(&self, op: Op) -> Result<Arc<Instance>> {
         let opening = async {
             if let Some(handover) = self.handover.upgrade() {
@@ -127,6 +103,7 @@ impl RetryingSeal {
                     State::Opening(attempt) => {
                         let panicked = |_| Error::new(ErrorKind::Panicked, "the seal has panicked");
                         let opened = attempt.await.map_err(panicked);
+                        // If the attempt has failed, the next call starts another one.
                         *state = State::Closed;
                         *state = State::Open(Arc::new(opened??));
                     }
@@ -142,7 +119,7 @@ impl RetryingSeal {
     }
 
     /// Records whether the KMS has accepted the credentials of a call.
-    fn note<T>(&self, instance: &Instance, result: Result<T>) -> Result<T> {
+    fn note_login<T>(&self, instance: &Instance, result: Result<T>) -> Result<T> {
         match &result {
             Ok(_) => self.rejections.accept(&instance.seal),
             Err(error) if is_rejection(error) => {
@@ -174,6 +151,7 @@ async fn reopen(source: Source, rejections: Arc<Rejections>) -> Result<Instance>
     attempt(source, rejections).await
 }
 
+/// Opens a seal, or returns the earlier result if its credentials were rejected.
 async fn attempt(source: Source, rejections: Arc<Rejections>) -> Result<Instance> {
     let login = Login::new(source);
     if let Some(earlier) = rejections.find(&login) {
@@ -192,111 +170,22 @@ fn is_rejection(error: &Error) -> bool {
     error.kind == ErrorKind::Unauthenticated && !error.retryable
 }
 
-/// Reports whether a setting is a PIN. A pinned certificate is none, but a smart card has one.
-fn is_pin(name: &str) -> bool {
-    let has = |word: &str| name.split('_').any(|it| it == word);
-    let is_pinning =
-        ["tls", "cert", "sha256"].into_iter().any(has) && !has("key") && !has("client");
-    has("pin") && !is_pinning
-}
-
-impl Login {
-    fn new(source: Source) -> Self {
-        let settings = source.settings.clone().into_values();
-        let pins = settings.iter().filter(|(name, _)| source.plugin.is_some() && is_pin(name));
-        let pins: Vec<_> = pins.map(|(_, value)| value.clone()).collect();
-
-        let mut paths = Vec::new();
-        for value in settings.values().filter(|it| pins.is_empty() || pins.contains(it)) {
-            let path = value.trim_start_matches("file://");
-            paths.push(Path::new(path).to_owned());
-            for grant in source.plugin.iter().flat_map(|(spec, _)| &spec.grants) {
-                if let SandboxGrant::Dir { name, path: folder, .. } = grant {
-                    let inside = Path::new(path.trim_start_matches('/'))
-                        .strip_prefix(name.trim_start_matches('/'));
-                    paths.extend(inside.map(|inside| folder.join(inside)));
-                }
-            }
-        }
-
-        let files = paths.iter().flat_map(std::fs::metadata).filter(|it| it.is_file());
-        let files = files.flat_map(|it| it.modified()).collect();
-        Self { source, pins, files }
-    }
-}
-
-impl Rejections {
-    pub(in crate::runtime) fn would_repeat_pin(&self, source: Source) -> bool {
-        let new = Login::new(source);
-        !new.pins.is_empty()
-            && self.find(&new).is_none()
-            && self
-                .logins
-                .lock()
-                .iter()
-                .any(|(old, _)| old.pins == new.pins && old.files == new.files)
-    }
-
-    /// Gives a rejected login a second attempt. It gets no third, because log rotation sends SIGHUP.
-    pub(in crate::runtime) fn allow_retry(&self, source: Source) {
-        let login = Login::new(source);
-        let mut retried = self.retried.lock();
-        if retried.contains(&login) || self.find(&login).is_none() {
-            return;
-        }
-
-        self.logins.lock().retain(|(known, _)| *known != login);
-        retried.insert(0, login);
-        retried.truncate(REJECTIONS_MAX);
-    }
-
-    fn find(&self, login: &Login) -> Option<OpenResult> {
-        self.logins
-            .lock()
-            .iter()
-            .find(|(known, _)| known == login)
-            .map(|(_, opened)| opened.clone())
-    }
-
-    fn add(&self, login: &Login, opened: OpenResult) {
-        let mut all = self.logins.lock();
-        all.retain(|(known, _)| known != login);
-        all.insert(0, (login.clone(), opened));
-        all.truncate(REJECTIONS_MAX);
-    }
-
-    /// Drops the rejected instances of a provider. Their logins stay rejected.
-    fn close(&self, label: &str) {
-        let message = "the credentials were rejected; change the stanza, or a file that it names";
-        for (_, opened) in self.logins.lock().iter_mut().filter(|(it, _)| it.source.label == label)
-        {
-            *opened = Err(Error::new(ErrorKind::Unauthenticated, message));
-        }
-    }
-
-    fn accept(&self, seal: &Arc<dyn Seal>) {
-        self.logins
-            .lock()
-            .retain(|(_, opened)| !opened.as_ref().is_ok_and(|it| Arc::ptr_eq(it, seal)));
-    }
-}
-
 #[async_trait]
 impl Seal for RetryingSeal {
     async fn status(&self, op: Op) -> Result<SealStatus> {
         let instance = self.instance(op).await?;
         // A status can succeed without a login.
-        instance.seal.status(op).await.or_else(|error| self.note(&instance, Err(error)))
+        instance.seal.status(op).await.or_else(|error| self.note_login(&instance, Err(error)))
     }
 
     async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, aad: &[u8]) -> Result<Blob> {
         let instance = self.instance(op).await?;
-        self.note(&instance, instance.seal.wrap(op, plaintext, aad).await)
+        self.note_login(&instance, instance.seal.wrap(op, plaintext, aad).await)
     }
 
     async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
         let instance = self.instance(op).await?;
-        self.note(&instance, instance.seal.unwrap(op, blob, aad).await)
+        self.note_login(&instance, instance.seal.unwrap(op, blob, aad).await)
     }
 
     async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {

@@ -1,11 +1,12 @@
 //! Tests of how often a seal is opened.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
+use parking_lot::Mutex;
 use plugin_api::{Opened, Provider, Settings};
 
 use super::*;
-use crate::{Catalog, ProviderKind, Reload, Runtime};
+use crate::{Catalog, ProviderKind, Runtime, StagedProviders, runtime::seal::logins::is_pin};
 
 /// A provider whose instances reject each unwrap.
 #[derive(Default)]
@@ -91,7 +92,7 @@ async fn a_rejected_pin_gets_no_new_instance_until_its_file_changes() {
 #[tokio::test]
 async fn a_check_gets_the_running_instance_of_an_exclusive_seal() {
     let (runtime, hsm) = runtime(None);
-    let mut start = Reload::new(&runtime, runtime.catalog());
+    let mut start = StagedProviders::new(&runtime, runtime.catalog());
     let (running, _) = start.seal("a", "hsm", Settings::default()).await.unwrap();
     start.commit();
 
@@ -111,7 +112,7 @@ async fn reloads_retry_a_rejected_login_only_once() {
     runtime.seal("hsm", Settings::default()).await.unwrap();
 
     for _ in 0..3 {
-        let mut refused = Reload::new(&runtime, runtime.catalog());
+        let mut refused = StagedProviders::new(&runtime, runtime.catalog());
         refused.seal("a", "hsm", Settings::default()).await.unwrap();
         assert_eq!(*hsm.opens.lock(), 2);
     }
