@@ -52,6 +52,13 @@ jobs:
           tests/run tools format go_lints
           PATH="$PWD/target/tools/bin:$PATH" go clean -cache -modcache
           rm -rf ~/.cache ~/.npm
+      # The cache has the compiled dependencies of the workspace and of the plugins that tests build.
+      - if: matrix.part != 'builds'
+        uses: Swatinem/rust-cache@v2
+        with:
+          # The script holds options of the build.
+          key: ${{ hashFiles('tests/run') }}
+          save-if: ${{ matrix.part == 'usual' && github.ref == 'refs/heads/main' }}
       - if: matrix.part == 'usual'
         run: tests/run build lints units ui hvac replay compare
       - if: matrix.part == 'slow'

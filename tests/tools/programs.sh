@@ -326,19 +326,22 @@ release_programs() {
   local commit
   # The feature `import` includes all secrets engines and auth methods. The others are for the examples.
   for commit in "${RELEASES[@]}"; do release "$commit" import,awskms,azurekeyvault,gcpckms,transit,kubernetes; done
+  rm -rf "$TARGET/releases"
 }
 
 # Builds the server of an earlier release, for the tests of upgrades. $2 names further features.
 release() {
-  local program="$TOOLS/strongroom-$1" folder
+  local program="$TOOLS/strongroom-$1" folder shared
   [[ ! -x $program || $(cat "$program.features" 2>/dev/null) != "${2:-}" ]] || return 0
   git cat-file -e "$1" 2>/dev/null || { stand_in "$program" "needs the commit $1: git fetch --unshallow" && return; }
   folder=$(mktemp -d)
-  git archive "$1" | tar -x -C "$folder"
+  shared=$(realpath -m "$TARGET/releases")
+  # With the times of the commit, cargo would take the crates of the release that it has built last for fresh.
+  git archive "$1" | tar -x --touch -C "$folder"
   # Each login with a password runs the crate blowfish.
-  (cd "$folder" && CARGO_TARGET_DIR=target cargo build --quiet --locked --profile trial \
+  (cd "$folder" && CARGO_TARGET_DIR="$shared" cargo build --quiet --locked --profile trial \
     --config profile.trial.package.blowfish.opt-level=2 --no-default-features --features "raft,etcd,postgresql${2:+,$2}")
-  cp "$folder/target/trial/strongroom" "$program"
+  cp "$shared/trial/strongroom" "$program"
   echo "${2:-}" >"$program.features"
   rm -rf "$folder"
 }

@@ -1,0 +1,124 @@
+// Runs a command, and fails if the command leaves a process behind. Usage: reaper COMMAND [ARGUMENT...]
+//
+// As a subreaper, this program becomes the parent of each orphan among its descendants, whatever its session or
+// environment. It signals only its own children, whose IDs cannot be reused before it has reaped them.
+
+#define _GNU_SOURCE
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum {
+    PAUSE_MICROSECONDS = 10000,
+    // Orphans get 15 s to end by themselves. For example, gpg-agent ends after its directory is deleted.
+    PAUSES_MAX = 1500,
+    CANNOT_RUN = 127,
+};
+
+static sigset_t signals;
+static bool is_interrupted;
+
+// Waits for the command, and returns its exit code as a shell does.
+static int wait_for(pid_t command) {
+    for (;;) {
+        siginfo_t info;
+        int number = sigwaitinfo(&signals, &info);
+        if (number > 0 && number != SIGCHLD) {
+            is_interrupted = true;
+            // A signal from the terminal has reached the command already.
+            if (info.si_code == SI_USER) kill(command, number);
+        }
+
+        int status;
+        for (pid_t ended; (ended = waitpid(-1, &status, WNOHANG)) > 0;) {
+            if (ended == command) return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+        }
+    }
+}
+
+// Returns the start of a file in /proc/PID as one line. The next call overwrites the text.
+static const char *describe(pid_t process, const char *name) {
+    static char text[512];
+    snprintf(text, sizeof text, "/proc/%d/%s", process, name);
+    FILE *file = fopen(text, "r");
+    if (!file) return "";
+    size_t length = fread(text, 1, sizeof text - 1, file);
+    fclose(file);
+
+    for (size_t i = 0; i < length; i++) {
+        if (text[i] == '\0' || text[i] == '\n') text[i] = ' ';
+    }
+    text[length ? length - 1 : 0] = '\0';
+    return text;
+}
+
+// Reaps the children that have ended. Returns the ID of a remaining one, or 0.
+static pid_t find_orphan(void) {
+    while (waitpid(-1, NULL, WNOHANG) > 0) continue;
+
+    FILE *children = fopen("/proc/thread-self/children", "r");
+    if (!children) {
+        perror("reaper: cannot list the remaining processes");
+        return 0;
+    }
+
+    pid_t orphan = 0;
+    for (pid_t child; !orphan && fscanf(children, "%d", &child) == 1;) {
+        // A build may start the server of the user's compiler cache, which is meant to stay.
+        if (strcmp(describe(child, "comm"), "sccache") != 0) orphan = child;
+    }
+    fclose(children);
+    return orphan;
+}
+
+// Names and kills all orphans. The children of a killed process become orphans in turn.
+static void kill_orphans(void) {
+    for (pid_t orphan; (orphan = find_orphan());) {
+        fprintf(stderr, "error: process %d was left behind: %s\n", orphan, describe(orphan, "cmdline"));
+        if (kill(orphan, SIGKILL) != 0) {
+            perror("reaper: cannot kill the process");
+            return;
+        }
+        waitpid(orphan, NULL, 0);
+    }
+}
+
+int main(int count, char **arguments) {
+    if (count < 2) {
+        fputs("usage: reaper COMMAND [ARGUMENT...]\n", stderr);
+        return CANNOT_RUN;
+    }
+
+    sigset_t original;
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGCHLD);
+    sigaddset(&signals, SIGHUP);
+    sigaddset(&signals, SIGINT);
+    sigaddset(&signals, SIGQUIT);
+    sigaddset(&signals, SIGTERM);
+    sigprocmask(SIG_BLOCK, &signals, &original);
+
+    pid_t command = prctl(PR_SET_CHILD_SUBREAPER, 1L) == 0 ? fork() : -1;
+    if (command == 0) {
+        sigprocmask(SIG_SETMASK, &original, NULL);
+        execvp(arguments[1], &arguments[1]);
+    }
+    if (command <= 0) {
+        perror(arguments[1]);
+        return CANNOT_RUN;
+    }
+
+    int code = wait_for(command);
+
+    // An interrupted command had no chance to clean up, so its orphans do not change its result.
+    if (code == 0 && !is_interrupted) {
+        for (int i = 0; i < PAUSES_MAX && find_orphan(); i++) usleep(PAUSE_MICROSECONDS);
+        if (find_orphan()) code = 1;
+    }
+    kill_orphans();
+    return code;
+}
