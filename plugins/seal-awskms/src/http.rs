@@ -12,7 +12,7 @@ use aws_smithy_runtime_api::{
 use aws_smithy_types::body::SdkBody;
 use cloud::aws::SdkSender;
 use outbound::{Pause, Proxies};
-use plugin_api::{EnvironmentLookup, Error, ErrorKind, Result};
+use plugin_api::{EnvironmentLookup, Error, Result};
 use tls::{Identity, Trust};
 
 use crate::{config::Config, environment::variables};
@@ -81,7 +81,7 @@ fn identity(environment: &EnvironmentLookup) -> Result<Option<Identity>> {
     let [certificate_variable, key_variable] = IDENTITY_VARIABLES;
     let invalid = move |problem: &dyn std::fmt::Display| {
         let message = format!("the variables {certificate_variable} and {key_variable}: {problem}");
-        Error::new(ErrorKind::ConfigInvalid, message)
+        Error::config(message)
     };
     match IDENTITY_VARIABLES.map(|name| environment(name).filter(|path| !path.is_empty())) {
         [Some(certificate), Some(key)] => {

@@ -1,7 +1,7 @@
 //! The addresses of the Azure clouds.
 
 use cloud::azure::Endpoints;
-use plugin_api::{Error, ErrorKind, Result};
+use plugin_api::{Error, Result};
 use serde_json::Value;
 
 /// The login URL and Key Vault domain of an Azure cloud.
@@ -63,5 +63,5 @@ impl Cloud {
 }
 
 fn invalid(problem: impl std::fmt::Display) -> Error {
-    Error::new(ErrorKind::ConfigInvalid, format!("the setting \"environment\" {problem}"))
+    Error::config(format!("the setting \"environment\" {problem}"))
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use azure_core::credentials::TokenCredential;
 use azure_security_keyvault_keys::{KeyClient, KeyClientOptions};
-use plugin_api::{Error, ErrorKind, Result};
+use plugin_api::{Error, Result};
 
 use crate::{config::Config, http::HttpClients};
 
@@ -23,7 +23,7 @@ pub(crate) fn connect(config: &Config, http: &HttpClients) -> Result<KeyClient> 
     });
     client.map_err(|error| {
         let message = format!("the credential for Azure cannot be used: {error}");
-        Error::new(ErrorKind::ConfigInvalid, message)
+        Error::config(message)
     })
 }
 

@@ -101,9 +101,8 @@ async fn get_with_retries(op: Op, config: &Config, url: &Url) -> Result<Secret<S
 
 /// Returns the value of a secret. The answer to a request without a token names the audience.
 async fn get(config: &Config, url: &Url, pause: &Pause) -> Result<Secret<String>> {
-    let credential = credential(config, &HttpClients::new(&config.network)?).map_err(|error| {
-        Error::new(ErrorKind::ConfigInvalid, format!("cannot use the credential: {error}"))
-    })?;
+    let credential = credential(config, &HttpClients::new(&config.network)?)
+        .map_err(|error| Error::config(format!("cannot use the credential: {error}")))?;
     let client = client(config)?;
     let mut target = url.clone();
     let version = config.api_version.as_deref().unwrap_or(API_VERSION);

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use azure_core::http::HttpClient;
 use cloud::azure::IdentityClient;
 use dial::http::DialSettings;
-use plugin_api::{Error, ErrorKind, Result};
+use plugin_api::{Error, Result};
 
 use crate::config::Network;
 
@@ -25,13 +25,9 @@ impl HttpClients {
         let trust = outbound::trust(network.ca_file.as_deref(), "the setting \"tls_ca_file\"")?;
         let azure = outbound::client(trust.clone(), None, network.proxies.clone())?;
         let client = outbound::builder(trust, None)?.dial_timeout(IDENTITY_CONNECT_TIMEOUT).build();
-        let client =
-            client.map_err(|error| invalid(format!("cannot create an HTTP client: {error}")))?;
+        let client = client
+            .map_err(|error| Error::config(format!("cannot create an HTTP client: {error}")))?;
         let identity = IdentityClient::new(Arc::new(client), network.identity_endpoint.as_deref())?;
         Ok(Self { azure: Arc::new(azure), identity: Arc::new(identity) })
     }
-}
-
-fn invalid(message: impl Into<String>) -> Error {
-    Error::new(ErrorKind::ConfigInvalid, message)
 }

@@ -41,7 +41,7 @@ pub(crate) struct Library {
 pub(crate) fn load(path: &Path) -> Result<SharedLibrary> {
     let refused = |problem: String| {
         let message = format!("the setting \"lib\" names {}: {problem}", path.display());
-        Error::new(ErrorKind::ConfigInvalid, message)
+        Error::config(message)
     };
     let path = path.canonicalize().map_err(|error| refused(error.to_string()))?;
     let mut libraries = LIBRARIES.lock();

@@ -4,7 +4,7 @@ use std::{io, path::Path, sync::Arc, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use dial::http::DialSettings;
-use plugin_api::{Error, ErrorKind, Result};
+use plugin_api::{Error, Result};
 use reqwest::{
     Client,
     header::{AUTHORIZATION, HeaderMap, HeaderValue},
@@ -35,13 +35,14 @@ pub(crate) fn client(config: &Config) -> Result<Client> {
         let create =
             if settings.needs_version_1_3 { tls::tls13_client_config } else { tls::client_config };
         let created = create(verification, identity.transpose()?);
-        builder = builder.tls_backend_preconfigured(created.map_err(|it| invalid(it.to_string()))?);
+        builder =
+            builder.tls_backend_preconfigured(created.map_err(|it| Error::config(it.to_string()))?);
     }
     builder = match &config.address.socket {
         Some(path) => builder.unix_socket(path.as_path()),
         None => builder.proxy(config.proxies.clone().into_setting()),
     };
-    builder.build().map_err(|error| invalid(format!("cannot create an HTTP client: {error}")))
+    builder.build().map_err(|error| Error::config(format!("cannot create an HTTP client: {error}")))
 }
 
 fn trust(settings: &Tls) -> Result<Trust> {
@@ -61,16 +62,17 @@ fn trust(settings: &Tls) -> Result<Trust> {
         );
         return outbound::trust(None, "tls_ca_file");
     }
-    Trust::from_path(path).map_err(|error| invalid(format!("CONSUL_CAPATH: {error}")))
+    Trust::from_path(path).map_err(|error| Error::config(format!("CONSUL_CAPATH: {error}")))
 }
 
 fn identity(files: &mut Files, chain: &Path, key: &Path) -> Result<Identity> {
     let mut read = |name: &str, path: &Path| {
         tls::read_watched(files, path)
-            .map_err(|error| invalid(format!("{name} names {}: {error}", path.display())))
+            .map_err(|error| Error::config(format!("{name} names {}: {error}", path.display())))
     };
-    Identity::from_pem(&read("tls_cert_file", chain)?, &read("tls_key_file", key)?, None)
-        .map_err(|error| invalid(format!("cannot use tls_cert_file and tls_key_file: {error}")))
+    Identity::from_pem(&read("tls_cert_file", chain)?, &read("tls_key_file", key)?, None).map_err(
+        |error| Error::config(format!("cannot use tls_cert_file and tls_key_file: {error}")),
+    )
 }
 
 /// Returns the headers that authenticate a request. Reads files, and so blocks the thread.
@@ -85,7 +87,7 @@ fn read_headers(files: &mut Files, config: &Config) -> Result<HeaderMap> {
         Token::Text(text) => Some(secret_header(text.read(files).expose().as_bytes())?),
         Token::File(path) => {
             let content = tls::read_watched(files, path).map_err(|error| {
-                invalid(format!("CONSUL_HTTP_TOKEN_FILE names {}: {error}", path.display()))
+                Error::config(format!("CONSUL_HTTP_TOKEN_FILE names {}: {error}", path.display()))
             })?;
             Some(secret_header(&content)?)
         }
@@ -108,12 +110,8 @@ fn secret_header(text: &[u8]) -> Result<HeaderValue> {
     let text: Vec<u8> = text.iter().copied().filter(|byte| *byte != 0).collect();
     let header = HeaderValue::from_bytes(text.trim_ascii()).ok();
     let mut header = header.filter(|header| !header.is_empty()).ok_or_else(|| {
-        invalid("the token for Consul is empty or has several lines; use the SecretID".to_owned())
+        Error::config("the token for Consul is empty or has several lines; use the SecretID")
     })?;
     header.set_sensitive(true);
     Ok(header)
-}
-
-fn invalid(message: String) -> Error {
-    Error::new(ErrorKind::ConfigInvalid, message)
 }

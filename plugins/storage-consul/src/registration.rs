@@ -131,13 +131,10 @@ impl Registration {
             200 => Ok(()),
             // The agent has lost the service, or has never accepted it.
             404 | 500 if path.starts_with(DEREGISTER) && text.contains("Unknown service") => Ok(()),
-            400 if text.starts_with("Invalid") => Err(Error::new(
-                ErrorKind::ConfigInvalid,
-                format!(
-                    "Consul refused the service ({text}); check service_meta, service_address and \
+            400 if text.starts_with("Invalid") => Err(Error::config(format!(
+                "Consul refused the service ({text}); check service_meta, service_address and \
                      api_addr"
-                ),
-            )),
+            ))),
             403 if !text.contains("ACL not found") => Err(Error::new(
                 ErrorKind::PermissionDenied,
                 format!(

@@ -103,8 +103,9 @@ impl Storage for ConsulStorage {
 
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
         self.capabilities.check_entry(key, 0)?;
-        let found = transaction::get(&self.agent, op, self.name(key)).await?;
-        Ok(found.map(|(value, index)| Entry { value: value.into(), version: index.into() }))
+        let found = transaction::get_all(&self.agent, op, vec![self.name(key)]).await?;
+        let stored = found.and_then(|mut found| found.pop());
+        Ok(stored.map(|it| Entry { value: it.value.into(), version: it.index.into() }))
     }
 
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {

@@ -101,12 +101,6 @@ impl Operation {
     }
 }
 
-/// Returns the value of a key, and the index of its last write.
-pub(crate) async fn get(agent: &Agent, op: Op, key: String) -> Result<Option<(Vec<u8>, u64)>> {
-    let found = get_all(agent, op, vec![key]).await?.and_then(|mut found| found.pop());
-    Ok(found.map(|stored| (stored.value, stored.index)))
-}
-
 /// Reads several keys at one instant. Returns `None` if one of the keys is missing.
 pub(crate) async fn get_all(
     agent: &Agent,

@@ -37,7 +37,7 @@ pub(crate) async fn open(client: &Client, config: &Config) -> Result<Option<Stri
         found.is_some_and(|found| wanted.iter().all(|it| found.contains(it)))
     };
     if !has_all("KeySchema", key_schema()) || !has_all("AttributeDefinitions", key_attributes()) {
-        return Err(invalid(format!(
+        return Err(Error::config(format!(
             "the table {name} has another primary key than the storage needs; nothing was changed. \
              Set \"table\" to a new name, or to a table with {KEY_ADVICE}"
         )));
@@ -131,7 +131,7 @@ async fn check_content(client: &Client, name: &str) -> Result<()> {
             ENTRIES => {}
             COMMITS | LOCKS => item.check_layout()?,
             _ => {
-                return Err(invalid(format!(
+                return Err(Error::config(format!(
                     "the table {name} contains data of Vault or OpenBao, or of another program, \
                      which this server cannot use; nothing was changed. To start with an empty \
                      storage, set \"table\" to a new name. \"strongroom operator import\" moves the \
@@ -153,8 +153,4 @@ fn key_attributes() -> [Value; 2] {
 
 fn op() -> Op {
     Op::within(REQUEST_TIME)
-}
-
-fn invalid(message: String) -> Error {
-    Error::new(ErrorKind::ConfigInvalid, message)
 }

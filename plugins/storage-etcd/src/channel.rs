@@ -15,7 +15,7 @@ use std::{
 
 use hyper_util::rt::TokioIo;
 use plugin_api::{Error, ErrorKind, Result};
-use tls::{Files, Identity, Trust, Verification};
+use tls::{Identity, Trust, Verification};
 use tokio::{net::TcpStream, sync::OnceCell, task::spawn_blocking};
 use tokio_rustls::{TlsConnector, client::TlsStream, rustls::pki_types::ServerName};
 use tonic::transport::{Channel, Endpoint, Uri};
@@ -77,7 +77,7 @@ async fn only_once<T>(
 
 fn endpoint(url: &str) -> Result<Endpoint> {
     let endpoint = Endpoint::from_shared(url.to_owned()).map_err(|_malformed| {
-        invalid("the setting \"address\" has a malformed URL; write https://HOST:2379".to_owned())
+        Error::config("the setting \"address\" has a malformed URL; write https://HOST:2379")
     })?;
     Ok(endpoint
         .http2_keep_alive_interval(PING_INTERVAL)
@@ -108,38 +108,16 @@ fn connector(files: Tls) -> Result<TlsConnector> {
             Trust::from_file(path).map_err(|error| unusable("tls_ca_file", path, &error))?
         }
         None => Trust::system()
-            .map_err(|error| invalid(format!("\"tls_ca_file\" is not set, and {error}")))?,
+            .map_err(|error| Error::config(format!("\"tls_ca_file\" is not set, and {error}")))?,
     };
-    let identity = files.identity.map(|(certificate, key)| {
-        Identity::watch(move |files| {
-            let chain = load(files, "tls_cert_file", &certificate, tls::certificates)?;
-            load(files, "tls_key_file", &key, |pem| {
-                Identity::new(chain, &tls::private_key(pem, None)?)
-            })
-        })
-    });
+    let settings = ["tls_cert_file", "tls_key_file"];
+    let identity = files.identity.map(|pair| Identity::watch_files(pair, None, settings, unusable));
     let mut config = tls::client_config(Verification::Full(trust), identity.transpose()?)
-        .map_err(|error| invalid(format!("TLS cannot be used: {error}")))?;
+        .map_err(|error| Error::config(format!("TLS cannot be used: {error}")))?;
     config.alpn_protocols = vec![b"h2".to_vec()];
     Ok(TlsConnector::from(Arc::new(config)))
 }
 
-/// Reads and parses the file that a setting names.
-fn load<T>(
-    files: &mut Files,
-    setting: &str,
-    path: &Path,
-    parse: impl FnOnce(&[u8]) -> tls::Result<T>,
-) -> Result<T> {
-    tls::read_watched(files, path)
-        .and_then(|bytes| parse(&bytes))
-        .map_err(|error| unusable(setting, path, &error))
-}
-
 fn unusable(setting: &str, path: &Path, error: &tls::Error) -> Error {
-    invalid(format!("cannot use the \"{setting}\" {}: {error}", path.display()))
-}
-
-fn invalid(message: String) -> Error {
-    Error::new(ErrorKind::ConfigInvalid, message)
+    Error::config(format!("cannot use the \"{setting}\" {}: {error}", path.display()))
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use jiff::Timestamp;
 use kubernetes::{Client, Lease};
-use plugin_api::{Error, ErrorKind, Op, Result, async_trait, digest};
+use plugin_api::{Error, Op, Result, async_trait, digest};
 use record_lock::{Record, Records};
 
 /// Key of the lock for which the nodes compete. Its Lease has exactly the configured name.
@@ -42,7 +42,7 @@ impl Records for Leases {
                 "the Lease {name} in the namespace {namespace} belongs to another program; set \
                  another lease_name"
             );
-            return Err(Error::new(ErrorKind::ConfigInvalid, text));
+            return Err(Error::config(text));
         }
         let ttl = Duration::from_secs(lease.seconds.unsigned_abs().into());
         Ok(Some(Record { owner: lease.holder, ttl, version: lease.version.unwrap_or_default() }))

@@ -6,12 +6,12 @@ use ::sql::mysql::{self, Encryption};
 use mysql_async::{Conn, OptsBuilder, Row, prelude::Queryable};
 use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Result};
-use tls::{Files, Identity, Trust, Verification};
+use tls::{Identity, Trust, Verification};
 use tokio::task::spawn_blocking;
 
 use crate::{
     config::{Login, Tls},
-    error::{Failure, READ_ONLY, invalid},
+    error::{Failure, READ_ONLY},
     sql::{PACKET_BYTES_MAX, take_text},
 };
 
@@ -115,7 +115,7 @@ impl Variables {
             return Err(Error::new(ErrorKind::Unavailable, READ_ONLY));
         }
         match self.get("max_allowed_packet").parse::<usize>() {
-            Ok(bytes) if bytes < PACKET_BYTES_MAX => Err(invalid(format!(
+            Ok(bytes) if bytes < PACKET_BYTES_MAX => Err(Error::config(format!(
                 "the database server has max_allowed_packet = {bytes}, which is too small for the \
                  largest entries; raise it to {PACKET_BYTES_MAX} or more"
             ))),
@@ -152,29 +152,12 @@ impl Variables {
 fn read_tls(tls: Tls, host: &str) -> Result<Encryption> {
     let trust = Trust::from_file(&tls.ca_file)
         .map_err(|error| unusable("tls_ca_file", &tls.ca_file, &error))?;
-    let identity = tls.identity.map(|(certificate, key)| {
-        Identity::watch(move |files| {
-            let chain = read(files, "tls_cert_file", &certificate, tls::certificates)?;
-            read(files, "tls_key_file", &key, |key| {
-                Identity::new(chain, &tls::private_key(key, None)?)
-            })
-        })
-    });
+    let settings = ["tls_cert_file", "tls_key_file"];
+    let identity = tls.identity.map(|pair| Identity::watch_files(pair, None, settings, unusable));
     let name = tls.server_name.as_deref().unwrap_or(host);
-    Encryption::new(Verification::Full(trust), identity.transpose()?, name).map_err(invalid)
-}
-
-fn read<T>(
-    files: &mut Files,
-    setting: &str,
-    file: &Path,
-    parse: impl FnOnce(&[u8]) -> tls::Result<T>,
-) -> Result<T> {
-    tls::read_watched(files, file)
-        .and_then(|input| parse(&input))
-        .map_err(|error| unusable(setting, file, &error))
+    Encryption::new(Verification::Full(trust), identity.transpose()?, name).map_err(Error::config)
 }
 
 fn unusable(setting: &str, file: &Path, error: &tls::Error) -> Error {
-    invalid(format!("cannot use {} of the setting \"{setting}\": {error}", file.display()))
+    Error::config(format!("cannot use {} of the setting \"{setting}\": {error}", file.display()))
 }

@@ -78,7 +78,9 @@ impl From<Failure> for Error {
         let cause = match &error {
             ClientError::Server(error) => return reported(error),
             ClientError::Driver(DriverError::NoClientSslFlagFromServer) => {
-                return invalid("the database server offers no TLS; enable TLS in its settings");
+                return Error::config(
+                    "the database server offers no TLS; enable TLS in its settings",
+                );
             }
             ClientError::Driver(
                 DriverError::UnknownAuthPlugin { .. }
@@ -123,9 +125,4 @@ pub(crate) fn of_task(error: &JoinError) -> Error {
         return Error::new(ErrorKind::Unauthenticated, UNKNOWN_PLUGIN);
     }
     Error::new(ErrorKind::Panicked, format!("the database client failed: {error}")).maybe_applied()
-}
-
-/// Returns the error of an invalid setting.
-pub(crate) fn invalid(message: impl Into<String>) -> Error {
-    Error::new(ErrorKind::ConfigInvalid, message)
 }

@@ -5,7 +5,7 @@ use plugin_api::{Error, Result};
 
 use crate::{
     config::Config,
-    error::{Failure, invalid},
+    error::Failure,
     pool::{Job, Session},
     sql::take_text,
 };
@@ -110,7 +110,7 @@ impl Table {
                 true => "is an empty table of Vault",
                 false => "contains data of Vault or OpenBao",
             };
-            return Err(invalid(format!(
+            return Err(Error::config(format!(
                 "the table {name} {problem}, which this server cannot use; nothing was changed. To \
                  start with an empty storage, set \"database\" or \"{setting}\" to a new name. \
                  \"strongroom operator import\" moves the data of Vault there"
@@ -124,7 +124,7 @@ impl Table {
         };
         let keys = found.iter().filter(|[.., index]| index == "PRI").count();
         if keys != 1 || !self.columns.iter().all(exists) {
-            return Err(invalid(format!(
+            return Err(Error::config(format!(
                 "the table {name} has other columns than the storage needs; nothing was changed. \
                  Set \"{setting}\" to a new name, or give the table this form:\n{};",
                 self.definition()
@@ -133,7 +133,7 @@ impl Table {
         let rows = session.request(&format!("SHOW CREATE TABLE {name}")).await?;
         let definition: String = rows.into_iter().map(|mut row| take_text(&mut row, 1)).collect();
         if !definition.contains("\n) ENGINE=InnoDB") && !definition.contains(" */ ENGINE=InnoDB") {
-            return Err(invalid(format!(
+            return Err(Error::config(format!(
                 "the table {name} does not use the engine InnoDB, whose transactions the storage \
                  needs; convert it with: ALTER TABLE {name} ENGINE=InnoDB;"
             )));

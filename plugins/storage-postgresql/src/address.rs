@@ -10,14 +10,14 @@ use std::{
     time::Duration,
 };
 
-use plugin_api::{Account, Result};
+use plugin_api::{Account, Error, Result};
 use tokio_postgres::config::{ChannelBinding, TargetSessionAttrs};
 use watched::Watched;
 
 use crate::{
     encryption::Encryption,
     environment::{self, Environment},
-    error::{invalid, unsupported},
+    error::unsupported,
     parameters::{Parameters, wrong},
 };
 
@@ -147,7 +147,8 @@ pub(crate) fn account(url: &str, environment: &Environment) -> Result<Option<Acc
     }
 
     let user = parameters.take("user").or_else(|| environment.get("USER"));
-    let user = user.ok_or_else(|| invalid("\"connection_url\" names no user; add the user"))?;
+    let user =
+        user.ok_or_else(|| Error::config("\"connection_url\" names no user; add the user"))?;
 
     let mut hosts = Vec::new();
     for host in take_hosts(&mut parameters)? {
@@ -170,7 +171,7 @@ fn take_hosts(parameters: &mut Parameters) -> Result<Vec<Host>> {
     let fits = |list: &[String]| list.is_empty() || list.len() == count;
     let all_fit = fits(&names) && fits(&ips) && (fits(&ports) || ports.len() == 1);
     if !all_fit {
-        return Err(invalid(
+        return Err(Error::config(
             "the parameters host, hostaddr and port of \"connection_url\" and their PG variables \
              have different numbers of values; write one value for each host",
         ));

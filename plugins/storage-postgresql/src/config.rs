@@ -1,11 +1,11 @@
 //! The settings of the stanza `storage "postgresql" { … }`.
 
 use plugin_api::{
-    Declaration, Result, Secret, Setting, Settings,
+    Declaration, Error, Result, Secret, Setting, Settings,
     settings::{optional, required},
 };
 
-use crate::{error::invalid, query::Tables};
+use crate::query::Tables;
 
 /// Maximum length of a configured table name. Names derived from it are longer, and PostgreSQL cuts
 /// names after 63 bytes.
@@ -100,7 +100,9 @@ pub(crate) fn take_url(settings: &mut Settings) -> Result<String> {
     let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
     let default = variables.into_iter().any(is_set).then(String::new);
     settings.take("connection_url").or(default).ok_or_else(|| {
-        invalid("the setting \"connection_url\" is missing; set it, or variables such as PGHOST")
+        Error::config(
+            "the setting \"connection_url\" is missing; set it, or variables such as PGHOST",
+        )
     })
 }
 
@@ -113,13 +115,13 @@ fn refuse_lost_protection(settings: &mut Settings) -> Result<()> {
              parameter {parameter}"
         );
         if !["disable", "allow", "prefer"].contains(&value.as_str()) {
-            return Err(invalid(message));
+            return Err(Error::config(message));
         }
         tracing::warn!("storage \"postgresql\": {message}");
     }
     match settings.take_filled("auth_mode").as_deref() {
         None | Some("standard") => Ok(()),
-        Some(_) => Err(invalid(
+        Some(_) => Err(Error::config(
             "the setting \"auth_mode\" must be \"standard\", because the identities of cloud \
              providers are not supported; log in with a password or a client certificate",
         )),
@@ -134,7 +136,7 @@ fn take_table(settings: &mut Settings, name: &str) -> Result<Option<String>> {
     if is_plain && !table.is_empty() && table.len() <= TABLE_NAME_BYTES_MAX {
         return Ok(Some(table));
     }
-    Err(invalid(format!(
+    Err(Error::config(format!(
         "the setting \"{name}\" must consist of 1 to {TABLE_NAME_BYTES_MAX} letters, digits and \
          \"_\"; to choose a schema, add search_path=NAME to the parameters of \"connection_url\""
     )))

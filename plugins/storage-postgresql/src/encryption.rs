@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use plugin_api::{Error, Result};
 use rustls::{SupportedProtocolVersion, version};
 use sql::postgresql::{Authorities, Mode, Rules, SYSTEM};
-use tls::{Files, Identity, Trust, Verification};
+use tls::{Identity, Trust, Verification};
 use tokio_postgres::config::{SslMode, SslNegotiation};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::{
     environment::Environment,
-    error::{invalid, unsupported},
+    error::unsupported,
     parameters::{Parameters, wrong},
 };
 
@@ -54,7 +54,7 @@ impl Encryption {
         }
         let identity = take_identity(parameters, environment, mode != Mode::Disable, warnings)?;
         let mut config = tls::client_config_of(&take_versions(parameters)?, verification, identity)
-            .map_err(|error| invalid(format!("TLS cannot be used: {error}")))?;
+            .map_err(|error| Error::config(format!("TLS cannot be used: {error}")))?;
         config.enable_sni = parameters.take_number("sslsni")? != Some(0);
         let mode = mode.to_ssl_mode();
         let mut negotiation = SslNegotiation::Postgres;
@@ -120,7 +120,7 @@ fn verification(
     let trust = || match &file {
         Some(file) => Trust::from_file(file).map_err(|error| unusable("sslrootcert", file, &error)),
         None => Trust::system()
-            .map_err(|error| invalid(format!("sslrootcert names no file, and {error}"))),
+            .map_err(|error| Error::config(format!("sslrootcert names no file, and {error}"))),
     };
     let mode = mode.effective(named, Rules::Libpq);
     Ok((mode, named, mode.verification(trust)?))
@@ -149,11 +149,13 @@ fn take_identity(
     let (certificate, key) = match (certificate, key) {
         (Some(certificate), Some(key)) => (certificate, key),
         _ if !is_named => return Ok(None),
-        _ => return Err(invalid("\"connection_url\" must have both sslcert and sslkey, or none")),
+        _ => {
+            return Err(Error::config(
+                "\"connection_url\" must have both sslcert and sslkey, or none",
+            ));
+        }
     };
-    match Identity::watch(move |files| {
-        read_identity(files, &certificate, &key, passphrase.as_deref())
-    }) {
+    match Identity::watch_files((certificate, key), passphrase, ["sslcert", "sslkey"], unusable) {
         // The files in the home folder may be meant for another program.
         Err(error) if !is_named => {
             warnings.push(format!("no client certificate is sent: {error}"));
@@ -161,20 +163,6 @@ fn take_identity(
         }
         result => result.map(Some),
     }
-}
-
-fn read_identity(
-    files: &mut Files,
-    certificate: &Path,
-    key: &Path,
-    passphrase: Option<&str>,
-) -> Result<Identity> {
-    let chain = tls::read_watched(files, certificate).and_then(|pem| tls::certificates(&pem));
-    let chain = chain.map_err(|error| unusable("sslcert", certificate, &error))?;
-    tls::read_watched(files, key)
-        .and_then(|pem| tls::private_key(&pem, passphrase))
-        .and_then(|key| Identity::new(chain, &key))
-        .map_err(|error| unusable("sslkey", key, &error))
 }
 
 /// Takes the limits of the TLS version, and returns the supported versions between them.
@@ -194,5 +182,5 @@ fn take_versions(parameters: &mut Parameters) -> Result<Vec<&'static SupportedPr
 }
 
 fn unusable(parameter: &str, file: &Path, error: &tls::Error) -> Error {
-    invalid(format!("cannot use the {parameter} {}: {error}", file.display()))
+    Error::config(format!("cannot use the {parameter} {}: {error}", file.display()))
 }

@@ -6,10 +6,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use plugin_api::{EnvironmentLookup, Result};
+use plugin_api::{EnvironmentLookup, Error, Result};
 use watched::Files;
 
-use crate::{error::invalid, parameters::Parameters};
+use crate::parameters::Parameters;
 
 /// Environment variables of libpq, with the parameters that they set.
 const VARIABLES: [(&str, &str); 29] = [
@@ -88,7 +88,7 @@ impl Environment {
         let heading = format!("[{service}]");
         for path in own.into_iter().chain(system) {
             let text = read(&mut Files::default(), &path).map_err(|error| {
-                invalid(format!("cannot read the service file {}: {error}", path.display()))
+                Error::config(format!("cannot read the service file {}: {error}", path.display()))
             })?;
             let mut lines = text.lines().map(str::trim);
             if !lines.any(|line| line == heading) {
@@ -98,13 +98,15 @@ impl Environment {
             for line in section.filter(|line| !line.is_empty() && !line.starts_with('#')) {
                 let (name, value) = line.split_once('=').ok_or_else(|| {
                     let path = path.display();
-                    invalid(format!("a line of {heading} in {path} is not NAME=VALUE; correct it"))
+                    Error::config(format!(
+                        "a line of {heading} in {path} is not NAME=VALUE; correct it"
+                    ))
                 })?;
                 parameters.set_default(name.trim(), value.trim());
             }
             return Ok(());
         }
-        Err(invalid(format!(
+        Err(Error::config(format!(
             "no service file has the section {heading}; name the file with PGSERVICEFILE, or \
              remove PGSERVICE and the parameter service of \"connection_url\""
         )))

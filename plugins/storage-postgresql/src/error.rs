@@ -12,14 +12,9 @@ pub(crate) const SHARED_SESSION: &str = "a connection pooler shares database ses
      clients, so transactions would not be serializable; set pool_mode = session in PgBouncer, or \
      connect to PostgreSQL directly";
 
-/// Returns the error of an invalid setting.
-pub(crate) fn invalid(message: impl Into<String>) -> Error {
-    Error::new(ErrorKind::ConfigInvalid, message)
-}
-
 /// Returns the error of a connection parameter that asks for a protection which is not available.
 pub(crate) fn unsupported(parameter: &str, remedy: &str) -> Error {
-    invalid(format!(
+    Error::config(format!(
         "the connection parameter {parameter} is not supported, and the server does not start \
          without a protection that is asked for; {remedy}, and remove the parameter"
     ))

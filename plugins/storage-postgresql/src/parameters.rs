@@ -9,8 +9,6 @@ use percent_encoding::percent_decode_str;
 use plugin_api::{Error, Result};
 use sql::notation::{Pair, pairs, split_hosts};
 
-use crate::error::invalid;
-
 /// Parameters whose values may contain `@`, which otherwise ends the password of a URL.
 const WITH_AT_SIGN: [&str; 5] = ["user", "password", "sslpassword", "application_name", "options"];
 
@@ -146,14 +144,14 @@ fn decode(text: &str) -> Vec<u8> {
 /// Returns the error of a parameter with an invalid value. The message does not repeat the value,
 /// which may be a part of a password.
 pub(crate) fn wrong(name: &str, expected: &str) -> Error {
-    invalid(format!(
+    Error::config(format!(
         "the parameter {name} of \"connection_url\", or its PG variable, must be {expected}"
     ))
 }
 
 /// Returns the error of a `connection_url` that cannot be parsed.
 pub(crate) fn malformed() -> Error {
-    invalid(
+    Error::config(
         "the setting \"connection_url\" is malformed or has an unknown parameter; write \
          postgres://USER:PASSWORD@HOST:5432/DATABASE, with special characters of the password as \
          %XX",

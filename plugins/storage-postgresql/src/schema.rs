@@ -10,7 +10,7 @@ use crate::{
     catalog::{self, Login, Table},
     config::Config,
     connection::Connection,
-    error::{convert, invalid},
+    error::convert,
     query::{Query, Tables},
 };
 
@@ -85,7 +85,7 @@ async fn inspect(connection: &Connection, config: &Config) -> Result<Found> {
         match catalog::table(connection, VAULT_TABLE).await?.filter(|table| table.has_rows) {
             Some(table) if !table.has_version => return Err(foreign(VAULT_TABLE)),
             Some(_) => {
-                return Err(invalid(format!(
+                return Err(Error::config(format!(
                     "the table {VAULT_TABLE} has entries, and the default table {name} has none; \
                      nothing was changed. Set \"table\" to the table that the server shall use"
                 )));
@@ -94,7 +94,7 @@ async fn inspect(connection: &Connection, config: &Config) -> Result<Found> {
         }
     }
     if entries.as_ref().is_some_and(|table| !table.has_exact_keys) {
-        return Err(invalid(format!(
+        return Err(Error::config(format!(
             "the table {name} cannot be used, because its columns path and key are missing or \
              treat different names as equal; set another \"table\", or change the columns:\n\
              ALTER TABLE {name} ALTER path TYPE text COLLATE \"C\", \
@@ -109,7 +109,7 @@ async fn inspect(connection: &Connection, config: &Config) -> Result<Found> {
 }
 
 fn foreign(table: &str) -> Error {
-    invalid(format!(
+    Error::config(format!(
         "the table {table} contains data of Vault or OpenBao, which this server cannot use; \
          nothing was changed. To start with an empty storage, use another database, or set \
          \"table\" and \"ha_table\" to new names. \"strongroom operator import\" moves the data there"

@@ -11,7 +11,7 @@ use tokio_postgres::{SimpleQueryMessage, error::SqlState, types::Type};
 use crate::{
     address::Address,
     connection::Connection,
-    error::{SHARED_SESSION, convert, invalid},
+    error::{SHARED_SESSION, convert},
     parameters::malformed,
 };
 
@@ -66,7 +66,9 @@ pub(crate) async fn prepare(connection: &Connection, address: &Address) -> Resul
     match checked?.as_deref() {
         None => (),
         Some("standby") => return Err(Error::new(ErrorKind::Unavailable, STANDBY)),
-        Some(reason) => return Err(invalid(format!("the database cannot be used: {reason}"))),
+        Some(reason) => {
+            return Err(Error::config(format!("the database cannot be used: {reason}")));
+        }
     }
     set.and(prepared).map(drop)
 }
@@ -90,7 +92,7 @@ fn refused_parameter(error: &tokio_postgres::Error, address: &Address) -> Error 
     match error.as_db_error().filter(|_| !converted.retryable) {
         None => converted,
         Some(_) if address.may_contain_password => malformed(),
-        Some(reported) => invalid(format!(
+        Some(reported) => Error::config(format!(
             "the database refuses a parameter of \"connection_url\": {}; correct or remove it",
             reported.message()
         )),
@@ -117,7 +119,7 @@ pub(crate) async fn check_not_shared(
         )
     };
     match timeout(PROBE_TIME, is_shared).await {
-        Ok(Ok(true)) => Err(invalid(SHARED_SESSION)),
+        Ok(Ok(true)) => Err(Error::config(SHARED_SESSION)),
         // The server or the pooler may have no second connection left.
         Ok(Ok(false) | Err(_)) | Err(_) => Ok(()),
     }

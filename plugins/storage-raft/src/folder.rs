@@ -39,7 +39,7 @@ impl NodeFolder {
         let path = configured.join(Self::NAME);
         let failed = |error: io::Error| {
             let problem = format!("cannot open the folder {}: {error}", path.display());
-            Error::new(ErrorKind::ConfigInvalid, problem)
+            Error::config(problem)
         };
         if !path.join("state.redb").exists() {
             Self::refuse_foreign_data(configured)?;
@@ -64,7 +64,7 @@ impl NodeFolder {
                  of the server",
                 folder.path.display()
             );
-            return Err(Error::new(ErrorKind::ConfigInvalid, problem));
+            return Err(Error::config(problem));
         }
         let lock = match File::open(folder.path.join("lock")) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok((folder, None)),
@@ -105,7 +105,7 @@ impl NodeFolder {
              import\" moves the data of Vault or OpenBao there",
             configured.display()
         );
-        Err(Error::new(ErrorKind::ConfigInvalid, problem))
+        Err(Error::config(problem))
     }
 
     /// Stores the promise that this node makes from now on, unless a longer one may still be
@@ -190,7 +190,7 @@ impl NodeFolder {
                      use another path",
                     self.path.display()
                 );
-                Err(Error::new(ErrorKind::ConfigInvalid, problem))
+                Err(Error::config(problem))
             }
             _ => Ok(stored),
         }

@@ -68,7 +68,7 @@ impl Recovery {
         let file = folder.path().join(FILE);
         let unusable = |problem: String| {
             let problem = format!("cannot use {}: {problem}", file.display());
-            Error::new(ErrorKind::ConfigInvalid, problem)
+            Error::config(problem)
         };
         let text = match fs::read(&file) {
             Ok(text) => text,

@@ -1,6 +1,10 @@
 //! A certificate chain with its private key.
 
-use std::{fmt::Display, sync::Arc};
+use std::{
+    fmt::Display,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use rustls::{
     SignatureScheme,
@@ -31,6 +35,25 @@ impl Identity {
         load: impl Fn(&mut Files) -> Result<Self, E> + Send + Sync + 'static,
     ) -> Result<Self, E> {
         Watched::new(move |files| load(files).map(|it| CertifiedKey::clone(&it.0.get()))).map(Self)
+    }
+
+    /// Loads an identity from two files, and follows them like [`Self::watch`]. `settings` names the
+    /// settings of the chain and the key. `unusable` gets the setting and path of a faulty file.
+    pub fn watch_files<E: Display + 'static>(
+        (chain_file, key_file): (PathBuf, PathBuf),
+        passphrase: Option<String>,
+        settings: [&'static str; 2],
+        unusable: fn(&str, &Path, &Error) -> E,
+    ) -> Result<Self, E> {
+        let [chain_setting, key_setting] = settings;
+        Self::watch(move |files| {
+            let chain = crate::read_watched(files, &chain_file).and_then(|pem| certificates(&pem));
+            let chain = chain.map_err(|error| unusable(chain_setting, &chain_file, &error))?;
+
+            crate::read_watched(files, &key_file)
+                .and_then(|pem| Self::new(chain, &private_key(&pem, passphrase.as_deref())?))
+                .map_err(|error| unusable(key_setting, &key_file, &error))
+        })
     }
 
     /// Combines a chain and its key.

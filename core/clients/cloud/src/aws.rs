@@ -19,7 +19,7 @@ use aws_sigv4::{
 use aws_smithy_runtime_api::{box_error::BoxError, client::identity::Identity};
 use bytes::Bytes;
 use http::Request;
-use plugin_api::Result;
+use plugin_api::{Error, Result};
 use tracing::{instrument::WithSubscriber, subscriber::NoSubscriber};
 
 pub use self::{
@@ -30,7 +30,7 @@ pub use self::{
     transport::SdkSender,
 };
 pub use crate::aws_partitions::{EndpointVariant, domains, iam_endpoint, partition_of, url};
-use crate::{Http, Variables, failed, invalid, reason};
+use crate::{Http, Variables, failed, reason};
 
 /// Header of the requests to APIs that take a form, such as STS, IAM and EC2.
 pub const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded; charset=utf-8");
@@ -119,6 +119,6 @@ impl Signer<'_> {
 pub fn check_region(region: &str) -> Result<()> {
     match region.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-') {
         true => Ok(()),
-        false => Err(invalid("region must be a name such as eu-west-1")),
+        false => Err(Error::config("region must be a name such as eu-west-1")),
     }
 }

@@ -10,7 +10,7 @@ mod transport;
 
 use http::Uri;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use plugin_api::Result;
+use plugin_api::{Error, Result};
 
 pub use self::{
     credential::client_options,
@@ -20,7 +20,6 @@ pub use self::{
     login::{AccessToken, Login},
     transport::IdentityClient,
 };
-use crate::invalid;
 
 /// Characters that a segment of a path has only in encoded form.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
@@ -60,7 +59,7 @@ impl Endpoints {
                 vault_domain: "vault.usgovcloudapi.net",
                 storage_domain: "core.usgovcloudapi.net",
             }),
-            Some(_) => Err(invalid(
+            Some(_) => Err(Error::config(
                 "environment must be AzurePublicCloud, AzureChinaCloud or AzureUSGovernmentCloud",
             )),
         }

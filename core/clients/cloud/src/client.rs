@@ -13,10 +13,10 @@ use std::{
 use bytes::Bytes;
 use http::{Request, Response, Uri};
 use outbound::{BoundedClient, Limits, Pause, Proxies, Retries};
-use plugin_api::{Op, Result, settings::with_default_host};
+use plugin_api::{Error, Op, Result, settings::with_default_host};
 use tls::Trust;
 
-use crate::{Variables, failed, invalid};
+use crate::{Variables, failed};
 
 /// Maximum size of a response, in bytes. A page of Azure has up to 1000 network interfaces.
 const RESPONSE_BYTES_MAX: usize = 16 << 20;
@@ -112,7 +112,7 @@ pub fn endpoint(text: &str, source: &str, schemes: &[&str]) -> Result<String> {
     });
     match is_valid {
         true => Ok(url.trim_end_matches('/').to_owned()),
-        false => Err(invalid(format!("{source} must be a URL such as https://host:port"))),
+        false => Err(Error::config(format!("{source} must be a URL such as https://host:port"))),
     }
 }
 

@@ -34,10 +34,6 @@ pub fn process_variables() -> Variables {
     std::env::vars_os().filter_map(text).collect()
 }
 
-fn invalid(message: impl Into<String>) -> Error {
-    Error::new(ErrorKind::ConfigInvalid, message)
-}
-
 fn failed(message: impl Into<String>) -> Error {
     Error::new(ErrorKind::Unavailable, message)
 }

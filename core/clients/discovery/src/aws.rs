@@ -9,12 +9,12 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use cloud::aws::{Credentials, check_region};
 use outbound::Pause;
-use plugin_api::Result;
+use plugin_api::{Error, Result};
 
 use self::client::Client;
 use crate::{
     keys::Keys,
-    provider::{Peer, Provider, Session, Variables, invalid},
+    provider::{Peer, Provider, Session, Variables},
 };
 
 #[derive(Clone)]
@@ -52,13 +52,13 @@ struct Connection {
 impl Aws {
     pub(crate) fn new(keys: &mut Keys, mut variables: Variables) -> Result<Self> {
         let Some(key) = keys.take("tag_key") else {
-            return Err(invalid("provider=aws needs tag_key and tag_value"));
+            return Err(Error::config("provider=aws needs tag_key and tag_value"));
         };
         let address_type = ec2::AddressType::parse(keys.take("addr_type").as_deref())?;
         let service = match keys.take("service").as_deref() {
             None | Some("ec2") => Service::Ec2(address_type),
             Some("ecs") => Service::Ecs(ecs::Scope::new(keys)),
-            Some(_) => return Err(invalid("service must be ec2 or ecs")),
+            Some(_) => return Err(Error::config("service must be ec2 or ecs")),
         };
         let token = keys.take("session_token");
         let credentials = match (keys.take("access_key_id"), keys.take("secret_access_key")) {
@@ -66,7 +66,11 @@ impl Aws {
                 Some(Credentials::new(id, secret, token, None, "auto_join"))
             }
             (None, None) => None,
-            _ => return Err(invalid("set both access_key_id and secret_access_key, or neither")),
+            _ => {
+                return Err(Error::config(
+                    "set both access_key_id and secret_access_key, or neither",
+                ));
+            }
         };
         if let Some(region) = keys.take("region") {
             check_region(&region)?;

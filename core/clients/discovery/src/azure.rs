@@ -12,13 +12,13 @@ use cloud::{
 };
 use http::Request;
 use outbound::Pause;
-use plugin_api::{Result, Secret};
+use plugin_api::{Error, Result, Secret};
 use serde_json::Value;
 
 use crate::{
     calls::{PAGES_MAX, refused, too_many_pages, unexpected},
     keys::Keys,
-    provider::{Peer, Provider, Session, Variables, failed, invalid},
+    provider::{Peer, Provider, Session, Variables, failed},
 };
 
 const CALL: &str = "the request for network interfaces";
@@ -61,7 +61,9 @@ impl Azure {
         let endpoint = cloud::endpoint(&endpoint, "endpoint", &["https"])?;
         let subscription = keys.take("subscription_id").or(variable("ARM_SUBSCRIPTION_ID"));
         let subscription = subscription.ok_or_else(|| {
-            invalid("provider=azure needs subscription_id, or the variable ARM_SUBSCRIPTION_ID")
+            Error::config(
+                "provider=azure needs subscription_id, or the variable ARM_SUBSCRIPTION_ID",
+            )
         })?;
         let list =
             List::new(keys, &format!("{endpoint}/subscriptions/{}", segment(&subscription)?))?;
@@ -107,7 +109,7 @@ impl List {
                 "Microsoft.Compute/virtualMachineScaleSets/*/read",
             ),
             _ => {
-                return Err(invalid(
+                return Err(Error::config(
                     "provider=azure needs either tag_name and tag_value, or resource_group and \
                      vm_scale_set",
                 ));
@@ -174,7 +176,7 @@ impl Session for Connection {
 fn segment(name: &str) -> Result<String> {
     // Azure has no such names, and `..` would lead to another resource.
     if name.ends_with('.') {
-        return Err(invalid(
+        return Err(Error::config(
             "subscription_id, resource_group and vm_scale_set cannot end in a dot",
         ));
     }

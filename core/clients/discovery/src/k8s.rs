@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 
 use async_trait::async_trait;
 use kubernetes::{Client, Pod, Selectors};
-use plugin_api::{Result, units};
+use plugin_api::{Error, Result, units};
 
 use crate::{
     keys::Keys,
-    provider::{Peer, Provider, Session, Variables, blocking, invalid},
+    provider::{Peer, Provider, Session, Variables, blocking},
 };
 
 #[cfg(test)]
@@ -42,7 +42,7 @@ impl K8s {
             labels: keys.take("label_selector").unwrap_or_default(),
             fields: keys.take("field_selector").unwrap_or_default(),
             host_network: host_network
-                .ok_or_else(|| invalid("host_network must be true or false"))?,
+                .ok_or_else(|| Error::config("host_network must be true or false"))?,
             variables,
         })
     }
@@ -56,7 +56,7 @@ impl K8s {
         match self.kubeconfig.clone().or_else(|| files.find(|file| file.is_file())) {
             Some(file) => Client::from_kubeconfig(&file, &variable),
             None if variable("KUBERNETES_SERVICE_HOST").is_some() => Client::in_cluster(&variable),
-            None => Err(invalid(
+            None => Err(Error::config(
                 "the server does not run in a pod, and ~/.kube/config does not exist; add the key \
                  kubeconfig with the path of a file",
             )),

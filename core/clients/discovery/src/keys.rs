@@ -4,9 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use plugin_api::Result;
-
-use crate::provider::invalid;
+use plugin_api::{Error, Result};
 
 /// Maximum length of a search, in bytes. A session token of AWS may have several KiB.
 pub const SEARCH_BYTES_MAX: usize = 16 << 10;
@@ -19,16 +17,18 @@ pub(crate) struct Keys(BTreeMap<String, String>);
 impl Keys {
     pub(crate) fn parse(text: &str) -> Result<Self> {
         if text.len() > SEARCH_BYTES_MAX {
-            return Err(invalid(format!("has more than {SEARCH_BYTES_MAX} bytes; shorten it")));
+            return Err(Error::config(format!(
+                "has more than {SEARCH_BYTES_MAX} bytes; shorten it"
+            )));
         }
         let (mut rest, mut keys) = (text.trim(), BTreeMap::new());
         while !rest.is_empty() {
             let number = keys.len() + 1;
             let Some((key, value)) = pair(&mut rest) else {
-                return Err(invalid(format!("pair {number} is invalid; {FORM}")));
+                return Err(Error::config(format!("pair {number} is invalid; {FORM}")));
             };
             if keys.insert(key.clone(), value).is_some() {
-                return Err(invalid(format!("{} is set twice; remove one", shown(&key))));
+                return Err(Error::config(format!("{} is set twice; remove one", shown(&key))));
             }
         }
         Ok(Self(keys))

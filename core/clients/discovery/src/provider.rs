@@ -43,10 +43,6 @@ impl Peer {
     }
 }
 
-pub(crate) fn invalid(message: impl Into<String>) -> Error {
-    Error::new(ErrorKind::ConfigInvalid, message)
-}
-
 pub(crate) fn failed(message: impl Into<String>) -> Error {
     Error::new(ErrorKind::Unavailable, message)
 }

@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use plugin_api::Result;
+use plugin_api::{Error, Result};
 use tokio::{
     sync::Mutex,
     time::{Instant, timeout},
@@ -12,7 +12,7 @@ use tracing::{instrument::WithSubscriber, subscriber::NoSubscriber};
 use crate::{
     k8s::K8s,
     keys::Keys,
-    provider::{Peer, Provider, Session, Variables, failed, invalid},
+    provider::{Peer, Provider, Session, Variables, failed},
 };
 
 /// Maximum number of addresses that a search may find. A node tries one after the other.
@@ -63,13 +63,13 @@ impl Search {
             #[cfg(feature = "azure")]
             "azure" => Box::new(crate::azure::Azure::new(&mut keys, variables)?),
             other if ["aws", "azure"].contains(&other) => {
-                return Err(invalid(format!(
+                return Err(Error::config(format!(
                     "this program was built without provider={other}; build it with the feature \
                      discovery-{other}"
                 )));
             }
             _ => {
-                return Err(invalid(
+                return Err(Error::config(
                     "needs provider=k8s, provider=aws or provider=azure; with other services, \
                      write a host name that resolves to the nodes",
                 ));

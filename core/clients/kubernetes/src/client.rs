@@ -15,7 +15,7 @@ use watched::{Files, Watched};
 
 use crate::{
     in_cluster, kubeconfig,
-    settings::{Environment, Settings, invalid},
+    settings::{Environment, Settings},
 };
 
 /// Maximum size of a response, which is at most one page of pods.
@@ -110,7 +110,7 @@ impl Client {
         });
         // Errors name the server, so its URL must not contain a password.
         if !is_url || server.contains('@') {
-            return Err(invalid(
+            return Err(Error::config(
                 "the address of the Kubernetes API server must have the form https://HOST:PORT",
             ));
         }
@@ -155,7 +155,7 @@ impl Client {
             request = request.header(header::AUTHORIZATION, token.get().as_ref().clone()?);
         }
         let request = request.body(body.clone()).map_err(|error| {
-            invalid(format!("cannot create the request to {verb} {name}: {error}"))
+            Error::config(format!("cannot create the request to {verb} {name}: {error}"))
         })?;
         self.pause.wait(op, "the Kubernetes API server").await?;
         let response = connection.http.send(request).await?;
@@ -197,13 +197,17 @@ impl Client {
 /// would permit two active nodes.
 fn check_reload(settings: &Settings, first: &Settings) -> Result<()> {
     if settings.server != first.server {
-        return Err(invalid("it names another API server; restart the server to use that one"));
+        return Err(Error::config(
+            "it names another API server; restart the server to use that one",
+        ));
     }
     let is_anonymous = |it: &Settings| it.token.is_none() && it.identity.is_none();
     if is_anonymous(settings) && !is_anonymous(first)
         || settings.trusts_system && !first.trusts_system
     {
-        return Err(invalid("it has lost its credentials or its certificate-authority; add them"));
+        return Err(Error::config(
+            "it has lost its credentials or its certificate-authority; add them",
+        ));
     }
     Ok(())
 }
@@ -216,7 +220,7 @@ pub(crate) fn check_name(kind: &str, name: &str) -> Result<()> {
         && name.starts_with(is_plain)
         && name.chars().all(|c| is_plain(c) || c == '-' || c == '.');
     is_valid.then_some(()).ok_or_else(|| {
-        invalid(format!(
+        Error::config(format!(
             "{name:?} is not the name of a Kubernetes {kind}; use at most {NAME_BYTES_MAX} \
              lower-case letters, digits, \"-\" and \".\""
         ))

@@ -5,11 +5,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use plugin_api::Result;
+use plugin_api::{Error, Result};
 use tls::Trust;
 use watched::Files;
 
-use crate::settings::{Environment, Settings, invalid, read, watch_token};
+use crate::settings::{Environment, Settings, read, watch_token};
 
 /// Folder in which the kubelet mounts `token`, `ca.crt` and `namespace`.
 const DIRECTORY: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -27,12 +27,12 @@ pub(crate) fn server(environment: Environment<'_>) -> Result<String> {
     let variable = |name| environment(name).filter(|value| !value.is_empty());
     let required = |name| {
         variable(name).ok_or_else(|| {
-            invalid(format!("the server does not run in a Kubernetes pod: {name} is not set"))
+            Error::config(format!("the server does not run in a Kubernetes pod: {name} is not set"))
         })
     };
     let (host, port) = (required("KUBERNETES_SERVICE_HOST")?, required("KUBERNETES_SERVICE_PORT")?);
     let port: u16 = port.parse().map_err(|_| {
-        invalid(format!("KUBERNETES_SERVICE_PORT must be a port number, not {port:?}"))
+        Error::config(format!("KUBERNETES_SERVICE_PORT must be a port number, not {port:?}"))
     })?;
     let host = if host.parse::<Ipv6Addr>().is_ok() { format!("[{host}]") } else { host };
     Ok(format!("https://{host}:{port}"))
@@ -42,10 +42,10 @@ pub(crate) fn server(environment: Environment<'_>) -> Result<String> {
 pub(crate) fn settings(files: &mut Files, server: &str, directory: &Path) -> Result<Settings> {
     let ca_file = directory.join("ca.crt");
     let authority = read(files, &ca_file, "certificate of the cluster").map_err(|error| {
-        invalid(format!("{}; set automountServiceAccountToken in the pod", error.message))
+        Error::config(format!("{}; set automountServiceAccountToken in the pod", error.message))
     })?;
     let trust = Trust::from_pem(authority.expose())
-        .map_err(|error| invalid(format!("{}: {error}", ca_file.display())))?;
+        .map_err(|error| Error::config(format!("{}: {error}", ca_file.display())))?;
     let namespace = read(&mut Files::default(), &directory.join("namespace"), "namespace").ok();
     let namespace = namespace.map(|name| String::from_utf8_lossy(name.expose()).trim().to_owned());
     Ok(Settings {

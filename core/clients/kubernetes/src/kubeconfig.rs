@@ -4,12 +4,12 @@ use std::{collections::BTreeMap, path::Path};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use outbound::Proxies;
-use plugin_api::{Result, Secret};
+use plugin_api::{Error, Result, Secret};
 use serde::{Deserialize, de::IgnoredAny};
 use tls::{Identity, Trust};
 use watched::Files;
 
-use crate::settings::{Settings, Token, bearer, invalid, read, watch_token};
+use crate::settings::{Settings, Token, bearer, read, watch_token};
 
 mod aliases;
 #[cfg(test)]
@@ -73,18 +73,22 @@ pub(crate) fn settings(files: &mut Files, path: &Path) -> Result<Settings> {
     let folder = path.parent().unwrap_or(path);
     parse(content.expose())
         .and_then(|file| file.settings(files, folder))
-        .map_err(|error| invalid(format!("kubeconfig {}: {}", path.display(), error.message)))
+        .map_err(|error| Error::config(format!("kubeconfig {}: {}", path.display(), error.message)))
 }
 
 fn parse(content: &[u8]) -> Result<Kubeconfig> {
     // The message of the parser may quote a token, so the error has only the position.
     let failed = |error: serde_norway::Error| {
         let line = error.location().map_or(1, |location| location.line());
-        invalid(format!("line {line} is not valid; check the file with \"kubectl config view\""))
+        Error::config(format!(
+            "line {line} is not valid; check the file with \"kubectl config view\""
+        ))
     };
     if !aliases::fits(content).map_err(failed)? {
         let limit = aliases::EXPANDED_BYTES_MAX;
-        return Err(invalid(format!("its aliases expand to more than {limit} bytes; remove them")));
+        return Err(Error::config(format!(
+            "its aliases expand to more than {limit} bytes; remove them"
+        )));
     }
     serde_norway::from_slice(content).map_err(failed)
 }
@@ -93,7 +97,7 @@ impl Kubeconfig {
     /// Returns the settings of the current context. Paths in the file are relative to `folder`.
     fn settings(self, files: &mut Files, folder: &Path) -> Result<Settings> {
         let current = self.current_context.filter(|name| !name.is_empty()).ok_or_else(|| {
-            invalid("current-context is not set; run \"kubectl config use-context\"")
+            Error::config("current-context is not set; run \"kubectl config use-context\"")
         })?;
         let context = find(self.contexts, "context", &current)?;
         let cluster = find(self.clusters, "cluster", &context.cluster)?;
@@ -119,15 +123,15 @@ impl Cluster {
     fn trust(&self, files: &mut Files, folder: &Path) -> Result<Trust> {
         if self.insecure_skip_tls_verify {
             let text = "insecure-skip-tls-verify is not supported; set certificate-authority";
-            return Err(invalid(text));
+            return Err(Error::config(text));
         }
         if !self.tls_server_name.is_empty() {
-            return Err(invalid("tls-server-name is not supported; use this name in server"));
+            return Err(Error::config("tls-server-name is not supported; use this name in server"));
         }
         let (data, file) = (&self.certificate_authority_data, &self.certificate_authority);
         match content(files, "certificate-authority", data, file, folder)? {
             Some(pem) => Trust::from_pem(pem.expose())
-                .map_err(|error| invalid(format!("certificate-authority: {error}"))),
+                .map_err(|error| Error::config(format!("certificate-authority: {error}"))),
             None => outbound::trust(None, "certificate-authority"),
         }
     }
@@ -138,7 +142,7 @@ impl Cluster {
         }
         Proxies::from_environment(&|name| (name == "ALL_PROXY").then(|| self.proxy_url.clone()))
             .map(Some)
-            .map_err(|_| invalid("proxy-url must be a URL such as http://proxy:3128"))
+            .map_err(|_| Error::config("proxy-url must be a URL such as http://proxy:3128"))
     }
 }
 
@@ -150,7 +154,7 @@ impl User {
     ) -> Result<(Option<Identity>, Option<Token>)> {
         let is_set = |key: &&str| self.other.get(*key).is_some_and(Option::is_some);
         if let Some(key) = OTHER_LOGINS.into_iter().find(is_set) {
-            return Err(invalid(format!(
+            return Err(Error::config(format!(
                 "a user with \"{key}\" is not supported; use token, tokenFile or client-certificate"
             )));
         }
@@ -161,16 +165,18 @@ impl User {
             (None, None) => None,
             (Some(chain), Some(key)) => Some(
                 Identity::from_pem(chain.expose(), key.expose(), None)
-                    .map_err(|error| invalid(format!("client-certificate: {error}")))?,
+                    .map_err(|error| Error::config(format!("client-certificate: {error}")))?,
             ),
-            _ => return Err(invalid("set both client-certificate and client-key, or neither")),
+            _ => {
+                return Err(Error::config("set both client-certificate and client-key, or neither"));
+            }
         };
         let given = |text: Option<String>| text.filter(|text| !text.is_empty());
         let token = match (given(self.token_file), given(self.token)) {
             (Some(file), _) => Some(watch_token(folder.join(file))?),
             (None, Some(token)) => {
-                let header =
-                    bearer(token.as_bytes()).ok_or_else(|| invalid("token must be one line"))?;
+                let header = bearer(token.as_bytes())
+                    .ok_or_else(|| Error::config("token must be one line"))?;
                 Some(Ok(header).into())
             }
             (None, None) => None,
@@ -181,7 +187,9 @@ impl User {
 
 fn find<T>(list: Option<Vec<Named<T>>>, kind: &str, name: &str) -> Result<T> {
     let found = list.into_iter().flatten().find(|entry| entry.name == name);
-    found.map(|entry| entry.value).ok_or_else(|| invalid(format!("there is no {kind} {name:?}")))
+    found
+        .map(|entry| entry.value)
+        .ok_or_else(|| Error::config(format!("there is no {kind} {name:?}")))
 }
 
 /// Returns the content that the setting `key` gives as Base64 `data`, or else as a `file`.
@@ -194,7 +202,7 @@ fn content(
 ) -> Result<Option<Secret<Vec<u8>>>> {
     if !data.is_empty() {
         let decoded = STANDARD.decode(data.split_ascii_whitespace().collect::<String>());
-        let decoded = decoded.map_err(|_| invalid(format!("{key}-data must be Base64")))?;
+        let decoded = decoded.map_err(|_| Error::config(format!("{key}-data must be Base64")))?;
         return Ok(Some(Secret::new(decoded)));
     }
     (!file.is_empty()).then(|| read(files, &folder.join(file), key)).transpose()

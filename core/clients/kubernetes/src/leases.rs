@@ -4,14 +4,11 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use http::Method;
-use plugin_api::{Op, Result};
+use plugin_api::{Error, Op, Result};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::{
-    client::{ApiRequest, Client, Resource, check_name},
-    settings::invalid,
-};
+use crate::client::{ApiRequest, Client, Resource, check_name};
 
 const LEASES: Resource = Resource { group: "apis/coordination.k8s.io/v1", name: "leases" };
 
@@ -102,7 +99,7 @@ impl Client {
 
 fn parse(body: &[u8]) -> Result<Object> {
     serde_json::from_slice(body)
-        .map_err(|_| invalid("the response is no Lease; check the address of the API server"))
+        .map_err(|_| Error::config("the response is no Lease; check the address of the API server"))
 }
 
 fn suffix(name: &str) -> Result<String> {

@@ -4,14 +4,11 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use http::Method;
-use plugin_api::Result;
+use plugin_api::{Error, Result};
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::{
-    client::{ApiRequest, Client, Resource, check_name},
-    settings::invalid,
-};
+use crate::client::{ApiRequest, Client, Resource, check_name};
 
 const PODS: Resource = Resource { group: "api/v1", name: "pods" };
 /// Number of pods that one request asks for.
@@ -76,7 +73,9 @@ impl Client {
                 body,
             };
             let page: Page = serde_json::from_slice(&self.send(&request).await?).map_err(|_| {
-                invalid("the response is no list of pods; check the address of the API server")
+                Error::config(
+                    "the response is no list of pods; check the address of the API server",
+                )
             })?;
             pods.extend(page.items.into_iter().flatten().map(Pod::from));
             position = page.metadata.position;
@@ -84,7 +83,7 @@ impl Client {
                 return Ok(pods);
             }
         }
-        Err(invalid(format!(
+        Err(Error::config(format!(
             "the namespace {namespace} has more than {} matching pods; use a narrower selector",
             PAGES_MAX * PAGE_SIZE
         )))

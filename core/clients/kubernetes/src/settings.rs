@@ -7,7 +7,7 @@ use std::{
 
 use http::HeaderValue;
 use outbound::Proxies;
-use plugin_api::{Error, ErrorKind, Result, Secret};
+use plugin_api::{Error, Result, Secret};
 use tls::{Identity, Trust};
 use watched::{Files, Watched};
 
@@ -43,8 +43,9 @@ pub(crate) fn watch_token(path: PathBuf) -> Result<Token> {
 }
 
 fn read_token(files: &mut Files, path: &Path) -> Result<HeaderValue> {
-    bearer(read(files, path, "token")?.expose())
-        .ok_or_else(|| invalid(format!("{} must contain a token in one line", path.display())))
+    bearer(read(files, path, "token")?.expose()).ok_or_else(|| {
+        Error::config(format!("{} must contain a token in one line", path.display()))
+    })
 }
 
 /// Returns the header `Authorization` for a token, or `None` if the token is empty or malformed.
@@ -57,7 +58,8 @@ pub(crate) fn bearer(token: &[u8]) -> Option<HeaderValue> {
 
 /// Reads a file. `what` names its content in errors. Blocks the thread.
 pub(crate) fn read(files: &mut Files, path: &Path, what: &str) -> Result<Secret<Vec<u8>>> {
-    let failed = |cause| invalid(format!("cannot read the {what} in {}: {cause}", path.display()));
+    let failed =
+        |cause| Error::config(format!("cannot read the {what} in {}: {cause}", path.display()));
     let content = files.read(path, FILE_BYTES_MAX).map_err(|error| match error.kind() {
         io::ErrorKind::FileTooLarge => {
             failed(format!("the file has more than {FILE_BYTES_MAX} bytes"))
@@ -65,9 +67,4 @@ pub(crate) fn read(files: &mut Files, path: &Path, what: &str) -> Result<Secret<
         kind => failed(kind.to_string()),
     })?;
     Ok(Secret::new(content.to_vec()))
-}
-
-/// Returns an error that lasts until the operator changes something.
-pub(crate) fn invalid(message: impl Into<String>) -> Error {
-    Error::new(ErrorKind::ConfigInvalid, message)
 }

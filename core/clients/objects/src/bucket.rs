@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use object_store::{ObjectStore, ObjectStoreExt, list::PaginatedListStore, path::Path};
 use outbound::Pause;
-use plugin_api::{EnvironmentLookup, Error, ErrorKind, Op, Result, Settings};
+use plugin_api::{EnvironmentLookup, Error, Op, Result, Settings};
 
 use crate::{
     Cloud, failure,
@@ -63,7 +63,7 @@ impl Bucket {
                     "this server has no client for {name}; to add it, build the server with: cargo \
                      build --release --features {name}"
                 );
-                Err(Error::new(ErrorKind::ConfigInvalid, message))
+                Err(Error::config(message))
             }
         }
     }

@@ -13,7 +13,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 use object_store::RetryConfig;
 use outbound::{Pause, Proxies};
 use plugin_api::{
-    EnvironmentLookup, Error, ErrorKind, Result, Settings,
+    EnvironmentLookup, Error, Result, Settings,
     settings::{invalid, with_default_host},
 };
 use reqwest::Url;
@@ -93,7 +93,7 @@ impl Context {
         #[cfg(target_os = "linux")]
         let builder = builder.tcp_user_timeout(self.send_timeout);
         let client = builder.build().map_err(|error| {
-            config_error(format!("cannot create an HTTP client: {error}; check the proxy"))
+            Error::config(format!("cannot create an HTTP client: {error}; check the proxy"))
         })?;
         Ok(Transport::new(client, self.pause.clone(), Arc::new(on_rejection)))
     }
@@ -110,10 +110,6 @@ fn login_error(error: Error) -> object_store::Error {
     let message = format!("the request for credentials failed: {}", error.message);
     let source = Box::new(Failure(Error { message, maybe_applied: false, ..error }));
     object_store::Error::Generic { store: "credentials", source }
-}
-
-fn config_error(message: impl Into<String>) -> Error {
-    Error::new(ErrorKind::ConfigInvalid, message)
 }
 
 /// Removes a mandatory setting that becomes part of a URL.
@@ -163,5 +159,5 @@ fn header_value(source: &str, value: &str) -> Result<String> {
     if value.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Ok(value.to_owned());
     }
-    Err(config_error(format!("{source} has a blank or a character that is not ASCII; correct it")))
+    Err(Error::config(format!("{source} has a blank or a character that is not ASCII; correct it")))
 }

@@ -77,9 +77,9 @@ impl BoundedClient {
     pub async fn send(&self, request: http::Request<Bytes>) -> Result<http::Response<Bytes>> {
         let (parts, body) = request.into_parts();
         let url = Url::parse(&parts.uri.to_string()).ok();
-        let url = url.filter(|url| matches!(url.scheme(), "http" | "https")).ok_or_else(|| {
-            Error::new(ErrorKind::ConfigInvalid, "the URL must begin with https:// or http://")
-        })?;
+        let url = url
+            .filter(|url| matches!(url.scheme(), "http" | "https"))
+            .ok_or_else(|| Error::config("the URL must begin with https:// or http://"))?;
         let origin = url.origin().ascii_serialization();
         let failed = |error| self.failure(&origin, error);
         let request = self.client.request(parts.method, url).headers(parts.headers).body(body);

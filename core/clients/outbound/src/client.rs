@@ -20,9 +20,8 @@ const USER_AGENT: &str = concat!("strongroom/", env!("CARGO_PKG_VERSION"));
 pub fn trust(file: Option<&Path>, source: &str) -> Result<Trust> {
     // A system without certificates can still use HTTP. With HTTPS, the handshake gives the remedy.
     let Some(file) = file else { return Ok(Trust::system_on_demand()) };
-    Trust::from_file(file).map_err(|error| {
-        Error::new(ErrorKind::ConfigInvalid, format!("{source} names {}: {error}", file.display()))
-    })
+    Trust::from_file(file)
+        .map_err(|error| Error::config(format!("{source} names {}: {error}", file.display())))
 }
 
 /// Returns a builder for a client that uses no proxy, follows no redirect and repeats no request.
@@ -57,7 +56,7 @@ pub fn cloud_builder(
 }
 
 pub(crate) fn creation_error(error: impl std::fmt::Display) -> Error {
-    Error::new(ErrorKind::ConfigInvalid, format!("cannot create an HTTP client: {error}"))
+    Error::config(format!("cannot create an HTTP client: {error}"))
 }
 
 /// Converts the error of a request that got no response. `context` begins the message. A failed

@@ -3,7 +3,7 @@
 use std::{fmt, net::IpAddr};
 
 use ipnet::IpNet;
-use plugin_api::{Error, ErrorKind, Result};
+use plugin_api::{Error, Result};
 use reqwest::Url;
 
 #[cfg(test)]
@@ -94,7 +94,7 @@ fn parse_proxy(variable: &str, text: &str) -> Result<Url> {
     };
     url.filter(is_known).ok_or_else(|| {
         let message = format!("the variable {variable} must be a URL such as http://proxy:3128");
-        Error::new(ErrorKind::ConfigInvalid, message)
+        Error::config(message)
     })
 }
 

@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// Description of the file of a plugin.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 pub struct PluginInfo {
     /// Absolute path of the plugin's file.
     pub path: PathBuf,
@@ -46,29 +46,26 @@ pub struct PluginInfo {
 /// Reads the file of a plugin.
 pub fn inspect(path: &str) -> Result<PluginInfo> {
     let file = PluginFile::read(path)?;
-    let (sha256, loader) = (file.sha256(), file.loader());
-    let (machine, glibc, exports, imports, libraries) = match file.format {
-        Format::Library(library) => (
-            Some(library.machine),
-            library.glibc.map(|(major, minor)| format!("{major}.{minor}")),
-            library.exports,
-            library.imports,
-            Some(library.needed),
-        ),
-        Format::Component(component) => (None, None, component.exports, component.imports, None),
-    };
-    Ok(PluginInfo {
+    let common = PluginInfo {
+        sha256: file.sha256(),
+        loader: file.loader(),
         path: file.path,
         bytes: file.bytes,
-        sha256,
-        loader,
-        machine,
-        glibc,
-        exports,
-        imports,
-        libraries,
         manifest: file.manifest.as_ref().map(manifest_entries).unwrap_or_default(),
         manifest_error: file.manifest.err(),
+        ..PluginInfo::default()
+    };
+
+    Ok(match file.format {
+        Format::Library(library) => PluginInfo {
+            machine: Some(library.machine),
+            glibc: library.glibc.map(|(major, minor)| format!("{major}.{minor}")),
+            exports: library.exports,
+            imports: library.imports,
+            libraries: Some(library.needed),
+            ..common
+        },
+        Format::Component(it) => PluginInfo { exports: it.exports, imports: it.imports, ..common },
     })
 }
 

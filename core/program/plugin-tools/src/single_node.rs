@@ -46,8 +46,7 @@ async fn bootstrap(storage: &dyn Storage) -> Result<()> {
     match cluster.membership() {
         Membership::None => cluster.bootstrap(op).await,
         Membership::Member if cluster.members(op).await?.len() == 1 => Ok(()),
-        _ => Err(Error::new(
-            ErrorKind::ConfigInvalid,
+        _ => Err(Error::config(
             "it has the data of a cluster with other nodes; configure an empty storage backend",
         )),
     }

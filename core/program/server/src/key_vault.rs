@@ -152,5 +152,5 @@ pub async fn download(
 pub async fn download(_: Op, _: BTreeMap<String, String>) -> plugin_api::Result<Secret<String>> {
     let problem = "this server has no client of Azure; to add it, build the server with: cargo \
                    build --release --features azurekeyvault";
-    Err(plugin_api::Error::new(ErrorKind::ConfigInvalid, problem))
+    Err(plugin_api::Error::config(problem))
 }

@@ -58,7 +58,7 @@ impl Registry for PodLabels {
         };
         let namespace = self.pod.namespace.as_deref().or(client.namespace()).ok_or_else(|| {
             let text = "the namespace is unknown; set the variable STRONGROOM_K8S_NAMESPACE";
-            Error::new(ErrorKind::ConfigInvalid, text)
+            Error::config(text)
         })?;
         client.set_pod_labels(namespace, &self.pod.pod_name, &labels(state)).await?;
         self.client = Some(client);

@@ -5,10 +5,7 @@ mod system;
 use std::path::Path;
 
 use config::Config;
-use rustix::{
-    io,
-    process::{Resource, Rlimit, getrlimit, setrlimit},
-};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use self::system::{forbid_piped_dumps, lock_memory};
 use crate::error::{Error, Result};
@@ -18,10 +15,8 @@ use crate::error::{Error, Result};
 ///
 /// The server starts even if the system refuses a setting; the log then says what to do.
 pub(crate) fn prepare(config: &Config) -> u64 {
-    if !config.allow_core_dumps
-        && let Err(error) = forbid_core_dumps()
-    {
-        tracing::warn!(%error, "cannot disable core dumps; a crash may write secrets to disk");
+    if !config.allow_core_dumps {
+        forbid_core_dumps();
     }
     if !config.disable_mlock
         && let Err(error) = lock_memory()
@@ -38,9 +33,7 @@ pub(crate) fn prepare(config: &Config) -> u64 {
 
 /// Keeps secrets out of core dumps and of the swap space, for a command that decrypts data.
 pub fn prepare_command(config: &Config) {
-    if let Err(error) = forbid_core_dumps() {
-        tracing::warn!(%error, "cannot disable core dumps; a crash may write secrets to disk");
-    }
+    forbid_core_dumps();
     // The first line of this file has the names of the columns.
     let has_swap = || std::fs::read_to_string("/proc/swaps").is_ok_and(|it| it.lines().count() > 1);
     if !config.disable_mlock && lock_memory().is_err() && has_swap() {
@@ -53,9 +46,11 @@ pub fn prepare_command(config: &Config) {
 }
 
 /// Disables core dumps: the limit applies to files, the flag to dumps that are piped to a program.
-fn forbid_core_dumps() -> io::Result<()> {
-    setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) })?;
-    forbid_piped_dumps()
+fn forbid_core_dumps() {
+    let limited = setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) });
+    if let Err(error) = limited.and_then(|()| forbid_piped_dumps()) {
+        tracing::warn!(%error, "cannot disable core dumps; a crash may write secrets to disk");
+    }
 }
 
 /// Raises the soft limit of open files to the hard limit, and returns it. Systems keep the soft

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use config::{Config, Stanza};
 use plugin_api::{EnvironmentLookup, Properties, Provider};
-use plugin_host::{Catalog, ProviderKind};
+use plugin_host::{
+    Catalog,
+    ProviderKind::{self, HaLock, Seal, Storage},
+};
 
 pub use self::linked::Providers;
 use crate::error::Error;
@@ -14,27 +17,10 @@ mod linked;
 mod tests;
 
 /// Providers that are part of the server only if it is built with the cargo feature of this name.
-const OPTIONAL: [(ProviderKind, &str); 20] = [
-    (ProviderKind::Storage, "consul"),
-    (ProviderKind::HaLock, "consul"),
-    (ProviderKind::Storage, "dynamodb"),
-    (ProviderKind::HaLock, "dynamodb"),
-    (ProviderKind::HaLock, "kubernetes"),
-    (ProviderKind::Storage, "etcd"),
-    (ProviderKind::HaLock, "etcd"),
-    (ProviderKind::Storage, "postgresql"),
-    (ProviderKind::HaLock, "postgresql"),
-    (ProviderKind::Storage, "mysql"),
-    (ProviderKind::HaLock, "mysql"),
-    (ProviderKind::Storage, "raft"),
-    (ProviderKind::Storage, "s3"),
-    (ProviderKind::Storage, "azure"),
-    (ProviderKind::Storage, "gcs"),
-    (ProviderKind::Seal, "awskms"),
-    (ProviderKind::Seal, "azurekeyvault"),
-    (ProviderKind::Seal, "pkcs11"),
-    (ProviderKind::Seal, "gcpckms"),
-    (ProviderKind::Seal, "transit"),
+const OPTIONAL: [(ProviderKind, &[&str]); 3] = [
+    (Storage, &["consul", "dynamodb", "etcd", "postgresql", "mysql", "raft", "s3", "azure", "gcs"]),
+    (HaLock, &["consul", "dynamodb", "etcd", "postgresql", "mysql", "kubernetes"]),
+    (Seal, &["awskms", "azurekeyvault", "gcpckms", "pkcs11", "transit"]),
 ];
 
 /// Storage backends of Vault that no build has, and that `operator import` cannot read.
@@ -59,83 +45,58 @@ type Bundled = (ProviderKind, Arc<dyn Provider>);
 /// Returns all bundled providers. A storage that has an HA lock occurs twice, so that an
 /// `ha_storage` stanza can use its lock.
 fn providers_in(environment: EnvironmentLookup) -> Vec<Bundled> {
-    let mut all: Vec<Bundled> = vec![
-        (ProviderKind::Storage, Arc::new(storage::InmemProvider)),
-        (ProviderKind::Storage, Arc::new(storage_file::FileProvider)),
-        #[cfg(feature = "consul")]
-        (ProviderKind::Storage, Arc::new(storage_consul::ConsulProvider::new(environment.clone()))),
-        #[cfg(feature = "consul")]
-        (ProviderKind::HaLock, Arc::new(storage_consul::ConsulProvider::new(environment.clone()))),
-        #[cfg(feature = "dynamodb")]
-        (
-            ProviderKind::Storage,
-            Arc::new(storage_dynamodb::DynamodbProvider::new(environment.clone())),
-        ),
-        #[cfg(feature = "dynamodb")]
-        (
-            ProviderKind::HaLock,
-            Arc::new(storage_dynamodb::DynamodbProvider::new(environment.clone())),
-        ),
-        #[cfg(feature = "kubernetes")]
-        (
-            ProviderKind::HaLock,
-            Arc::new(storage_kubernetes::KubernetesProvider::new(environment.clone())),
-        ),
-        #[cfg(feature = "etcd")]
-        (ProviderKind::Storage, Arc::new(storage_etcd::EtcdProvider)),
-        #[cfg(feature = "etcd")]
-        (ProviderKind::HaLock, Arc::new(storage_etcd::EtcdProvider)),
-        #[cfg(feature = "postgresql")]
-        (ProviderKind::Storage, Arc::new(storage_postgresql::PostgresqlProvider)),
-        #[cfg(feature = "postgresql")]
-        (ProviderKind::HaLock, Arc::new(storage_postgresql::PostgresqlProvider)),
-        #[cfg(feature = "mysql")]
-        (ProviderKind::Storage, Arc::new(storage_mysql::MysqlProvider)),
-        #[cfg(feature = "mysql")]
-        (ProviderKind::HaLock, Arc::new(storage_mysql::MysqlProvider)),
-        #[cfg(feature = "raft")]
-        (ProviderKind::Storage, Arc::new(storage_raft::RaftProvider)),
-        #[cfg(feature = "s3")]
-        (ProviderKind::Storage, Arc::new(storage_s3::provider(environment.clone()))),
-        #[cfg(feature = "azure")]
-        (ProviderKind::Storage, Arc::new(storage_azure::provider(environment.clone()))),
-        #[cfg(feature = "gcs")]
-        (ProviderKind::Storage, Arc::new(storage_gcs::provider(environment.clone()))),
-    ];
-    all.extend(seals(environment));
-    all
-}
+    let mut all = Vec::new();
+    let mut add = |kinds: &[ProviderKind], provider: Arc<dyn Provider>| {
+        all.extend(kinds.iter().map(|kind| (*kind, Arc::clone(&provider))));
+    };
 
-fn seals(environment: EnvironmentLookup) -> Vec<Bundled> {
-    vec![
-        #[cfg(feature = "awskms")]
-        (ProviderKind::Seal, Arc::new(seal_awskms::AwsKmsProvider::new(environment.clone()))),
-        #[cfg(feature = "azurekeyvault")]
-        (
-            ProviderKind::Seal,
-            Arc::new(seal_azurekeyvault::AzureKeyVaultProvider::new(environment.clone())),
-        ),
-        #[cfg(feature = "gcpckms")]
-        (ProviderKind::Seal, Arc::new(seal_gcpckms::GcpKmsProvider::new(environment.clone()))),
-        #[cfg(feature = "transit")]
-        (ProviderKind::Seal, Arc::new(seal_transit::TransitProvider::new(environment.clone()))),
-        #[cfg(feature = "pkcs11")]
-        (ProviderKind::Seal, Arc::new(seal_pkcs11::Pkcs11Provider::new(environment.clone()))),
-        (ProviderKind::Seal, Arc::new(seal::StaticProvider::new(environment))),
-    ]
+    add(&[Storage], Arc::new(storage::InmemProvider));
+    add(&[Storage], Arc::new(storage_file::FileProvider));
+    #[cfg(feature = "consul")]
+    add(&[Storage, HaLock], Arc::new(storage_consul::ConsulProvider::new(environment.clone())));
+    #[cfg(feature = "dynamodb")]
+    add(&[Storage, HaLock], Arc::new(storage_dynamodb::DynamodbProvider::new(environment.clone())));
+    #[cfg(feature = "kubernetes")]
+    add(&[HaLock], Arc::new(storage_kubernetes::KubernetesProvider::new(environment.clone())));
+    #[cfg(feature = "etcd")]
+    add(&[Storage, HaLock], Arc::new(storage_etcd::EtcdProvider));
+    #[cfg(feature = "postgresql")]
+    add(&[Storage, HaLock], Arc::new(storage_postgresql::PostgresqlProvider));
+    #[cfg(feature = "mysql")]
+    add(&[Storage, HaLock], Arc::new(storage_mysql::MysqlProvider));
+    #[cfg(feature = "raft")]
+    add(&[Storage], Arc::new(storage_raft::RaftProvider));
+    #[cfg(feature = "s3")]
+    add(&[Storage], Arc::new(storage_s3::provider(environment.clone())));
+    #[cfg(feature = "azure")]
+    add(&[Storage], Arc::new(storage_azure::provider(environment.clone())));
+    #[cfg(feature = "gcs")]
+    add(&[Storage], Arc::new(storage_gcs::provider(environment.clone())));
+    #[cfg(feature = "awskms")]
+    add(&[Seal], Arc::new(seal_awskms::AwsKmsProvider::new(environment.clone())));
+    #[cfg(feature = "azurekeyvault")]
+    add(&[Seal], Arc::new(seal_azurekeyvault::AzureKeyVaultProvider::new(environment.clone())));
+    #[cfg(feature = "gcpckms")]
+    add(&[Seal], Arc::new(seal_gcpckms::GcpKmsProvider::new(environment.clone())));
+    #[cfg(feature = "transit")]
+    add(&[Seal], Arc::new(seal_transit::TransitProvider::new(environment.clone())));
+    #[cfg(feature = "pkcs11")]
+    add(&[Seal], Arc::new(seal_pkcs11::Pkcs11Provider::new(environment.clone())));
+    add(&[Seal], Arc::new(seal::StaticProvider::new(environment)));
+    all
 }
 
 /// Reports whether a cargo feature adds this provider to the server. The feature and the provider
 /// have the same name.
 pub(crate) fn is_optional(kind: ProviderKind, label: &str) -> bool {
-    OPTIONAL.contains(&(kind, label))
+    OPTIONAL.iter().any(|(of, labels)| *of == kind && labels.contains(&label))
 }
 
 /// Reports whether any build has a provider with this name. Environment variables and stored data
 /// refer to these names, so they are also taken if a cargo feature is off.
 pub(crate) fn is_reserved(name: &str) -> bool {
     ["inmem", "file", "static", seal::SHAMIR].contains(&provider_name(name))
-        || OPTIONAL.iter().any(|(_, optional)| *optional == name)
+        || OPTIONAL.iter().any(|(_, labels)| labels.contains(&name))
 }
 
 /// Returns the name of the provider for the label of a stanza. Vault has several labels for its
@@ -157,7 +118,7 @@ pub fn properties(catalog: &Catalog, stanza: &Stanza) -> Properties {
 pub fn properties_before_loading(catalog: &Catalog, config: &Config) -> Properties {
     let specs = crate::plugins::specs(config).unwrap_or_default();
     let name = provider_name(&config.storage.label);
-    let spec = specs.iter().find(|it| it.kind == ProviderKind::Storage && it.name == name);
+    let spec = specs.iter().find(|it| it.kind == Storage && it.name == name);
 
     match spec.and_then(|spec| plugin_host::describe(&spec.path).ok()) {
         Some(file) if file.manifest.declaration.is_some() => file.leak_declaration().properties,
@@ -179,7 +140,7 @@ pub fn remedy(error: &plugin_host::Error) -> String {
         plugin_host::Error::NotFound { kind, label, .. } => {
             format!("; name one of these{}", migration_path(*kind, label))
         }
-        plugin_host::Error::WrongKind { kind: ProviderKind::HaLock, .. } => {
+        plugin_host::Error::WrongKind { kind: HaLock, .. } => {
             "; set ha_enabled = true in this stanza, or name another provider".to_owned()
         }
         _ => String::new(),
@@ -192,21 +153,17 @@ fn migration_path(kind: ProviderKind, label: &str) -> &'static str {
     const IMPORT: &str = ". To move the data of Vault, run \"strongroom operator import\"";
     let is_only_in_vault = ONLY_IN_VAULT.contains(&label);
     match (kind, label) {
-        (ProviderKind::Storage, "pebbledb") => {
+        (Storage, "pebbledb") => {
             ". To move the data of OpenBao, copy it to a storage \"raft\" with \"bao operator \
              migrate\", unseal OpenBao there, and save a snapshot. Then run \"strongroom operator \
              import -from=SNAPSHOT\""
         }
-        (ProviderKind::Storage, _) if is_only_in_vault => {
+        (Storage, _) if is_only_in_vault => {
             ". To move the data of Vault, copy it to a storage \"file\" with \"vault operator \
              migrate\". Then run \"strongroom operator import\""
         }
-        (ProviderKind::Storage, "file_transactional") => IMPORT,
-        (ProviderKind::HaLock, _)
-            if is_only_in_vault || is_optional(ProviderKind::Storage, label) =>
-        {
-            IMPORT
-        }
+        (Storage, "file_transactional") => IMPORT,
+        (HaLock, _) if is_only_in_vault || is_optional(Storage, label) => IMPORT,
         _ => "",
     }
 }

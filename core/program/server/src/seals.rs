@@ -153,7 +153,7 @@ fn reopen(plugins: Arc<Runtime>, stanza: SealStanza) -> Reopen {
         let stanza = stanza.clone();
         Box::pin(async move {
             let opened = plugin_host::quietly(open_again(&plugins, &stanza)).await;
-            opened.map_err(|it| plugin_api::Error::new(ErrorKind::ConfigInvalid, it.to_string()))
+            opened.map_err(|it| plugin_api::Error::config(it.to_string()))
         })
     })
 }

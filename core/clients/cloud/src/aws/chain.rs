@@ -19,7 +19,7 @@ use aws_runtime::env_config::{
     file::{EnvConfigFileKind, EnvConfigFiles},
 };
 use parking_lot::Mutex;
-use plugin_api::{Account, Result};
+use plugin_api::{Account, Error, Result};
 use tracing::{instrument::WithSubscriber, subscriber::NoSubscriber};
 use watched::{Files, Watched};
 
@@ -27,7 +27,7 @@ use super::{
     EndpointVariant,
     transport::{SdkSender, Transport},
 };
-use crate::{Variables, invalid};
+use crate::Variables;
 
 /// Environment variables that affect the credentials and endpoints of a provider.
 const VARIABLES: [&str; 27] = [
@@ -179,12 +179,12 @@ pub fn account(variables: &Variables) -> Result<Option<Account>> {
     }
 
     let profiles = parse(variables, &last_complete_files(variables))
-        .ok_or_else(|| invalid("a file with AWS profiles is malformed; correct it"))?;
+        .ok_or_else(|| Error::config("a file with AWS profiles is malformed; correct it"))?;
     let find = |name: &str| selected_chain(&profiles).find_map(|profile| profile.get(name));
     match find("aws_access_key_id") {
-        None if find("credential_process").is_some() => {
-            Err(invalid("the credential_process of the AWS profile can return any access key"))
-        }
+        None if find("credential_process").is_some() => Err(Error::config(
+            "the credential_process of the AWS profile can return any access key",
+        )),
         id => Ok(id.map(key)),
     }
 }
@@ -203,17 +203,19 @@ pub(super) fn keep_to_profile(variables: &mut Variables) -> Result<bool> {
                 format!("the variable {variable} or HOME names {}: {error}", path.display());
             // The SDK would read a larger file without a limit.
             if file == CREDENTIALS_FILE || error.kind() == ErrorKind::FileTooLarge {
-                return Err(invalid(problem));
+                return Err(Error::config(problem));
             }
             warn_once(&path, &format!("{problem}; correct the file or the variable"));
             unreadable = (error.kind() != ErrorKind::NotFound).then_some(problem);
         }
     }
     let profiles = profiles(variables, &mut Files::default()).ok_or_else(|| {
-        invalid("a file with the profiles of AWS, such as ~/.aws/config, is malformed; correct it")
+        Error::config(
+            "a file with the profiles of AWS, such as ~/.aws/config, is malformed; correct it",
+        )
     })?;
     if !SOURCE_KEYS.iter().any(|key| profiles.get(key).is_some()) {
-        return unreadable.map_or(Ok(false), |problem| Err(invalid(problem)));
+        return unreadable.map_or(Ok(false), |problem| Err(Error::config(problem)));
     }
     if !selected_chain(&profiles).any(|profile| profile.get("credential_source").is_some()) {
         variables

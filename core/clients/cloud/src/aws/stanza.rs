@@ -2,7 +2,7 @@
 
 use std::future::ready;
 
-use plugin_api::{Account, EnvironmentLookup, Result, Settings};
+use plugin_api::{Account, EnvironmentLookup, Error, Result, Settings};
 use watched::{Credential, Watched};
 
 use super::{
@@ -12,7 +12,6 @@ use super::{
 use crate::{
     Http, Variables,
     cache::{Cache, classified},
-    invalid,
 };
 
 /// Removes the settings `access_key`, `secret_key` and `session_token`, and returns the credentials
@@ -70,7 +69,7 @@ fn access_key(
         return Ok(None);
     };
     let [Some(id), Some(secret), token] = key else {
-        return Err(invalid(format!("the access key is incomplete; set both {names}")));
+        return Err(Error::config(format!("the access key is incomplete; set both {names}")));
     };
     let key = Watched::new(move |files| {
         let token = token.as_ref().map(|token| token.read(files));
@@ -87,7 +86,9 @@ fn checked(id: &str, secret: &str, token: Option<&str>) -> Result<Credentials> {
         if value.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Ok(value.to_owned());
         }
-        Err(invalid(format!("{name} has a blank or a character that is not ASCII; correct it")))
+        Err(Error::config(format!(
+            "{name} has a blank or a character that is not ASCII; correct it"
+        )))
     };
     let id = in_header("the ID of the access key", id)?;
     let token = token.map(|token| in_header("the session token", token)).transpose()?;
@@ -119,7 +120,7 @@ fn search(mut variables: Variables, http: Http) -> Result<Cache<Credentials>> {
 fn check_role(variables: &Variables) -> Result<()> {
     let has = |name| variables.contains_key(name);
     if let Some(profile) = variables.get("AWS_PROFILE") {
-        return Err(invalid(format!(
+        return Err(Error::config(format!(
             "the profile {profile:?} of AWS_PROFILE is missing or has no credentials; add an access key, a role, \
              SSO or a process, or remove the variable"
         )));
@@ -132,9 +133,11 @@ fn check_role(variables: &Variables) -> Result<()> {
     }
     let disabled = variables.get("AWS_EC2_METADATA_DISABLED");
     if has("AWS_ROLE_ARN") {
-        Err(invalid("the role has no token; set AWS_WEB_IDENTITY_TOKEN_FILE for AWS_ROLE_ARN"))
+        Err(Error::config(
+            "the role has no token; set AWS_WEB_IDENTITY_TOKEN_FILE for AWS_ROLE_ARN",
+        ))
     } else if disabled.is_some_and(|it| it.eq_ignore_ascii_case("true")) {
-        Err(invalid(
+        Err(Error::config(
             "there are no credentials, and AWS_EC2_METADATA_DISABLED is set; set access_key and \
              secret_key",
         ))

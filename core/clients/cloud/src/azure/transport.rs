@@ -8,10 +8,10 @@ use azure_core::{
     http::{AsyncRawResponse, HttpClient, Request, Url, headers::Headers},
 };
 use bytes::Bytes;
-use plugin_api::Result;
+use plugin_api::{Error, Result};
 use serde_json::Value;
 
-use crate::{Http, invalid};
+use crate::Http;
 
 /// Variable with a URL that replaces the address of the managed-identity endpoint.
 pub(super) const IDENTITY_HOST: &str = "AZURE_POD_IDENTITY_AUTHORITY_HOST";
@@ -93,5 +93,5 @@ impl HttpClient for Http {
 }
 
 pub(super) fn variable_url(name: &str, value: &str) -> Result<Url> {
-    Url::parse(value).map_err(|_| invalid(format!("the variable {name} is not a URL")))
+    Url::parse(value).map_err(|_| Error::config(format!("the variable {name} is not a URL")))
 }

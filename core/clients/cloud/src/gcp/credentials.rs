@@ -7,7 +7,7 @@ use google_cloud_auth::credentials::{
     service_account::{self, AccessSpecifier},
     user_account,
 };
-use plugin_api::{Error, ErrorKind, Result, settings::invalid};
+use plugin_api::{Error, Result, settings::invalid};
 use rustls::pki_types::PrivateKeyDer;
 use serde_json::Value;
 use watched::{Credential, Files, Watched};
@@ -139,7 +139,7 @@ impl CredentialSettings {
     }
 
     fn unusable(&self, problem: &str) -> Error {
-        Error::new(ErrorKind::ConfigInvalid, format!("cannot use {}: {problem}", self.name()))
+        Error::config(format!("cannot use {}: {problem}", self.name()))
     }
 
     /// Reads the credentials, and starts the task that gets access tokens for them. The error is a

@@ -6,10 +6,9 @@ use cloud::{
     aws::{self, Credentials, Environment, Signer},
 };
 use http::Response;
-use plugin_api::Result;
+use plugin_api::{Error, Result};
 
 use super::Aws;
-use crate::provider::invalid;
 
 /// A client of one service in one region.
 pub(super) struct Client {
@@ -32,7 +31,7 @@ impl Client {
         variables.extend(aws::variables(&|name| aws.variables.get(name).cloned()));
         let environment = Environment::load(&http, variables).await;
         let region = environment.region().ok_or_else(|| {
-            invalid(
+            Error::config(
                 "neither a variable, a profile nor the instance names a region; add the key region",
             )
         })?;

@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use cloud::aws::{FORM, xml::texts};
-use plugin_api::Result;
+use plugin_api::{Error, Result};
 
 use super::{Tag, client::Client};
 use crate::{
     calls::{PAGES_MAX, refused, too_many_pages, unexpected},
-    provider::{Peer, invalid},
+    provider::Peer,
 };
 
 const CALL: &str = "DescribeInstances";
@@ -22,7 +22,9 @@ impl AddressType {
             None | Some("private_v4") => "privateIpAddress",
             Some("public_v4") => "ipAddress",
             Some("public_v6") => "networkInterfaceSet/item/ipv6AddressesSet/item/ipv6Address",
-            Some(_) => return Err(invalid("addr_type must be private_v4, public_v4 or public_v6")),
+            Some(_) => {
+                return Err(Error::config("addr_type must be private_v4, public_v4 or public_v6"));
+            }
         }))
     }
 }

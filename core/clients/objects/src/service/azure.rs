@@ -15,14 +15,11 @@ use object_store::{
     client::{HttpRequestBody, HttpService},
     path::Path,
 };
-use plugin_api::{Result, Settings, settings::invalid};
+use plugin_api::{Error, Result, Settings, settings::invalid};
 use reqwest::Url;
 use watched::{Credential, Watched};
 
-use super::{
-    Context, base, config_error, header_value, no_retries, parse_endpoint, take_name,
-    tokens::Tokens,
-};
+use super::{Context, base, header_value, no_retries, parse_endpoint, take_name, tokens::Tokens};
 use crate::{Bucket, transport::Transport};
 
 /// The resource for which the storage asks for access tokens, in all clouds.
@@ -84,7 +81,7 @@ pub(crate) fn open(settings: &mut Settings, context: &Context) -> Result<Bucket>
         .with_retry(no_retries())
         .with_http_connector(transport.clone())
         .with_credentials(provider);
-    let store = builder.build().map_err(|error| config_error(error.to_string()))?;
+    let store = builder.build().map_err(|error| Error::config(error.to_string()))?;
     let container = Container {
         url: parse_endpoint(&format!("{}/{name}", base(&url)), "https")?,
         account,
@@ -117,7 +114,7 @@ fn login(client_id: Option<String>, authority: &str, context: &Context) -> Resul
         let problem = "the login to Azure is incomplete; set AZURE_TENANT_ID and AZURE_CLIENT_ID";
         // The managed identity would take the place of the application, and may have more rights.
         if is_pod || has("AZURE_CLIENT_SECRET") {
-            return Err(config_error(problem));
+            return Err(Error::config(problem));
         }
         // Version 0.1.0 ignores this variable, so servers with a managed identity may have it.
         if has("AZURE_CLIENT_CERTIFICATE_PATH") {

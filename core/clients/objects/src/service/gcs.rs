@@ -14,7 +14,7 @@ use http::header::AUTHORIZATION;
 use object_store::gcp::{GcpCredential, GoogleCloudStorageBuilder};
 use plugin_api::{Error, Result, Settings};
 
-use super::{Context, base, config_error, no_retries, parse_endpoint, take_name, tokens::Tokens};
+use super::{Context, base, no_retries, parse_endpoint, take_name, tokens::Tokens};
 use crate::Bucket;
 
 /// Assumed remaining lifetime of a token. Google's library hides the expiry, and keeps a token until
@@ -43,7 +43,7 @@ pub(crate) fn open(settings: &mut Settings, context: &Context) -> Result<Bucket>
         .with_retry(no_retries())
         .with_http_connector(context.transport(context.network(None)?, move || login.forget())?)
         .with_credentials(Arc::new(tokens));
-    let store = builder.build().map_err(|error| config_error(error.to_string()))?;
+    let store = builder.build().map_err(|error| Error::config(error.to_string()))?;
     Ok(Bucket::new(store, format!("gs://{name}"), context))
 }
 

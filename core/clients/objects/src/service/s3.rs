@@ -8,12 +8,11 @@ use object_store::{
     CredentialProvider,
     aws::{AmazonS3Builder, AmazonS3ConfigKey as Key, AwsCredential},
 };
-use plugin_api::{Result, Settings, settings::invalid};
+use plugin_api::{Error, Result, Settings, settings::invalid};
 use reqwest::Url;
 
 use super::{
-    Context, base, checked_name, config_error, header_value, login_error, no_retries,
-    parse_endpoint, take_name,
+    Context, base, checked_name, header_value, login_error, no_retries, parse_endpoint, take_name,
 };
 use crate::Bucket;
 
@@ -41,7 +40,7 @@ pub(crate) async fn open(settings: &mut Settings, context: &Context) -> Result<B
         .with_credentials(Arc::new(Credentials(credentials.clone())))
         .with_http_connector(context.transport(network, move || credentials.note_rejection())?)
         .build()
-        .map_err(|error| config_error(error.to_string()))?;
+        .map_err(|error| Error::config(error.to_string()))?;
     let mut bucket = Bucket::new(store, format!("s3://{name}"), context);
     let host = url.host_str().unwrap_or_default();
     bucket.keeps_empty_folders =
@@ -76,7 +75,7 @@ fn with_encryption(builder: AmazonS3Builder, settings: &mut Settings) -> Result<
         }
         (Some(kind @ ("AES256" | "aws:kms")), None) => {
             // `object_store` does not export the type of this key.
-            let key = SETTING.parse::<Key>().map_err(|error| config_error(error.to_string()))?;
+            let key = SETTING.parse::<Key>().map_err(|error| Error::config(error.to_string()))?;
             Ok(builder.with_config(key, kind))
         }
         _ => invalid(SETTING, "must be \"aws:kms\", or \"AES256\" without kms_key_id"),

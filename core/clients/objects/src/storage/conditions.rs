@@ -56,5 +56,5 @@ fn unsuitable(remote: &Remote) -> Error {
          unnoticed; update the service, or use another storage",
         remote.url()
     );
-    Error::new(ErrorKind::ConfigInvalid, message)
+    Error::config(message)
 }

@@ -14,7 +14,7 @@ use server::{
     criteria::local_folder,
     error::{Error, Result},
     plugins,
-    providers::{properties, provider_name, remedy},
+    providers::{properties, provider_name},
 };
 use storage::{Limits, Retry};
 
@@ -130,7 +130,12 @@ pub(super) async fn source(
     let opened = catalog.open_existing(kind, &label, Settings::new(stanza.flat())).await;
     let problem = match opened {
         Ok(Existing::Open(opened)) => {
-            let wrong_kind = || no_provider(stanza, &plugin_host::Error::WrongKind { kind, label });
+            let wrong_kind = || {
+                server::providers::open_error(
+                    stanza,
+                    &plugin_host::Error::WrongKind { kind, label },
+                )
+            };
             return opened.storage.map(with_layers).ok_or_else(wrong_kind);
         }
         Ok(Existing::NoTables(_)) => {
@@ -140,7 +145,7 @@ pub(super) async fn source(
             "the source is in use, so stop its server first".to_owned()
         }
         Err(plugin_host::Error::Open { source, .. }) => format!("cannot open the source: {source}"),
-        Err(error) => return Err(no_provider(stanza, &error)),
+        Err(error) => return Err(server::providers::open_error(stanza, &error)),
     };
     Err(Error::at(&stanza.location, problem))
 }
@@ -183,7 +188,7 @@ pub(crate) async fn writable(
         plugin_host::Error::Open { source, .. } => {
             Error::at(&stanza.location, format!("cannot open the {role}: {source}"))
         }
-        _ => no_provider(stanza, &error),
+        _ => server::providers::open_error(stanza, &error),
     })?;
     Ok(with_layers(storage))
 }
@@ -231,8 +236,4 @@ pub(crate) async fn close(storage: &dyn Storage, stanza: &str) {
 /// Adds deadlines and retries. The scans and the writes limit their concurrency themselves.
 pub(crate) fn with_layers(storage: Arc<dyn Storage>) -> Arc<dyn Storage> {
     Arc::new(Limits::new(Arc::new(Retry::new(storage)), 4 * PARALLEL_MAX))
-}
-
-fn no_provider(stanza: &Stanza, error: &plugin_host::Error) -> Error {
-    Error::at(&stanza.location, format!("{error}{}", remedy(error)))
 }
