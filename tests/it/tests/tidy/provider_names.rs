@@ -32,7 +32,6 @@ const ALLOWED: &[(&str, usize)] = &[
     ("base/config/src/registration.rs", 1),
     ("program/offline/src/checks/system.rs", 1),
     ("requests/node/src/probes", 3),
-    ("requests/node/src/request/execute.rs", 1),
     ("requests/sys/src/recover/mounts.rs", 2),
     ("services/replication/src/link/profile.rs", 1),
 ];

@@ -43,15 +43,9 @@ impl NodeMounts {
     ) -> Result<()> {
         self.hold.check(mount)?;
         let path = lease.path.strip_prefix(mount.path()).unwrap_or(&lease.path);
-        let mount_view = mount.view_for(view, Writes::Local);
-        let call = LeaseCall {
-            path,
-            internal,
-            mount: &mount.info,
-            view: &mount_view,
-            issued: lease.issued,
-            now,
-        };
+        let view = &mount.view_for(view, Writes::Local);
+        let issued = lease.issued;
+        let call = LeaseCall { path, internal, mount: &mount.info, view, issued, now };
         call_in_time(mount, mount.backend.revoke(call)).await
     }
 }
@@ -123,15 +117,9 @@ impl MountLookup for NodeMounts {
         let gone = || Error::invalid("the mount of this lease was removed");
         let (mount, path) = self.find(&lease.path).ok_or_else(gone)?;
         self.hold.check(&mount)?;
-        let mount_view = mount.view_for(view, Writes::Local);
-        let call = LeaseCall {
-            path,
-            internal,
-            mount: &mount.info,
-            view: &mount_view,
-            issued: lease.issued,
-            now,
-        };
+        let view = &mount.view_for(view, Writes::Local);
+        let issued = lease.issued;
+        let call = LeaseCall { path, internal, mount: &mount.info, view, issued, now };
         call_in_time(&mount, mount.backend.renew(call, increment)).await
     }
 

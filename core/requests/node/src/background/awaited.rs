@@ -19,7 +19,7 @@ use crate::{
     },
     background::{
         intents,
-        work::{Work, data_prefix, run_in_time},
+        work::{Work, awaits_release, data_prefix, run_in_time},
     },
 };
 
@@ -36,27 +36,39 @@ pub(crate) struct Awaited {
 impl Awaited {
     /// Finds the intent and the lease in the transaction of a request, and shortens the lease.
     /// `shared_key` is the key of the intent within the namespace, unless the handler has stored it as
-    /// local data.
+    /// local data. Fails if a hold would stop the intent.
     pub(crate) async fn prepare(
+        active: &Active,
         namespace: &NamespaceState,
         transaction: &Transaction,
         shared_key: String,
-    ) -> Result<Self> {
+    ) -> Result<Box<Self>> {
         let local_key = shared_key.replacen(INTENTS, &format!("{INTENTS}{LOCAL}"), 1);
         let prefix = namespace.namespace.storage_prefix();
         let intents = transaction.puts_below(&format!("{prefix}{INTENTS}"));
         let is_local = intents.contains(&format!("{prefix}{local_key}"));
         let key = if is_local { local_key } else { shared_key };
-        let (view, leases) = (namespace.view(transaction), &namespace.access.leases);
+
+        let view = namespace.view(transaction);
         let mut lease = None;
         // A wrapped response does not name its lease, and the wrapping token has a lease, too.
         let folder = format!("{prefix}{LEASES}");
         for record in transaction.puts_below(&folder) {
             let id = record.strip_prefix(&folder).unwrap_or_default();
-            lease = lease.or(leases.hold(&view, id, data_prefix(&key), UNDELIVERED_TIME).await?);
+            let held = namespace.access.leases.hold(&view, id, data_prefix(&key), UNDELIVERED_TIME);
+            lease = lease.or(held.await?);
         }
-        let key = format!("{prefix}{key}");
-        Ok(Self { open: OpenIntent { at: Instant::now(), key, failures: 0 }, lease })
+
+        if let Some(mount) = namespace.mounts.by_data_prefix(data_prefix(&key)) {
+            active.hold().check(&mount)?;
+            // The retries and the later steps of this rotation would wait for the release.
+            if awaits_release(&mount, &key) {
+                return Err(Error::invalid(crate::active::hold::recovered::reason(mount.path())));
+            }
+        }
+
+        let open = OpenIntent { at: Instant::now(), key: format!("{prefix}{key}"), failures: 0 };
+        Ok(Box::new(Self { open, lease }))
     }
 
     /// Carries out the intent after the commit of the request.

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use logical::{INTENTS, LOCAL, Response, Result, View};
+use logical::{INTENTS, Response, Result, View};
 use mount::{Mount, TransactionView};
 use replication::Kind;
 use tokio::time::timeout;
@@ -18,9 +18,7 @@ pub(crate) const WAIT_MAX: Duration = Duration::from_secs(if cfg!(test) { 3 } el
 
 /// Waits until the connected DR secondaries have all commits so far, if the task at `key` needs this.
 pub(super) async fn before_task(active: &Active, mount: &Mount, key: &str) {
-    if !is_shared(active, mount)
-        || key.strip_prefix(INTENTS).is_some_and(|it| it.starts_with(LOCAL))
-    {
+    if !is_shared(active, mount) || super::work::is_local(key) {
         return;
     }
     // The task itself reports a storage that fails.

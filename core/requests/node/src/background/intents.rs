@@ -10,8 +10,7 @@
 
 use std::sync::Arc;
 
-use barrier::Transaction;
-use logical::{Code, INTENTS, Memo, Namespace, Result, View, budget, keys_below, read_each};
+use logical::{Code, INTENTS, Namespace, Result, View, budget, keys_below, read_each};
 use mount::{TransactionView, view::is_store_failure};
 
 use crate::{
@@ -21,12 +20,10 @@ use crate::{
         namespaces::NamespaceState,
     },
     background::{
-        awaited::Awaited,
         scheduler::Scheduler,
         work::{Work, data_prefix, run_in_time},
         workers::{StepResult, catch_panic},
     },
-    errors::{is_deposed, no_longer_active},
 };
 
 /// An intent in a queue of the scheduler.
@@ -128,45 +125,6 @@ async fn find(root: &dyn View, prefix: &str) -> Result<Vec<String>> {
         Ok(Some(Vec::from_iter(names.iter().map(|name| format!("{folder}{name}")))))
     });
     Ok(keys.await?.into_iter().flatten().collect())
-}
-
-/// Commits the transaction of a request, then carries out the intent `awaited` before the response
-/// is sent.
-pub(crate) async fn commit(
-    active: &Active,
-    namespace: &NamespaceState,
-    transaction: Transaction,
-    awaited: Option<String>,
-    memo: &Memo,
-) -> Result<()> {
-    namespace.admit(&transaction, true).await?;
-    let awaited = match awaited {
-        Some(key) => {
-            Some(Box::new(Box::pin(Awaited::prepare(namespace, &transaction, key)).await?))
-        }
-        None => None,
-    };
-    let key = awaited.as_ref().map_or("", |awaited| &awaited.open.key);
-    if awaited.is_some()
-        && let Some(mount) =
-            namespace.mounts.by_data_prefix(data_prefix(Namespace::split_key(key).1))
-    {
-        active.hold().check(&mount)?;
-        // The retries and the later steps of this rotation would wait for the release.
-        if super::work::awaits_release(&mount, Namespace::split_key(key).1) {
-            let reason = crate::active::hold::recovered::reason(mount.path());
-            return Err(logical::Error::invalid(reason));
-        }
-    }
-    active.commit_awaiting(transaction, key).await.map_err(|error| {
-        // Nothing was written, so the request can be sent to the node that is active now.
-        let has_successor = is_deposed(&error) && !active.leader_lease.is_unlimited();
-        if has_successor { no_longer_active() } else { error }
-    })?;
-    match &awaited {
-        Some(awaited) => memo.run_task(Box::pin(awaited.run(active, namespace))).await,
-        None => Ok(()),
-    }
 }
 
 /// Does the background work of the intent at `key` as soon as no other task does so.

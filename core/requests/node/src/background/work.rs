@@ -231,7 +231,7 @@ pub(super) fn awaits_release(mount: &Mount, key: &str) -> bool {
     mount.record.is_held && !is_local(key)
 }
 
-fn is_local(intent: &str) -> bool {
+pub(super) fn is_local(intent: &str) -> bool {
     intent.strip_prefix(INTENTS).is_some_and(|it| it.starts_with(LOCAL))
 }
 

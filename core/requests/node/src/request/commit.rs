@@ -10,7 +10,8 @@ use logical::{INTENTS, Result};
 
 use crate::{
     active::{Active, intent_queue::written_intents},
-    background::intents,
+    background::awaited::Awaited,
+    errors::{is_deposed, no_longer_active},
     request::{
         effects,
         pipeline::RequestAudit,
@@ -77,11 +78,36 @@ async fn commit_writes(
 
     let namespace = decided.identified().namespace();
     let revokes = awaited.is_none() && !written_intents(&transaction, &[REVOKE_INTENTS]).is_empty();
-    let mut result = if revokes && plan.space == Space::Full {
-        Box::pin(space::commit_revocation(active, namespace, transaction, memo)).await
-    } else {
-        intents::commit(active, namespace, transaction, awaited, memo).await
-    };
+    // From here on, each result must reach `effects::close`.
+    let mut result = async {
+        let mut cubbyholes = Vec::new();
+        if revokes && plan.space == Space::Full {
+            cubbyholes = Box::pin(space::keep_intents_in_memory(active, &transaction)).await?;
+        }
+        namespace.admit(&transaction, true).await?;
+        let task = match awaited {
+            Some(key) => {
+                Some(Box::pin(Awaited::prepare(active, namespace, &transaction, key)).await?)
+            }
+            None => None,
+        };
+
+        let key = task.as_ref().map_or("", |task| &task.open.key);
+        active.commit_awaiting(transaction, key).await.map_err(|error| {
+            // Nothing was written, so the request can be sent to the node that is active now.
+            let has_successor = is_deposed(&error) && !active.leader_lease.is_unlimited();
+            if has_successor { no_longer_active() } else { error }
+        })?;
+
+        for of_token in &cubbyholes {
+            Box::pin(space::delete_cubbyholes(active, of_token)).await;
+        }
+        match &task {
+            Some(task) => memo.run_task(Box::pin(task.run(active, namespace))).await,
+            None => Ok(()),
+        }
+    }
+    .await;
 
     if !trails.is_empty() {
         result = Box::pin(effects::close(trails, decided, result)).await;

@@ -107,9 +107,7 @@ pub(super) async fn handle(
     }
 
     let mount_view = target.mount.view_for(view, target.endpoint.writes);
-    // The login may delete what names its role, such as the state of a browser login.
-    let quota_role = role::for_lease_count(authorized, view).await?;
-    let mut response = call_backend(active, authorized, &mount_view, memo).await?;
+    let mut response = call_backend(active, authorized, view, &mount_view, memo).await?;
     Replica(active).check_handled(authorized, mount_view.chosen(), &response)?;
 
     if response.is_pending && response.awaited_intent.is_none() {
@@ -138,33 +136,38 @@ pub(super) async fn handle(
     }
 
     listing::filter(authorized, view, &mut response).await?;
-    if let Some(login) = &mut response.login {
-        login.quota_role = quota_role;
-    }
     match identified.routed.remote {
         Some(_) => Ok(remote::respond(authorized, view, response)?),
         None => Ok(deliver(active, authorized, view, memo, response).await?),
     }
 }
 
-/// Calls the handler of a request with the view of its mount.
+/// Calls the handler of a request with the view of its mount. `view` is that of the namespace.
 pub(super) async fn call_backend(
     active: &Active,
     authorized: &Authorized<'_>,
+    view: &dyn View,
     mount_view: &dyn View,
     memo: &Memo,
 ) -> Result<Box<Response>> {
     let Authorized { identified, target, operation, grant } = authorized;
+    // The login may delete what names its role, such as the state of a browser login.
+    let quota_role = role::for_lease_count(authorized, view).await?;
     let limited = listing::limited(identified.routed.request, grant);
     let mut call = identified.call(target, *operation, mount_view, grant, memo);
     if let Some(request) = &limited {
         call.request = request;
     }
+
     let start = Instant::now();
     let handled = target.mount.backend.handle(call).await.map(Box::new);
     let namespace = &identified.namespace().namespace;
     active.metrics.routed(*operation, &namespace.path, target.mount.path(), start);
-    let response = handled?;
+
+    let mut response = handled?;
+    if let Some(login) = &mut response.login {
+        login.quota_role = quota_role;
+    }
     if operation.writes() && target.endpoint.changes_dependencies {
         let is_probed = Arc::clone(&active.health.is_probed);
         mount_view.on_commit(Box::new(move || is_probed.store(false, Ordering::SeqCst)));

@@ -15,7 +15,7 @@ use crate::{
         execute::{call_backend, deliver},
         forward::commit_tokens,
         headers::{filter_error, redirect_refusal},
-        listing, remote, role,
+        listing, remote,
         stages::{Authorized, Identified, Routed},
         undelivered,
     },
@@ -66,10 +66,25 @@ pub(super) async fn complete(
     }
 
     if first.awaited_intent.is_some() {
-        let lease_id = first.lease_id.clone();
-        return match complete_task(active, request, memo, &mut first, called).await {
+        // The commit has stored the lease already, so each failure must revoke it.
+        let completed = async {
+            let mut response = called?;
+            response.lease = first.lease.take();
+            response.lease_id.clone_from(&first.lease_id);
+            response.warn_all(first.warnings.take_body());
+            if request.identified.routed.remote.is_none() {
+                return settle(active, request, memo, &mut response).await;
+            }
+            remote::respond(
+                request,
+                &request.identified.namespace().view(&active.begin()),
+                response,
+            )
+        }
+        .await;
+        return match completed {
             Ok(response) => Ok(response),
-            Err(error) => Err(revoke_stored(active, request, &lease_id, error).await),
+            Err(error) => Err(revoke_stored(active, request, &first.lease_id, error).await),
         };
     }
 
@@ -101,24 +116,6 @@ fn restrict(request: &Authorized<'_>, mut error: Error) -> Error {
         }
     }
     error
-}
-
-/// Returns the response of a detached call with the lease and the warnings of the `first` response.
-async fn complete_task(
-    active: &Active,
-    request: &Authorized<'_>,
-    memo: &Memo,
-    first: &mut Response,
-    called: Result<Box<Response>>,
-) -> Result<Box<Response>> {
-    let mut response = called?;
-    (response.lease, response.lease_id) = (first.lease.take(), std::mem::take(&mut first.lease_id));
-    response.warn_all(first.warnings.take_body());
-    if request.identified.routed.remote.is_none() {
-        return settle(active, request, memo, &mut response).await;
-    }
-    let transaction = active.begin();
-    remote::respond(request, &request.identified.namespace().view(&transaction), response)
 }
 
 /// Queues the revocation of the stored lease of a failed request, if it has one. Returns the error
@@ -160,13 +157,8 @@ async fn call(active: &Active, request: &Authorized<'_>, memo: &Memo) -> Result<
         return Err(Error::invalid("the mount was disabled during the request"));
     }
     memo.detach();
-    let quota_role = role::for_lease_count(request, &view).await?;
     let unused = request.target.mount.view_for(&view, Writes::Nothing);
-    let mut response = call_backend(active, request, &unused, memo).await?;
-    if let Some(login) = &mut response.login {
-        login.quota_role = quota_role;
-    }
-    Ok(response)
+    call_backend(active, request, &view, &unused, memo).await
 }
 
 /// Filters a plugin's response, and stores its lease, its token or its wrapped form.

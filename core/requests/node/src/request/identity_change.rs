@@ -15,26 +15,20 @@ pub(super) async fn commit(
     let mut rest = Some(change);
     while let Some(change) = &rest {
         let turn = &Turn::default();
-        let attempt = |tried| async move {
-            turn.wait(&active.contention, tried).await?;
-            turn.run(Box::pin(commit_part(active, namespace, change, turn))).await
+        let commit_part = || async move {
+            let transaction = active.begin();
+            let view = namespace.view(&transaction);
+            let rest = namespace.access.identities.apply(&view, change, active.clock.now()).await?;
+
+            turn.admit(&active.contention, &transaction)?;
+            namespace.admit(&transaction, true).await?;
+            active.commit(transaction).await.map(|()| rest)
         };
-        rest = mount::retry_conflicts(attempt).await?;
+        let in_turn = |tried| async move {
+            turn.wait(&active.contention, tried).await?;
+            turn.run(Box::pin(commit_part())).await
+        };
+        rest = mount::retry_conflicts(in_turn).await?;
     }
     Ok(())
-}
-
-async fn commit_part(
-    active: &Active,
-    namespace: &NamespaceState,
-    change: &Change,
-    turn: &Turn,
-) -> Result<Option<Change>> {
-    let (transaction, now) = (active.begin(), active.clock.now());
-    let rest =
-        namespace.access.identities.apply(&namespace.view(&transaction), change, now).await?;
-    turn.admit(&active.contention, &transaction)?;
-    namespace.admit(&transaction, true).await?;
-    active.commit(transaction).await?;
-    Ok(rest)
 }

@@ -2,12 +2,11 @@
 
 use access::{Cubbyholes, REVOKE_INTENTS};
 use barrier::Transaction;
-use logical::{Error, Memo, Namespace, Result};
+use logical::{Error, Namespace, Result};
 use plugin_api::ErrorKind;
 
 use crate::{
-    active::{Active, intent_queue::written_intents, namespaces::NamespaceState},
-    background::intents,
+    active::{Active, intent_queue::written_intents},
     request::stages::Decided,
 };
 
@@ -29,53 +28,51 @@ pub(super) fn grant_reserve(decided: &Decided<'_>, transaction: &Transaction) {
     }
 }
 
-/// Commits a revocation on a full storage, which may still accept deletions. The cleanup of the
-/// token is queued in memory, and its intent is not stored.
-pub(super) async fn commit_revocation(
+/// Queues the cleanup of revoked tokens without storing their intents, because a full storage may
+/// still accept deletions. Returns the cubbyholes that the caller must delete after the commit.
+pub(super) async fn keep_intents_in_memory(
     active: &Active,
-    namespace: &NamespaceState,
-    transaction: Transaction,
-    memo: &Memo,
-) -> Result<()> {
-    active.intents.add_on_commit(&transaction, "");
+    transaction: &Transaction,
+) -> Result<Vec<Cubbyholes>> {
+    active.intents.add_on_commit(transaction, "");
 
     let mut remains = Vec::new();
-    for key in written_intents(&transaction, &[REVOKE_INTENTS]) {
+    for key in written_intents(transaction, &[REVOKE_INTENTS]) {
         let value = transaction.peek(&key).await.map_err(mount::translate)?;
         let home = active.namespaces.if_loaded(Namespace::split_key(&key).0);
         let Some((home, value)) = home.zip(value) else { continue };
-        let kept = home.access.tokens.keep_intent(&home.view(&transaction), &value).await?;
+        let kept = home.access.tokens.keep_intent(&home.view(transaction), &value).await?;
         if let Some(cubbyholes) = kept {
             transaction.delete(&key);
             remains.push(cubbyholes);
         }
     }
-    intents::commit(active, namespace, transaction, None, memo).await?;
-
-    for cubbyholes in &remains {
-        if let Err(error) = delete_cubbyholes(active, cubbyholes).await {
-            tracing::warn!(
-                error = error.with_cause(),
-                "cannot delete the cubbyhole of a revoked token, retrying later; free space in the \
-                 storage before you restart this node"
-            );
-        }
-    }
-    Ok(())
+    Ok(remains)
 }
 
 /// Deletes the cubbyholes of a revoked token now, because no stored record names them any more.
-async fn delete_cubbyholes(active: &Active, cubbyholes: &Cubbyholes) -> Result<()> {
-    for uuid in &cubbyholes.namespaces {
-        let Some(namespace) = active.namespace(uuid).await? else { continue };
-        let mut is_empty = false;
-        while !is_empty {
-            let (tokens, transaction) = (&namespace.access.tokens, active.begin());
-            is_empty = tokens.shrink_cubbyhole(&namespace.view(&transaction), cubbyholes).await?;
-            active.commit(transaction).await?;
+pub(super) async fn delete_cubbyholes(active: &Active, cubbyholes: &Cubbyholes) {
+    let deletion = async {
+        for uuid in &cubbyholes.namespaces {
+            let Some(namespace) = active.namespace(uuid).await? else { continue };
+            let mut is_empty = false;
+            while !is_empty {
+                let transaction = active.begin();
+                let view = namespace.view(&transaction);
+                is_empty = namespace.access.tokens.shrink_cubbyhole(&view, cubbyholes).await?;
+                active.commit(transaction).await?;
+            }
         }
+        Ok::<_, Error>(())
+    };
+
+    if let Err(error) = deletion.await {
+        tracing::warn!(
+            error = error.with_cause(),
+            "cannot delete the cubbyhole of a revoked token, retrying later; free space in the \
+             storage before you restart this node"
+        );
     }
-    Ok(())
 }
 
 /// Reports whether a commit has written nothing because the storage is full.

@@ -13,7 +13,7 @@ use quota::{Kind, Place};
 use crate::{
     active::{
         namespaces::NamespaceState,
-        read_state::{Confirmation, Conflict, ReadState, Reads},
+        read_state::{Conflict, ReadState, Reads},
     },
     request::{
         complete::for_client,
@@ -23,7 +23,7 @@ use crate::{
         pipeline::{RequestAudit, authorize, route, write_request_entry, write_response_entry},
         replica::Replica,
         role,
-        stages::{Authorized, Completed, Decided, Impact, Received, Routed},
+        stages::{Completed, Decided, Impact, Received, Routed},
     },
 };
 
@@ -50,20 +50,6 @@ pub enum Forward {
     Unavailable,
 }
 
-/// The result of an attempt that the active node has answered.
-enum Validated {
-    Current(Box<Response>),
-    /// The attempt can be repeated after the commit with this number.
-    Outdated(u64),
-}
-
-/// Positions of the standby at the start of a request and of its present attempt.
-#[derive(Clone, Copy)]
-struct Starts {
-    request: u64,
-    attempt: u64,
-}
-
 impl Forward {
     /// Returns the label of this reason in the metrics.
     pub(crate) const fn name(self) -> &'static str {
@@ -78,13 +64,22 @@ impl Forward {
     }
 }
 
+/// Only the active node returns errors to clients.
+impl From<logical::Error> for Forward {
+    fn from(_: logical::Error) -> Self {
+        Self::Refused
+    }
+}
+
 /// Answers a request, or returns why the active node must do it. The request then has had no effect.
 pub(crate) async fn serve(state: &ReadState, mut request: Request) -> Result<Response, Forward> {
-    let (active, start) = (&state.active, state.position().ok_or(Forward::Unavailable)?);
+    let active = &state.active;
+    let start = state.position().ok_or(Forward::Unavailable)?;
     if !paths::allows_request(&request, active.roles) || !active.performance.has_data() {
         return Err(Forward::Endpoint);
     }
-    let namespace = locate(active, &mut request).await.map_err(|_| Forward::Refused)?;
+
+    let namespace = locate(active, &mut request).await?;
     if (namespace.quotas.all.has_any(Kind::RateLimit) && has_rate_limit(&namespace, &request))
         || super::damage::may_concern(&namespace, &request.path)
     {
@@ -92,10 +87,12 @@ pub(crate) async fn serve(state: &ReadState, mut request: Request) -> Result<Res
     }
     let received = headers::withhold(namespace, request);
     route_read(&received)?;
+
     let _in_flight = active.metrics.begin();
     budget::spend(budget::of_data(&received.request.data)).await;
     let mut audited = None;
     let result = run_with_retries(state, &received, start, &mut audited).await;
+
     match (result, audited) {
         (result, None) => result.map(|it| *it),
         (Ok(response), Some(audited)) => {
@@ -110,100 +107,88 @@ pub(crate) async fn serve(state: &ReadState, mut request: Request) -> Result<Res
     }
 }
 
+/// Runs a request until the active node confirms that its answer is current. `request_start` is the
+/// position of this standby at the start of the request.
 async fn run_with_retries<'r>(
     state: &ReadState,
     received: &'r Received,
-    start: u64,
+    request_start: u64,
     audited: &mut Option<RequestAudit<'r>>,
 ) -> Result<Box<Response>, Forward> {
-    let (mut starts, began) = (Starts { request: start, attempt: start }, Instant::now());
+    let active = &state.active;
+    let began = Instant::now();
+    let mut attempt_start = request_start;
     for tried in 1..=ATTEMPTS_MAX {
-        match attempt(state, received, starts, audited).await? {
-            Validated::Current(response) => return Ok(response),
-            Validated::Outdated(number) if tried < ATTEMPTS_MAX => {
-                starts.attempt = state.catch_up(number, began).await.ok_or(Forward::Conflict)?;
+        let routed = route_read(received)?;
+
+        let start = Instant::now();
+        let keys = Arc::new(ReadSet::default());
+        let transaction = active.begin().recording(Arc::clone(&keys));
+        let view = routed.namespace.view(&transaction);
+        let identified =
+            unless_abandoned(true, pin!(Replica(active).identify(routed, &transaction))).await?;
+        match &identified.identity {
+            Some(identity) if identity.entry.num_uses != 0 => return Err(Forward::Endpoint),
+            // Also where no token is needed, only the active node decides that one has expired.
+            None if received.request.token.is_some() => return Err(Forward::Refused),
+            Some(_) | None => {}
+        }
+
+        let decided = authorize(identified, &view).await?;
+        match &decided {
+            Decided::Allowed(allowed) if allowed.target.endpoint.writes == Writes::Nothing => {}
+            // The request would create its target.
+            Decided::Allowed(_) => return Err(Forward::Endpoint),
+            Decided::Refused(_) => return Err(Forward::Refused),
+        }
+        active.metrics.checked_token(start);
+
+        let entry = write_request_entry(active, audited, decided).await;
+        let RequestAudit { decided, memo, .. } = entry.map_err(|_| audit_failure(state))?;
+        let Decided::Allowed(allowed) = decided else { return Err(Forward::Refused) };
+
+        let handled =
+            unless_abandoned(allowed.only_reads(), pin!(handle(active, allowed, &view, memo)))
+                .await;
+        let mut response = handled.map_err(|_| Forward::Refused)?;
+        if transaction.has_writes() || needs_active_node(&response) {
+            return Err(Forward::Endpoint);
+        }
+        for_client(allowed, &mut response)?;
+
+        let confirmation = state.confirmation().await.ok_or(Forward::Unavailable)?;
+        let identity = allowed.identified.identity.as_ref();
+        let conflict = {
+            // The server's own backends can show the entities of other tokens.
+            let is_builtin = allowed.target.mount.builtin;
+            let uses_entity =
+                &|id: &str| is_builtin || identity.is_some_and(|it| it.has_entity(id));
+            let reads = Reads { request_start, attempt_start, keys: &keys, uses_entity };
+            state.conflict(&reads, &confirmation)
+        };
+        match conflict {
+            // The clock of this node may be behind.
+            None if identity.is_some_and(|it| !it.is_live(confirmation.now)) => {
+                return Err(Forward::Refused);
             }
-            Validated::Outdated(_) => {}
+            None => {
+                // Without writes, this only runs the callbacks, which may rely on what was read.
+                transaction.commit().await.map_err(|_| Forward::Refused)?;
+                return Ok(response);
+            }
+            Some(Conflict::Attempt) if tried < ATTEMPTS_MAX => {
+                let position = state.catch_up(confirmation.number, began).await;
+                attempt_start = position.ok_or(Forward::Conflict)?;
+            }
+            Some(Conflict::Attempt | Conflict::Request) => break,
         }
     }
     Err(Forward::Conflict)
 }
 
-/// Runs a request once, and asks the active node whether its answer is current.
-async fn attempt<'r>(
-    state: &ReadState,
-    received: &'r Received,
-    starts: Starts,
-    audited: &mut Option<RequestAudit<'r>>,
-) -> Result<Validated, Forward> {
-    let (active, routed, began) = (&state.active, route_read(received)?, Instant::now());
-    let keys = Arc::new(ReadSet::default());
-    let transaction = active.begin().recording(Arc::clone(&keys));
-    let view = routed.namespace.view(&transaction);
-    let identified = unless_abandoned(true, pin!(Replica(active).identify(routed, &transaction)))
-        .await
-        .map_err(|_| Forward::Refused)?;
-    match &identified.identity {
-        Some(identity) if identity.entry.num_uses != 0 => return Err(Forward::Endpoint),
-        // Also where no token is needed, only the active node decides that one has expired.
-        None if received.request.token.is_some() => return Err(Forward::Refused),
-        Some(_) | None => {}
-    }
-    let decided = authorize(identified, &view).await.map_err(|_| Forward::Refused)?;
-    match &decided {
-        Decided::Allowed(allowed) if allowed.target.endpoint.writes == Writes::Nothing => {}
-        // The request would create its target.
-        Decided::Allowed(_) => return Err(Forward::Endpoint),
-        Decided::Refused(_) => return Err(Forward::Refused),
-    }
-    active.metrics.checked_token(began);
-    let entry = write_request_entry(active, audited, decided).await;
-    let RequestAudit { decided, memo, .. } = entry.map_err(|_| audit_failure(state))?;
-    let Decided::Allowed(allowed) = decided else { return Err(Forward::Refused) };
-    let mut response =
-        unless_abandoned(allowed.only_reads(), pin!(handle(active, allowed, &view, memo)))
-            .await
-            .map_err(|_| Forward::Refused)?;
-    if transaction.has_writes() || needs_active_node(&response) {
-        return Err(Forward::Endpoint);
-    }
-    for_client(allowed, &mut response).map_err(|_| Forward::Refused)?;
-    let confirmation = state.confirmation().await.ok_or(Forward::Unavailable)?;
-    if !is_current(state, allowed, starts, &keys, &confirmation)? {
-        return Ok(Validated::Outdated(confirmation.number));
-    }
-    drop(view);
-    // Without writes, this only runs the callbacks, which may rely on what was read.
-    transaction.commit().await.map_err(|_| Forward::Refused)?;
-    Ok(Validated::Current(response))
-}
-
-/// Reports whether an attempt has read only current data. Fails if another attempt cannot help.
-fn is_current(
-    state: &ReadState,
-    allowed: &Authorized<'_>,
-    starts: Starts,
-    keys: &ReadSet,
-    confirmation: &Confirmation,
-) -> Result<bool, Forward> {
-    let identity = allowed.identified.identity.as_ref();
-    // The server's own backends can show the entities of other tokens.
-    let uses_entity =
-        |id: &str| allowed.target.mount.builtin || identity.is_some_and(|it| it.has_entity(id));
-    let (request_start, attempt_start) = (starts.request, starts.attempt);
-    let reads = Reads { request_start, attempt_start, keys, uses_entity: &uses_entity };
-    match state.conflict(&reads, confirmation) {
-        Some(Conflict::Request) => Err(Forward::Conflict),
-        Some(Conflict::Attempt) => Ok(false),
-        // The clock of this node may be behind.
-        None if identity.is_some_and(|it| !it.is_live(confirmation.now)) => Err(Forward::Refused),
-        None => Ok(true),
-    }
-}
-
 /// Finds the endpoint of a request, if a standby may call it.
 fn route_read(received: &Received) -> Result<Routed<'_>, Forward> {
-    let routed = route(received).map_err(|_| Forward::Refused)?;
+    let routed = route(received)?;
     match &routed.target {
         Some(target) if paths::allows_target(target) => Ok(routed),
         Some(_) => Err(Forward::Endpoint),
