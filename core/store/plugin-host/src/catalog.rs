@@ -1,6 +1,6 @@
 //! The catalog of providers: bundled ones and loaded plugins.
 
-mod namesake;
+mod bundled_name;
 mod tolerant;
 
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use plugin_api::{
     Storage, Transport,
 };
 
-use self::namesake::{Namesake, inherited};
+use self::bundled_name::{NamedPlugin, inherited};
 use crate::{Error, LoadedPlugin, PluginSpec, ProviderKind};
 
 /// All providers of a server, identified by kind and label.
@@ -89,7 +89,7 @@ impl Catalog {
             Some(_) => loaded.provider.declaration(),
             None => inherited(&spec.name, loaded.loader, self.declaration(spec.kind, &spec.name)),
         };
-        let provider = Namesake::new(loaded.provider.clone(), &spec.name, declaration);
+        let provider = NamedPlugin::new(loaded.provider.clone(), &spec.name, declaration);
 
         self.providers.retain(|(kind, name, _)| (*kind, name) != (spec.kind, &spec.name));
         self.providers.push((spec.kind, spec.name.clone(), Arc::new(provider)));
@@ -150,24 +150,22 @@ impl Catalog {
             None => provider.open(settings).await,
         };
         let opened = opened.map_err(|source| open_error(ProviderKind::Storage, label, source))?;
-        let wrong_kind =
-            || Error::WrongKind { kind: ProviderKind::Storage, label: label.to_owned() };
-        Ok((opened.storage.ok_or_else(wrong_kind)?, opened.ha_lock))
+        Ok((
+            opened.storage.ok_or_else(|| wrong_kind(ProviderKind::Storage, label))?,
+            opened.ha_lock,
+        ))
     }
 
     /// Opens the provider of a `ha_storage` stanza.
     pub async fn ha_lock(&self, label: &str, settings: Settings) -> Result<Arc<dyn HaLock>, Error> {
         let opened = self.open(ProviderKind::HaLock, label, settings).await?;
-        let wrong_kind =
-            || Error::WrongKind { kind: ProviderKind::HaLock, label: label.to_owned() };
-        opened.ha_lock.ok_or_else(wrong_kind)
+        opened.ha_lock.ok_or_else(|| wrong_kind(ProviderKind::HaLock, label))
     }
 
     /// Opens the provider of a `seal` stanza.
     pub async fn seal(&self, label: &str, settings: Settings) -> Result<Arc<dyn Seal>, Error> {
         let opened = self.open(ProviderKind::Seal, label, settings).await?;
-        let wrong_kind = || Error::WrongKind { kind: ProviderKind::Seal, label: label.to_owned() };
-        opened.seal.ok_or_else(wrong_kind)
+        opened.seal.ok_or_else(|| wrong_kind(ProviderKind::Seal, label))
     }
 
     /// Returns the provider with this kind and label.
@@ -196,6 +194,10 @@ impl Catalog {
         let provider = self.find(kind, label)?;
         provider.open(settings).await.map_err(|source| open_error(kind, label, source))
     }
+}
+
+fn wrong_kind(kind: ProviderKind, label: &str) -> Error {
+    Error::WrongKind { kind, label: label.to_owned() }
 }
 
 fn open_error(kind: ProviderKind, label: &str, source: plugin_api::Error) -> Error {

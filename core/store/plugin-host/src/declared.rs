@@ -1,11 +1,11 @@
 //! Applies the declaration in the manifest of a plugin file.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
 use parking_lot::RwLock;
 use plugin_api::{Declaration, Manifest, Opened, Provider, Result, Settings, async_trait};
 
-use crate::{LoadedPlugin, Loader, Redaction};
+use crate::{LoadedPlugin, Loader, ProviderKind, Redaction, ha_enabled};
 
 /// The values of all secret settings that plugins have received. A library logs from its own
 /// threads, so a line belongs to no instance. Only a changed configuration adds values.
@@ -32,30 +32,25 @@ pub(crate) fn for_loader(mut declaration: Declaration, loader: Loader) -> Declar
     declaration
 }
 
-/// A plugin with its declaration.
+/// A plugin file as a provider. It applies the declaration and `ha_enabled` to the settings.
 pub(crate) struct Declared {
-    plugin: Arc<dyn Provider>,
+    plugin: LoadedPlugin,
+    kind: ProviderKind,
     declaration: Declaration,
-    plugin_checks_required: bool,
     secrets: Secrets,
 }
 
 impl Declared {
-    pub(crate) fn new(loaded: &LoadedPlugin, secrets: Secrets) -> Self {
-        let declared = loaded.manifest.declaration.as_ref();
-        Self {
-            plugin: Arc::clone(&loaded.provider),
-            declaration: of(&loaded.manifest, loaded.loader).unwrap_or_default(),
-            plugin_checks_required: declared.is_some_and(|it| it.checks_required),
-            secrets,
-        }
+    pub(crate) fn new(plugin: LoadedPlugin, kind: ProviderKind, secrets: Secrets) -> Self {
+        let declaration = of(&plugin.manifest, plugin.loader).unwrap_or_default();
+        Self { plugin, kind, declaration, secrets }
     }
 }
 
 #[async_trait]
 impl Provider for Declared {
     fn name(&self) -> &str {
-        self.plugin.name()
+        self.plugin.provider.name()
     }
 
     fn declaration(&self) -> Declaration {
@@ -63,11 +58,14 @@ impl Provider for Declared {
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {
+        let LoadedPlugin { provider, manifest, earlier_contract, .. } = &self.plugin;
+        let plugin_checks_required =
+            manifest.declaration.as_ref().is_some_and(|it| it.checks_required);
         let mut given = settings.clone();
         given.declare(self.declaration.settings);
 
         for setting in self.declaration.settings {
-            if setting.is_required && !self.plugin_checks_required {
+            if setting.is_required && !plugin_checks_required {
                 given.clone().require_filled(&setting.name)?;
             }
             if setting.is_secret
@@ -78,6 +76,10 @@ impl Provider for Declared {
             }
         }
 
-        self.plugin.open(settings).await
+        match (self.kind, earlier_contract) {
+            (ProviderKind::Seal, _) => provider.open(settings).await,
+            (_, Some(contract)) => contract.open(provider.as_ref(), settings).await,
+            (_, None) => ha_enabled::open(provider.as_ref(), settings).await,
+        }
     }
 }

@@ -14,7 +14,6 @@ mod storage;
 
 use std::{fmt, sync::Arc};
 
-use async_trait::async_trait;
 use plugin_api::{Error, ErrorKind, Opened, Provider, Result, Settings};
 
 use crate::{earlier::storage::EarlierStorage, ha_enabled};
@@ -30,6 +29,17 @@ pub enum EarlierContract {
 }
 
 impl EarlierContract {
+    /// Opens a storage plugin of this contract through its adapter.
+    pub(crate) async fn open(self, adapter: &dyn Provider, settings: Settings) -> Result<Opened> {
+        if ha_enabled::is_set(&settings) {
+            return Err(Error::new(ErrorKind::ConfigInvalid, self.single_node(adapter.name())));
+        }
+
+        let mut opened = ha_enabled::open(adapter, settings).await?;
+        opened.storage = opened.storage.map(|adapter| Arc::new(EarlierStorage { adapter }) as _);
+        Ok(opened)
+    }
+
     /// Returns the sentence that explains why a storage of this contract is refused in a cluster.
     pub(crate) fn single_node(self, storage: &str) -> String {
         format!(
@@ -59,28 +69,5 @@ pub(crate) fn check_kind(
             Err(crate::LoadError::EarlierHaLock(contract))
         }
         _ => Ok(()),
-    }
-}
-
-/// The provider of a storage plugin that was built for an earlier contract.
-pub(crate) struct EarlierProvider {
-    pub(crate) adapter: Arc<dyn Provider>,
-    pub(crate) contract: EarlierContract,
-}
-
-#[async_trait]
-impl Provider for EarlierProvider {
-    fn name(&self) -> &str {
-        self.adapter.name()
-    }
-
-    async fn open(&self, settings: Settings) -> Result<Opened> {
-        if ha_enabled::is_set(&settings) {
-            let message = self.contract.single_node(self.name());
-            return Err(Error::new(ErrorKind::ConfigInvalid, message));
-        }
-        let mut opened = ha_enabled::AcceptsHaEnabled(self.adapter.clone()).open(settings).await?;
-        opened.storage = opened.storage.map(|adapter| Arc::new(EarlierStorage { adapter }) as _);
-        Ok(opened)
     }
 }

@@ -7,11 +7,9 @@ use crate::native::{check as check_native, load as load_native};
 #[cfg(feature = "wasm")]
 use crate::wasm::{check as check_wasm, load as load_wasm};
 use crate::{
-    Error, HostVersion, LoadError, LoadedPlugin, PluginSpec, ProviderKind, ReportSummary,
+    Error, HostVersion, LoadError, LoadedPlugin, PluginSpec, ReportSummary,
     declared::{Declared, Secrets},
-    earlier::EarlierProvider,
     file::{Format, PluginFile},
-    ha_enabled::AcceptsHaEnabled,
 };
 
 /// Loads a plugin. Its code runs only after its digest, kind and ABI version have been checked.
@@ -37,7 +35,7 @@ fn load_with(
         source,
     })?;
 
-    loaded.provider = Arc::new(Declared::new(&loaded, secrets));
+    loaded.provider = Arc::new(Declared::new(loaded.clone(), spec.kind, secrets));
     Ok(loaded)
 }
 
@@ -67,11 +65,7 @@ fn load_file(spec: &PluginSpec, host: HostVersion) -> Result<LoadedPlugin, LoadE
         Format::Elf => load_native(spec, file, host)?,
         Format::Wasm => load_wasm(spec, file)?,
     };
-    loaded.provider = match (spec.kind, loaded.earlier_contract) {
-        (ProviderKind::Seal, _) => loaded.provider,
-        (_, Some(contract)) => Arc::new(EarlierProvider { adapter: loaded.provider, contract }),
-        (_, None) => Arc::new(AcceptsHaEnabled(loaded.provider)),
-    };
+
     loaded.tls_digest = tls_digest;
     let report = spec.report.as_deref();
     loaded.report = report.map(|path| ReportSummary::read(path, &spec.name, &loaded.digest));

@@ -42,7 +42,6 @@ use crate::{
     file::PluginFile,
     native::{
         library::Library,
-        provider::NativeProvider,
         tables::{Tables, refused},
     },
 };
@@ -107,7 +106,7 @@ pub(crate) fn load(
     }
     let library = Library::load(spec, &file.bytes, host, &manifest)?;
     Ok(LoadedPlugin {
-        provider: Arc::new(NativeProvider::new(library)),
+        provider: Arc::new(library),
         manifest,
         digest: file.digest,
         loader: Loader::Native,

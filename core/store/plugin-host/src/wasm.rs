@@ -81,7 +81,7 @@ pub(crate) fn load(spec: &PluginSpec, file: PluginFile) -> Result<LoadedPlugin, 
     }
     let component = CompiledComponent::compile(spec, &bytes, earlier_contract)?;
     let instances = component.instances.clone();
-    let provider = Arc::new(WasmProvider::new(Arc::new(component)));
+    let provider = Arc::new(WasmProvider { component: Arc::new(component) });
     Ok(LoadedPlugin {
         provider,
         manifest,

@@ -11,19 +11,10 @@ use crate::native::{
     storage::{milliseconds, unexpected},
 };
 
-/// The HA lock of an opened native plugin instance.
-pub(super) struct NativeHaLock {
-    instance: Instance,
-}
-
-impl NativeHaLock {
-    pub(super) const fn new(instance: Instance) -> Self {
-        Self { instance }
-    }
-
+impl Instance {
     /// Calls `acquire` or `renew` of the plugin's HA lock.
     async fn granted(&self, op: Op, call: NativeCall) -> Result<Option<Duration>> {
-        match self.instance.call(op, call).await? {
+        match self.call(op, call).await? {
             Output::Granted(time) => Ok(time),
             _ => Err(unexpected()),
         }
@@ -31,7 +22,7 @@ impl NativeHaLock {
 }
 
 #[async_trait]
-impl HaLock for NativeHaLock {
+impl HaLock for Instance {
     async fn acquire(
         &self,
         op: Op,
@@ -56,6 +47,6 @@ impl HaLock for NativeHaLock {
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
         let (key, owner) = (key.to_owned(), owner.to_owned());
-        self.instance.call(op, NativeCall::Release { key, owner }).await.map(drop)
+        self.call(op, NativeCall::Release { key, owner }).await.map(drop)
     }
 }

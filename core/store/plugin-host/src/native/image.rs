@@ -1,6 +1,6 @@
 //! Checks of a library's file before any of its code runs, and the copy that is loaded.
 
-use std::{fs::File, io::Write as _};
+use std::{env::consts::ARCH, fs::File, io::Write as _};
 
 use object::{Endianness, Object, ObjectKind, ObjectSection, ObjectSymbol, read::elf::ElfFile64};
 use plugin_api::{
@@ -49,12 +49,8 @@ fn error_if_32_bit(bytes: &[u8]) -> Option<LoadError> {
     let is_32 = bytes.get(4) == Some(&1);
     is_32.then(|| LoadError::WrongArchitecture {
         found: "a 32-bit machine".to_owned(),
-        wanted: host_architecture(),
+        wanted: ARCH.to_owned(),
     })
-}
-
-fn host_architecture() -> String {
-    std::env::consts::ARCH.to_owned()
 }
 
 fn check_machine(file: &ElfFile64<'_, Endianness>) -> Result<(), LoadError> {
@@ -67,10 +63,10 @@ fn check_machine(file: &ElfFile64<'_, Endianness>) -> Result<(), LoadError> {
         other => format!("{other:?}"),
     };
     let little = cfg!(target_endian = "little");
-    if found == host_architecture() && file.is_little_endian() == little {
+    if found == ARCH && file.is_little_endian() == little {
         return Ok(());
     }
-    Err(LoadError::WrongArchitecture { found, wanted: host_architecture() })
+    Err(LoadError::WrongArchitecture { found, wanted: ARCH.to_owned() })
 }
 
 /// Returns the major and minor version of the ABI in a plugin's manifest.

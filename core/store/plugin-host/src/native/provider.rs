@@ -10,40 +10,26 @@ use crate::{
     check::ensure,
     native::{
         call::{NativeCall, OpenResult, Output},
-        ha_lock::NativeHaLock,
         library::Library,
-        seal::NativeSeal,
         storage::{NativeStorage, unexpected},
     },
 };
 
-/// A loaded native plugin.
-pub(super) struct NativeProvider {
-    library: &'static Library,
-}
-
-impl NativeProvider {
-    pub(super) const fn new(library: &'static Library) -> Self {
-        Self { library }
-    }
-}
-
 #[async_trait]
-impl Provider for NativeProvider {
+impl Provider for &'static Library {
     fn name(&self) -> &str {
-        &self.library.name
+        &self.name
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {
-        let op = Op { deadline: Instant::now() + self.library.call_time };
+        let op = Op { deadline: Instant::now() + self.call_time };
         let settings = settings.into_values().into_iter().collect();
-        let Output::Opened(result) =
-            self.library.call(op, None, NativeCall::Open { settings }).await?
+        let Output::Opened(result) = self.call(op, None, NativeCall::Open { settings }).await?
         else {
             return Err(unexpected());
         };
         let OpenResult { instance, interfaces, capabilities } = result;
-        let (needed, kind) = match self.library.kind {
+        let (needed, kind) = match self.kind {
             ProviderKind::Storage => (abi::STORAGE, "storage"),
             ProviderKind::HaLock => (abi::HA_LOCK, "HA lock"),
             ProviderKind::Seal => (abi::SEAL, "seal"),
@@ -54,13 +40,14 @@ impl Provider for NativeProvider {
         )?;
         let mut opened = Opened::default();
         if interfaces & abi::STORAGE != 0 {
-            opened.storage = Some(Arc::new(NativeStorage::new(instance.clone(), capabilities)));
+            opened.storage =
+                Some(Arc::new(NativeStorage { instance: instance.clone(), capabilities }));
         }
         if interfaces & abi::HA_LOCK != 0 {
-            opened.ha_lock = Some(Arc::new(NativeHaLock::new(instance.clone())));
+            opened.ha_lock = Some(Arc::new(instance.clone()));
         }
         if interfaces & abi::SEAL != 0 {
-            opened.seal = Some(Arc::new(NativeSeal::new(instance)));
+            opened.seal = Some(Arc::new(instance));
         }
         Ok(opened)
     }

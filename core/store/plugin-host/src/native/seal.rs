@@ -15,18 +15,9 @@ use crate::{
 /// The largest secret that a seal wraps, in bytes. The server builds envelopes for larger data.
 const PLAINTEXT_BYTES_MAX: usize = 64 << 10;
 
-/// The seal of an opened native plugin instance.
-pub(super) struct NativeSeal {
-    instance: Instance,
-}
-
-impl NativeSeal {
-    pub(super) const fn new(instance: Instance) -> Self {
-        Self { instance }
-    }
-
+impl Instance {
     async fn secret(&self, op: Op, call: NativeCall) -> Result<Secret<Vec<u8>>> {
-        match self.instance.call(op, call).await? {
+        match self.call(op, call).await? {
             Output::Secret(secret) => Ok(secret),
             _ => Err(unexpected()),
         }
@@ -34,9 +25,9 @@ impl NativeSeal {
 }
 
 #[async_trait]
-impl Seal for NativeSeal {
+impl Seal for Instance {
     async fn status(&self, op: Op) -> Result<SealStatus> {
-        match self.instance.call(op, NativeCall::Status).await? {
+        match self.call(op, NativeCall::Status).await? {
             Output::Status(status) => Ok(status),
             _ => Err(unexpected()),
         }
@@ -50,7 +41,7 @@ impl Seal for NativeSeal {
             return Err(Error::new(ErrorKind::TooLarge, message));
         }
         let call = NativeCall::Wrap { plaintext: plaintext.clone(), aad: aad.to_vec() };
-        match self.instance.call(op, call).await? {
+        match self.call(op, call).await? {
             Output::Wrapped(blob) => Ok(blob),
             _ => Err(unexpected()),
         }

@@ -19,14 +19,8 @@ use crate::{
 
 /// The storage of an opened native plugin instance.
 pub(super) struct NativeStorage {
-    instance: Instance,
-    capabilities: Capabilities,
-}
-
-impl NativeStorage {
-    pub(super) const fn new(instance: Instance, capabilities: Capabilities) -> Self {
-        Self { instance, capabilities }
-    }
+    pub(super) instance: Instance,
+    pub(super) capabilities: Capabilities,
 }
 
 #[async_trait]

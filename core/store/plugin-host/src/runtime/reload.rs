@@ -206,7 +206,9 @@ impl<'r> StagedProviders<'r> {
 
         match &open.contract {
             Contract::Storage(storage) => {
-                StorageReload::new(self.runtime, open, storage, service).run(new).await?;
+                let is_shared = storage.ha_lock.is_some()
+                    || self.runtime.all().iter().any(|it| it.kind == ProviderKind::HaLock);
+                StorageReload { provider: open, storage, is_shared, service }.run(new).await?;
                 open.record_replacement(new.clone());
             }
             Contract::HaLock(old) => {

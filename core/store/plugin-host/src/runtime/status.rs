@@ -22,13 +22,8 @@ impl Runtime {
         let mut all = Vec::new();
         for open in &open {
             let source = open.source();
-            all.push(status(
-                open.kind,
-                &source.label,
-                source.plugin.as_ref(),
-                Some(open),
-                &catalog,
-            ));
+            let plugin = source.plugin.as_ref();
+            all.push(status(open.kind, &source.label, plugin, Some(open), &catalog));
         }
         for plugin @ (spec, _) in catalog.loaded() {
             if !open.iter().any(|it| it.source().uses(spec)) {

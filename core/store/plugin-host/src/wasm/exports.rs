@@ -1,10 +1,9 @@
 //! The exported interfaces of a component. Calls go to the current version of the interfaces, or to
 //! the adapter for an earlier one.
 
-use wasmtime::{
-    Store,
-    component::{Instance, InstancePre},
-};
+use std::convert::identity;
+
+use wasmtime::component::{Instance, InstancePre};
 
 use crate::{
     EarlierContract, ProviderKind,
@@ -12,9 +11,14 @@ use crate::{
         bindings::{ha_lock, provider, seal, storage, storage_changes, types::Op},
         host_state::HostState,
         instance::{GuestResult, absent},
-        wit_0_1,
+        wit_0_1::{
+            self,
+            convert::{self, answer},
+        },
     },
 };
+
+type Store = wasmtime::Store<HostState>;
 
 /// The positions of the plugin interfaces among the exports of a component.
 pub(crate) enum Indices {
@@ -69,11 +73,7 @@ impl Indices {
     }
 
     /// Returns the exported interfaces of a new instance.
-    pub(crate) fn load(
-        &self,
-        store: &mut Store<HostState>,
-        instance: &Instance,
-    ) -> wasmtime::Result<Exports> {
+    pub(crate) fn load(&self, store: &mut Store, instance: &Instance) -> wasmtime::Result<Exports> {
         let indices = match self {
             Self::Current(indices) => indices,
             Self::Wit01(it) => return Ok(Exports::Wit01(Box::new(it.load(store, instance)?))),
@@ -133,37 +133,41 @@ impl Exports {
 
     pub(crate) async fn call_open(
         &self,
-        store: &mut Store<HostState>,
+        store: &mut Store,
         settings: &[(String, String)],
     ) -> GuestResult<provider::Opened> {
         match self {
             Self::Current(it) => it.provider.call_open(store, settings).await,
-            Self::Wit01(it) => it.call_open(store, settings).await,
+            Self::Wit01(it) => {
+                answer(it.provider.call_open(store, settings).await?, convert::opened)
+            }
         }
     }
 
-    pub(crate) async fn call_close(&self, store: &mut Store<HostState>) -> GuestResult<()> {
+    pub(crate) async fn call_close(&self, store: &mut Store) -> GuestResult<()> {
         match self {
             Self::Current(it) => it.provider.call_close(store).await,
-            Self::Wit01(it) => it.call_close(store).await,
+            Self::Wit01(it) => answer(it.provider.call_close(store).await?, identity),
         }
     }
 
     pub(crate) async fn call_get(
         &self,
-        store: &mut Store<HostState>,
+        store: &mut Store,
         op: Op,
         key: &str,
     ) -> GuestResult<Option<storage::Entry>> {
         match self {
             Self::Current(it) => it.storage()?.call_get(store, op, key).await,
-            Self::Wit01(it) => it.call_get(store, op, key).await,
+            Self::Wit01(it) => {
+                answer(it.storage()?.call_get(store, op.into(), key).await?, convert::entry)
+            }
         }
     }
 
     pub(crate) async fn call_list(
         &self,
-        store: &mut Store<HostState>,
+        store: &mut Store,
         op: Op,
         prefix: &str,
         after: &str,
@@ -171,13 +175,16 @@ impl Exports {
     ) -> GuestResult<storage::Page> {
         match self {
             Self::Current(it) => it.storage()?.call_list(store, op, prefix, after, limit).await,
-            Self::Wit01(it) => it.call_list(store, op, prefix, after, limit).await,
+            Self::Wit01(it) => answer(
+                it.storage()?.call_list(store, op.into(), prefix, after, limit).await?,
+                convert::page,
+            ),
         }
     }
 
     pub(crate) async fn call_apply(
         &self,
-        store: &mut Store<HostState>,
+        store: &mut Store,
         op: Op,
         checks: Vec<storage::Check>,
         writes: Vec<storage::Write>,
@@ -188,63 +195,69 @@ impl Exports {
         }
     }
 
-    pub(crate) async fn call_health(
-        &self,
-        store: &mut Store<HostState>,
-        op: Op,
-    ) -> GuestResult<()> {
+    pub(crate) async fn call_health(&self, store: &mut Store, op: Op) -> GuestResult<()> {
         match self {
             Self::Current(it) => it.storage()?.call_health(store, op).await,
-            Self::Wit01(it) => it.call_health(store, op).await,
+            Self::Wit01(it) => answer(it.storage()?.call_health(store, op.into()).await?, identity),
         }
     }
 
     pub(crate) async fn call_status(
         &self,
-        store: &mut Store<HostState>,
+        store: &mut Store,
         op: Op,
     ) -> GuestResult<seal::SealStatus> {
         match self {
             Self::Current(it) => it.seal()?.call_status(store, op).await,
-            Self::Wit01(it) => it.call_status(store, op).await,
+            Self::Wit01(it) => {
+                answer(it.seal()?.call_status(store, op.into()).await?, convert::seal_status)
+            }
         }
     }
 
     pub(crate) async fn call_wrap(
         &self,
-        store: &mut Store<HostState>,
+        store: &mut Store,
         op: Op,
         plaintext: &[u8],
         aad: &[u8],
     ) -> GuestResult<seal::Blob> {
         match self {
             Self::Current(it) => it.seal()?.call_wrap(store, op, plaintext, aad).await,
-            Self::Wit01(it) => it.call_wrap(store, op, plaintext, aad).await,
+            Self::Wit01(it) => answer(
+                it.seal()?.call_wrap(store, op.into(), plaintext, aad).await?,
+                convert::wrapped,
+            ),
         }
     }
 
     pub(crate) async fn call_unwrap(
         &self,
-        store: &mut Store<HostState>,
+        store: &mut Store,
         op: Op,
         blob: seal::Blob,
         aad: &[u8],
     ) -> GuestResult<Vec<u8>> {
         match self {
             Self::Current(it) => it.seal()?.call_unwrap(store, op, &blob, aad).await,
-            Self::Wit01(it) => it.call_unwrap(store, op, blob, aad).await,
+            Self::Wit01(it) => answer(
+                it.seal()?.call_unwrap(store, op.into(), &convert::blob(blob), aad).await?,
+                identity,
+            ),
         }
     }
 
     pub(crate) async fn call_random(
         &self,
-        store: &mut Store<HostState>,
+        store: &mut Store,
         op: Op,
         length: u32,
     ) -> GuestResult<Vec<u8>> {
         match self {
             Self::Current(it) => it.seal()?.call_random(store, op, length).await,
-            Self::Wit01(it) => it.call_random(store, op, length).await,
+            Self::Wit01(it) => {
+                answer(it.seal()?.call_random(store, op.into(), length).await?, identity)
+            }
         }
     }
 }

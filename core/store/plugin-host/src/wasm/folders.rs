@@ -14,7 +14,7 @@ use std::{
 use plugin_api::{Error, ErrorKind, Result};
 use tracing::Level;
 
-use crate::telemetry::PluginTelemetry;
+use crate::{telemetry::PluginTelemetry, wasm::grants::Folder};
 
 /// Number of attempts to lock a folder that a plugin writes to. A plugin that was just closed may
 /// hold its lock for a moment.
@@ -27,20 +27,10 @@ pub(crate) struct FolderLocks {
     _files: Vec<File>,
 }
 
-/// A folder that a plugin may write to, and the name of its grant.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct WritableFolder<'a> {
-    pub(crate) name: &'a str,
-    pub(crate) path: &'a Path,
-}
-
 impl FolderLocks {
     /// Locks all writable folders of a plugin, or none. The error `Conflict` means that a folder is
     /// in use.
-    pub(crate) async fn acquire(
-        folders: &[WritableFolder<'_>],
-        telemetry: &PluginTelemetry,
-    ) -> Result<Self> {
+    pub(crate) async fn acquire(folders: &[&Folder], telemetry: &PluginTelemetry) -> Result<Self> {
         let mut locked: Vec<PathBuf> = Vec::new();
         let mut files = Vec::new();
         for folder in folders {
@@ -55,7 +45,7 @@ impl FolderLocks {
             }
             match lock(&path).await {
                 Ok(file) => files.push(file),
-                Err(TryLockError::WouldBlock) => return Err(in_use(*folder)),
+                Err(TryLockError::WouldBlock) => return Err(in_use(folder)),
                 // Some file systems do not support locks. The operator must then exclude writers.
                 Err(TryLockError::Error(why)) => {
                     let line = format!(
@@ -83,7 +73,7 @@ async fn lock(path: &Path) -> Result<File, TryLockError> {
     file.try_lock().map(|()| file)
 }
 
-fn in_use(folder: WritableFolder<'_>) -> Error {
+fn in_use(folder: &Folder) -> Error {
     let message = format!(
         "the folder {} of the grant \"dir\" \"{}\" is in use by another server or plugin; close \
          that one first, or grant another folder",

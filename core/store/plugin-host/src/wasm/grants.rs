@@ -10,8 +10,8 @@ use crate::{
     PluginSpec, SandboxGrant,
     telemetry::PluginTelemetry,
     wasm::{
-        code_cache::private_folder, component_error::ComponentError, folders::WritableFolder,
-        log_stream::LogStream, outline::Outline, tcp::TcpAccess,
+        code_cache::private_folder, component_error::ComponentError, log_stream::LogStream,
+        outline::Outline, tcp::TcpAccess,
     },
 };
 
@@ -60,9 +60,9 @@ pub(crate) struct Grants {
 }
 
 #[derive(Debug)]
-struct Folder {
-    name: String,
-    path: PathBuf,
+pub(crate) struct Folder {
+    pub(crate) name: String,
+    pub(crate) path: PathBuf,
     permissions: FsPerms,
 }
 
@@ -145,9 +145,8 @@ impl Grants {
     }
 
     /// Returns the folders that the plugin may write to.
-    pub(crate) fn writable(&self) -> Vec<WritableFolder<'_>> {
-        let writable = self.folders.iter().filter(|it| it.permissions == FsPerms::ReadWrite);
-        writable.map(|it| WritableFolder { name: &it.name, path: &it.path }).collect()
+    pub(crate) fn writable(&self) -> Vec<&Folder> {
+        self.folders.iter().filter(|it| it.permissions == FsPerms::ReadWrite).collect()
     }
 
     /// Creates the WASI context of a new instance. Its output goes to the server's log.
@@ -175,6 +174,7 @@ impl Grants {
     }
 }
 
-fn refused(kind: &str, name: &str, why: &str) -> ComponentError {
+/// Returns the error for a grant that cannot be used.
+pub(crate) fn refused(kind: &str, name: &str, why: &str) -> ComponentError {
     ComponentError::Grant { grant: format!("\"{kind}\" \"{name}\""), why: why.to_owned() }
 }

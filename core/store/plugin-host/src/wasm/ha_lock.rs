@@ -1,6 +1,6 @@
 //! The HA lock contract for a component. Every answer of the guest is checked.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use plugin_api::{HaLock, Op, Result};
@@ -11,19 +11,8 @@ use crate::wasm::{
     pool::{Effect, Pool},
 };
 
-/// An HA lock whose provider is a WASM component.
-pub(crate) struct WasmHaLock {
-    pool: Arc<Pool>,
-}
-
-impl WasmHaLock {
-    pub(crate) fn new(pool: Arc<Pool>) -> Self {
-        Self { pool }
-    }
-}
-
 #[async_trait]
-impl HaLock for WasmHaLock {
+impl HaLock for Pool {
     /// Tries to acquire the HA lock. Returns `None` at once if another owner holds it, because a
     /// WASM component must not wait.
     async fn acquire(
@@ -40,7 +29,7 @@ impl HaLock for WasmHaLock {
                 exports.ha_lock()?.call_acquire(store, op, &key, &owner, ttl).await
             })
         });
-        convert::granted(self.pool.call(op, Effect::Lock, call).await?, ttl)
+        convert::granted(self.call(op, Effect::Lock, call).await?, ttl)
     }
 
     async fn renew(
@@ -57,7 +46,7 @@ impl HaLock for WasmHaLock {
                 exports.ha_lock()?.call_renew(store, op, &key, &owner, ttl).await
             })
         });
-        convert::granted(self.pool.call(op, Effect::Lock, call).await?, ttl)
+        convert::granted(self.call(op, Effect::Lock, call).await?, ttl)
     }
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
@@ -65,6 +54,6 @@ impl HaLock for WasmHaLock {
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             Box::pin(async move { exports.ha_lock()?.call_release(store, op, &key, &owner).await })
         });
-        self.pool.call(op, Effect::Lock, call).await
+        self.call(op, Effect::Lock, call).await
     }
 }

@@ -94,10 +94,7 @@ impl HttpGrants {
         let mut clients = Vec::new();
         for grant in &spec.grants {
             if let SandboxGrant::Http { name, origins, methods, tls } = grant {
-                let refused = |why: String| ComponentError::Grant {
-                    grant: format!("\"http\" \"{name}\""),
-                    why,
-                };
+                let refused = |why: String| super::grants::refused("http", name, &why);
                 let origins = origins.iter().map(|text| Origin::parse(text, methods));
                 let origins = origins.collect::<Result<_, _>>().map_err(refused)?;
                 let mut tls = client_config(tls).map_err(refused)?;

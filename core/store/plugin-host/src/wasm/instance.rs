@@ -16,7 +16,6 @@ use crate::{
         bindings::{provider, types},
         component::{CompiledComponent, one_line},
         convert,
-        counters::CountGuard,
         engine::YIELD_TICKS,
         exports::Exports,
         grants::FolderAccess,
@@ -31,7 +30,7 @@ pub(crate) struct Instance {
     pub(crate) store: Store<HostState>,
     pub(crate) exports: Exports,
     component: Arc<CompiledComponent>,
-    _counted: CountGuard,
+    _counted: Arc<()>,
 }
 
 /// The result of a call to a WASM plugin: an error of the WASM runtime, or the plugin's own answer.
@@ -102,7 +101,7 @@ impl Instance {
         store.epoch_deadline_async_yield_and_update(YIELD_TICKS);
         let instance = component.linked.instantiate_async(&mut store).await?;
         let exports = component.indices.load(&mut store, &instance)?;
-        let counted = component.instances.open();
+        let counted = Arc::clone(&component.instances.open);
         Ok(Self { store, exports, component: Arc::clone(component), _counted: counted })
     }
 

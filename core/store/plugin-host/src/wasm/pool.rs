@@ -99,14 +99,6 @@ pub(crate) enum Effect {
     Lock,
 }
 
-/// A call that holds a semaphore permit, and so may use a WASM instance of the pool.
-struct PermittedCall {
-    shared: Arc<PoolState>,
-    /// Permit of the call to use a WASM instance. Released after the instance is idle again, so
-    /// that the next call finds it.
-    permit: OwnedSemaphorePermit,
-}
-
 // === impl Pool ===
 
 impl Pool {
@@ -153,8 +145,8 @@ impl Pool {
         if left.is_zero() {
             return Err(self.shared.busy());
         }
-        let permitted = PermittedCall { shared: Arc::clone(&self.shared), permit };
-        let mut running = Box::pin(permitted.run(op, effect, call));
+
+        let mut running = Box::pin(Arc::clone(&self.shared).run(permit, op, effect, call));
         let first = poll_fn(|task| Poll::Ready(running.as_mut().poll(task))).await;
         match first {
             Poll::Ready(answer) => answer,
@@ -232,48 +224,6 @@ async fn open(
         .await
 }
 
-// === impl PermittedCall ===
-
-impl PermittedCall {
-    async fn run<T>(self, op: Op, effect: Effect, call: GuestCall<T>) -> Result<T> {
-        let Self { shared, permit } = self;
-        let idle = shared.idle.lock().pop();
-        let mut instance = match idle {
-            Some(instance) => instance,
-            // This rare step is boxed, because it would make the future of each call large.
-            None => Box::pin(shared.instance()).await?,
-        };
-        // The instance may have started too late. The caller does not expect a write after its
-        // deadline.
-        instance.used = Instant::now();
-        if instance.used >= op.deadline {
-            shared.release(instance);
-            return Err(shared.busy());
-        }
-        let busy = shared.component.instances.busy();
-        let limit = instance.used + shared.component.limits.call_time;
-        let ended = instance.instance.run(op.deadline, limit, call).await;
-        drop(busy);
-        match &ended {
-            Ok(_) | Err(CallError::Returned(_)) => {
-                shared.failures.lock().clear();
-                shared.release(instance);
-            }
-            Err(CallError::Fatal(_)) => {
-                drop(instance);
-                shared.component.instances.restart();
-                shared.failures.lock().add();
-            }
-        }
-        drop(permit);
-        ended.map_err(|ended| match ended {
-            CallError::Returned(error) => error,
-            CallError::Fatal(error) if effect != Effect::Read => error.maybe_applied(),
-            CallError::Fatal(error) => error,
-        })
-    }
-}
-
 // === impl PooledInstance ===
 
 impl PooledInstance {
@@ -289,6 +239,49 @@ impl PooledInstance {
 // === impl PoolState ===
 
 impl PoolState {
+    async fn run<T>(
+        self: Arc<Self>,
+        permit: OwnedSemaphorePermit,
+        op: Op,
+        effect: Effect,
+        call: GuestCall<T>,
+    ) -> Result<T> {
+        let idle = self.idle.lock().pop();
+        let mut instance = match idle {
+            Some(instance) => instance,
+            // This rare step is boxed, because it would make the future of each call large.
+            None => Box::pin(self.instance()).await?,
+        };
+        // The instance may have started too late. The caller does not expect a write after its
+        // deadline.
+        instance.used = Instant::now();
+        if instance.used >= op.deadline {
+            self.release(instance);
+            return Err(self.busy());
+        }
+        let busy = Arc::clone(&self.component.instances.busy);
+        let limit = instance.used + self.component.limits.call_time;
+        let ended = instance.instance.run(op.deadline, limit, call).await;
+        drop(busy);
+        match &ended {
+            Ok(_) | Err(CallError::Returned(_)) => {
+                self.failures.lock().clear();
+                self.release(instance);
+            }
+            Err(CallError::Fatal(_)) => {
+                drop(instance);
+                self.component.instances.restart();
+                self.failures.lock().add();
+            }
+        }
+        drop(permit);
+        ended.map_err(|ended| match ended {
+            CallError::Returned(error) => error,
+            CallError::Fatal(error) if effect != Effect::Read => error.maybe_applied(),
+            CallError::Fatal(error) => error,
+        })
+    }
+
     /// Waits for a permit to use a WASM instance of the pool, until the deadline of the call.
     async fn wait_for_permit(&self, op: Op, effect: Effect) -> Result<OwnedSemaphorePermit> {
         // The semaphore reserves a free permit for the first waiting task, even before that task

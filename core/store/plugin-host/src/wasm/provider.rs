@@ -8,21 +8,16 @@ use plugin_api::{Opened, Provider, Result, Settings};
 use crate::{
     ProviderKind, check,
     wasm::{
-        bindings::provider, component::CompiledComponent, convert, ha_lock::WasmHaLock, pool::Pool,
-        seal::WasmSeal, storage::WasmStorage,
+        bindings::provider, component::CompiledComponent, convert, pool::Pool, storage::WasmStorage,
     },
 };
 
 /// A loaded WASM component as a provider.
 pub(crate) struct WasmProvider {
-    component: Arc<CompiledComponent>,
+    pub(crate) component: Arc<CompiledComponent>,
 }
 
 impl WasmProvider {
-    pub(crate) fn new(component: Arc<CompiledComponent>) -> Self {
-        Self { component }
-    }
-
     /// Checks that the opened provider has the kind of its stanza and exports what it claims.
     fn check(&self, opened: &provider::Opened) -> Result<()> {
         let has_kind = match self.component.kind {
@@ -60,14 +55,14 @@ impl Provider for WasmProvider {
         let pool = Arc::new(pool);
         let mut answer = Opened::default();
         if let (Some(caps), true) = (opened.storage, self.component.indices.has_storage()) {
-            let storage = WasmStorage::new(pool.clone(), convert::capabilities(caps)?);
-            answer.storage = Some(Arc::new(storage));
+            let capabilities = convert::capabilities(caps)?;
+            answer.storage = Some(Arc::new(WasmStorage { pool: pool.clone(), capabilities }));
         }
         if opened.ha_lock {
-            answer.ha_lock = Some(Arc::new(WasmHaLock::new(pool.clone())));
+            answer.ha_lock = Some(pool.clone());
         }
         if self.component.kind == ProviderKind::Seal {
-            answer.seal = Some(Arc::new(WasmSeal::new(pool)));
+            answer.seal = Some(pool);
         }
         Ok(answer)
     }

@@ -1,7 +1,5 @@
 //! The seal contract for a component. Every answer of the guest is checked.
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
 use plugin_api::{Blob, Op, Result, Seal, SealStatus, Secret};
 
@@ -14,24 +12,13 @@ use crate::{
     },
 };
 
-/// A seal whose provider is a WASM component.
-pub(crate) struct WasmSeal {
-    pool: Arc<Pool>,
-}
-
-impl WasmSeal {
-    pub(crate) fn new(pool: Arc<Pool>) -> Self {
-        Self { pool }
-    }
-}
-
 #[async_trait]
-impl Seal for WasmSeal {
+impl Seal for Pool {
     async fn status(&self, op: Op) -> Result<SealStatus> {
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             Box::pin(async move { exports.call_status(store, op).await })
         });
-        convert::seal_status(self.pool.call(op, Effect::Read, call).await?)
+        convert::seal_status(self.call(op, Effect::Read, call).await?)
     }
 
     async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, aad: &[u8]) -> Result<Blob> {
@@ -39,7 +26,7 @@ impl Seal for WasmSeal {
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             Box::pin(async move { exports.call_wrap(store, op, plaintext.expose(), &aad).await })
         });
-        convert::wrapped(self.pool.call(op, Effect::Read, call).await?)
+        convert::wrapped(self.call(op, Effect::Read, call).await?)
     }
 
     async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
@@ -47,7 +34,7 @@ impl Seal for WasmSeal {
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             Box::pin(async move { exports.call_unwrap(store, op, blob, &aad).await })
         });
-        check::secret(self.pool.call(op, Effect::Read, call).await?)
+        check::secret(self.call(op, Effect::Read, call).await?)
     }
 
     async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
@@ -55,7 +42,7 @@ impl Seal for WasmSeal {
             let length = convert::number(length);
             Box::pin(async move { exports.call_random(store, op, length).await })
         });
-        let bytes = check::secret(self.pool.call(op, Effect::Read, call).await?)?;
+        let bytes = check::secret(self.call(op, Effect::Read, call).await?)?;
         check::ensure(
             bytes.expose().len() == length,
             "it returned a wrong number of random bytes",

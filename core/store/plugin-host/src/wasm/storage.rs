@@ -22,15 +22,11 @@ const POLL_PAUSE: Duration = Duration::from_millis(100);
 
 /// A storage whose provider is a WASM component.
 pub(crate) struct WasmStorage {
-    pool: Arc<Pool>,
-    capabilities: Capabilities,
+    pub(crate) pool: Arc<Pool>,
+    pub(crate) capabilities: Capabilities,
 }
 
 impl WasmStorage {
-    pub(crate) fn new(pool: Arc<Pool>, capabilities: Capabilities) -> Self {
-        Self { pool, capabilities }
-    }
-
     /// Asks the WASM plugin once for changed storage keys.
     async fn poll(&self, op: Op, cursor: Option<String>, wait: Duration) -> Result<Changes> {
         let call = guest_call(move |Instance { store, exports, .. }, op| {

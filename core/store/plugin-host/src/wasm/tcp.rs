@@ -120,11 +120,7 @@ impl TcpGrants {
                     let conflict = targets.iter().filter(same).find_map(|old| old.conflict(&new));
                     conflict.map_or(Ok(new), Err)
                 });
-                let target = target.map_err(|why| ComponentError::Grant {
-                    grant: format!("\"tcp\" \"{name}\""),
-                    why,
-                })?;
-                targets.push(target);
+                targets.push(target.map_err(|why| super::grants::refused("tcp", name, &why))?);
             }
         }
         Ok(Arc::new(Self { targets, telemetry }))

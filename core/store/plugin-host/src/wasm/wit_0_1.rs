@@ -1,14 +1,14 @@
-//! The adapter for storage and seal components of WIT 0.1. It calls their exports with the types of
+//! The adapter for storage and seal components of WIT 0.1. It converts to and from the types of
 //! the current version, so that the same code validates the answers of both.
 //!
 //! `earlier.rs` in the crate root describes the limits of such plugins.
 //!
 //! - `plugin.wit`, `bindings.rs`: the exported interfaces.
-//! - `exports.rs`: calls of the exports. `convert.rs`: conversion of arguments and results.
+//! - `exports.rs`: the exports of an instance. `convert.rs`: conversion of arguments and results.
 //! - `imports.rs`: the functions of the host under their earlier names.
 
 mod bindings;
-mod convert;
+pub(crate) mod convert;
 mod exports;
 mod imports;
 

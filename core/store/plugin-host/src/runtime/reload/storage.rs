@@ -10,7 +10,7 @@ use plugin_api::{Bytes, Entry, ErrorKind, HaLock, Opened, Storage};
 
 use super::{RUNNING_CALLS_MAX, Service, cannot_open, ha_lock, op};
 use crate::{
-    ProviderKind, Runtime, ha_enabled,
+    ha_enabled,
     runtime::{OpenProvider, source::Source, storage::ReloadableStorage},
 };
 
@@ -28,24 +28,14 @@ type StorageAndLock = (Arc<dyn Storage>, Option<Arc<dyn HaLock>>);
 
 /// The reload of an open storage. Errors are texts that say why the old version stays.
 pub(super) struct StorageReload<'r> {
-    provider: &'r OpenProvider,
-    storage: &'r ReloadableStorage,
+    pub(super) provider: &'r OpenProvider,
+    pub(super) storage: &'r ReloadableStorage,
     /// Whether other nodes may write to the storage.
-    is_shared: bool,
-    service: Service,
+    pub(super) is_shared: bool,
+    pub(super) service: Service,
 }
 
-impl<'r> StorageReload<'r> {
-    pub(super) fn new(
-        runtime: &Runtime,
-        provider: &'r OpenProvider,
-        storage: &'r ReloadableStorage,
-        service: Service,
-    ) -> Self {
-        let has_lock = runtime.open.lock().iter().any(|it| it.kind == ProviderKind::HaLock);
-        Self { provider, storage, is_shared: has_lock || storage.ha_lock.is_some(), service }
-    }
-
+impl StorageReload<'_> {
     /// Opens and checks the new version, and sends the calls to it.
     pub(super) async fn run(&self, new: &Source) -> Result<(), String> {
         if self.is_shared {

@@ -8,19 +8,21 @@ use crate::wasm::{
     wit_0_1::bindings as earlier,
 };
 
-pub(super) fn op(op: types::Op) -> earlier::types::Op {
-    earlier::types::Op { remaining_ms: op.remaining_ms }
+impl From<types::Op> for earlier::types::Op {
+    fn from(op: types::Op) -> Self {
+        Self { remaining_ms: op.remaining_ms }
+    }
 }
 
 /// Converts a check. The version of a value is its digest.
-pub(super) fn check(check: storage::Check) -> earlier::storage::Check {
+pub(crate) fn check(check: storage::Check) -> earlier::storage::Check {
     match check {
         storage::Check::Absent(key) => earlier::storage::Check::Absent(key),
         storage::Check::VersionIs(pair) => earlier::storage::Check::ValueIs(pair),
     }
 }
 
-pub(super) fn write(write: storage::Write) -> earlier::storage::Write {
+pub(crate) fn write(write: storage::Write) -> earlier::storage::Write {
     match write {
         storage::Write::Put(pair) => earlier::storage::Write::Put(pair),
         storage::Write::Delete(key) => earlier::storage::Write::Delete(key),
@@ -28,14 +30,14 @@ pub(super) fn write(write: storage::Write) -> earlier::storage::Write {
 }
 
 /// Returns the version that a key has after a write.
-pub(super) fn version(write: &storage::Write) -> Vec<u8> {
+pub(crate) fn version(write: &storage::Write) -> Vec<u8> {
     match write {
         storage::Write::Put((_, value)) => sha256(value).to_vec(),
         storage::Write::Delete(_) => Vec::new(),
     }
 }
 
-pub(super) fn blob(blob: seal::Blob) -> earlier::seal::Blob {
+pub(crate) fn blob(blob: seal::Blob) -> earlier::seal::Blob {
     let seal::Blob { ciphertext, iv, key_id, mechanism } = blob;
     earlier::seal::Blob { ciphertext, iv, key_id, mechanism }
 }
@@ -43,7 +45,7 @@ pub(super) fn blob(blob: seal::Blob) -> earlier::seal::Blob {
 // === from the guest ===
 
 /// Converts the answer of a guest: its result with `convert`, or its error.
-pub(super) fn answer<T, U>(
+pub(crate) fn answer<T, U>(
     answer: Result<T, earlier::types::Error>,
     convert: impl FnOnce(T) -> U,
 ) -> GuestResult<U> {
@@ -77,7 +79,7 @@ fn kind(kind: earlier::types::ErrorKind) -> types::ErrorKind {
     }
 }
 
-pub(super) fn opened(opened: earlier::provider::Opened) -> provider::Opened {
+pub(crate) fn opened(opened: earlier::provider::Opened) -> provider::Opened {
     let storage = opened.storage.map(|caps| types::Capabilities {
         max_batch_ops: if caps.atomic_batch { caps.max_batch_ops.max(1) } else { 1 },
         max_batch_bytes: if caps.atomic_batch { caps.max_batch_bytes } else { u32::MAX },
@@ -90,20 +92,20 @@ pub(super) fn opened(opened: earlier::provider::Opened) -> provider::Opened {
     provider::Opened { storage, ha_lock: false, seal: opened.seal, shareable: opened.shareable }
 }
 
-pub(super) fn entry(value: Option<Vec<u8>>) -> Option<storage::Entry> {
+pub(crate) fn entry(value: Option<Vec<u8>>) -> Option<storage::Entry> {
     value.map(|value| storage::Entry { version: sha256(&value).to_vec(), value })
 }
 
-pub(super) fn page(page: earlier::storage::Page) -> storage::Page {
+pub(crate) fn page(page: earlier::storage::Page) -> storage::Page {
     storage::Page { keys: page.keys, more: page.more }
 }
 
-pub(super) fn seal_status(status: earlier::seal::SealStatus) -> seal::SealStatus {
+pub(crate) fn seal_status(status: earlier::seal::SealStatus) -> seal::SealStatus {
     let earlier::seal::SealStatus { healthy, key_id, detail } = status;
     seal::SealStatus { healthy, key_id, detail }
 }
 
-pub(super) fn wrapped(blob: earlier::seal::Blob) -> seal::Blob {
+pub(crate) fn wrapped(blob: earlier::seal::Blob) -> seal::Blob {
     let earlier::seal::Blob { ciphertext, iv, key_id, mechanism } = blob;
     seal::Blob { ciphertext, iv, key_id, mechanism }
 }

@@ -1,6 +1,4 @@
-//! Calls of the exports of a component of WIT 0.1, with the types of the current version.
-
-use std::convert::identity;
+//! The exports of a component of WIT 0.1.
 
 use wasmtime::{
     Store,
@@ -10,7 +8,7 @@ use wasmtime::{
 use crate::{
     ProviderKind,
     wasm::{
-        bindings::{provider, seal, storage, types::Op},
+        bindings::{storage, types::Op},
         host_state::HostState,
         instance::{GuestResult, absent},
         wit_0_1::{bindings as earlier, convert},
@@ -26,7 +24,7 @@ pub(crate) struct Indices {
 
 /// The exported interfaces of an instance.
 pub(crate) struct Exports {
-    provider: earlier::provider::Guest,
+    pub(crate) provider: earlier::provider::Guest,
     storage: Option<earlier::storage::Guest>,
     seal: Option<earlier::seal::Guest>,
 }
@@ -59,49 +57,12 @@ impl Indices {
 }
 
 impl Exports {
-    fn storage(&self) -> wasmtime::Result<&earlier::storage::Guest> {
+    pub(crate) fn storage(&self) -> wasmtime::Result<&earlier::storage::Guest> {
         self.storage.as_ref().ok_or_else(|| absent("storage"))
     }
 
-    fn seal(&self) -> wasmtime::Result<&earlier::seal::Guest> {
+    pub(crate) fn seal(&self) -> wasmtime::Result<&earlier::seal::Guest> {
         self.seal.as_ref().ok_or_else(|| absent("seal"))
-    }
-
-    pub(crate) async fn call_open(
-        &self,
-        store: &mut Store<HostState>,
-        settings: &[(String, String)],
-    ) -> GuestResult<provider::Opened> {
-        let answer = self.provider.call_open(store, settings).await?;
-        convert::answer(answer, convert::opened)
-    }
-
-    pub(crate) async fn call_close(&self, store: &mut Store<HostState>) -> GuestResult<()> {
-        let answer = self.provider.call_close(store).await?;
-        convert::answer(answer, identity)
-    }
-
-    pub(crate) async fn call_get(
-        &self,
-        store: &mut Store<HostState>,
-        op: Op,
-        key: &str,
-    ) -> GuestResult<Option<storage::Entry>> {
-        let answer = self.storage()?.call_get(store, convert::op(op), key).await?;
-        convert::answer(answer, convert::entry)
-    }
-
-    pub(crate) async fn call_list(
-        &self,
-        store: &mut Store<HostState>,
-        op: Op,
-        prefix: &str,
-        after: &str,
-        limit: u32,
-    ) -> GuestResult<storage::Page> {
-        let answer =
-            self.storage()?.call_list(store, convert::op(op), prefix, after, limit).await?;
-        convert::answer(answer, convert::page)
     }
 
     /// Applies a batch. A single write uses `put` or `delete`, because `apply` is optional.
@@ -113,7 +74,8 @@ impl Exports {
         writes: Vec<storage::Write>,
     ) -> GuestResult<Vec<Vec<u8>>> {
         let versions = writes.iter().map(convert::version).collect();
-        let (storage, op) = (self.storage()?, convert::op(op));
+        let storage = self.storage()?;
+        let op = op.into();
         let answer = match (checks.as_slice(), writes.as_slice()) {
             ([], [storage::Write::Put((key, value))]) => {
                 storage.call_put(store, op, key, value, None).await?
@@ -128,56 +90,5 @@ impl Exports {
             }
         };
         convert::answer(answer, |()| versions)
-    }
-
-    pub(crate) async fn call_health(
-        &self,
-        store: &mut Store<HostState>,
-        op: Op,
-    ) -> GuestResult<()> {
-        let answer = self.storage()?.call_health(store, convert::op(op)).await?;
-        convert::answer(answer, identity)
-    }
-
-    pub(crate) async fn call_status(
-        &self,
-        store: &mut Store<HostState>,
-        op: Op,
-    ) -> GuestResult<seal::SealStatus> {
-        let answer = self.seal()?.call_status(store, convert::op(op)).await?;
-        convert::answer(answer, convert::seal_status)
-    }
-
-    pub(crate) async fn call_wrap(
-        &self,
-        store: &mut Store<HostState>,
-        op: Op,
-        plaintext: &[u8],
-        aad: &[u8],
-    ) -> GuestResult<seal::Blob> {
-        let answer = self.seal()?.call_wrap(store, convert::op(op), plaintext, aad).await?;
-        convert::answer(answer, convert::wrapped)
-    }
-
-    pub(crate) async fn call_unwrap(
-        &self,
-        store: &mut Store<HostState>,
-        op: Op,
-        blob: seal::Blob,
-        aad: &[u8],
-    ) -> GuestResult<Vec<u8>> {
-        let answer =
-            self.seal()?.call_unwrap(store, convert::op(op), &convert::blob(blob), aad).await?;
-        convert::answer(answer, identity)
-    }
-
-    pub(crate) async fn call_random(
-        &self,
-        store: &mut Store<HostState>,
-        op: Op,
-        length: u32,
-    ) -> GuestResult<Vec<u8>> {
-        let answer = self.seal()?.call_random(store, convert::op(op), length).await?;
-        convert::answer(answer, identity)
     }
 }

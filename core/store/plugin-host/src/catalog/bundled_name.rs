@@ -34,14 +34,14 @@ pub(super) fn inherited(name: &str, loader: Loader, mut replaced: Declaration) -
 }
 
 /// A plugin, with what the host knows about the provider of the same name.
-pub(super) struct Namesake {
+pub(super) struct NamedPlugin {
     plugin: Arc<dyn Provider>,
     declaration: Declaration,
     /// Limits of an entry, if the plugin is one of the [`DATABASES`].
     database: Option<Capabilities>,
 }
 
-impl Namesake {
+impl NamedPlugin {
     /// Wraps the plugin of the stanza `name`.
     pub(super) fn new(plugin: Arc<dyn Provider>, name: &str, declaration: Declaration) -> Self {
         let database = DATABASES
@@ -53,7 +53,7 @@ impl Namesake {
 }
 
 #[async_trait]
-impl Provider for Namesake {
+impl Provider for NamedPlugin {
     fn name(&self) -> &str {
         self.plugin.name()
     }
@@ -105,7 +105,7 @@ mod tests {
     #[tokio::test]
     async fn only_the_server_creates_the_tables_of_a_known_database() {
         let plugin =
-            |name: &str| Namesake::new(Arc::new(NewDatabase), name, Declaration::default());
+            |name: &str| NamedPlugin::new(Arc::new(NewDatabase), name, Declaration::default());
         let (known, other) = (plugin("postgresql"), plugin("other"));
         let mut settings = Settings::default();
         assert!(matches!(known.open_existing(settings.clone()).await, Ok(Existing::NoTables(_))));
