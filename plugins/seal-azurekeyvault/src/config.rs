@@ -147,15 +147,21 @@ impl Config {
     }
 
     fn login(mut source: Source<'_>, cloud: Cloud) -> Result<Self> {
+        let environment = source.environment;
+        let variable = |name: &str| environment(name).filter(|value| !value.is_empty());
         let api_version = source.take("api_version")?;
         let config = Self {
             vault_url: String::new(),
             key_name: String::new(),
             api_version: api_version.or(cloud.is_stack_hub.then(|| STACK_HUB_API_VERSION.into())),
             checks_audience: !cloud.is_stack_hub,
-            authority: source.variable("AZURE_AUTHORITY_HOST").unwrap_or(cloud.authority),
+            authority: variable("AZURE_AUTHORITY_HOST").unwrap_or(cloud.authority),
             identity: Identity::choose(&mut source.settings, source.environment)?,
-            network: source.network()?,
+            network: Network {
+                proxies: Proxies::from_environment(environment)?,
+                identity_endpoint: variable("AZURE_POD_IDENTITY_AUTHORITY_HOST"),
+                ca_file: source.settings.take_filled("tls_ca_file").map(PathBuf::from),
+            },
         };
         source.settings.finish()?;
         Ok(config)
@@ -165,11 +171,6 @@ impl Config {
 // === impl Source ===
 
 impl Source<'_> {
-    /// Returns an environment variable that is not empty.
-    fn variable(&self, name: &str) -> Option<String> {
-        (self.environment)(name).filter(|value| !value.is_empty())
-    }
-
     /// Removes a setting and returns its value. Resolves `env://NAME` and `file://PATH`.
     fn take(&mut self, name: &str) -> Result<Option<String>> {
         let value = self.settings.take_secret(name, self.environment)?;
@@ -184,13 +185,5 @@ impl Source<'_> {
         } else {
             invalid(setting, "must contain only letters, digits and hyphens")
         }
-    }
-
-    fn network(&mut self) -> Result<Network> {
-        let proxies = Proxies::from_environment(self.environment)?;
-        let identity_endpoint = self.variable("AZURE_POD_IDENTITY_AUTHORITY_HOST");
-        let ca_file = self.settings.take_filled("tls_ca_file");
-        let ca_file = ca_file.map(PathBuf::from);
-        Ok(Network { ca_file, proxies, identity_endpoint })
     }
 }

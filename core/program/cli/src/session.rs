@@ -109,7 +109,7 @@ impl Session {
     }
 
     /// Converts the error of a request, and appends the command's advice.
-    pub(crate) fn failure(&self, context: &str, error: &client::Error) -> Failure {
+    fn failure(&self, context: &str, error: &client::Error) -> Failure {
         match (Failure::request(context, error), (self.remedy)(error)) {
             (Failure::Remote(text), Some(remedy)) => {
                 Failure::Remote(format!("{}{remedy}", text.trim_end()))
@@ -230,7 +230,7 @@ impl Session {
     /// Like [`Self::send_preparatory`], but fails on an error response. `context` begins the message.
     pub(crate) fn prepare(&self, context: &str, request: &ApiRequest) -> Outcome<Reply> {
         let reply = self.send_preparatory(request);
-        reply.and_then(Reply::check).map_err(|error| Failure::request(context, &error))
+        reply.and_then(Reply::check).map_err(|error| self.failure(context, &error))
     }
 
     /// Sends an API request without retries or response wrapping.

@@ -12,11 +12,10 @@ mod lockouts;
 pub(crate) mod token_params;
 pub(crate) mod userpass;
 
-use jiff::Timestamp;
 use logical::Data;
 use serde_json::Value;
 
-use crate::{Error, Result, record::Record};
+use crate::{Error, Result};
 
 /// Fields of Vault Enterprise that have no effect without a schedule or an audience.
 pub(crate) const IDLE_ENTERPRISE_FIELDS: &[&str] =
@@ -34,9 +33,4 @@ fn check_name(name: &str) -> Result {
         return Err(Error::item("the source does not use a stored name with upper-case letters"));
     }
     Ok(sdk::check_name("a name", name)?)
-}
-
-/// Takes a time of Go, whose zero value in the year 1 stands for no time.
-fn take_time(record: &mut Record, name: &str) -> Result<Option<Timestamp>> {
-    Ok(record.take::<Option<Timestamp>>(name)?.filter(|time| *time > Timestamp::UNIX_EPOCH))
 }

@@ -31,3 +31,10 @@ impl From<logical::Error> for Error {
         Self::Item(error.with_cause())
     }
 }
+
+impl From<plugin_api::Error> for Error {
+    /// An error of the source's storage backend ends the import.
+    fn from(error: plugin_api::Error) -> Self {
+        Self::Fatal(error.message)
+    }
+}

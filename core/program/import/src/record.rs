@@ -60,6 +60,19 @@ impl Record {
         Ok(self.take::<i64>(name)? / NANOSECONDS_PER_SECOND)
     }
 
+    /// Takes a time. Returns `None` for Go's zero time and for the Unix epoch, which mean "unset".
+    pub(crate) fn take_time(&mut self, name: &str) -> Result<Option<jiff::Timestamp>> {
+        Ok(self.take::<Option<jiff::Timestamp>>(name)?.filter(|time| time.as_second() > 0))
+    }
+
+    /// Takes the record's format version, and fails if it is above `newest`.
+    pub(crate) fn take_version(&mut self, name: &str, newest: u64) -> Result<u64> {
+        match self.take(name)? {
+            version if version <= newest => Ok(version),
+            version => Err(Error::item(format!("it has the unknown format version {version}"))),
+        }
+    }
+
     /// Makes parameters of fields with the same names.
     pub(crate) fn keep(&mut self, names: &[&str]) -> &mut Self {
         for name in names {

@@ -10,7 +10,7 @@ use std::{
 };
 
 use barrier::Barrier;
-use config::{Config, LoadedConfig, LogFileSettings, LogLevel, LogSettings, SourceConfig, Stanza};
+use config::{Config, LoadedConfig, LogLevel, SourceConfig, Stanza};
 use crypto::RootKey;
 use import::{Copied, Report, Scratch, Source, SourceProgress, SourceStanza};
 use node::NodeSettings;
@@ -95,10 +95,7 @@ impl Import {
         let env = |name: &str| std::env::var(name).ok();
         let LoadedConfig { config, warnings } =
             reload::load_files(&options.providers, &options.config, &env)?;
-        // The log file belongs to the server.
-        let file = LogFileSettings::default();
-        let log = Log::start(options, &LogSettings { level: LogLevel::Info, file, ..config.log })?;
-        log.ignore_raft_library();
+        let log = Log::for_command(options, &config.log, LogLevel::Info)?;
         for warning in warnings {
             tracing::warn!("{warning}");
         }
@@ -132,12 +129,7 @@ impl Import {
     ///
     /// Blocks the calling thread, and must not be called from an async runtime.
     pub fn run(self, options: &ImportOptions<'_>, show: ShowProgress<'_>) -> Result<Imported> {
-        let mut imported = Err(Error::new("the import has not run"));
-        block_on(async {
-            imported = self.steps(options, &Reporter::new(show)).await;
-            Ok(())
-        })?;
-        imported
+        block_on(self.steps(options, &Reporter::new(show)))
     }
 
     async fn steps(

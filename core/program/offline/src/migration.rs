@@ -53,7 +53,7 @@ const KEYRING: &str = "core/keyring";
 pub struct Migration {
     config: MigrationConfig,
     catalog: Catalog,
-    log: Log,
+    _log: Log,
 }
 
 /// Options of one run of a migration.
@@ -83,7 +83,7 @@ impl Migration {
         let clustered = options.providers.clustered_labels();
         let config =
             MigrationConfig::load(&file.into(), &env, address_template::expand, &clustered);
-        let config = config.map_err(|error| Error::new(error.to_string()))?;
+        let config = config.map_err(Error::of)?;
         let log = Log::start(options, &config.rest.log)?;
         // The storage reports everything that an operator needs to know about a single node.
         log.ignore_raft_library();
@@ -93,17 +93,16 @@ impl Migration {
 
         let mut catalog = options.providers.clone().tolerating_unknown_settings();
         let specs = plugins::specs(&config.rest)?;
-        catalog.load(&specs).map_err(|error| Error::new(error.to_string()))?;
+        catalog.load(&specs).map_err(Error::of)?;
 
         open::check_stanzas(&catalog, &config)?;
-        Ok(Self { config, catalog, log })
+        Ok(Self { config, catalog, _log: log })
     }
 
     /// Copies and verifies all entries, and returns their number. `show` gets the progress.
     ///
     /// Blocks the calling thread, and must not be called from an async runtime.
     pub fn run(self, options: &CopyOptions, show: ShowProgress<'_>) -> Result<u64> {
-        let mut entries = 0;
         block_on(async {
             let reporter = Reporter::new(show);
             let storage = open::source(&self.catalog, &self.config).await?;
@@ -124,11 +123,8 @@ impl Migration {
             };
             let moved = moved.await;
             open::close(storage.as_ref(), "storage_source").await;
-            entries = moved?;
-            Ok(())
-        })?;
-        drop(self.log);
-        Ok(entries)
+            moved
+        })
     }
 
     /// Deletes the incomplete copy in the destination. Returns `false` if there is none; other data
@@ -138,7 +134,6 @@ impl Migration {
         if open::is_unused_folder(&self.catalog, &self.config.destination) {
             return Ok(false);
         }
-        let mut had_copy = false;
         block_on(async {
             let storage = self.open_destination().await?;
             let destination = Destination::new(storage.clone(), parallel);
@@ -147,10 +142,8 @@ impl Migration {
                 other => other,
             };
             open::close(storage.as_ref(), "storage_destination").await;
-            had_copy = deleted?;
-            Ok(())
-        })?;
-        Ok(had_copy)
+            deleted
+        })
     }
 
     async fn open_destination(&self) -> Result<Arc<dyn Storage>> {

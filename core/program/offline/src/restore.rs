@@ -12,7 +12,7 @@ use std::{
 };
 
 use barrier::Store;
-use config::{Config, LogFileSettings, LogLevel, LogSettings};
+use config::{Config, LogLevel};
 use jiff::Timestamp;
 pub use node::SafetyFile;
 use node::StoppedStorage;
@@ -97,11 +97,7 @@ impl Restore {
         server: &ServerOptions,
         options: &RestoreOptions<'_>,
     ) -> Result {
-        // The log file belongs to the server.
-        let file = LogFileSettings::default();
-        let log =
-            Log::start(server, &LogSettings { level: LogLevel::Info, file, ..self.config.log })?;
-        log.ignore_raft_library();
+        let _log = Log::for_command(server, &self.config.log, LogLevel::Info)?;
 
         let archive = Arc::new(archive);
         let reporter = Reporter::new(&|_| ());

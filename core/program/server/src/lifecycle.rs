@@ -54,7 +54,7 @@ pub fn run(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Result
 }
 
 /// Runs a future on a new async runtime.
-pub fn block_on(future: impl Future<Output = Result>) -> Result {
+pub fn block_on<T>(future: impl Future<Output = Result<T>>) -> Result<T> {
     let runtime = tokio::runtime::Runtime::new()
         .map_err(|error| Error::new(format!("cannot start the async runtime: {error}")))?;
     let outcome = runtime.block_on(future);

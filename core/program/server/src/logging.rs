@@ -11,7 +11,7 @@ mod streams;
 
 use std::{sync::Arc, time::Duration};
 
-use config::{LogFileSettings, LogSettings};
+use config::{LogFileSettings, LogLevel, LogSettings};
 use tracing_subscriber::{layer::SubscriberExt, util::SubscriberInitExt};
 
 use self::{file::LogFile, outputs::Outputs, queue::Queue};
@@ -42,6 +42,20 @@ impl Log {
 
         let log = Self(());
         log.configure(options, config);
+        Ok(log)
+    }
+
+    /// Starts the log of an offline command, without the server's log file and level.
+    pub fn for_command(
+        options: &ServerOptions,
+        config: &LogSettings,
+        level: LogLevel,
+    ) -> Result<Self> {
+        let log = Self::start(
+            options,
+            &LogSettings { level, file: LogFileSettings::default(), ..*config },
+        )?;
+        log.ignore_raft_library();
         Ok(log)
     }
 

@@ -15,7 +15,7 @@ use crate::error::{Error, Result};
 pub(crate) fn load(providers: &Catalog, config: &Config) -> Result<Arc<Runtime>> {
     let mut catalog = catalog(providers, config)?;
     let specs = specs(config)?;
-    catalog.load(&specs).map_err(|error| Error::new(error.to_string()))?;
+    catalog.load(&specs).map_err(Error::of)?;
     for (spec, loaded) in catalog.loaded() {
         tracing::info!(
             kind = %spec.kind,

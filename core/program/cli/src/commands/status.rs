@@ -157,6 +157,7 @@ fn rows(state: &Map<String, Value>) -> Vec<(String, String)> {
     if is("migration") {
         add("Seal Migration in Progress", of("migration"));
     }
+
     add("Version", of("version"));
     if !of("build_date").is_empty() {
         add("Build Date", of("build_date"));
@@ -169,36 +170,32 @@ fn rows(state: &Map<String, Value>) -> Vec<(String, String)> {
     if is("removed_from_cluster") {
         add("Removed From Cluster", of("removed_from_cluster"));
     }
+
     add("HA Enabled", is("ha_enabled").to_string());
     if is("witness") {
         add("HA Mode", "witness".to_owned());
     } else if is("ha_enabled") && !is("sealed") {
-        ha_rows(state, &mut add);
+        let active = is("is_self");
+        add("HA Cluster", of("leader_cluster_address"));
+        add("HA Mode", if active { "active" } else { "standby" }.to_owned());
+        if active {
+            if !matches!(of("active_time").as_str(), "" | NO_TIME) {
+                add("Active Since", of("active_time"));
+            }
+        } else if !of("leader_address").is_empty() {
+            add("Active Node Address", of("leader_address"));
+        }
+        for (name, title) in [
+            ("raft_committed_index", "Raft Committed Index"),
+            ("raft_applied_index", "Raft Applied Index"),
+        ] {
+            if !matches!(of(name).as_str(), "" | "0") {
+                add(title, of(name));
+            }
+        }
     }
     for (name, title) in ROLES.into_iter().filter(|(name, _)| state.contains_key(*name)) {
         add(title, of(name));
     }
     rows
-}
-
-fn ha_rows(state: &Map<String, Value>, add: &mut impl FnMut(&str, String)) {
-    let of = |name: &str| state.get(name).map(text::of).unwrap_or_default();
-    let active = state.get("is_self").and_then(Value::as_bool).unwrap_or_default();
-    add("HA Cluster", of("leader_cluster_address"));
-    add("HA Mode", if active { "active" } else { "standby" }.to_owned());
-    if active {
-        if !matches!(of("active_time").as_str(), "" | NO_TIME) {
-            add("Active Since", of("active_time"));
-        }
-    } else if !of("leader_address").is_empty() {
-        add("Active Node Address", of("leader_address"));
-    }
-    for (name, title) in [
-        ("raft_committed_index", "Raft Committed Index"),
-        ("raft_applied_index", "Raft Applied Index"),
-    ] {
-        if !matches!(of(name).as_str(), "" | "0") {
-            add(title, of(name));
-        }
-    }
 }

@@ -6,7 +6,7 @@ use logical::Data;
 use sdk::{Lockout, Seconds};
 use zeroize::Zeroizing;
 
-use super::{check_name, lockouts, take_time, text, token_params};
+use super::{check_name, lockouts, text, token_params};
 use crate::{
     Error, Result,
     kinds::{Converter, OldLogin},
@@ -127,7 +127,7 @@ fn valid_secret_id(
     let value = part.get(&format!("{}{hash}", folders.secret_ids))?.unwrap_or_default();
     let (mut record, now) = (Record::parse(&value)?, part.run.now);
     let accessor: String = record.take("secret_id_accessor")?;
-    let expires = take_time(&mut record, "expiration_time")?;
+    let expires = record.take_time("expiration_time")?;
     // A deletion removes the accessor first, so an interrupted one leaves a secret ID without it.
     if expires.is_some_and(|end| end <= now)
         || part.get(&index_key(part, folders.accessors, &accessor)?)?.is_none()
@@ -135,14 +135,14 @@ fn valid_secret_id(
         return Ok(None);
     }
     let counts: [u32; 2] = [record.take("secret_id_num_uses")?, record.take("SecretIDNumUses")?];
-    let created = take_time(&mut record, "creation_time")?.unwrap_or(now);
+    let created = record.take_time("creation_time")?.unwrap_or(now);
     let secret_id = import::SecretId {
         hash,
         accessor,
         num_uses: counts.into_iter().filter(|count| *count > 0).min().unwrap_or(0),
         ttl: Seconds(record.take_seconds("secret_id_ttl")?.try_into().unwrap_or(0)),
         created,
-        updated: take_time(&mut record, "last_updated_time")?.unwrap_or(created),
+        updated: record.take_time("last_updated_time")?.unwrap_or(created),
         expires,
         metadata: record.take("metadata")?,
         cidr_list: record.take("cidr_list")?,

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use auth_azure::import;
 use logical::Data;
 
-use super::{IDLE_ENTERPRISE_FIELDS, check_name, take_time, text, token_params};
+use super::{IDLE_ENTERPRISE_FIELDS, check_name, text, token_params};
 use crate::{
     Result,
     kinds::{Converter, OldLogin},
@@ -58,7 +58,7 @@ fn config(part: &Part<'_>, entry: &Entry, target: &Target<'_>) -> Result {
     if !rotated.is_empty() {
         record.set("client_secret", rotated);
     }
-    if take_time(&mut record, "root_password_expiration_date")?.is_some() {
+    if record.take_time("root_password_expiration_date")?.is_some() {
         part.note("The secret from rotate-root expires; write a new client_secret in time.");
     }
     record.ignore(ROTATION_FIELDS).ignore(IDLE_ENTERPRISE_FIELDS);

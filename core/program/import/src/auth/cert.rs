@@ -8,7 +8,7 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use logical::Data;
 use serde::de::IgnoredAny;
 
-use super::{check_name, take_time, text, token_params};
+use super::{check_name, text, token_params};
 use crate::{
     Error, Result,
     kinds::{Converter, OldLogin},
@@ -108,7 +108,7 @@ async fn crl(entry: Entry, target: &Target<'_>) -> Result {
     let serials: BTreeMap<String, IgnoredAny> = record.take("serials")?;
     let mut source = record.take_record("cdp")?;
     let url: String = source.take("url")?;
-    let next_update = take_time(&mut source, "valid_until")?;
+    let next_update = source.take_time("valid_until")?;
     source.finish()?;
     record.finish()?;
     let download = (!url.is_empty()).then_some(import::Download { url, next_update });

@@ -39,21 +39,8 @@ impl Converter for Pki {
     }
 }
 
-/// Takes a time. Returns `None` for the zero time of Go.
-fn take_time(record: &mut Record, name: &str) -> Result<Option<Timestamp>> {
-    Ok(record.take::<Option<Timestamp>>(name)?.filter(|it| it.as_second() > 0))
-}
-
 /// Takes the time of a revocation. Early versions of Vault have stored only whole seconds.
 fn take_revocation_time(record: &mut Record) -> Result<Option<Timestamp>> {
     let seconds = Timestamp::from_second(record.take("revocation_time")?).ok();
-    Ok(take_time(record, "revocation_time_utc")?.or(seconds.filter(|it| it.as_second() > 0)))
-}
-
-/// Takes the field `version`, and refuses a format after `newest`.
-fn take_version(record: &mut Record, newest: u64) -> Result<u64> {
-    match record.take("version")? {
-        version if version <= newest => Ok(version),
-        version => Err(Error::item(format!("it has the unknown format version {version}"))),
-    }
+    Ok(record.take_time("revocation_time_utc")?.or(seconds.filter(|it| it.as_second() > 0)))
 }

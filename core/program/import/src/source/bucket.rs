@@ -11,7 +11,7 @@ use plugin_api::{EnvironmentLookup, Settings};
 use super::{
     Backend, LOCK, SourceStanza, changed,
     pass::{Found, Pass},
-    request::{failed, retried},
+    request::retried,
 };
 use crate::Result;
 
@@ -58,7 +58,7 @@ impl Objects {
     async fn reader(&self) -> Result<Reader> {
         let mut settings = self.settings.clone();
         let bucket = Bucket::open(self.cloud, &mut settings, self.environment.clone()).await;
-        bucket.map(|bucket| Reader::new(self.cloud, bucket)).map_err(failed)
+        Ok(bucket.map(|bucket| Reader::new(self.cloud, bucket))?)
     }
 
     /// Returns the folders of `objects` as empty objects, each once. `last` is the name of the
@@ -90,17 +90,17 @@ impl Objects {
         let get = retried(|op| reader.get(op, &object));
         if object.is_empty() {
             // The name is that of a folder. Only a read tells whether an entry has this name too.
-            let value = get.await.map_err(failed)?.unwrap_or_default();
+            let value = get.await?.unwrap_or_default();
             // An entry that has lost its content must appear in the report. Azure and SeaweedFS
             // serve a folder like an empty object, so there the two look the same.
             let is_entry = !value.is_empty()
                 || self.cloud != Cloud::Azure
                     && !self.may_hide_objects
-                    && retried(|op| reader.exists(op, &object)).await.map_err(failed)?;
+                    && retried(|op| reader.exists(op, &object)).await?;
             return Ok(is_entry.then(|| Found::unversioned(key.as_bytes(), value.into())));
         }
         let value = match needs_value {
-            true => get.await.map_err(failed)?.ok_or_else(changed)?,
+            true => get.await?.ok_or_else(changed)?,
             false => Bytes::new(),
         };
         Ok(Some(Found { key, version: object.version().into_bytes(), value }))
@@ -118,7 +118,7 @@ impl Backend for Objects {
             return Ok(false);
         }
         let reader = self.reader().await?;
-        let age = retried(|op| reader.age(op, LOCK)).await.map_err(failed)?;
+        let age = retried(|op| reader.age(op, LOCK)).await?;
         Ok(age.is_some_and(|age| age <= LOCK_TIME))
     }
 
@@ -127,7 +127,7 @@ impl Backend for Objects {
         let (mut token, mut last) = (None, String::new());
         loop {
             let page = retried(|op| reader.list(op, &self.root, token.clone())).await;
-            let (mut objects, next) = page.map_err(failed)?;
+            let (mut objects, next) = page?;
             if self.may_hide_objects {
                 objects.extend(self.folders(&objects, &mut last));
             }

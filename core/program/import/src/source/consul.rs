@@ -7,7 +7,7 @@ use storage_consul::{Reader, Stored};
 use super::{
     Backend, LOCK, SourceStanza, changed,
     pass::{Found, Pass},
-    request::{failed, retried},
+    request::retried,
 };
 use crate::Result;
 
@@ -34,7 +34,7 @@ impl Consul {
     }
 
     async fn reader(&self) -> Result<Reader> {
-        Reader::new(self.settings.clone(), self.environment.clone()).await.map_err(failed)
+        Ok(Reader::new(self.settings.clone(), self.environment.clone()).await?)
     }
 }
 
@@ -45,7 +45,9 @@ impl Backend for Consul {
     }
 
     async fn is_locked(&self) -> Result<bool> {
-        let found = get_all(&self.reader().await?, &[LOCK.to_owned()]).await?;
+        let reader = self.reader().await?;
+        let keys = [LOCK.to_owned()];
+        let found = retried(|op| reader.get_all(op, &keys)).await?;
         Ok(found.unwrap_or_default().iter().any(|stored| stored.is_locked))
     }
 
@@ -53,7 +55,7 @@ impl Backend for Consul {
         let reader = self.reader().await?;
         let (mut folders, mut keys) = (vec![String::new()], Vec::new());
         while let Some(folder) = folders.pop() {
-            let names = retried(|op| reader.names(op, &folder)).await.map_err(failed)?;
+            let names = retried(|op| reader.names(op, &folder)).await?;
             // Only Strongroom has a folder without a name, for its lock.
             for name in names.into_iter().filter(|name| !folder.is_empty() || name != "/") {
                 let list = if name.ends_with('/') { &mut folders } else { &mut keys };
@@ -67,12 +69,8 @@ impl Backend for Consul {
     }
 }
 
-async fn get_all(reader: &Reader, keys: &[String]) -> Result<Option<Vec<Stored>>> {
-    retried(|op| reader.get_all(op, keys)).await.map_err(failed)
-}
-
 async fn add_all(reader: &Reader, keys: Vec<String>, pass: &mut Pass<'_>) -> Result {
-    let found = get_all(reader, &keys).await?.ok_or_else(changed)?;
+    let found = retried(|op| reader.get_all(op, &keys)).await?.ok_or_else(changed)?;
     for (key, Stored { value, index, .. }) in keys.into_iter().zip(found) {
         // Consul's web interface stores a folder as a key without a value.
         if !key.ends_with('/') && !key.is_empty() || !value.is_empty() {

@@ -7,7 +7,7 @@ use storage_dynamodb::Reader;
 use super::{
     Backend, SourceStanza,
     pass::{Found, Pass},
-    request::{failed, retried},
+    request::retried,
 };
 use crate::Result;
 
@@ -25,7 +25,7 @@ impl Dynamodb {
     }
 
     async fn reader(&self) -> Result<Reader> {
-        Reader::new(self.settings.clone(), self.environment.clone()).await.map_err(failed)
+        Ok(Reader::new(self.settings.clone(), self.environment.clone()).await?)
     }
 }
 
@@ -37,13 +37,13 @@ impl Backend for Dynamodb {
 
     async fn is_locked(&self) -> Result<bool> {
         let reader = self.reader().await?;
-        retried(|op| reader.is_locked(op)).await.map_err(failed)
+        Ok(retried(|op| reader.is_locked(op)).await?)
     }
 
     async fn scan(&self, pass: &mut Pass<'_>) -> Result {
         let (reader, mut start) = (self.reader().await?, None);
         loop {
-            let page = retried(|op| reader.scan(op, start.clone())).await.map_err(failed)?;
+            let page = retried(|op| reader.scan(op, start.clone())).await?;
             for (key, value) in page.entries {
                 pass.add(Found::unversioned(key.as_bytes(), value))?;
             }

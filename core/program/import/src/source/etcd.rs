@@ -7,7 +7,7 @@ use storage_etcd::{Range, Reader, Stored};
 use super::{
     Backend, LOCK, SourceStanza,
     pass::{Found, Pass},
-    request::{failed, retried},
+    request::retried,
 };
 use crate::Result;
 
@@ -35,7 +35,7 @@ impl Etcd {
     }
 
     fn reader(&self) -> Result<Reader> {
-        Reader::new(self.0.clone()).map_err(failed)
+        Ok(Reader::new(self.0.clone())?)
     }
 }
 
@@ -49,7 +49,7 @@ impl Backend for Etcd {
         let reader = self.reader()?;
         // Each unsealed node has a key in this folder, which ends with the lease of the node.
         let range = Range { limit: 1, ..folder(&format!("{}{LOCK}/", reader.root())) };
-        Ok(!retried(|op| reader.read(op, &range)).await.map_err(failed)?.entries.is_empty())
+        Ok(!retried(|op| reader.read(op, &range)).await?.entries.is_empty())
     }
 
     async fn scan(&self, pass: &mut Pass<'_>) -> Result {
@@ -62,7 +62,7 @@ impl Backend for Etcd {
                     range.limit = (range.limit / 8).max(1);
                     continue;
                 }
-                read => read.map_err(failed)?,
+                read => read?,
             };
             if range.revision == 0 {
                 range.revision = page.revision;

@@ -7,7 +7,7 @@ use storage_mysql::Reader;
 use super::{
     Backend, LOCK, SourceStanza,
     pass::{Found, HEAD_BYTES, Pass},
-    request::{failed, once, retried},
+    request::{once, retried},
 };
 use crate::Result;
 
@@ -38,7 +38,7 @@ impl Mysql {
     }
 
     async fn begin(&self) -> Result<Reader> {
-        retried(|_| Reader::begin(self.settings.clone())).await.map_err(failed)
+        Ok(retried(|_| Reader::begin(self.settings.clone())).await?)
     }
 }
 
@@ -54,7 +54,7 @@ impl Backend for Mysql {
         }
         // Vault's lock is a named lock of the database server, which ends with its connection.
         let sql = format!("SELECT 1 FROM DUAL WHERE IS_USED_LOCK('{LOCK}') IS NOT NULL");
-        Ok(!once(self.begin().await?.query(&sql)).await.map_err(failed)?.is_empty())
+        Ok(!once(self.begin().await?.query(&sql)).await?.is_empty())
     }
 
     async fn scan(&self, pass: &mut Pass<'_>) -> Result {
@@ -71,7 +71,7 @@ impl Backend for Mysql {
                 reader.table(),
                 hex::encode(&last)
             );
-            let rows = once(reader.query(&sql)).await.map_err(failed)?;
+            let rows = once(reader.query(&sql)).await?;
             if rows.is_empty() {
                 return Ok(());
             }

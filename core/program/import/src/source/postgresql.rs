@@ -8,7 +8,7 @@ use storage_postgresql::Reader;
 use super::{
     Backend, KEYRING, LOCK, OWN_KEY, SourceStanza,
     pass::{Found, HEAD_BYTES, Pass},
-    request::{failed, once, retried},
+    request::{once, retried},
 };
 use crate::{Error, Result};
 
@@ -40,7 +40,7 @@ impl Postgresql {
     async fn begin(&self) -> Result<Transaction> {
         let url = Secret::new(self.stanza.get("connection_url").unwrap_or_default().to_owned());
         let reader = retried(|_| Reader::begin(url.clone(), self.environment.clone())).await;
-        reader.map(Transaction).map_err(failed)
+        Ok(reader.map(Transaction)?)
     }
 
     /// Returns the name of the table of entries, if the table exists. The configuration does not
@@ -134,7 +134,7 @@ impl Backend for Postgresql {
 
 impl Transaction {
     async fn query(&self, sql: &str) -> Result<Vec<Vec<Vec<u8>>>> {
-        once(self.0.query(sql)).await.map_err(failed)
+        Ok(once(self.0.query(sql)).await?)
     }
 
     /// Reports whether a query has a row. `clauses` follow the list of its columns.

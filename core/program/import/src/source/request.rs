@@ -5,8 +5,6 @@ use std::time::Duration;
 use plugin_api::{ErrorKind, Op};
 use tokio::time::{sleep, timeout};
 
-use crate::Error;
-
 /// Time limit of one request.
 const REQUEST_TIME: Duration = Duration::from_secs(60);
 /// Pauses before the retries of a request, in milliseconds. A wrong address fails after their sum.
@@ -38,9 +36,4 @@ pub(super) async fn once<T>(
             format!("no answer within {REQUEST_TIME:?}; check the network and the service");
         Err(plugin_api::Error::new(ErrorKind::Timeout, message))
     })
-}
-
-/// Converts the error of a provider's client.
-pub(super) fn failed(error: plugin_api::Error) -> Error {
-    Error::fatal(error.message)
 }

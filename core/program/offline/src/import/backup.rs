@@ -6,7 +6,7 @@
 use std::{fs::File, io, path::Path, sync::Arc, time::Duration};
 
 use barrier::{Barrier, Origin};
-use config::{Config, LogFileSettings, LogLevel, LogSettings};
+use config::{Config, LogLevel};
 use import::Scratch;
 use node::VerifyReport;
 use plugin_api::Storage;
@@ -49,26 +49,22 @@ pub fn verify_snapshot(
 ) -> Result<VerifiedSnapshot> {
     let config = match options.config.is_empty() {
         true => Config::from_texts("the defaults", &["storage \"inmem\" {}"], &|_| None)
-            .map_err(|error| Error::new(error.to_string()))?,
+            .map_err(Error::of)?,
         false => reload::load_files(&options.providers, &options.config, &|name| {
             std::env::var(name).ok()
         })?,
     };
     let config = config.config;
-    // The log file belongs to the server.
-    let log =
-        LogSettings { level: LogLevel::Error, file: LogFileSettings::default(), ..config.log };
-    let _log = Log::start(options, &log)?;
+    let _log = Log::for_command(options, &config.log, LogLevel::Error)?;
     process::prepare_command(&config);
     let catalog = open::catalog(&options.providers, &config)?;
     let scratch = Scratch::new(&default_work_folder()).map_err(Error::of)?;
     let summary = copy(file, path, &scratch)?;
-    let mut verified = Err(Error::new("the check has not run"));
-    block_on(async {
+
+    let verified = block_on(async {
         let plugins = Arc::new(Runtime::new(catalog));
-        verified = check(&scratch, &summary, &config, &plugins, keys, seal, force).await;
-        Ok(())
-    })?;
+        check(&scratch, &summary, &config, &plugins, keys, seal, force).await
+    });
     scratch.check().map_err(Error::of)?;
     verified
 }
@@ -121,7 +117,7 @@ async fn check(
     };
     let storage: Arc<dyn Storage> = Arc::new(scratch.clone());
     let barrier = Barrier::open(Arc::clone(&storage), seal.root_key()).await;
-    let barrier = barrier.map_err(|error| Error::new(error.to_string()))?;
+    let barrier = barrier.map_err(Error::of)?;
     let matches = node::snapshot_matches_keyring(&barrier, summary);
     if matches == Some(false) {
         return Err(Error::new("the snapshot was changed after it was saved; save a new snapshot"));

@@ -132,7 +132,7 @@ impl Destination {
     pub(super) async fn save_marker(&mut self) -> Result {
         // Some storages derive the version from the value, so each value must be new.
         self.marker.run = crypto::random::uuid();
-        let value = serde_json::to_vec(&self.marker).map_err(|it| Error::new(it.to_string()))?;
+        let value = serde_json::to_vec(&self.marker).map_err(Error::of)?;
         let version = self.put_marker(value.into()).await.map_err(write_error)?;
         self.fence = Check::VersionIs(MIGRATION_MARKER.to_owned(), version);
         Ok(())

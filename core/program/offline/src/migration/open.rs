@@ -14,7 +14,7 @@ use server::{
     criteria::local_folder,
     error::{Error, Result},
     plugins,
-    providers::{properties, provider_name},
+    providers::{open_error, properties, provider_name},
 };
 use storage::{Limits, Retry};
 
@@ -130,12 +130,7 @@ pub(super) async fn source(
     let opened = catalog.open_existing(kind, &label, Settings::new(stanza.flat())).await;
     let problem = match opened {
         Ok(Existing::Open(opened)) => {
-            let wrong_kind = || {
-                server::providers::open_error(
-                    stanza,
-                    &plugin_host::Error::WrongKind { kind, label },
-                )
-            };
+            let wrong_kind = || open_error(stanza, &plugin_host::Error::WrongKind { kind, label });
             return opened.storage.map(with_layers).ok_or_else(wrong_kind);
         }
         Ok(Existing::NoTables(_)) => {
@@ -145,7 +140,7 @@ pub(super) async fn source(
             "the source is in use, so stop its server first".to_owned()
         }
         Err(plugin_host::Error::Open { source, .. }) => format!("cannot open the source: {source}"),
-        Err(error) => return Err(server::providers::open_error(stanza, &error)),
+        Err(error) => return Err(open_error(stanza, &error)),
     };
     Err(Error::at(&stanza.location, problem))
 }
@@ -188,7 +183,7 @@ pub(crate) async fn writable(
         plugin_host::Error::Open { source, .. } => {
             Error::at(&stanza.location, format!("cannot open the {role}: {source}"))
         }
-        _ => server::providers::open_error(stanza, &error),
+        _ => open_error(stanza, &error),
     })?;
     Ok(with_layers(storage))
 }

@@ -5,7 +5,7 @@ use logical::Data;
 use sdk::Base64;
 use zeroize::Zeroizing;
 
-use super::{settings::keep_duration, take_time};
+use super::settings::keep_duration;
 use crate::{Error, Result, part::Part, record::Record, target::Target};
 
 const ACCOUNTS: &str = "acme/accounts/";
@@ -84,8 +84,8 @@ fn account(id: &str, mut record: Record) -> Result<AcmeAccount> {
         contacts: record.take("contact")?,
         terms_agreed: record.take("terms-of-service-agreed")?,
         binding: bound.map(Record::new).map(binding).transpose()?,
-        created: take_time(&mut record, "account-created-date")?.unwrap_or_default(),
-        ended: take_time(&mut record, "account-revoked-date")?,
+        created: record.take_time("account-created-date")?.unwrap_or_default(),
+        ended: record.take_time("account-revoked-date")?,
     };
     // The orders have the ends of the certificates.
     record.ignore(&["account-max-cert-expiry"]);
@@ -99,7 +99,7 @@ fn binding(mut record: Record) -> Result<AcmeBinding> {
     let binding = AcmeBinding {
         id: record.take("key-id")?,
         directory: record.take("acme-directory")?,
-        created: take_time(&mut record, "created-on")?.unwrap_or_default(),
+        created: record.take_time("created-on")?.unwrap_or_default(),
     };
     // An account keeps the key that it has used up.
     record.ignore(&["private-bytes"]);
@@ -118,11 +118,11 @@ fn order(account_id: &str, id: &str, mut record: Record) -> Result<Option<AcmeOr
     let order = AcmeOrder {
         id: id.to_owned(),
         account_id: account_id.to_owned(),
-        expires: take_time(&mut record, "expires")?.unwrap_or_default(),
+        expires: record.take_time("expires")?.unwrap_or_default(),
         identifiers: identifiers.collect::<Result<_>>()?,
         serial_number,
         issuer_id: record.take("issuer-id")?,
-        not_after: take_time(&mut record, "cert-expiry")?.unwrap_or_default(),
+        not_after: record.take_time("cert-expiry")?.unwrap_or_default(),
     };
     record.ignore(&["account-id", "status", "authorization-ids"]);
     record.finish().map(|_| Some(order))

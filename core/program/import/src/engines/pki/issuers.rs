@@ -7,7 +7,7 @@ use sdk::Sensitive;
 use serde_json::Value;
 use zeroize::Zeroizing;
 
-use super::{settings::URL_LISTS, take_revocation_time, take_version};
+use super::{settings::URL_LISTS, take_revocation_time};
 use crate::{
     Error, Result,
     part::{Entry, Part},
@@ -75,7 +75,7 @@ async fn key(part: &Part<'_>, entry: &Entry, target: &Target<'_>) -> Result {
 async fn issuer(part: &Part<'_>, id: &str, target: &Target<'_>) -> Result<Moved> {
     let record = part.record(&format!("{ISSUERS}{id}"))?;
     let mut record = record.ok_or_else(|| Error::item("it is missing"))?;
-    let (version, path) = (take_version(&mut record, 1)?, format!("issuer/{id}"));
+    let (version, path) = (record.take_version("version", 1)?, format!("issuer/{id}"));
     let time = take_revocation_time(&mut record)?.unwrap_or(part.run.now);
     let revoked = record.take::<bool>("revoked")?.then_some(time);
     let pem: String = record.take("certificate")?;

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use super::take_version;
 use crate::{Result, part::Part, record::Record};
 
 /// The fields with the URLs of a mount or an issuer.
@@ -60,7 +59,7 @@ pub(super) fn keep_duration(record: &mut Record, name: &str) -> Result {
 }
 
 fn crl(record: &mut Record) -> Result {
-    take_version(record, 2)?;
+    record.take_version("version", 2)?;
     // Earlier formats lack these durations, or have empty ones.
     record.keep_non_empty(&[
         "expiry",

@@ -5,7 +5,7 @@ use logical::Data;
 use sdk::Sensitive;
 use zeroize::Zeroizing;
 
-use crate::{Error, Result, part::Part, target::Target};
+use crate::{Result, part::Part, target::Target};
 
 /// The entries of the single CA: each with JSON, and in the oldest format with only the key.
 const PUBLIC_KEY: [&str; 2] = ["config/ca_public_key", "public_key"];
@@ -15,10 +15,7 @@ const MIGRATION_LOG: &str = "config/migrationLog";
 pub(super) async fn convert(part: &Part<'_>) -> Result {
     part.each("config/issuer/", "issuer/", "issuers", async |entry, target| {
         let mut record = entry.record()?;
-        let version: u64 = record.take("version")?;
-        if version > 1 {
-            return Err(Error::item(format!("it has the unknown format version {version}")));
-        }
+        record.take_version("version", 1)?;
         let (name, pem): (String, Sensitive) = (record.take("name")?, record.take("private_key")?);
         let line = record.take("public_key")?;
         record.ignore(&["id"]);

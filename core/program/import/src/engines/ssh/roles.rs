@@ -59,10 +59,8 @@ pub(super) async fn convert(part: &Part<'_>) -> Result {
 }
 
 fn role(part: &Part<'_>, mut record: Record) -> Result<Data> {
-    let (version, kind): (u64, String) = (record.take("role_version")?, record.take("key_type")?);
-    if version > VERSION_MAX {
-        return Err(Error::item(format!("it has the unknown format version {version}")));
-    }
+    let version = record.take_version("role_version", VERSION_MAX)?;
+    let kind: String = record.take("key_type")?;
     if kind == "dynamic" {
         return Err(Error::item("Strongroom has no roles of the type dynamic; use ca or otp"));
     }
