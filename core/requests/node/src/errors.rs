@@ -29,11 +29,6 @@ pub(crate) fn explain_damage(error: Error) -> Error {
     Error { public: public.into(), ..error }
 }
 
-/// Returns the error of a request that needs an unsealed node.
-pub(crate) fn sealed() -> Error {
-    Error::sealed()
-}
-
 /// Returns the error of a node that was removed from its cluster.
 pub(crate) fn removed() -> Error {
     let text = "this node was removed from its cluster, and its data is outdated; to add it again, \

@@ -24,6 +24,8 @@ use storage::Cache;
 use sys::HaNode;
 
 use crate::{
+    active::Active,
+    errors::no_longer_active,
     facts::{
         checks::Checks,
         observed::Observed,
@@ -198,6 +200,11 @@ impl Facts {
             true => WitnessState::Member,
             false => WitnessState::Outside,
         })
+    }
+
+    /// Returns the current activation. Fails if this node is not active.
+    pub(crate) fn active(&self) -> Result<Arc<Active>> {
+        self.state.load().active().cloned().ok_or_else(no_longer_active)
     }
 
     pub(crate) fn as_standby(&self) -> Option<Arc<Unsealed>> {

@@ -11,8 +11,6 @@ pub(crate) mod rollback;
 pub(crate) mod seals;
 pub(crate) mod successor;
 
-use std::{sync::Arc, time::Duration};
-
 use metrics::gauge;
 use plugin_api::ErrorKind;
 use sys::{Condition, Fault};
@@ -22,7 +20,6 @@ use crate::{
     facts::{Facts, state::State},
     metrics::number,
     readiness::standbys,
-    status::Health,
 };
 
 /// Number of failed checks of the storage in a row that count as a condition.
@@ -35,29 +32,12 @@ pub(crate) const NO_RENEWAL: &str = "the cluster does not renew the certificate 
      example after a restore; create a credential with \"strongroom operator peer create \
      -node-id=ID\", and run \"strongroom operator setup -join=JOIN_TOKEN\" on the node";
 
-/// Records the result of a health check of the storage.
-pub(crate) fn note_storage_health(facts: &Facts, result: &plugin_api::Result<()>) {
-    let mut checks = facts.checks.lock();
-    let failures = checks.storage.as_ref().map_or(0, |(failures, _)| *failures);
-    let error = result.as_ref().err().filter(|error| error.kind != ErrorKind::Unsupported);
-    if failures > 0 && error.is_none() {
-        checks.has_failed_reload = false;
-    }
-    checks.storage = error.map(|error| (failures.saturating_add(1), error.clone()));
-}
-
-/// Records that this node needs no active node, or has reached one with these outages.
-pub(crate) fn note_active_node(facts: &Arc<Facts>, patience: Duration, outages: Vec<Fault>) {
-    successor::follow_audit_outage(facts, outages.contains(&Fault::AUDIT));
-    facts.checks.lock().active_node = Some((Instant::now() + patience, outages));
-}
-
 /// Returns the reasons why this node refuses nearly all clients, although it is unsealed.
 pub(crate) fn outages(facts: &Facts) -> Vec<Fault> {
     match &**facts.state.load() {
         State::Active(activation) => {
             let mut outages = active::outages(&activation.active);
-            let is_unreachable = storage_error(facts).is_some_and(|it| !is_full(&it));
+            let is_unreachable = storage_error(facts).is_some_and(|it| it.kind != ErrorKind::Full);
             outages.extend(is_unreachable.then_some(Fault::STORAGE_UNREACHABLE));
             outages
         }
@@ -144,36 +124,13 @@ fn storage_error(facts: &Facts) -> Option<plugin_api::Error> {
 fn storage_condition(facts: &Facts) -> Option<Condition> {
     let checked = || {
         let error = storage_error(facts)?;
-        let remedy = match is_full(&error) {
-            true => "free or add space",
-            false => "check the service of the storage, and the connection to it",
+        let remedy = match error.kind {
+            ErrorKind::Full => "free or add space",
+            _ => "check the service of the storage, and the connection to it",
         };
         Some(format!("the storage fails: {error}; {remedy}"))
     };
     let written = || facts.state.load().active()?.health.write_failure.lock().clone();
     let found = facts.storage_problem().or_else(checked).or_else(written);
     found.map(|why| Fault::STORAGE.because(why))
-}
-
-/// Returns the health of this node, as reported by `sys/health`.
-pub(crate) fn summary(facts: &Facts) -> Health {
-    let state = facts.state.load();
-    let roles = state.roles();
-    let (state, cluster) = (facts.health_state_of(&state), state.cluster());
-    let has_healthy_seals = facts.protection.failures().is_empty();
-    let (has_split_brain, witness) = (facts.has_split_brain(), facts.witness_state());
-    Health {
-        state,
-        cluster,
-        roles,
-        now: facts.clock.now(),
-        has_split_brain,
-        has_healthy_seals,
-        witness,
-        faults: public_faults(facts),
-    }
-}
-
-fn is_full(error: &plugin_api::Error) -> bool {
-    error.kind == ErrorKind::Full
 }

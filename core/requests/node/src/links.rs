@@ -70,7 +70,8 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
     Ok(StepResult::Done)
 }
 
-fn of(active: &Arc<Active>, node: Weak<Node>) -> Links {
+/// Returns the links of an activation.
+pub(crate) fn of(active: &Arc<Active>, node: Weak<Node>) -> Links {
     Links::new(Arc::new(ActiveHost { active: Arc::clone(active), node }), Arc::clone(&active.links))
 }
 
@@ -103,19 +104,6 @@ impl Replication {
     }
 }
 
-impl Acceptor {
-    async fn accept_relay(&self, active: &Arc<Active>, request: LinkRequest) {
-        // A server that stops has dropped the receiver. The client then looks for another node.
-        let Ok(place) = self.relays.reserve().await else { return };
-        if !active.hold().closes_links()
-            && let Some((permit, stream)) =
-                of(active, self.node.clone()).accept_relay(request).await
-        {
-            place.send(RelayConnection { permit, stream });
-        }
-    }
-}
-
 #[async_trait]
 impl LinkAcceptor for Acceptor {
     async fn accept(&self, request: LinkRequest) {
@@ -124,7 +112,16 @@ impl LinkAcceptor for Acceptor {
         let Ok(state) = node.valid_state().await else { return };
         let barrier = match &*state {
             State::Active(activation) if link::is_relay(&request) => {
-                return self.accept_relay(&activation.active, request).await;
+                let active = &activation.active;
+                // A server that stops has dropped the receiver. The client then looks for another node.
+                let Ok(place) = self.relays.reserve().await else { return };
+                if !active.hold().closes_links()
+                    && let Some((permit, stream)) =
+                        of(active, self.node.clone()).accept_relay(request).await
+                {
+                    place.send(RelayConnection { permit, stream });
+                }
+                return;
             }
             State::Active(activation) => return activation.active.links.accept(request),
             state => state.unsealed().map(|unsealed| unsealed.barrier.clone()),
@@ -200,7 +197,10 @@ impl Host for ActiveHost {
     }
 
     async fn receive(&self, kind: Kind, link: Link) -> Stopped {
-        stopped(&self.active.replication.receive(&self.active, kind, link).await)
+        match self.active.replication.receiver(kind) {
+            Some(receiver) => stopped(&receiver.run(link).await),
+            None => stopped(&replication::Error::Inactive),
+        }
     }
 
     async fn delivered(&self, kind: Kind, id: &str) {
@@ -231,12 +231,9 @@ impl Host for ActiveHost {
     async fn prove(&self) -> Result<()> {
         let node = self.node.upgrade().ok_or_else(no_longer_active)?;
         let probes = Box::pin(node.rounds.await_readiness(&self.active, true));
-        futures_util::future::join(
-            probes,
-            Box::pin(proof::check(&node.facts, &node.seal_proofs, &self.active)),
-        )
-        .await
-        .1?;
+        let proof = Box::pin(proof::check(&node.facts, &node.seal_proofs, &self.active));
+        let (_, proved) = futures_util::future::join(probes, proof).await;
+        proved?;
         node.rounds.check_plugins_started()
     }
 

@@ -7,7 +7,6 @@ use std::{collections::BTreeMap, time::Instant};
 
 use logical::Operation;
 use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
-use mount::MountClass;
 use parking_lot::RwLock;
 
 /// Maximum number of mounts with their own metrics. Requests to further mounts appear only in the
@@ -127,33 +126,6 @@ impl Drop for InFlight<'_> {
     }
 }
 
-/// Updates the gauges of an active node. The keyring worker calls this once a minute.
-pub(crate) fn gauges(leases: usize, mounts: impl Fn(MountClass) -> usize) {
-    #[expect(clippy::cast_precision_loss, reason = "a count far below 2^52")]
-    let count = |number: usize| number as f64;
-    gauge!("vault.expire.num_leases").set(count(leases));
-    for (class, kind) in [(MountClass::Secret, "logical"), (MountClass::Auth, "auth")] {
-        let entries = count(mounts(class));
-        gauge!("vault.core.mount_table.num_entries", "type" => kind).set(entries);
-    }
-}
-
-/// Updates the gauges that show whether this node is active, and whether it is unsealed.
-pub(crate) fn state_gauges(is_active: bool, is_unsealed: bool) {
-    gauge!("vault.core.active").set(u8::from(is_active));
-    gauge!("vault.core.unsealed").set(u8::from(is_unsealed));
-}
-
-/// Updates the gauge that shows whether this node is a witness with the data of its cluster.
-pub(crate) fn witness_gauge(is_witness: bool) {
-    gauge!("vault.core.witness").set(u8::from(is_witness));
-}
-
-/// Updates the gauge that shows whether this node is a standby that answers reads.
-pub(crate) fn standby_gauge(answers_reads: bool) {
-    gauge!("vault.core.performance_standby").set(u8::from(answers_reads));
-}
-
 /// Counts a request that a standby has answered, or has forwarded for a reason.
 pub(crate) fn standby_request(forwarded: Option<&'static str>) {
     const NAME: &str = "vault.standby.requests";
@@ -161,11 +133,6 @@ pub(crate) fn standby_request(forwarded: Option<&'static str>) {
         None => counter!(NAME, "outcome" => "local").increment(1),
         Some(reason) => counter!(NAME, "outcome" => "forwarded", "reason" => reason).increment(1),
     }
-}
-
-/// Counts a call in which a standby has asked the active node for its latest commits.
-pub(crate) fn standby_call() {
-    counter!("vault.standby.validations").increment(1);
 }
 
 /// Records the end of a time as the active node that began at `since`.

@@ -23,6 +23,7 @@ use barrier::Store;
 use futures_util::future::BoxFuture;
 use ha::Lock;
 use logical::{Clock, Error, Flag, NodeAction, Raw, Request, Response, Result};
+use metrics::gauge;
 use plugin_api::Storage;
 use seal::{Protection, SHAMIR, SealName};
 use storage::Cache;
@@ -36,11 +37,10 @@ use crate::{
         join::Joining,
         witness,
     },
-    errors::{barrier_error, no_longer_active, removed, seal_error, sealed},
+    errors::{no_longer_active, removed},
     facts::{Facts, state::State, transition::Transitions},
     health::{self, rollback::RollbackDetector, seals::SealProofs},
     links::Replication,
-    metrics,
     node::initialization::Initialization,
     readiness::rounds::Rounds,
     request::pipeline,
@@ -79,14 +79,6 @@ pub enum StartError {
 }
 
 impl StartError {
-    /// Converts the error for a node that is already running.
-    pub(crate) fn into_logical(self) -> Error {
-        match self {
-            Self::Seal(error) => seal_error(error),
-            Self::Barrier(error) => barrier_error(error),
-        }
-    }
-
     /// Reports whether the storage did not answer, but may do so later.
     fn is_temporary(&self) -> bool {
         match self {
@@ -173,14 +165,7 @@ impl Node {
             return Ok(());
         }
         let transition = self.transition.lock().await;
-        let found = stored::state(
-            &self.facts.store,
-            self.facts.storage.as_ref(),
-            &self.facts.protection,
-            &self.facts.settings,
-        )
-        .await;
-        let (state, _) = found.map_err(StartError::into_logical)?;
+        let (state, _) = stored::read_again(&self.facts).await?;
         // A node that joins a cluster must not become uninitialized again.
         if !self.facts.has_data() && (!self.is_initialized() || matches!(state, State::Sealed(_))) {
             transition.enter(Arc::new(state));
@@ -205,7 +190,9 @@ impl Node {
                 _ if self.facts.is_removed() => return Err(removed()),
                 _ if self.is_witness() => return Err(witness::serves_no_requests()),
                 State::Standby(_) => return Err(no_longer_active()),
-                State::Uninitialized | State::Joining | State::Sealed(_) => return Err(sealed()),
+                State::Uninitialized | State::Joining | State::Sealed(_) => {
+                    return Err(Error::sealed());
+                }
             };
             let mut response = pipeline::serve(active, request).await?;
             drop(running);
@@ -267,7 +254,11 @@ impl Node {
             storage_placement: self.facts.settings.storage_placement.name(),
             has_split_brain: self.facts.has_split_brain(),
             faults: health::public_faults(&self.facts),
-            self_init_status: if initialized { None } else { self.initialization.status() },
+            self_init_status: if initialized {
+                None
+            } else {
+                self.initialization.status.lock().clone()
+            },
         }
     }
 
@@ -293,9 +284,12 @@ impl Node {
     /// Returns the metrics of the process, as reported by `sys/metrics`.
     pub fn metrics(&self, format: MetricsFormat) -> Raw {
         let state = self.facts.state.load();
-        metrics::state_gauges(state.active().is_some(), state.unsealed().is_some());
-        metrics::standby_gauge(self.reads_on_standby());
-        metrics::witness_gauge(self.facts.witness_state() == Some(WitnessState::Member));
+        let is_witness = self.facts.witness_state() == Some(WitnessState::Member);
+        gauge!("vault.core.active").set(u8::from(state.active().is_some()));
+        gauge!("vault.core.unsealed").set(u8::from(state.unsealed().is_some()));
+        gauge!("vault.core.performance_standby").set(u8::from(self.reads_on_standby()));
+        gauge!("vault.core.witness").set(u8::from(is_witness));
+
         (self.facts.settings.metrics)(format)
     }
 

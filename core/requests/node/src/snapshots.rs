@@ -32,15 +32,13 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use logical::{Error, Result};
-use plugin_api::{Op, Storage};
+use plugin_api::{Op, Secret, Storage};
 use seal::Protection;
 use storage::Cache;
-use tokio::{
-    sync::{Mutex, MutexGuard},
-    task::spawn_blocking,
-};
+use tokio::{sync::Mutex, task::spawn_blocking};
 
 use self::{bucket::SnapshotBuckets, replace::Marker};
+use crate::{active::Active, errors::seal_error};
 
 /// Maximum time for a clustered storage to export or import all entries.
 const TRANSFER_TIME_MAX: Duration = Duration::from_secs(24 * 3600);
@@ -61,7 +59,8 @@ pub(crate) struct Archives {
     api_addr: String,
     /// Time in the name of the last safety snapshot. The mutex serializes these snapshots.
     last_safety_snapshot: Mutex<jiff::Timestamp>,
-    staging: Mutex<()>,
+    /// Serializes restores, and the deletion of their parts. It comes before `Node::transition`.
+    pub(crate) staging: Mutex<()>,
     /// Mutex that serializes the attempts to finish a restore. It comes after `Node::transition`.
     replacing: Mutex<Marker>,
 }
@@ -86,10 +85,16 @@ impl Archives {
             replacing: Mutex::default(),
         }
     }
+}
 
-    /// Serializes restores, and the deletion of their parts. It comes before `Node::transition`.
-    pub(crate) async fn lock_stage(&self) -> MutexGuard<'_, ()> {
-        self.staging.lock().await
+/// Returns the combined unseal key of a Shamir seal.
+pub(crate) async fn combined_key(
+    protection: &Protection,
+    active: &Active,
+) -> Result<Option<Secret<Vec<u8>>>> {
+    match protection.is_auto() {
+        true => Ok(None),
+        false => seal::stored_seal_key(&active.barrier).await.map_err(seal_error),
     }
 }
 

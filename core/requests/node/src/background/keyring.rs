@@ -4,10 +4,11 @@ use std::{sync::Arc, time::Duration};
 
 use jiff::Timestamp;
 use logical::Result;
-use mount::{TransactionView, translate};
+use metrics::gauge;
+use mount::{MountClass, TransactionView, translate};
 use tokio::time::sleep;
 
-use crate::{active::Active, background::workers::StepResult, metrics};
+use crate::{active::Active, background::workers::StepResult, metrics::number};
 
 const PERIOD: Duration = Duration::from_secs(60);
 
@@ -27,8 +28,11 @@ pub(crate) async fn run(active: Arc<Active>) -> Result<StepResult> {
 /// Sets the gauges of the leases and mounts in all loaded namespaces.
 pub(crate) fn update_gauges(active: &Active) {
     let loaded = active.namespaces.loaded();
-    let count = |class| loaded.iter().map(|it| it.mounts.list(class).len()).sum();
-    metrics::gauges(active.namespaces.lease_count(), count);
+    gauge!("vault.expire.num_leases").set(number(active.namespaces.lease_count() as u64));
+    for (class, kind) in [(MountClass::Secret, "logical"), (MountClass::Auth, "auth")] {
+        let entries = loaded.iter().map(|it| it.mounts.list(class).len() as u64).sum();
+        gauge!("vault.core.mount_table.num_entries", "type" => kind).set(number(entries));
+    }
 }
 
 /// Stores the barrier's encryption counters, and rotates its encryption key if that is due. Deletes

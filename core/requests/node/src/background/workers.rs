@@ -79,3 +79,12 @@ pub(crate) async fn catch_panic<T>(work: impl Future<Output = Result<T>>) -> Res
         Err(Error::from_panic("panic (a bug in the server)", panic.as_ref()))
     })
 }
+
+/// Adapts a function with a second argument, so that a background worker can call it repeatedly.
+pub(crate) fn with<T: Clone + Send, F>(
+    part: &T,
+    step: fn(Arc<Active>, T) -> F,
+) -> impl Fn(Arc<Active>) -> F + Send + use<T, F> {
+    let part = part.clone();
+    move |active| step(active, part.clone())
+}

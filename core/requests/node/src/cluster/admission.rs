@@ -14,10 +14,10 @@ use tokio::{sync::MutexGuard, time::timeout};
 
 use crate::{
     active::Active,
-    errors::{no_longer_active, seal_error},
+    errors::seal_error,
     facts::Facts,
     proof::{Challenge, IssuedSecret, JoinSecret, SecretCache},
-    snapshots::Archives,
+    snapshots::combined_key,
     storage_calls::{STORAGE_TIMEOUT, member_error, member_op, op, storage_error},
 };
 
@@ -31,18 +31,12 @@ const LIFETIME: Duration = Duration::from_secs(120);
 const FAILURE_PAUSE: Duration = Duration::from_secs(2);
 
 /// Returns a challenge for a node that wants to join the cluster.
-pub(crate) async fn challenge(
-    facts: &Facts,
-    archives: &Archives,
-    server_id: &str,
-    nonce: &str,
-) -> Result<Challenge> {
+pub(crate) async fn challenge(facts: &Facts, server_id: &str, nonce: &str) -> Result<Challenge> {
     let clustered = facts.clustered()?;
-    let state = facts.state.load_full();
-    let active = state.active().ok_or_else(no_longer_active)?;
+    let active = &facts.active()?;
     let mut cache = lock_secret(active).await?;
     let members = clustered.members(op()).await.map_err(storage_error)?;
-    let issued = current_secret(facts, archives, active, &mut cache, &members).await?;
+    let issued = current_secret(facts, active, &mut cache, &members).await?;
     let sealed = issued.secret.seal_members(&members, [server_id, nonce]);
     Ok(Challenge {
         challenge: STANDARD.encode(&issued.wrapped),
@@ -52,19 +46,16 @@ pub(crate) async fn challenge(
 }
 
 /// Returns the wrapped secret for a node that enrolls without a peer credential, in base64.
-pub(crate) async fn enrollment_challenge(facts: &Facts, archives: &Archives) -> Result<String> {
-    let state = facts.state.load_full();
-    let active = state.active().ok_or_else(no_longer_active)?;
+pub(crate) async fn enrollment_challenge(facts: &Facts) -> Result<String> {
+    let active = &facts.active()?;
     let mut cache = lock_secret(active).await?;
     let members = storage_members(facts).await?.unwrap_or_default();
-    Ok(STANDARD
-        .encode(&current_secret(facts, archives, active, &mut cache, &members).await?.wrapped))
+    Ok(STANDARD.encode(&current_secret(facts, active, &mut cache, &members).await?.wrapped))
 }
 
 /// Returns the key that a node derives from the wrapped secret, as long as this is valid.
 pub(crate) async fn enrollment_key(facts: &Facts) -> Result<Option<SharedKey>> {
-    let state = facts.state.load_full();
-    let active = state.active().ok_or_else(no_longer_active)?;
+    let active = &facts.active()?;
     let cache = lock_secret(active).await?;
     let members = storage_members(facts).await?.unwrap_or_default();
     let issued = cache.issued.as_ref().filter(|issued| issued.is_valid(LIFETIME, &members));
@@ -80,7 +71,7 @@ pub(crate) async fn storage_members(facts: &Facts) -> Result<Option<Vec<Member>>
 /// Returns the cached secret for joining nodes, after replacing it if it is outdated.
 async fn current_secret<'c>(
     facts: &Facts,
-    archives: &Archives,
+
     active: &Active,
     cache: &'c mut SecretCache,
     members: &[Member],
@@ -101,7 +92,7 @@ async fn current_secret<'c>(
             ));
         }
         None => {
-            let issued = issue_secret(facts, archives, active, seal_config).await;
+            let issued = issue_secret(facts, active, seal_config).await;
             cache.failed = issued.is_err().then(Instant::now);
             issued?
         }
@@ -119,8 +110,7 @@ pub(crate) async fn admit(
     answer: &str,
 ) -> Result<()> {
     let clustered = facts.clustered()?;
-    let state = facts.state.load_full();
-    let active = state.active().ok_or_else(no_longer_active)?;
+    let active = &facts.active()?;
 
     // Without this lock, an answer that was checked before a removal could add the node again.
     let _admitting = active.admissions.running.read().await;
@@ -146,12 +136,12 @@ pub(crate) async fn admit(
 
 async fn issue_secret(
     facts: &Facts,
-    archives: &Archives,
+
     active: &Active,
     seal_config: SealConfig,
 ) -> Result<IssuedSecret> {
     let (secret, bytes) = JoinSecret::generate();
-    let kek = archives.combined_key(active).await?;
+    let kek = combined_key(&facts.protection, active).await?;
     let wrapped = facts.protection.wrap(kek.as_ref(), &bytes).await.map_err(seal_error)?;
     let created = Instant::now();
     Ok(IssuedSecret { secret, wrapped, seal_config, created, members: BTreeSet::new() })

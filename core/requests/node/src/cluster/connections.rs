@@ -33,8 +33,11 @@ pub(crate) fn unsealed_period(facts: &Facts) -> Option<UnsealedPeriod> {
 /// Returns the secret with which this node proves to other nodes that it belongs to the
 /// cluster.
 pub(crate) async fn cluster_secret(facts: &Facts) -> Result<Option<ClusterSecret>> {
-    let Some(secret) = leader::stored_cluster_secret(facts).await? else { return Ok(None) };
-    let secret = <[u8; 32]>::try_from(secret.expose().as_slice())
+    let Some(unsealed) = facts.state.load().unsealed().cloned() else { return Ok(None) };
+    let stored = unsealed.barrier.get(leader::CLUSTER_SECRET).await.map_err(mount::translate)?;
+    let Some(stored) = stored else { return Ok(None) };
+
+    let secret = <[u8; 32]>::try_from(&stored[..])
         .map_err(|_| Error::internal("the stored cluster port secret is corrupt"))?;
     ClusterSecret::new(&Secret::new(secret)).map(Some).map_err(Error::internal)
 }

@@ -28,7 +28,6 @@ use crate::{
         known_nodes::{self, KnownNode},
         leader,
     },
-    errors::no_longer_active,
     facts::Facts,
     health,
     readiness::rounds::Rounds,
@@ -53,7 +52,7 @@ pub(crate) async fn test_connections(
     rounds: &Rounds,
     is_fresh: bool,
 ) -> Result<Connectivity> {
-    let active = facts.state.load().active().cloned().ok_or_else(no_longer_active)?;
+    let active = facts.active()?;
     let is_late = !Box::pin(rounds.await_readiness(&active, is_fresh)).await;
     let report = |mut nodes: Vec<NodeConnection>, notes: Vec<String>| {
         if is_late && is_fresh {
@@ -100,7 +99,11 @@ pub(crate) async fn test_locally(
     let clustered = facts.storage.clustered().filter(|it| it.membership() == Membership::Member);
     let mut nodes = match clustered {
         Some(clustered) => members::test_members(facts, clustered, false).await?,
-        None => vec![test_alone(facts)],
+        None => {
+            let mut alone = NodeConnection::default();
+            description::describe(facts).check(&mut alone, false);
+            vec![alone]
+        }
     };
     let active = nodes.iter().find(|it| it.role == NodeRole::Active).map(|it| ActiveNode {
         api_addr: it.node.api_address.clone(),
@@ -115,11 +118,4 @@ pub(crate) async fn test_locally(
     let local = Arc::new(LocalConnectivity { report, active, created: Instant::now() });
     *last = Some(Arc::clone(&local));
     Ok(local)
-}
-
-/// Returns the state of this node, which knows no other nodes.
-fn test_alone(facts: &Facts) -> NodeConnection {
-    let mut tested = NodeConnection::default();
-    description::describe(facts).check(&mut tested, false);
-    tested
 }

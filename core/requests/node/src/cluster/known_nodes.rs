@@ -17,8 +17,8 @@ use sys::HaNode;
 use tokio::time::sleep;
 
 use crate::{
-    active::Active, background::workers::StepResult, cluster::leader, errors::no_longer_active,
-    facts::Facts, storage_calls::IDLE_READ_PERIOD,
+    active::Active, background::workers::StepResult, cluster::leader, facts::Facts,
+    storage_calls::IDLE_READ_PERIOD,
 };
 
 /// Storage key of the list.
@@ -116,7 +116,7 @@ pub(crate) async fn forget_node(facts: &Facts, address: &str) -> Result<()> {
              remove-peer\"",
         ));
     }
-    let active = facts.state.load().active().cloned().ok_or_else(no_longer_active)?;
+    let active = facts.active()?;
     let transaction = active.begin();
     let mut nodes = read(&transaction).await?;
     let matches = |node: &KnownNode| node.api_address == address || node.cluster_address == address;

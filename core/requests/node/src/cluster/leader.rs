@@ -4,7 +4,6 @@
 use jiff::{SignedDuration, Timestamp};
 use logical::{Error, Result};
 use mount::view::translate;
-use plugin_api::Secret;
 use replication::Roles;
 use serde::{Deserialize, Serialize};
 use sys::HaNode;
@@ -18,7 +17,7 @@ use crate::{
 };
 
 /// Storage key of the secret with which nodes recognize each other.
-const CLUSTER_SECRET: &str = "core/cluster/local/secret";
+pub(super) const CLUSTER_SECRET: &str = "core/cluster/local/secret";
 /// Length of the secret with which nodes recognize each other, in bytes.
 const SECRET_BYTES: usize = 32;
 /// Time after the last heartbeat of a standby for which it stays in the list of nodes.
@@ -102,13 +101,4 @@ pub(crate) fn as_ha_node(facts: &Facts, active: bool) -> HaNode {
         profile,
         conditions: health::own_conditions(facts),
     }
-}
-
-/// Returns the secret with which the nodes of the cluster recognize each other. Returns `None`
-/// if this node is sealed or no node was active yet.
-pub(crate) async fn stored_cluster_secret(facts: &Facts) -> Result<Option<Secret<Vec<u8>>>> {
-    let state = facts.state.load_full();
-    let Some(unsealed) = state.unsealed() else { return Ok(None) };
-    let stored = unsealed.barrier.get(CLUSTER_SECRET).await.map_err(translate)?;
-    Ok(stored.map(|secret| Secret::new(secret.to_vec())))
 }

@@ -17,12 +17,6 @@ pub(crate) const TAKE_OVER: &str = "if it is lost, remove the key witness from t
                                     one, restart and unseal the node, and run \"strongroom \
                                     operator raft take-over\"";
 
-/// Reports whether this node votes.
-pub(crate) fn is_voter(facts: &Facts) -> Option<bool> {
-    let this = facts.storage.clustered()?.this_node().id;
-    Some(facts.members.load().iter().any(|member| member.voter && member.node.id == this))
-}
-
 /// Fails on a witness. `consequence` completes the sentence "this node is a witness, so …".
 pub(crate) fn refuse(facts: &Facts, consequence: &str) -> Result<()> {
     match facts.is_witness() {

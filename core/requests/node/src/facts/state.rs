@@ -51,7 +51,8 @@ pub(crate) struct Unsealed {
     /// of the root key needs it.
     seal_key: Mutex<Option<Secret<Vec<u8>>>>,
     /// The combined key that operators have entered to migrate to another seal.
-    migration_key: Mutex<Option<Secret<Vec<u8>>>>,
+    /// The migration wipes it.
+    pub(crate) migration_key: Mutex<Option<Secret<Vec<u8>>>>,
     /// Name and ID of the cluster, once they are known.
     pub(crate) cluster: OnceLock<Cluster>,
     /// The roles in replication, as this node has last read them.
@@ -140,17 +141,6 @@ impl Unsealed {
     /// Wipes the in-memory copy of the main seal's key, once the barrier stores the key.
     pub(crate) fn forget_seal_key(&self) {
         *self.seal_key.lock() = None;
-    }
-
-    /// Returns the combined key that operators have entered to migrate to another seal.
-    pub(crate) fn migration_key(&self) -> Option<Secret<Vec<u8>>> {
-        self.migration_key.lock().clone()
-    }
-
-    /// Keeps the combined key that operators have entered to migrate to another seal. `None` wipes
-    /// the key after the migration.
-    pub(crate) fn set_migration_key(&self, key: Option<Secret<Vec<u8>>>) {
-        *self.migration_key.lock() = key;
     }
 
     pub(crate) fn held_lock(&self) -> Option<Arc<HeldLock>> {

@@ -196,7 +196,7 @@ fn fitness(facts: &Facts, standby: &HaNode) -> Fitness {
 }
 
 /// Starts a test of this standby's audit devices, if those of the active node fail.
-pub(super) fn follow_audit_outage(facts: &Arc<Facts>, has_outage: bool) {
+pub(crate) fn follow_audit_outage(facts: &Arc<Facts>, has_outage: bool) {
     let succession = &mut facts.checks.lock().succession;
     succession.would_log = has_outage.then(|| succession.would_log.unwrap_or(false));
     if !has_outage || succession.is_testing {

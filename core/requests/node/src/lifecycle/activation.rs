@@ -16,8 +16,8 @@ use crate::{
     Node,
     active::{self, Active},
     background::{
-        intents, keyring, namespaces, periodic, presence,
-        workers::{Workers, start},
+        intents, keyring, namespaces, periodic, presence, stream,
+        workers::{Workers, start, with},
     },
     cluster::{autopilot, known_nodes, leader},
     errors::{seal_error, unfinished_restore},
@@ -87,7 +87,11 @@ impl Node {
         crate::performance::start(&active).await?;
         roles::begin::complete(&active, &self.replication.links(&active)).await?;
         if let Some(key) = unsealed.seal_key() {
-            store_seal_key(&active, &key).await?;
+            if !has_seal_key(&active.barrier, &key).await? {
+                let transaction = active.begin();
+                seal::store_seal_key(&transaction, key);
+                active.commit(transaction).await?;
+            }
             unsealed.forget_seal_key();
         }
         if self.has_ha() {
@@ -138,12 +142,8 @@ impl Node {
         }
         workers.extend([
             start(active, "replication links", with(node, crate::links::run)),
-            start(active, "watching the stream of commits", crate::background::stream::watch),
-            start(
-                active,
-                "deleting old records of the commit log",
-                crate::background::stream::trim,
-            ),
+            start(active, "watching the stream of commits", stream::watch),
+            start(active, "deleting old records of the commit log", stream::trim),
             start(active, "the hold on work", with(node, hold::run)),
             checks::start_while_active(self, active),
             start(active, "finding the data format", crate::data_format::search::run),
@@ -240,24 +240,6 @@ impl Node {
         *self.facts.hold_flag.lock() =
             Some(HoldFlag { since: self.facts.clock.now(), has_served: false });
     }
-}
-
-/// Adapts a function with a second argument, so that a background worker can call it repeatedly.
-fn with<T: Clone + Send, F>(
-    part: &T,
-    step: fn(Arc<Active>, T) -> F,
-) -> impl Fn(Arc<Active>) -> F + Send + use<T, F> {
-    let part = part.clone();
-    move |active| step(active, part.clone())
-}
-
-async fn store_seal_key(active: &Active, key: &Secret<Vec<u8>>) -> Result<()> {
-    if has_seal_key(&active.barrier, key).await? {
-        return Ok(());
-    }
-    let transaction = active.begin();
-    seal::store_seal_key(&transaction, key.clone());
-    active.commit(transaction).await
 }
 
 /// Reports whether the barrier contains this key of the main seal.

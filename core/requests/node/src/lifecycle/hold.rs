@@ -135,9 +135,7 @@ async fn store_release(active: &Active, ends_copy: bool) -> Result<()> {
 
 /// Asks the DR secondaries if that is necessary, and queues the held intents when the hold ends.
 pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
-    let Some(links) = node.upgrade().map(|node| node.replication.links(&active)) else {
-        return Ok(StepResult::Done);
-    };
+    let links = crate::links::of(&active, node);
     tokio::select! {
         biased;
         () = active.hold().until(|reasons| reasons.succession.is_none()) => {}

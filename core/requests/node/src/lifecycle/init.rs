@@ -13,7 +13,7 @@ use seal::{InitParams, SplitRequest};
 use tokio::time::timeout;
 
 use crate::{
-    ClusterContact, Node, StartError,
+    ClusterContact, Node,
     active::{ACTIVATION, Active},
     cluster::witness,
     errors::{barrier_error, seal_error},
@@ -247,10 +247,8 @@ impl Node {
             self.clean_up(cleanup, lease).await?;
             *pending = None;
         }
-        let found =
-            stored::state(&self.facts.store, storage, &self.facts.protection, &self.facts.settings)
-                .await;
-        let (state, unfinished) = found.map_err(StartError::into_logical)?;
+
+        let (state, unfinished) = stored::read_again(&self.facts).await?;
         if !matches!(state, State::Uninitialized) {
             // A node of a cluster is already waiting for the data. A rejected `sys/init` must not make
             // a single server take the storage away from another one.
@@ -292,43 +290,39 @@ impl Node {
         let barrier = Barrier::initialize_with(store, &prepared.root_key, records, now)
             .await
             .map_err(barrier_error)?;
-        let written = self.write_first_token(barrier, prepared, token_key, cleanup, lease).await;
+
+        let activate = async {
+            let now = self.facts.clock.now();
+            let claim = match self.has_ha() {
+                true => None,
+                false => Some(self.claim_without_lock(&barrier, cleanup).await?),
+            };
+            let unsealed = Unsealed::new(barrier, prepared.seal_key.clone());
+            let active = self.activate(&unsealed, lease, claim.as_ref()).await?;
+
+            let transaction = active.begin();
+            let namespace = active.namespaces.root();
+            let root =
+                namespace.access.tokens.create_root(&namespace.view(&transaction), now).await?;
+            let root_token = match token_key {
+                None => root.token,
+                Some(key) => {
+                    let message = key.encrypt(root.token.expose().as_bytes()).map_err(pgp_error)?;
+                    Secret::new(STANDARD.encode(message))
+                }
+            };
+
+            active.commit(transaction).await?;
+            self.facts.protection.load(self.facts.storage.as_ref()).await.map_err(seal_error)?;
+            Ok(InitialState { unsealed, active, root_token })
+        };
+
+        let written = activate.await;
         if written.is_err() {
             // A takeover by another server is the more useful error.
             self.require_marker(cleanup).await?;
         }
         written
-    }
-
-    /// Activates a new barrier, and creates the root token.
-    async fn write_first_token(
-        &self,
-        barrier: Barrier,
-        prepared: &seal::InitialKeys,
-        token_key: Option<&PgpKey>,
-        cleanup: &Cleanup,
-        lease: &Arc<LeaderLease>,
-    ) -> Result<InitialState> {
-        let now = self.facts.clock.now();
-        let claim = match self.has_ha() {
-            true => None,
-            false => Some(self.claim_without_lock(&barrier, cleanup).await?),
-        };
-        let unsealed = Unsealed::new(barrier, prepared.seal_key.clone());
-        let active = self.activate(&unsealed, lease, claim.as_ref()).await?;
-        let transaction = active.begin();
-        let namespace = active.namespaces.root();
-        let root = namespace.access.tokens.create_root(&namespace.view(&transaction), now).await?;
-        let root_token = match token_key {
-            None => root.token,
-            Some(key) => {
-                let message = key.encrypt(root.token.expose().as_bytes()).map_err(pgp_error)?;
-                Secret::new(STANDARD.encode(message))
-            }
-        };
-        active.commit(transaction).await?;
-        self.facts.protection.load(self.facts.storage.as_ref()).await.map_err(seal_error)?;
-        Ok(InitialState { unsealed, active, root_token })
     }
 }
 

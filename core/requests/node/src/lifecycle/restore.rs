@@ -12,10 +12,7 @@ use crate::{
     active::{Active, gate::Invalidation},
     background::presence,
     errors::no_longer_active,
-    facts::{
-        state::{Activation, State},
-        transition::Transition,
-    },
+    facts::state::{Activation, State},
     snapshots::{
         archive::ArchiveEntries,
         kept::Kept,
@@ -158,12 +155,14 @@ impl Node {
     /// of the reload.
     async fn restore_in_steps(&self, restore: &mut Restore) -> Result<Result<bool>> {
         let archive = Arc::clone(&restore.archive);
-        let _restoring = self.archives.lock_stage().await;
+        let _restoring = self.archives.staging.lock().await;
         let state = self.valid_state().await?;
         let State::Active(activation) = &*state else { return Err(no_longer_active()) };
         let active = &activation.active;
+        let storage = self.facts.storage.as_ref();
+
         let kept = Kept::find(active, &archive).await.map_err(not_restored)?;
-        let mut staged = match self.stage_archive(active, &archive, &kept, false).await {
+        let mut staged = match Stage::upload(storage, active, &archive, &kept, false).await {
             Ok(staged) => staged,
             Err(error) => {
                 // If this fails too, the next activation deletes the parts.
@@ -171,6 +170,7 @@ impl Node {
                 return Err(not_restored(error));
             }
         };
+
         let transition = self.transition.lock().await;
         active.gate.retire().await;
         // A commit with an unknown outcome could take effect in the middle of the new data.
@@ -191,7 +191,7 @@ impl Node {
         let again = async {
             let latest = Kept::find(active, &archive).await?;
             if latest != kept {
-                staged = self.stage_archive(active, &archive, &latest, true).await?;
+                staged = Stage::upload(storage, active, &archive, &latest, true).await?;
             }
             Ok::<(), Error>(())
         };
@@ -199,35 +199,10 @@ impl Node {
             drop(self.reload(&transition, activation, active.claim.as_ref()).await);
             return Err(not_restored(error));
         }
+
         let (stage, archive) = staged;
-        self.replace_data(&transition, activation, &stage, archive).await
-    }
-
-    /// Adds the kept entries to an archive, and copies the result into the storage.
-    async fn stage_archive(
-        &self,
-        active: &Active,
-        archive: &Arc<File>,
-        kept: &Kept,
-        is_retired: bool,
-    ) -> Result<(Stage, Arc<File>)> {
-        let archive = kept.apply(&active.barrier, archive).await?;
-        let stage =
-            Stage::upload(self.facts.storage.as_ref(), active, &archive, is_retired).await?;
-        Ok((stage, archive))
-    }
-
-    /// Stores the marker, replaces the entries, and loads the state.
-    async fn replace_data(
-        &self,
-        transition: &Transition<'_>,
-        activation: &Activation,
-        stage: &Stage,
-        archive: Arc<File>,
-    ) -> Result<Result<bool>> {
-        let active = &activation.active;
         self.facts.store.expect_restore();
-        let marked = stage.mark(self.facts.storage.as_ref(), active).await;
+        let marked = stage.mark(storage, active).await;
         if matches!(&marked, Err(barrier::Error::Storage(error)) if error.maybe_applied)
             && !self.facts.storage.capabilities().checks
         {
@@ -241,11 +216,11 @@ impl Node {
             }
         }
         // The new activation replaces the claim, and then finishes the restore if the marker exists.
-        let reloaded = self.reload(transition, activation, active.claim.as_ref()).await;
+        let reloaded = self.reload(&transition, activation, active.claim.as_ref()).await;
 
         // A remaining heartbeat would make the offline undo wait for a server that is sealed.
         if marked.is_ok() && self.health_state() == HealthState::Sealed {
-            presence::remove(self.facts.storage.as_ref()).await;
+            presence::remove(storage).await;
         }
 
         match marked {

@@ -109,7 +109,8 @@ impl Node {
     pub(crate) async fn maintain_seals(&self, active: &Active) -> Result<Duration> {
         let storage = self.facts.storage.as_ref();
         let unsealed = self.facts.state.load().unsealed().cloned();
-        let migration_key = unsealed.as_ref().and_then(|unsealed| unsealed.migration_key());
+        let migration_key =
+            unsealed.as_ref().and_then(|unsealed| unsealed.migration_key.lock().clone());
         let transaction = active.begin();
         let maintained =
             self.facts.protection.maintain(storage, &transaction, migration_key.as_ref());
@@ -127,7 +128,7 @@ impl Node {
         if let Some(unsealed) = unsealed
             && !self.facts.protection.is_migrating()
         {
-            unsealed.set_migration_key(None);
+            *unsealed.migration_key.lock() = None;
         }
         if maintained.next == NextStep::NewRootKey {
             let transaction = active.begin();

@@ -118,7 +118,7 @@ impl Node {
 
     /// Sets the warning that `sys/seal-status` shows to all clients while the node is uninitialized.
     pub fn set_self_init_status(&self, status: String) {
-        self.initialization.set_status(status);
+        *self.initialization.status.lock() = Some(status);
     }
 
     /// Returns the ID of this node in a clustered storage.
@@ -234,9 +234,9 @@ impl Node {
     ) -> Result<Result<InitialState, String>> {
         let state = self.write_initial_state(keys, None, cleanup, lease).await?;
         let session = InitSession { active: &state.active, root_token: &state.root_token };
-        self.initialization.set_configuring(Arc::downgrade(&state.active));
+        *self.initialization.configuring.lock() = Arc::downgrade(&state.active);
         let configured = session.configure(script).await;
-        self.initialization.set_configuring(Weak::new());
+        *self.initialization.configuring.lock() = Weak::new();
         let finished = match configured {
             Ok(()) => self.finish(&state.active, cleanup).await.map(|()| None),
             // The script is not at fault if another node has taken over.

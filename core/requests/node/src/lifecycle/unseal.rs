@@ -14,7 +14,7 @@ use crate::{
     Node, active,
     background::presence,
     cluster::{join::JoinOutcome, witness},
-    errors::{barrier_error, removed, seal_error, sealed, unfinished_restore},
+    errors::{barrier_error, removed, seal_error, unfinished_restore},
     facts::{
         state::{LeadershipCommand, SealedBy, State, Unsealed},
         transition::Transition,
@@ -240,7 +240,7 @@ impl Node {
     /// stored, and releases the HA lock.
     pub fn seal(&self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
-            let before = self.become_sealed(SealedBy::Operator).ok_or_else(sealed)?;
+            let before = self.become_sealed(SealedBy::Operator).ok_or_else(Error::sealed)?;
             let Some(unsealed) = before.unsealed() else { return Ok(()) };
             let count = unsealed.barrier.seal();
             // From now on, the task for the HA lock neither renews it nor acquires it again.
@@ -277,7 +277,7 @@ impl Node {
     ) -> Result<()> {
         let barrier = Barrier::open(self.facts.store.clone(), &opened.root_key).await;
         let unsealed = Unsealed::new(barrier.map_err(barrier_error)?, opened.seal_key);
-        unsealed.set_migration_key(opened.entered.filter(|_| migrate));
+        *unsealed.migration_key.lock() = opened.entered.filter(|_| migrate);
         // A standby also reports the name and ID of the cluster. If this read fails, the first
         // activation sets them.
         if self.has_ha()
@@ -298,8 +298,11 @@ impl Node {
             unsealed.forget_seal_key();
         }
         let before = transition.enter(Arc::new(State::Standby(Arc::clone(&unsealed))));
+        let lead_alone = async {
+            self.lead(transition, &unsealed, &Arc::new(self.acquire_free_lock().await?)).await
+        };
         if !self.has_ha()
-            && let Err(error) = self.lead_alone(transition, &unsealed).await
+            && let Err(error) = lead_alone.await
         {
             unsealed.barrier.seal();
             transition.enter(before);
@@ -308,15 +311,6 @@ impl Node {
         tracing::info!("the node is unsealed");
         self.start_leadership(&unsealed);
         Ok(())
-    }
-
-    /// Acquires the HA lock and makes a standalone server active.
-    async fn lead_alone(
-        &self,
-        transition: &Transition<'_>,
-        unsealed: &Arc<Unsealed>,
-    ) -> Result<()> {
-        self.lead(transition, unsealed, &Arc::new(self.acquire_free_lock().await?)).await
     }
 
     /// Unseals a node with an auto seal in the background.

@@ -21,7 +21,6 @@ use crate::{
     Node,
     active::{Active, namespaces::NamespaceState},
     cluster::{admission, connectivity, known_nodes, leader},
-    errors::no_longer_active,
     lifecycle::hold,
     readiness::standbys,
     verify,
@@ -49,9 +48,10 @@ impl NodeControl {
 
     pub(crate) fn active(&self) -> Result<(Arc<Node>, Arc<Active>)> {
         let node = self.node()?;
-        let active = node.facts.state.load().active().cloned();
-        let active = active.or_else(|| node.initialization.configuring());
-        let active = active.ok_or_else(no_longer_active)?;
+        let active = node
+            .facts
+            .active()
+            .or_else(|error| node.initialization.configuring.lock().upgrade().ok_or(error))?;
         Ok((node, active))
     }
 }
@@ -81,8 +81,7 @@ impl Control for NodeControl {
     }
 
     async fn challenge(&self, server_id: &str, nonce: &str) -> Result<Data> {
-        let node = self.node()?;
-        let challenge = admission::challenge(&node.facts, &node.archives, server_id, nonce).await?;
+        let challenge = admission::challenge(&self.node()?.facts, server_id, nonce).await?;
         match serde_json::to_value(challenge).map_err(Error::internal)? {
             Value::Object(data) => Ok(data),
             _ => Ok(Data::new()),
@@ -152,10 +151,7 @@ impl Control for NodeControl {
     }
 
     fn config_state(&self) -> Data {
-        self.node
-            .upgrade()
-            .map(|node| node.facts.settings.sanitized_config.clone())
-            .unwrap_or_default()
+        self.node().map(|node| node.facts.settings.sanitized_config.clone()).unwrap_or_default()
     }
 
     fn programs(&self) -> Option<Arc<dyn logical::Programs>> {
@@ -184,8 +180,7 @@ impl Control for NodeControl {
     }
 
     fn versions(&self) -> Vec<InstalledVersion> {
-        let state = self.node.upgrade().map(|node| node.facts.state.load_full());
-        state.and_then(|state| Some(state.active()?.versions.clone())).unwrap_or_default()
+        self.node().and_then(|it| Ok(it.facts.active()?.versions.clone())).unwrap_or_default()
     }
 
     fn snapshots(&self) -> &dyn Snapshots {

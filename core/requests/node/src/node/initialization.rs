@@ -1,7 +1,7 @@
 //! Progress of the initialization of a node.
 
 use std::sync::{
-    Arc, Weak,
+    Weak,
     atomic::{AtomicBool, Ordering},
 };
 
@@ -14,8 +14,10 @@ use crate::{active::Active, node::cleanup::Cleanup};
 pub(crate) struct Initialization {
     is_running: AtomicBool,
     is_reserved: AtomicBool,
-    status: Mutex<Option<String>>,
-    configuring: Mutex<Weak<Active>>,
+    /// What the self-initialization waits for.
+    pub(crate) status: Mutex<Option<String>>,
+    /// The activation on which a self-initialization runs its requests, before the node is active.
+    pub(crate) configuring: Mutex<Weak<Active>>,
     /// Pending cleanup after a failed initialization.
     pub(crate) pending_cleanup: tokio::sync::Mutex<Option<Cleanup>>,
 }
@@ -45,24 +47,6 @@ impl Initialization {
     /// Reports whether the `initialize` stanzas initialize the cluster, so that clients must not do it.
     pub(crate) fn is_reserved(&self) -> bool {
         self.is_reserved.load(Ordering::SeqCst)
-    }
-
-    /// Returns what the self-initialization waits for.
-    pub(crate) fn status(&self) -> Option<String> {
-        self.status.lock().clone()
-    }
-
-    pub(crate) fn set_status(&self, status: String) {
-        *self.status.lock() = Some(status);
-    }
-
-    /// Returns the activation on which a self-initialization runs its requests, before the node is active.
-    pub(crate) fn configuring(&self) -> Option<Arc<Active>> {
-        self.configuring.lock().upgrade()
-    }
-
-    pub(crate) fn set_configuring(&self, active: Weak<Active>) {
-        *self.configuring.lock() = active;
     }
 }
 

@@ -11,7 +11,7 @@ use crate::{
     Node,
     active::LEADER,
     cluster::leader::Record,
-    errors::{removed, sealed},
+    errors::removed,
     facts::state::{State, Unsealed},
     lifecycle::hold,
     status::{ActiveNode, Leader},
@@ -30,7 +30,7 @@ impl Node {
                 return Ok(Leader::NoHa);
             }
             let state = self.facts.state.load_full();
-            let unsealed = state.unsealed().ok_or_else(sealed)?;
+            let unsealed = state.unsealed().ok_or_else(Error::sealed)?;
             let is_active = state.active().is_some();
             if !is_active && self.facts.is_removed() {
                 return Err(removed());

@@ -13,7 +13,7 @@ use crate::{
     cluster::{
         connections::{self, UnsealedPeriod},
         connectivity::{self, LocalConnectivity, join_targets},
-        leader, metrics, monitor, witness,
+        leader, metrics, monitor,
     },
 };
 
@@ -103,6 +103,7 @@ impl Node {
 
     /// Reports whether this node votes. Returns `None` if the storage is not clustered.
     pub fn is_voter(&self) -> Option<bool> {
-        witness::is_voter(&self.facts)
+        let this = self.facts.storage.clustered()?.this_node().id;
+        Some(self.facts.members.load().iter().any(|member| member.voter && member.node.id == this))
     }
 }

@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use plugin_api::ErrorKind;
 use sys::{Condition, Fault, HaNode};
 use tokio::sync::Notify;
 
@@ -78,13 +79,21 @@ impl Node {
 
     /// Records the result of a health check of the storage.
     pub fn note_storage_health(&self, result: &plugin_api::Result<()>) {
-        health::note_storage_health(&self.facts, result);
+        let mut checks = self.facts.checks.lock();
+        let failures = checks.storage.as_ref().map_or(0, |(failures, _)| *failures);
+        let error = result.as_ref().err().filter(|error| error.kind != ErrorKind::Unsupported);
+        if failures > 0 && error.is_none() {
+            checks.has_failed_reload = false;
+        }
+        checks.storage = error.map(|error| (failures.saturating_add(1), error.clone()));
     }
 
     /// Records that this node needs no active node, or has reached one with these outages. Without
     /// another call within `patience`, a standby counts as having no active node.
     pub fn note_active_node(&self, patience: Duration, outages: Vec<Fault>) {
-        health::note_active_node(&self.facts, patience, outages);
+        health::successor::follow_audit_outage(&self.facts, outages.contains(&Fault::AUDIT));
+        self.facts.checks.lock().active_node =
+            Some((tokio::time::Instant::now() + patience, outages));
     }
 
     /// Returns the reasons why this node refuses nearly all clients, although it is unsealed.
@@ -94,6 +103,17 @@ impl Node {
 
     /// Returns the health of this node, as reported by `sys/health`.
     pub fn health(&self) -> Health {
-        health::summary(&self.facts)
+        let facts = &self.facts;
+        let state = facts.state.load();
+        Health {
+            state: facts.health_state_of(&state),
+            cluster: state.cluster(),
+            roles: state.roles(),
+            now: facts.clock.now(),
+            has_split_brain: facts.has_split_brain(),
+            has_healthy_seals: facts.protection.failures().is_empty(),
+            witness: facts.witness_state(),
+            faults: health::public_faults(facts),
+        }
     }
 }

@@ -10,7 +10,11 @@ use tokio::time::{Instant, sleep};
 
 use super::{StartError, cleanup::Cleanup};
 use crate::{
-    facts::state::{SealedBy, State},
+    errors::{barrier_error, seal_error},
+    facts::{
+        Facts,
+        state::{SealedBy, State},
+    },
     settings::NodeSettings,
     snapshots::replace,
     storage_calls::op,
@@ -33,7 +37,7 @@ pub(super) async fn await_state(
     let mut catch_up_end = None;
     loop {
         let found = match replace::finish(storage, cache, None).await {
-            Ok(()) => state(store, storage.as_ref(), protection, settings).await,
+            Ok(()) => state(store, protection, settings).await,
             Err(error) => Err(barrier::Error::Storage(error).into()),
         };
         match found {
@@ -60,14 +64,23 @@ pub(super) async fn await_state(
     }
 }
 
+/// Returns the [`state`] for a node that is already running.
+pub(crate) async fn read_again(facts: &Facts) -> logical::Result<(State, Option<Cleanup>)> {
+    let found = state(&facts.store, &facts.protection, &facts.settings).await;
+    found.map_err(|error| match error {
+        StartError::Seal(error) => seal_error(error),
+        StartError::Barrier(error) => barrier_error(error),
+    })
+}
+
 /// Reads whether the storage is initialized. Also returns the cleanup of an interrupted
 /// initialization.
-pub(crate) async fn state(
+async fn state(
     store: &Store,
-    storage: &dyn Storage,
     protection: &Protection,
     settings: &NodeSettings,
 ) -> Result<(State, Option<Cleanup>), StartError> {
+    let storage = store.storage().as_ref();
     let cleanup = Cleanup::interrupted(storage).await.map_err(barrier::Error::Storage)?;
     // The seal is loaded last: a node that joins a cluster already has the configuration of its
     // seal, and would lose it.

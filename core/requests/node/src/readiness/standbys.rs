@@ -14,7 +14,16 @@ const CONDITIONS_MAX: usize = 8;
 
 /// Compares a standby with this active node.
 pub(crate) fn readiness_of(facts: &Facts, standby: &HaNode) -> Readiness {
-    let mut readiness = compare_profiles(facts, standby);
+    let own = readiness::profile(facts);
+    let mut readiness = match &standby.profile {
+        Some(profile) => compare(&own, profile, Candidate::Standby, "the standby"),
+        None => {
+            let own = settings_for_older_releases(facts, &own);
+            let theirs = partial(standby.settings.as_ref().unwrap_or(&own));
+            compare(&partial(&own), &theirs, Candidate::Standby, "the standby")
+        }
+    };
+
     if let Some(format) = missing_format(facts, standby) {
         readiness.state = ReadinessState::NotReady;
         let message = format!(
@@ -32,15 +41,6 @@ pub(crate) fn readiness_of(facts: &Facts, standby: &HaNode) -> Readiness {
 pub(crate) fn missing_format(facts: &Facts, standby: &HaNode) -> Option<u32> {
     let format = facts.state.load().active()?.format.get();
     (supported_format(standby.data_format, &standby.version) < format).then_some(format)
-}
-
-fn compare_profiles(facts: &Facts, standby: &HaNode) -> Readiness {
-    let (own, kind, who) = (readiness::profile(facts), Candidate::Standby, "the standby");
-    if let Some(profile) = &standby.profile {
-        return compare(&own, profile, kind, who);
-    }
-    let own = settings_for_older_releases(facts, &own);
-    compare(&partial(&own), &partial(standby.settings.as_ref().unwrap_or(&own)), kind, who)
 }
 
 /// Returns a condition for each difference of a standby.

@@ -27,9 +27,7 @@ impl Replication {
     /// Returns the status of one kind of replication. Fails if this node is not active.
     pub fn status(&self, kind: Kind) -> BoxFuture<'_, Result<ReplicationStatus>> {
         Box::pin(async move {
-            let active =
-                self.node.upgrade().and_then(|node| node.facts.state.load().active().cloned());
-            let active = active.ok_or_else(no_longer_active)?;
+            let active = self.node.upgrade().ok_or_else(no_longer_active)?.facts.active()?;
             describe(&active, &self.links(&active), kind).await
         })
     }

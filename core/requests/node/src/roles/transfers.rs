@@ -105,21 +105,20 @@ impl Transfers {
         id: &str,
         link: Link,
     ) -> Error {
-        let Some(source) = ActiveSource::load(active).await else { return Error::Inactive };
+        let Some(log) = log_of(active).cloned() else { return Error::Inactive };
+        let mut took_over = Vec::new();
+        for kind in Kind::ALL {
+            let Ok(role) = Role::read(&active.begin(), kind).await else { return Error::Inactive };
+            took_over.extend(role.took_over);
+        }
+
+        let source = ActiveSource { active: Arc::clone(active), log, took_over };
         let filter = (kind == Kind::Performance).then(|| performance::filter(active, id));
         let progress = self.progress(kind, id);
         let sender = Sender { source: Arc::new(source), kind, filter, progress };
         match active.roles.is_primary(kind) {
             true => sender.run(link).await,
             false => sender.run_demoted(link).await,
-        }
-    }
-
-    /// Applies the data of the primary until the link fails.
-    pub(crate) async fn receive(&self, _: &Arc<Active>, kind: Kind, link: Link) -> Error {
-        match self.receiver(kind) {
-            Some(receiver) => receiver.run(link).await,
-            None => Error::Inactive,
         }
     }
 
@@ -151,16 +150,6 @@ pub(super) fn log_of(active: &Active) -> Option<&CommitLog> {
 }
 
 // === impl ActiveSource ===
-
-impl ActiveSource {
-    async fn load(active: &Arc<Active>) -> Option<Self> {
-        let (transaction, mut took_over) = (active.begin(), Vec::new());
-        for kind in Kind::ALL {
-            took_over.extend(Role::read(&transaction, kind).await.ok()?.took_over);
-        }
-        Some(Self { active: Arc::clone(active), log: log_of(active)?.clone(), took_over })
-    }
-}
 
 #[async_trait]
 impl Source for ActiveSource {

@@ -14,7 +14,8 @@ use super::{begin::take_schedules, commands::Command, transfers::log_of};
 use crate::{
     Node,
     active::Active,
-    background::workers::{StepResult, start},
+    background::workers::{StepResult, start, with},
+    links,
 };
 
 /// Time between two decisions which log records the secondaries still need.
@@ -39,9 +40,7 @@ pub(crate) fn start_all(active: &Arc<Active>, node: &Weak<Node>) -> Vec<JoinHand
         workers.push(start(active, "taking the schedules of a cluster that has moved", step));
     }
     if active.roles.is_enabled() {
-        let node = node.clone();
-        let step = move |active| release_log(active, node.clone());
-        workers.push(start(active, "releasing the log of replication", step));
+        workers.push(start(active, "releasing the log of replication", with(node, release_log)));
     }
     workers
 }
@@ -53,9 +52,7 @@ async fn succeed(
     kind: Kind,
     receiver: Arc<Receiver>,
 ) -> Result<StepResult> {
-    let Some(links) = node.upgrade().map(|node| node.replication.links(&active)) else {
-        return Ok(StepResult::Done);
-    };
+    let links = links::of(&active, node.clone());
     links.wait_for_handover(kind).await;
     let last = receiver.progress().reached_final().await;
     // Another primary may have been demoted in the meantime.
@@ -80,11 +77,9 @@ async fn succeed(
 /// Tells the log which records all secondaries have applied, and what they can store.
 async fn release_log(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
     sleep(RELEASE_PERIOD).await;
-    let (Some(log), Some(links)) =
-        (log_of(&active), node.upgrade().map(|it| it.replication.links(&active)))
-    else {
-        return Ok(StepResult::Done);
-    };
+    let Some(log) = log_of(&active) else { return Ok(StepResult::Done) };
+    let links = links::of(&active, node);
+
     // A secondary that registers later begins its copy at this commit or after it.
     let mut applied = log.position().number;
     for kind in Kind::ALL {

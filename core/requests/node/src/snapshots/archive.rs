@@ -45,7 +45,7 @@ impl Archives {
         if force {
             return Ok(());
         }
-        let key = self.combined_key(active).await?;
+        let key = super::combined_key(&self.protection, active).await?;
         match self.protection.unwrap(key.as_ref(), &summary.sealed).await {
             Ok(checksums) if summary.has_checksums(checksums.expose()) => Ok(()),
             Err(seal::Error::Seal(error)) if error.retryable => {

@@ -45,7 +45,7 @@ impl Host {
     /// Compares the checksums that a seal has encrypted. Returns `None` if no seal decrypts them.
     async fn matches_seal(&self, summary: &snapshot::Summary) -> Result<Option<bool>> {
         let archives = &self.archives;
-        let key = archives.combined_key(&self.active).await?;
+        let key = super::combined_key(&archives.protection, &self.active).await?;
         match archives.protection.unwrap(key.as_ref(), &summary.sealed).await {
             Ok(checksums) => Ok(Some(summary.has_checksums(checksums.expose()))),
             Err(seal::Error::Seal(error)) if error.retryable => {

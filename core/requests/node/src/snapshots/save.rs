@@ -17,30 +17,29 @@ impl Archives {
     /// Writes a snapshot to an empty file. Requests continue meanwhile. Fails if no seal opens it.
     pub(crate) async fn create_snapshot(&self, active: &Active, file: File) -> Result<File> {
         let progress = self.storage.clustered().map(|it| it.progress()).unwrap_or_default();
-        let writer = blocking(move || Writer::new(file, progress.applied, progress.term)).await?;
+        let mut writer =
+            blocking(move || Writer::new(file, progress.applied, progress.term)).await?;
         let mut keys = StoredKeys::default();
         let writer = match self.storage.clustered() {
             Some(clustered) => {
-                let entries = clustered.export(transfer_op()).await.map_err(storage_error)?;
-                add_exported(writer, &mut keys, entries).await?
+                let mut entries = clustered.export(transfer_op()).await.map_err(storage_error)?;
+                loop {
+                    let batch = entries.next().await.map_err(storage_error)?;
+                    if batch.is_empty() {
+                        break writer;
+                    }
+                    writer = add(writer, &mut keys, batch).await?;
+                }
             }
             None => self.add_scanned(writer, &mut keys, active).await?,
         };
         self.protection.prove_any(&keys, &active.barrier).await.map_err(unusable)?;
         let ended = blocking(move || writer.end()).await?;
         let checksums = Secret::new(ended.checksums().as_bytes().to_vec());
-        let key = self.combined_key(active).await?;
+        let key = super::combined_key(&self.protection, active).await?;
         let sealed = self.protection.wrap(key.as_ref(), &checksums).await.map_err(cannot_wrap)?;
         let sealed = super::checksums::add_copy(&active.barrier, checksums.expose(), sealed)?;
         blocking(move || ended.finish(&sealed)).await
-    }
-
-    /// Returns the combined unseal key of a Shamir seal.
-    pub(crate) async fn combined_key(&self, active: &Active) -> Result<Option<Secret<Vec<u8>>>> {
-        match self.protection.is_auto() {
-            true => Ok(None),
-            false => seal::stored_seal_key(&active.barrier).await.map_err(seal_error),
-        }
     }
 
     /// Adds the entries that a storage without its own snapshots has at the time of this call.
@@ -88,21 +87,8 @@ impl Archives {
     }
 }
 
-async fn add_exported(
-    mut writer: Writer,
-    keys: &mut StoredKeys,
-    mut entries: Box<dyn EntryStream>,
-) -> Result<Writer> {
-    loop {
-        let batch = entries.next().await.map_err(storage_error)?;
-        if batch.is_empty() {
-            return Ok(writer);
-        }
-        writer = add(writer, keys, batch).await?;
-    }
-}
-
-async fn add(mut writer: Writer, keys: &mut StoredKeys, batch: Batch) -> Result<Writer> {
+/// Adds entries to an archive, and those that an unseal reads to `keys`.
+pub(super) async fn add(mut writer: Writer, keys: &mut StoredKeys, batch: Batch) -> Result<Writer> {
     batch.iter().for_each(|(key, value)| keys.add(key, value));
     blocking(move || {
         for (key, value) in batch {

@@ -99,11 +99,6 @@ impl Schedules {
         self.states.lock().iter().filter_map(condition).collect()
     }
 
-    /// Returns the state of a schedule, unless its task has other settings.
-    fn get(&self, name: &str, schedule: &SnapshotSchedule) -> Option<ScheduleState> {
-        self.states.lock().get(name).filter(|state| state.schedule == *schedule).cloned()
-    }
-
     /// Stores the state of a task, unless its schedule was changed or deleted in the meantime.
     fn update(&self, name: &str, new: &ScheduleState) {
         let mut states = self.states.lock();
@@ -165,7 +160,8 @@ impl Tasks {
 
 /// Returns the state in which the task of a schedule begins.
 async fn load(active: &Active, name: &str, schedule: &SnapshotSchedule) -> Result<ScheduleState> {
-    if let Some(state) = active.schedules.get(name, schedule) {
+    let known = active.schedules.states.lock().get(name).cloned();
+    if let Some(state) = known.filter(|state| state.schedule == *schedule) {
         return Ok(state);
     }
     let stored = ScheduleHistory::read(&TransactionView(&active.begin()), name).await?;

@@ -22,7 +22,7 @@ use plugin_api::{Check, ErrorKind, Storage, Write};
 use serde::{Deserialize, Serialize};
 use storage::KeyScan;
 
-use super::{KEYRING, archive, blocking};
+use super::{KEYRING, archive, blocking, kept::Kept};
 use crate::{
     active::{ACTIVATION, Active},
     background::workers::StepResult,
@@ -58,16 +58,18 @@ pub(crate) fn is_staged(key: &str) -> bool {
 }
 
 impl Stage {
-    /// Copies an archive into the storage. Requests continue meanwhile, unless the commit gate
-    /// `is_retired`.
+    /// Adds the kept entries to an archive, copies the result into the storage, and returns it.
+    /// Requests continue meanwhile, unless the commit gate `is_retired`.
     pub(crate) async fn upload(
         storage: &dyn Storage,
         active: &Active,
         archive: &Arc<File>,
+        kept: &Kept,
         is_retired: bool,
-    ) -> Result<Self> {
+    ) -> Result<(Self, Arc<File>)> {
+        let archive = kept.apply(&active.barrier, archive).await?;
         let mut stage = Self::new();
-        while let Some(part) = stage.next_part(storage, archive).await? {
+        while let Some(part) = stage.next_part(storage, &archive).await? {
             let transaction = active.begin();
             transaction.write_plain(Check::Absent(part.key().to_owned()), part);
             match is_retired {
@@ -75,7 +77,7 @@ impl Stage {
                 false => active.commit(transaction).await?,
             }
         }
-        Ok(stage)
+        Ok((stage, archive))
     }
 
     /// Copies an archive into the storage of stopped servers. The next activation deletes the parts.
@@ -195,13 +197,13 @@ impl Stage {
 pub(crate) async fn clean(active: Arc<Active>, archives: Weak<Archives>) -> Result<StepResult> {
     // Without a claim, the storage accepts no writes.
     if let Some(archives) = archives.upgrade().filter(|_| active.claim.is_some()) {
-        let _restoring = archives.lock_stage().await;
+        let _restoring = archives.staging.lock().await;
         remove_parts(&archives.storage, &active).await?;
     }
     Ok(StepResult::Done)
 }
 
-/// Deletes all parts. The caller has called `Archives::lock_stage`. The claim protects the parts that
+/// Deletes all parts. The caller has locked `Archives::staging`. The claim protects the parts that
 /// another node has written since.
 pub(crate) async fn remove_parts(storage: &Arc<dyn Storage>, active: &Active) -> Result<()> {
     let found = active.barrier.list(PARTS, "", 1).await.map_err(translate)?;

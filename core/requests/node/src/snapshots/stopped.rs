@@ -85,16 +85,12 @@ impl StoppedStorage {
 pub(super) async fn save_scan(mut scan: EntryScan, file: File) -> Result<File> {
     let mut writer = blocking(move || Writer::new(file, 0, 0)).await?;
     loop {
-        let batch = scan.next().await.map_err(storage_error)?;
+        let mut batch = scan.next().await.map_err(storage_error)?;
         if batch.is_empty() {
             return blocking(move || writer.end()?.finish(&[])).await;
         }
 
-        let mut entries = batch.into_iter().filter(|(key, _)| !is_skipped(key));
-        let add = move || {
-            entries.try_for_each(|(key, value)| writer.add(key, value))?;
-            Ok(writer)
-        };
-        writer = blocking(add).await?;
+        batch.retain(|(key, _)| !is_skipped(key));
+        writer = super::save::add(writer, &mut seal::StoredKeys::default(), batch).await?;
     }
 }

@@ -35,7 +35,6 @@ use crate::{
     },
     errors::lock_error,
     facts::state::Unsealed,
-    metrics,
     node::control::NodeControl,
     storage_calls::STORAGE_TIMEOUT,
 };
@@ -188,7 +187,7 @@ impl<'a> Session<'a> {
         let message = serde_json::to_vec(&question).map_err(Error::internal)?;
         let sent = self.clock.now();
         let answer = self.link.call(message.into()).await.map_err(|it| Problem::of_call(&it))?;
-        metrics::standby_call();
+        metrics::counter!("vault.standby.validations").increment(1);
         let answer: Answer = serde_json::from_slice(&answer).map_err(|_| Problem::OtherSettings)?;
         let (behind, ahead) =
             (answer.now.duration_since(self.clock.now()), sent.duration_since(answer.now));

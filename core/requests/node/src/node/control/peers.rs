@@ -43,8 +43,7 @@ impl PeerAccess for NodeControl {
     }
 
     async fn seal_challenge(&self) -> Result<String> {
-        let node = self.node()?;
-        admission::enrollment_challenge(&node.facts, &node.archives).await
+        admission::enrollment_challenge(&self.node()?.facts).await
     }
 
     async fn challenge_key(&self) -> Result<Option<SharedKey>> {
