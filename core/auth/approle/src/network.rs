@@ -26,10 +26,7 @@ pub(crate) fn allows(networks: &[Network], address: IpAddr) -> bool {
 
 /// Checks the length of the list in the parameter `field`.
 pub(crate) fn check_length(field: &str, networks: &[Network]) -> Result<()> {
-    match networks.len() > NETWORKS_MAX {
-        true => Err(Error::invalid(format!("{field} can have at most {NETWORKS_MAX} networks"))),
-        false => Ok(()),
-    }
+    sdk::check_size(field, networks.len(), NETWORKS_MAX, "networks")
 }
 
 /// Checks that each network of a secret ID lies within one of the role, if the role has any.

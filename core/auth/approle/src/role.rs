@@ -24,7 +24,7 @@ pub(crate) const LOCAL_ROLES: Collection<String> = Collection::new("local_role/"
 /// Maximum length of a role ID or a secret ID.
 pub(crate) const ID_BYTES_MAX: usize = 4096;
 
-#[derive(Deserialize, Serialize)]
+#[derive(Default, Deserialize, Serialize)]
 pub(crate) struct Role {
     pub(crate) name: String,
     pub(crate) role_id: String,
@@ -94,13 +94,7 @@ impl Settings {
 impl Role {
     /// Creates a role with the default settings. It has no role ID yet.
     pub(crate) fn new(name: String) -> Self {
-        Self {
-            name,
-            role_id: String::new(),
-            hmac_key: random::uuid().into(),
-            settings: Settings::default(),
-            old: OldTokenParams::default(),
-        }
+        Self { name, hmac_key: random::uuid().into(), ..Self::default() }
     }
 
     /// Returns the name of the folder of the role's secret IDs.

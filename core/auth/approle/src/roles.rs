@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use sdk::{
-    Changes, Code, Context, Data, Error, JsonSchema, OldTokenParams, Reply, Result, Routes, Warning,
+    Changes, Code, Context, Data, Error, JsonSchema, Reply, Result, Routes, Warning, WithOldNames,
 };
 use serde::{Deserialize, Serialize};
 
@@ -27,13 +27,7 @@ struct Write {
     settings: Changes<Settings>,
 }
 
-#[derive(JsonSchema, Serialize)]
-struct Shown {
-    #[serde(flatten)]
-    settings: Settings,
-    #[serde(flatten)]
-    old: OldTokenParams,
-}
+type Shown = WithOldNames<Settings>;
 
 #[derive(Deserialize, JsonSchema, Serialize)]
 struct RoleId {

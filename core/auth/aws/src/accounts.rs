@@ -23,9 +23,7 @@ pub(crate) fn validate(role: &mut AccountRole) -> Result<()> {
     if role.sts_role.is_empty() {
         return Err(Error::invalid("missing sts role; set sts_role to the ARN of a role"));
     }
-    if role.sts_role.len().max(role.external_id.len()) > TEXT_BYTES_MAX {
-        let text = format!("sts_role and external_id can have at most {TEXT_BYTES_MAX} bytes");
-        return Err(Error::invalid(text));
-    }
-    Ok(())
+
+    let longest = role.sts_role.len().max(role.external_id.len());
+    sdk::check_size("sts_role and external_id", longest, TEXT_BYTES_MAX, "bytes")
 }

@@ -80,9 +80,7 @@ impl Bounds {
             return Err(Error::invalid(text));
         }
         for (field, list) in lists.into_iter().chain([principals]) {
-            if list.len() > ITEMS_MAX {
-                return Err(Error::invalid(format!("{field} can have at most {ITEMS_MAX} items")));
-            }
+            sdk::check_size(field, list.len(), ITEMS_MAX, "items")?;
             if list.iter().any(|it| it.strip_suffix('*').unwrap_or(it).contains('*')) {
                 return Err(Error::invalid(format!("{field} can have a * only at its end")));
             }

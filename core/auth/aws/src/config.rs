@@ -4,13 +4,13 @@ use cloud::Retries;
 use http::HeaderName;
 use sdk::{
     Changes, Context, Error, Item, JsonSchema, MountInfo, NoAwsAutomation, Nothing, Reply, Result,
-    Sensitive, View, WithUnset, WriteTarget,
+    Sensitive, WithUnset, WriteTarget,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::{Aws, arn::is_region};
 
-const CONFIG: Item<Config> = Item::new("config/client");
+pub(crate) const CONFIG: Item<Config> = Item::new("config/client");
 /// The remedy for a mount that cannot use the credentials of the server.
 pub(crate) const OWN_KEY: &str = "set access_key and secret_key at config/client";
 /// Maximum number of `allowed_sts_header_values`.
@@ -59,11 +59,6 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Returns the settings of a mount, or the defaults.
-    pub(crate) async fn of(view: &dyn View) -> Result<Self> {
-        Ok(CONFIG.get(view).await?.unwrap_or_default())
-    }
-
     pub(crate) fn retries(&self) -> Retries {
         cloud::aws::retries(self.max_retries)
     }
@@ -91,10 +86,8 @@ impl Config {
         if !self.sts_region.is_empty() && !is_region(&self.sts_region) {
             return Err(Error::invalid("sts_region must be a name such as eu-west-1"));
         }
-        if self.allowed_sts_header_values.len() > HEADERS_MAX {
-            let text = format!("allowed_sts_header_values can have at most {HEADERS_MAX} names");
-            return Err(Error::invalid(text));
-        }
+        let count = self.allowed_sts_header_values.len();
+        sdk::check_size("allowed_sts_header_values", count, HEADERS_MAX, "names")?;
         self.allowed_sts_header_values.iter_mut().try_for_each(normalize_header)
     }
 }

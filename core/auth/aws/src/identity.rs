@@ -1,11 +1,11 @@
 //! The settings at `config/identity`: the name of an alias, and the metadata of a login.
 
-use sdk::{Changes, Context, Error, Item, JsonSchema, Nothing, Reply, Result, View};
+use sdk::{Changes, Context, Error, Item, JsonSchema, Nothing, Reply, Result};
 use serde::{Deserialize, Serialize};
 
 use crate::Aws;
 
-const IDENTITY: Item<Identity> = Item::new("config/identity");
+pub(crate) const IDENTITY: Item<Identity> = Item::new("config/identity");
 const DEFAULT_METADATA: [&str; 2] = ["account_id", "auth_type"];
 const IAM_METADATA: [&str; 7] = [
     "canonical_arn",
@@ -62,13 +62,6 @@ impl Default for Identity {
     }
 }
 
-impl Identity {
-    /// Returns the settings of a mount, or the defaults.
-    pub(crate) async fn of(view: &dyn View) -> Result<Self> {
-        Ok(IDENTITY.get(view).await?.unwrap_or_default())
-    }
-}
-
 /// Checks and sorts the names of metadata, and replaces `default`.
 fn normalize(names: &mut Vec<String>, field: &str, further: &[&str]) -> Result<()> {
     names.sort();
@@ -87,7 +80,7 @@ fn normalize(names: &mut Vec<String>, field: &str, further: &[&str]) -> Result<(
 }
 
 pub(crate) async fn read(_: &Aws, cx: Context<'_>, _: Nothing) -> Result<Reply<Identity>> {
-    Reply::new(&Identity::of(cx.view).await?)
+    Reply::new(&IDENTITY.get_or_default(cx.view).await?)
 }
 
 pub(crate) async fn write(_: &Aws, cx: Context<'_>, changes: Changes<Identity>) -> Result<Reply> {

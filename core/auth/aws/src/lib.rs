@@ -20,7 +20,7 @@ mod sts;
 use std::sync::Arc;
 
 use logical::Call;
-use sdk::{Backend, Engine, Error, LoginAttempt, Nothing, Reply, Resource, Result, Routes};
+use sdk::{Backend, Engine, Error, Nothing, Reply, Resource, Result, Routes};
 
 use crate::connection::Connection;
 
@@ -64,18 +64,7 @@ impl Engine for Aws {
             Resource::new(accounts::ACCOUNTS).validate(accounts::validate),
         );
         routes.at("role", "Lists the roles.").formerly_at("roles").list_records(roles::RESOURCE);
-        routes
-            .at("role/:role", "Manages a role.")
-            .record_exists(roles::RESOURCE)
-            .read_record(roles::RESOURCE)
-            .write(roles::write)
-            .delete_record(roles::RESOURCE)
-            .revoking_nothing()
-            .leaving_tokens(sdk::tokens_of_role);
-    }
-
-    async fn login_role(&self, login: LoginAttempt<'_>) -> Result<Option<String>> {
-        Ok(login.role_parameter())
+        routes.at("role/:role", "Manages a role.").role(roles::RESOURCE, roles::write);
     }
 
     fn intercept(call: &Call<'_>) -> Option<Result<Reply<Nothing>>> {

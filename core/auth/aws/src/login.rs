@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Aws, NO_EC2,
     api::{Api, Instance},
-    config::Config,
-    identity::{IamAlias, Identity},
+    config::{CONFIG, Config},
+    identity::{IDENTITY, IamAlias},
     roles::{ROLES, Role},
     signed::SignedRequest,
     sts::{self, Caller},
@@ -42,7 +42,7 @@ pub(crate) async fn login(
     if ["pkcs7", "identity", "signature"].iter().any(|it| cx.request.data.contains_key(*it)) {
         return Err(Error::invalid(NO_EC2));
     }
-    let config = Config::of(cx.view).await?;
+    let config = CONFIG.get_or_default(cx.view).await?;
     let request = given.request.check(&config)?;
     let host = request.uri().host().unwrap_or_default().to_owned();
     let asking = async { sts::identify(&aws.connection.http(&config).await?, request).await };
@@ -52,7 +52,7 @@ pub(crate) async fn login(
     let session = Session { role: name, caller: caller.clone() };
     let (role, instance) = admit(aws, &cx, cx.mount, cx.view, &config, &session).await?;
 
-    let identity = Identity::of(cx.view).await?;
+    let identity = IDENTITY.get_or_default(cx.view).await?;
     let mut metadata = facts(&caller, &role, (*instance).as_ref())?;
     metadata.retain(|key, value| identity.iam_metadata.contains(key) && !value.is_empty());
     let name = match identity.iam_alias {
@@ -125,7 +125,7 @@ impl AuthMethod for Aws {
     type Session = Session;
 
     async fn renew(&self, cx: Renewal<'_>, session: Session) -> Result<LoginTerms> {
-        let config = Config::of(cx.view).await?;
+        let config = CONFIG.get_or_default(cx.view).await?;
         let (role, _) = admit(self, &cx, cx.mount, cx.view, &config, &session).await?;
         role.settings.token.renew(&cx, &[])
     }

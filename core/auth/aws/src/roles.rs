@@ -6,7 +6,7 @@ use sdk::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Aws, NO_EC2, api::Api, arn::Arn, bounds::Bounds, config::Config};
+use crate::{Aws, NO_EC2, api::Api, arn::Arn, bounds::Bounds, config::CONFIG};
 
 /// The roles, by their names in lower case.
 pub(crate) const ROLES: Collection<Role> = Collection::new("role/");
@@ -109,7 +109,7 @@ impl Settings {
 
 /// Returns the unique IDs of the ARNs without a wildcard.
 async fn resolve(aws: &Aws, cx: Context<'_>, arns: &[String]) -> Result<Vec<String>> {
-    let (config, mut ids) = (Config::of(cx.view).await?, Vec::new());
+    let (config, mut ids) = (CONFIG.get_or_default(cx.view).await?, Vec::new());
     for text in arns.iter().filter(|arn| !arn.ends_with('*')) {
         let failed = |why: &str| {
             format!("unable to resolve ARN {text:?} of bound_iam_principal_arn to an ID: {why}")
@@ -131,7 +131,7 @@ pub(crate) async fn write(aws: &Aws, cx: Context<'_>, input: Write) -> Result<Re
     let mut settings = input.changes.apply(before.as_ref().map(|role| &role.settings))?;
     settings.validate()?;
     if settings.bounds.needs_lookups() {
-        Config::of(cx.view).await?.check_credentials(cx.mount)?;
+        CONFIG.get_or_default(cx.view).await?.check_credentials(cx.mount)?;
     }
     let reply = Reply::none().with_warnings(settings.warning());
     let kept = before.as_ref().and_then(Role::unique_ids);

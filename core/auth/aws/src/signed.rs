@@ -97,9 +97,7 @@ impl SignedRequest {
 }
 
 fn decode(text: &str, field: &str) -> Result<String> {
-    if text.len() > PART_BYTES_MAX {
-        return Err(Error::invalid(format!("{field} can have at most {PART_BYTES_MAX} bytes")));
-    }
+    sdk::check_size(field, text.len(), PART_BYTES_MAX, "bytes")?;
     let bytes = crypto::base64::decode(text).ok();
     let text = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
     text.ok_or_else(|| Error::invalid(format!("failed to base64 decode {field}")))
@@ -142,9 +140,7 @@ fn parse_headers(given: &Value) -> Result<HeaderMap> {
         Value::String(text) => decode(text, FIELD)?,
         other => other.to_string(),
     };
-    if text.len() > PART_BYTES_MAX {
-        return Err(Error::invalid(format!("{FIELD} can have at most {PART_BYTES_MAX} bytes")));
-    }
+    sdk::check_size(FIELD, text.len(), PART_BYTES_MAX, "bytes")?;
     let mut headers = HeaderMap::new();
     for (name, value) in serde_json::from_str::<Map<String, Value>>(&text).map_err(|_| wrong())? {
         let value = match value.as_array().map_or(std::slice::from_ref(&value), Vec::as_slice) {

@@ -3,7 +3,7 @@
 use cloud::Retries;
 use sdk::{
     Changes, Context, Error, Item, JsonSchema, NoAutomation, Nothing, Reply, Result, Seconds,
-    Sensitive, View, WithUnset, WriteTarget,
+    Sensitive, WithUnset, WriteTarget,
 };
 use serde::{Deserialize, Serialize};
 
@@ -55,11 +55,6 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Returns the configuration of a mount, or the defaults.
-    pub(crate) async fn of(view: &dyn View) -> Result<Self> {
-        Ok(CONFIG.get(view).await?.unwrap_or_default())
-    }
-
     pub(crate) fn check_delays(&self) -> Result<()> {
         if self.retry_delay.max(self.max_retry_delay) > DELAY_MAX {
             return Err(Error::invalid("retry_delay and max_retry_delay can be at most 1h"));

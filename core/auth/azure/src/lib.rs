@@ -15,7 +15,7 @@ mod tenant;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use sdk::{Backend, Engine, LoginAttempt, Result, Routes};
+use sdk::{Backend, Engine, Routes};
 
 use crate::tenant::Tenant;
 
@@ -46,17 +46,6 @@ impl Engine for Azure {
             .delete(config::delete);
         routes.at("rotate-root", "Not supported.").hidden().write(config::rotate);
         routes.at("role", "Lists the roles.").list_records(roles::RESOURCE);
-        routes
-            .at("role/:name", "Manages a role.")
-            .record_exists(roles::RESOURCE)
-            .read_record(roles::RESOURCE)
-            .write(roles::write)
-            .delete_record(roles::RESOURCE)
-            .revoking_nothing()
-            .leaving_tokens(sdk::tokens_of_role);
-    }
-
-    async fn login_role(&self, login: LoginAttempt<'_>) -> Result<Option<String>> {
-        Ok(login.role_parameter())
+        routes.at("role/:name", "Manages a role.").role(roles::RESOURCE, roles::write);
     }
 }

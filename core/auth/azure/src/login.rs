@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Azure,
-    config::Config,
+    config::CONFIG,
     placement::{Names, Placement},
     roles::ROLES,
     tenant::{LEEWAY, Token},
@@ -61,7 +61,7 @@ pub(crate) async fn login(
     let role = role.settings;
     names.validate()?;
     let jwt = Jwt::parse(given.jwt.expose())?;
-    let tenant = azure.tenant(Config::of(cx.view).await?)?;
+    let tenant = azure.tenant(CONFIG.get_or_default(cx.view).await?)?;
     let token =
         cx.once_at(tenant.destination(&jwt), tenant.config.clone(), tenant.verify(&jwt)).await?;
     token.claims.check_times(cx.now, LEEWAY)?;

@@ -2,8 +2,8 @@
 
 use logical::PeekView;
 use sdk::{
-    Changes, Collection, Context, Error, JsonSchema, OldTokenParams, Reply, Resource, Result,
-    TokenParams, View,
+    Collection, Context, Error, JsonSchema, Reply, Resource, Result, TokenParams, View,
+    WithOldNames,
 };
 use serde::{Deserialize, Serialize};
 
@@ -27,13 +27,7 @@ const CHECKED_MAX: usize = 1000;
 const NO_PRINCIPALS: &str =
     "expected specific bound_group_ids or bound_service_principal_ids; both cannot be empty or '*'";
 
-#[derive(Deserialize, JsonSchema, Serialize)]
-pub(crate) struct Role {
-    #[serde(flatten)]
-    pub(crate) settings: Settings,
-    #[serde(flatten)]
-    old: OldTokenParams,
-}
+pub(crate) type Role = WithOldNames<Settings>;
 
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
@@ -54,13 +48,7 @@ pub(crate) struct Settings {
     pub(crate) token: TokenParams,
 }
 
-#[derive(Deserialize, JsonSchema)]
-pub(crate) struct Write {
-    /// Name of the role. Case-insensitive.
-    name: String,
-    #[serde(flatten)]
-    changes: Changes<Settings>,
-}
+type Write = sdk::RoleWrite<Settings>;
 
 impl Settings {
     /// Reports whether the role has conditions for the resource that logs in.

@@ -1,11 +1,11 @@
 //! The configuration of a mount, and its endpoints.
 
-use sdk::{Changes, Context, Error, Item, JsonSchema, Nothing, Reply, Result, View};
+use sdk::{Changes, Context, Error, Item, JsonSchema, Nothing, Reply, Result};
 use serde::{Deserialize, Serialize};
 
 use crate::CertMethod;
 
-const CONFIG: Item<Config> = Item::new("config");
+pub(crate) const CONFIG: Item<Config> = Item::new("config");
 
 const OCSP_CACHE_ENTRIES: usize = 100;
 const OCSP_CACHE_ENTRIES_MAX: usize = 100_000;
@@ -26,17 +26,13 @@ pub(crate) struct Config {
 }
 
 impl Config {
-    pub(crate) async fn of(view: &dyn View) -> Result<Self> {
-        Ok(CONFIG.get(view).await?.unwrap_or_default())
-    }
-
     pub(crate) fn ocsp_cache_entries(&self) -> usize {
         if self.ocsp_cache_size == 0 { OCSP_CACHE_ENTRIES } else { self.ocsp_cache_size }
     }
 }
 
 pub(crate) async fn read(_: &CertMethod, cx: Context<'_>, _: Nothing) -> Result<Reply<Config>> {
-    Reply::new(&Config::of(cx.view).await?)
+    Reply::new(&CONFIG.get_or_default(cx.view).await?)
 }
 
 pub(crate) async fn write(
@@ -44,7 +40,7 @@ pub(crate) async fn write(
     cx: Context<'_>,
     changes: Changes<Config>,
 ) -> Result<Reply> {
-    let config = changes.apply(Some(&Config::of(cx.view).await?))?;
+    let config = changes.apply(Some(&CONFIG.get_or_default(cx.view).await?))?;
     if config.ocsp_cache_size > OCSP_CACHE_ENTRIES_MAX {
         let text = format!("ocsp_cache_size can be at most {OCSP_CACHE_ENTRIES_MAX}");
         return Err(Error::invalid(text));

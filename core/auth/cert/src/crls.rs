@@ -61,7 +61,7 @@ struct ShownSource {
 }
 
 pub(crate) async fn list(_: &CertMethod, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys>> {
-    let names = CATALOG.get(cx.view).await?.unwrap_or_default().lists.into_keys();
+    let names = CATALOG.get_or_default(cx.view).await?.lists.into_keys();
     let limit = if paging.limit() == 0 { usize::MAX } else { paging.limit() };
     Ok(Reply::keys(names.filter(|name| *name > paging.after).take(limit).collect()))
 }
@@ -88,9 +88,7 @@ fn unknown(name: &str) -> Error {
 
 pub(crate) async fn write(_: &CertMethod, cx: Context<'_>, input: Write) -> Result<Reply> {
     let (name, url) = (input.name.key()?, input.url.trim().to_owned());
-    if name.len() > NAME_BYTES_MAX {
-        return Err(Error::invalid(format!("a name can have at most {NAME_BYTES_MAX} bytes")));
-    }
+    sdk::check_size("a name", name.len(), NAME_BYTES_MAX, "bytes")?;
     let file = match (input.crl.is_empty(), url.is_empty()) {
         (false, true) => Bytes::from(input.crl),
         (true, false) => {
@@ -111,7 +109,7 @@ pub(crate) async fn write(_: &CertMethod, cx: Context<'_>, input: Write) -> Resu
 
 /// Adds a task for each list whose next download is due.
 pub(crate) async fn plan_refreshes(call: BackgroundCall<'_>) -> Result<()> {
-    let lists = CATALOG.get(&PeekView(call.view)).await?.unwrap_or_default().lists;
+    let lists = CATALOG.get_or_default(&PeekView(call.view)).await?.lists;
     let mut sources: Vec<_> =
         lists.into_iter().filter_map(|(name, list)| Some((list.source?.due, name))).collect();
     sources.sort();
@@ -128,7 +126,7 @@ pub(crate) async fn refresh(_: &CertMethod, call: BackgroundCall<'_>, name: Stri
     };
     let fetched = successor(call.view, &url, &before, call.now).await;
     // The catalog is read for the commit only now, so that downloads of other lists cause no conflict.
-    let mut catalog = CATALOG.get(call.view).await?.unwrap_or_default();
+    let mut catalog = CATALOG.get_or_default(call.view).await?;
     let Some(list) = catalog.lists.get_mut(&name).filter(|it| **it == before) else {
         return Ok(());
     };

@@ -29,9 +29,7 @@ pub async fn crl(
     download: Option<Download>,
 ) -> Result<()> {
     sdk::check_name("a name", name)?;
-    if name.len() > NAME_BYTES_MAX {
-        return Err(Error::invalid(format!("a name can have at most {NAME_BYTES_MAX} bytes")));
-    }
+    sdk::check_size("a name", name.len(), NAME_BYTES_MAX, "bytes")?;
     let serials = serials.map(serial).collect::<Option<_>>().ok_or_else(|| {
         Error::invalid("it has a serial number that is no positive number; write the CRL anew")
     })?;

@@ -17,7 +17,7 @@ use x509::{Certificate, Oid};
 use crate::{
     CertMethod,
     certificates::{AltNames, decimal},
-    config::Config,
+    config::{CONFIG, Config},
     constraints::extension_text,
     responders::Check,
     revoked,
@@ -107,12 +107,12 @@ impl<'a> Admission<'a> {
                 // Many roles may share an authority. Their certificates are parsed only if needed.
                 let stored = ROLES.get(&PeekView(self.view), &name).await?;
                 stored
-                    .filter(|it| admits(&it.role))
+                    .filter(|it| admits(&it.settings))
                     .map(TrustedRole::try_from)
                     .transpose()?
                     .map(Arc::new)
             };
-            if let Some(role) = role.filter(|it| admits(&it.stored.role)) {
+            if let Some(role) = role.filter(|it| admits(&it.stored.settings)) {
                 return Ok(Some((name, role)));
             }
         }
@@ -172,7 +172,7 @@ pub(crate) async fn login(
     given: Credentials,
 ) -> Result<Verdict<Session>> {
     let client = presented(&cx.request.peer).map_err(Error::invalid)?;
-    let config = Config::of(cx.view).await?;
+    let config = CONFIG.get_or_default(cx.view).await?;
     // The client chooses the number of certificates and the sizes of their keys.
     sdk::budget::spend(sdk::budget::LARGE).await;
     let admission = Admission::new(cx.view, &client, &given.name, cx.now).await?;
@@ -184,7 +184,7 @@ pub(crate) async fn login(
         }
         Err(text) => return Ok(Verdict::refused(Code::InvalidRequest, text)),
     };
-    let role = &trusted.stored.role;
+    let role = &trusted.stored.settings;
     metadata.insert("cert_name".to_owned(), name.clone());
     metadata.extend(
         role.allowed_metadata_extensions.iter().flatten().filter_map(|id| {
@@ -250,7 +250,7 @@ impl AuthMethod for CertMethod {
     type Session = Session;
 
     async fn renew(&self, cx: Renewal<'_>, session: Session) -> Result<LoginTerms> {
-        let config = Config::of(cx.view).await?;
+        let config = CONFIG.get_or_default(cx.view).await?;
         let role = ROLES.get_parsed::<TrustedRole>(cx.view, &session.role).await?;
         let role =
             role.ok_or_else(|| Error::invalid("the role of this token was deleted, not renewing"))?;
@@ -265,6 +265,6 @@ impl AuthMethod for CertMethod {
             let admission = Admission::new(cx.view, &client, &session.role, cx.now).await?;
             admission.decide(self, &cx, &cx.mount.path, &config).await?.map_err(Error::invalid)?;
         }
-        role.stored.role.token.renew(&cx, &[])
+        role.stored.settings.token.renew(&cx, &[])
     }
 }

@@ -62,10 +62,7 @@ impl Default for OcspSettings {
 impl OcspSettings {
     pub(crate) fn validate(&self) -> Result<()> {
         let urls = self.ocsp_servers_override.as_deref().unwrap_or_default();
-        if urls.len() > SERVERS_MAX {
-            let text = format!("ocsp_servers_override can have at most {SERVERS_MAX} URLs");
-            return Err(Error::invalid(text));
-        }
+        sdk::check_size("ocsp_servers_override", urls.len(), SERVERS_MAX, "URLs")?;
         if self.ocsp_max_retries > RETRIES_MAX {
             return Err(Error::invalid(format!("ocsp_max_retries can be at most {RETRIES_MAX}")));
         }
@@ -128,7 +125,7 @@ impl Responders {
         cx: &Context<'_, C>,
         check: Check<'_>,
     ) -> Result<Option<String>> {
-        let settings = &check.role.stored.role.ocsp;
+        let settings = &check.role.stored.settings.ocsp;
         let (true, Some(own)) = (settings.ocsp_enabled, check.path.first()) else {
             return Ok(None);
         };
@@ -155,7 +152,7 @@ impl Responders {
         query: &Query<'_>,
         own: &Certificate,
     ) -> Result<Outcome> {
-        let settings = &check.role.stored.role.ocsp;
+        let settings = &check.role.stored.settings.ocsp;
         let key = [query.request().as_slice(), &sdk::encode("ocsp", settings)?].concat();
         let key = crypto::hash::sha256(&key);
         let cached = self.answers.lock().get(&key).copied();
@@ -195,7 +192,7 @@ async fn ask_all(
     check: &Check<'_>,
 ) -> Outcome {
     let mut outcomes = Vec::new();
-    if check.role.stored.role.ocsp.ocsp_query_all_servers {
+    if check.role.stored.settings.ocsp.ocsp_query_all_servers {
         let asking: Vec<_> =
             urls.iter().map(|url| ask(client, url, query, check, TIME_MAX)).collect();
         outcomes = join_all(asking).await;
@@ -220,7 +217,7 @@ async fn ask(
     check: &Check<'_>,
     time: Duration,
 ) -> Outcome {
-    let settings = &check.role.stored.role.ocsp;
+    let settings = &check.role.stored.settings.ocsp;
     let sending = async {
         let mut retries = 0;
         loop {

@@ -132,7 +132,7 @@ impl Prepared {
         name: &str,
         source: Option<Source>,
     ) -> Result<()> {
-        let mut catalog = CATALOG.get(view).await?.unwrap_or_default();
+        let mut catalog = CATALOG.get_or_default(view).await?;
         let description = Description { source, ..self.description.clone() };
         let before = catalog.lists.insert(name.to_owned(), description);
         if catalog.lists.len() > LISTS_MAX {
@@ -159,7 +159,7 @@ pub(crate) async fn describe(view: &dyn View, name: &str) -> Result<Option<Descr
 
 /// Deletes a list, and reports whether it has existed.
 pub(crate) async fn delete(view: &dyn View, name: &str) -> Result<bool> {
-    let mut catalog = CATALOG.get(view).await?.unwrap_or_default();
+    let mut catalog = CATALOG.get_or_default(view).await?;
     let Some(list) = catalog.lists.remove(name) else { return Ok(false) };
     (0..list.shards).try_for_each(|number| view.delete(&shard_key(name, number)))?;
     if catalog.lists.is_empty() { CATALOG.delete(view) } else { CATALOG.put(view, &catalog) }?;

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use sdk::{
-    Changes, Collection, Context, Error, JsonSchema, OldTokenParams, Reply, Resource, Result,
-    Seconds, TokenParams, View,
+    Changes, Collection, Context, Error, JsonSchema, Reply, Resource, Result, Seconds, TokenParams,
+    View, WithOldNames,
 };
 use serde::{Deserialize, Serialize};
 use x509::Oid;
@@ -59,13 +59,7 @@ pub(crate) struct Role {
 }
 
 /// A role as it is stored and shown.
-#[derive(Deserialize, JsonSchema, Serialize)]
-pub(crate) struct Stored {
-    #[serde(flatten)]
-    pub(crate) role: Role,
-    #[serde(flatten)]
-    old: OldTokenParams,
-}
+pub(crate) type Stored = WithOldNames<Role>;
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct Named {
@@ -97,9 +91,7 @@ impl Role {
             ("ocsp_ca_certificates", &self.ocsp.ocsp_ca_certificates, PEM_BYTES_MAX),
             ("display_name", &self.display_name, DISPLAY_NAME_BYTES_MAX),
         ] {
-            if text.len() > limit {
-                return Err(Error::invalid(format!("{field} can have at most {limit} bytes")));
-            }
+            sdk::check_size(field, text.len(), limit, "bytes")?;
             // A read of the role would show the key.
             if text.replace('\0', "").contains("PRIVATE KEY-----") {
                 return Err(Error::invalid(format!("{field} contains a private key; remove it")));
@@ -146,7 +138,7 @@ pub(crate) async fn write(_: &CertMethod, cx: Context<'_>, input: Write) -> Resu
     let name = input.name.key()?;
     let before = ROLES.get_parsed::<TrustedRole>(cx.view, &name).await?;
     let lease = input.lease.filter(|_| !input.changes.has("token_ttl"));
-    let mut role = input.changes.apply(before.as_ref().map(|it| &it.stored.role))?;
+    let mut role = input.changes.apply(before.as_ref().map(|it| &it.stored.settings))?;
     role.token.token_ttl = lease.unwrap_or(role.token.token_ttl);
     if role.display_name.is_empty() {
         role.display_name.clone_from(&name);
@@ -158,8 +150,8 @@ pub(crate) async fn write(_: &CertMethod, cx: Context<'_>, input: Write) -> Resu
         // A read shows `lease` as `ttl`, as in Vault.
         old.update(&role.token, &sdk::Data::from_iter([("ttl".to_owned(), lease.0.into())]));
     }
-    let trusted = TrustedRole::try_from(Stored { role, old })?;
-    let role = &trusted.stored.role;
+    let trusted = TrustedRole::try_from(Stored { settings: role, old })?;
+    let role = &trusted.stored.settings;
     trusted.check_single_client()?;
     let keys_before = before.map(|it| it.lookup_keys()).unwrap_or_default();
     index(cx.view, &name, &keys_before, &trusted.lookup_keys())?;

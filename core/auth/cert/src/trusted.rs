@@ -56,7 +56,7 @@ impl TryFrom<Stored> for TrustedRole {
     fn try_from(stored: Stored) -> Result<Self> {
         let invalid =
             |why: tls::Error| Error::invalid(format!("failed to parse certificate: {why}"));
-        let mut trusted = parse_pem(&stored.role.certificate).map_err(invalid)?;
+        let mut trusted = parse_pem(&stored.settings.certificate).map_err(invalid)?;
         // A client's file often has the authorities after the client's own certificate. Trusting them
         // would admit all their other clients.
         let others = match trusted.first().is_some_and(Certificate::is_authority) {
@@ -64,7 +64,7 @@ impl TryFrom<Stored> for TrustedRole {
             false => std::mem::take(&mut trusted),
         };
         trusted.extend(others.first().cloned());
-        let ocsp_signers = match stored.role.ocsp.ocsp_ca_certificates.trim() {
+        let ocsp_signers = match stored.settings.ocsp.ocsp_ca_certificates.trim() {
             "" => Vec::new(),
             pem => parse_pem(pem).map_err(|why| {
                 Error::invalid(format!("failed to parse ocsp_ca_certificates: {why}"))
@@ -92,7 +92,7 @@ impl TrustedRole {
 
     /// Returns the reason why a trusted certificate admits nobody, now or later.
     fn obstacle(&self, anchor: &Certificate, now: Timestamp) -> Option<String> {
-        let (role, name) = (&self.stored.role, anchor.subject.label());
+        let (role, name) = (&self.stored.settings, anchor.subject.label());
         let earliest = now.as_second().max(*anchor.validity.start());
         if let Err(cause) = anchor.check(Purpose::Client, earliest) {
             Some(cause.of(anchor).to_string())
@@ -121,7 +121,7 @@ impl TrustedRole {
                  usage",
             ));
         }
-        if self.stored.role.ocsp.ocsp_enabled && self.issuer_of(certificate).is_none() {
+        if self.stored.settings.ocsp.ocsp_enabled && self.issuer_of(certificate).is_none() {
             return Err(Error::invalid(
                 "ocsp_enabled needs the issuer of the certificate; add it to ocsp_ca_certificates",
             ));

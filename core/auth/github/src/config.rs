@@ -1,7 +1,7 @@
 //! The settings at `config`.
 
 use sdk::{
-    Changes, Context, Error, Item, JsonSchema, Nothing, OldTokenParams, Reply, Result, TokenParams,
+    Changes, Context, Error, Item, JsonSchema, Nothing, Reply, Result, TokenParams, WithOldNames,
     http::Request,
 };
 use serde::{Deserialize, Serialize};
@@ -14,13 +14,7 @@ pub(crate) const CONFIG: Item<Config> = Item::new("config");
 const NAME_BYTES_MAX: usize = 255;
 const URL_BYTES_MAX: usize = 2048;
 
-#[derive(Default, Deserialize, JsonSchema, Serialize)]
-pub(crate) struct Config {
-    #[serde(flatten)]
-    pub(crate) settings: Settings,
-    #[serde(flatten)]
-    old: OldTokenParams,
-}
+pub(crate) type Config = WithOldNames<Settings>;
 
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
@@ -77,7 +71,7 @@ pub(crate) async fn write(
     cx: Context<'_>,
     changes: Changes<Settings>,
 ) -> Result<Reply> {
-    let Config { settings: before, mut old } = CONFIG.get(cx.view).await?.unwrap_or_default();
+    let Config { settings: before, mut old } = CONFIG.get_or_default(cx.view).await?;
     let has_id = changes.has("organization_id");
     let mut settings = changes.apply(Some(&before))?;
     settings.validate()?;

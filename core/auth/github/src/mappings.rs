@@ -83,9 +83,7 @@ pub(crate) async fn policies(view: &dyn View, member: &Member) -> Result<Vec<Str
 
 /// Stores a mapping. `path` is `map/teams` or `map/users`, or a path below them.
 fn store(view: &dyn View, path: &str, key: String, value: String) -> Result<()> {
-    if value.len() > VALUE_BYTES_MAX {
-        return Err(Error::invalid(format!("value can have at most {VALUE_BYTES_MAX} bytes")));
-    }
+    sdk::check_size("value", value.len(), VALUE_BYTES_MAX, "bytes")?;
     collection(path).put(view, &stored_name(&key)?, &Mapping { key, value })
 }
 

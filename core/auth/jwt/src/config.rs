@@ -188,7 +188,7 @@ pub(crate) async fn read(_: &JwtAuth, cx: Context<'_>, _: Nothing) -> Result<Rep
 
 /// Replaces the configuration. As in Vault, only `namespace_in_state` keeps its value.
 pub(crate) async fn write(_: &JwtAuth, cx: Context<'_>, mut config: Config) -> Result<Reply> {
-    let before = CONFIG.get(cx.view).await?.unwrap_or_default();
+    let before = CONFIG.get_or_default(cx.view).await?;
     config.namespace_in_state =
         config.namespace_in_state.or(before.namespace_in_state).or(Some(true));
     let prepared = Prepared::checked(config)?;

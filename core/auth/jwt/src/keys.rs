@@ -33,11 +33,9 @@ pub(crate) struct Provider {
 
 impl Keys {
     pub(crate) fn new(config: &Config) -> Result<Self> {
-        if config.jwt_validation_pubkeys.len().max(config.jwks_pairs.len()) > SOURCES_MAX {
-            return Err(Error::invalid(format!(
-                "'jwt_validation_pubkeys' and 'jwks_pairs' can have at most {SOURCES_MAX} items"
-            )));
-        }
+        let count = config.jwt_validation_pubkeys.len().max(config.jwks_pairs.len());
+        sdk::check_size("'jwt_validation_pubkeys' and 'jwks_pairs'", count, SOURCES_MAX, "items")?;
+
         let set = |url: &String, ca_pem: &str| -> Result<Issuer> {
             Ok(Issuer::new(client(ca_pem, "jwks_ca_pem")?, Source::Jwks(url.clone())))
         };

@@ -56,14 +56,7 @@ impl Engine for JwtAuth {
             .write(oidc::take_form)
             .writes(Writes::Local);
         routes.at("role", "Lists the roles.").list_records(roles::RESOURCE);
-        routes
-            .at("role/:name", "Manages a role.")
-            .record_exists(roles::RESOURCE)
-            .read_record(roles::RESOURCE)
-            .write(roles::write)
-            .delete_record(roles::RESOURCE)
-            .revoking_nothing()
-            .leaving_tokens(sdk::tokens_of_role);
+        routes.at("role/:name", "Manages a role.").role(roles::RESOURCE, roles::write);
     }
 
     async fn login_role(&self, attempt: LoginAttempt<'_>) -> Result<Option<String>> {

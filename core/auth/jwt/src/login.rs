@@ -62,7 +62,7 @@ pub(crate) async fn login(
 ) -> Result<Verdict<Session>> {
     let prepared = Prepared::load(cx.view).await?;
     let (name, role) = roles::find(cx.view, &prepared.config, &given.role).await?;
-    let rules = &role.0.rules;
+    let rules = &role.rules;
     if rules.is_for_browsers() {
         return Err(Error::invalid("role with oidc role_type is not allowed"));
     }
@@ -80,7 +80,7 @@ pub(crate) async fn login(
         return Err(Error::invalid(text));
     }
     let access_token = given.distributed_claim_access_token.expose().trim();
-    Authenticated { claims, access_token }.admit(cx, &prepared, name, &role.0).await
+    Authenticated { claims, access_token }.admit(cx, &prepared, name, &role).await
 }
 
 /// Returns the name of the role that a login with a JWT would use.
@@ -115,12 +115,6 @@ impl AuthMethod for JwtAuth {
             let text = format!("role {} does not exist during renewal", session.role);
             return Err(Error::invalid(text));
         };
-        Ok(LoginTerms {
-            ttl: token.token_ttl.into(),
-            max_ttl: token.token_max_ttl.into(),
-            period: token.token_period.into(),
-            groups: None,
-            internal: None,
-        })
+        Ok(token.terms())
     }
 }

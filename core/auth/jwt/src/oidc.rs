@@ -31,10 +31,3 @@ fn provider(prepared: &Prepared) -> Result<&Provider> {
         _ => Err(Error::invalid("OIDC login is not configured for this mount")),
     }
 }
-
-fn check_length(field: &str, value: &str, bytes_max: usize) -> Result<()> {
-    match value.len() > bytes_max {
-        true => Err(Error::invalid(format!("'{field}' can have at most {bytes_max} bytes"))),
-        false => Ok(()),
-    }
-}

@@ -6,8 +6,8 @@ use std::{
 };
 
 use sdk::{
-    Changes, Collection, Context, Data, Error, JsonSchema, OldTokenParams, Reply, Resource, Result,
-    Seconds, SignedSeconds, TokenParams, View, Warning,
+    Collection, Context, Data, Error, JsonSchema, OldTokenParams, Reply, Resource, Result, Seconds,
+    SignedSeconds, TokenParams, View, Warning,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -73,32 +73,15 @@ pub(crate) struct Rules {
     pub(crate) verbose_oidc_logging: bool,
 }
 
-#[derive(Deserialize, JsonSchema)]
-pub(crate) struct Write {
-    /// Name of the role. Case-insensitive.
-    name: String,
-    #[serde(flatten)]
-    changes: Changes<Settings>,
-}
+type Write = sdk::RoleWrite<Settings>;
 
 /// The parameters of a role.
 #[derive(Deserialize, JsonSchema, Serialize)]
-struct Settings {
+pub(crate) struct Settings {
     #[serde(flatten)]
     rules: Rules,
     #[serde(flatten)]
     token: TokenParams,
-}
-
-/// A role as logins use it. It is parsed once for many logins.
-pub(crate) struct Parsed(pub(crate) Role);
-
-impl TryFrom<Role> for Parsed {
-    type Error = Error;
-
-    fn try_from(role: Role) -> Result<Self> {
-        Ok(Self(role))
-    }
 }
 
 // === impl Rules ===
@@ -178,13 +161,13 @@ pub(crate) async fn find(
     view: &dyn View,
     config: &Config,
     given: &str,
-) -> Result<(String, Arc<Parsed>)> {
+) -> Result<(String, Arc<Role>)> {
     let name = if given.is_empty() { config.default_role.as_str() } else { given };
     if name.is_empty() {
         return Err(Error::invalid("missing role"));
     }
     let name = RESOURCE.key(name)?;
-    match ROLES.get_parsed(view, &name).await? {
+    match ROLES.get_cached(view, &name).await? {
         Some(role) => Ok((name, role)),
         None => Err(Error::invalid(format!("role {name:?} could not be found"))),
     }

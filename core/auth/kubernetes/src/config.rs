@@ -76,9 +76,7 @@ impl TryFrom<Config> for Cluster {
     type Error = Error;
 
     fn try_from(config: Config) -> Result<Self> {
-        if config.pem_keys.len() > KEYS_MAX {
-            return Err(Error::invalid(format!("pem_keys can have at most {KEYS_MAX} keys")));
-        }
+        sdk::check_size("pem_keys", config.pem_keys.len(), KEYS_MAX, "keys")?;
         let key = |pem: &String| {
             jose::public_key_from_pem(pem).map_err(|it| Error::invalid(format!("pem_keys: {it}")))
         };

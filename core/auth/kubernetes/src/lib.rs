@@ -12,7 +12,7 @@ mod selector;
 
 use std::sync::Arc;
 
-use sdk::{Backend, Dependency, Engine, LoginAttempt, MountInfo, Result, Routes, View};
+use sdk::{Backend, Dependency, Engine, MountInfo, Result, Routes, View};
 
 /// Returns the backend for one mount.
 pub fn open() -> Arc<dyn Backend> {
@@ -35,21 +35,10 @@ impl Engine for Kubernetes {
             .write(config::write)
             .changing_dependencies();
         routes.at("role", "Lists the roles.").list_records(roles::RESOURCE);
-        routes
-            .at("role/:name", "Manages a role.")
-            .record_exists(roles::RESOURCE)
-            .read_record(roles::RESOURCE)
-            .write(roles::write)
-            .delete_record(roles::RESOURCE)
-            .revoking_nothing()
-            .leaving_tokens(sdk::tokens_of_role);
+        routes.at("role/:name", "Manages a role.").role(roles::RESOURCE, roles::write);
     }
 
     async fn dependencies(&self, view: &dyn View, _: &MountInfo) -> Result<Vec<Dependency>> {
         Ok(config::CONFIG.get(view).await?.and_then(config::pod_files).into_iter().collect())
-    }
-
-    async fn login_role(&self, login: LoginAttempt<'_>) -> Result<Option<String>> {
-        Ok(login.role_parameter())
     }
 }

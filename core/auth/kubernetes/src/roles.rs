@@ -1,8 +1,8 @@
 //! The roles of a mount, and the endpoints that manage them.
 
 use sdk::{
-    Changes, Collection, Context, Error, JsonSchema, OldTokenParams, Reply, Resource, Result,
-    TokenParams, glob,
+    Collection, Context, Error, JsonSchema, Reply, Resource, Result, TokenParams, WithOldNames,
+    glob,
 };
 use serde::{Deserialize, Serialize};
 
@@ -16,13 +16,7 @@ pub(crate) const RESOURCE: Resource<Role> = Resource::new(ROLES).ignoring_case()
 const ITEMS_MAX: usize = 1000;
 const SELECTOR: &str = "bound_service_account_namespace_selector";
 
-#[derive(Deserialize, JsonSchema, Serialize)]
-pub(crate) struct Role {
-    #[serde(flatten)]
-    pub(crate) settings: Settings,
-    #[serde(flatten)]
-    old: OldTokenParams,
-}
+pub(crate) type Role = WithOldNames<Settings>;
 
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
@@ -52,13 +46,7 @@ pub(crate) enum AliasSource {
     Name,
 }
 
-#[derive(Deserialize, JsonSchema)]
-pub(crate) struct Write {
-    /// Name of the role. Case-insensitive.
-    name: String,
-    #[serde(flatten)]
-    changes: Changes<Settings>,
-}
+type Write = sdk::RoleWrite<Settings>;
 
 impl Settings {
     /// Checks the names of an account. Returns the selector that its namespace must still meet, if
@@ -93,9 +81,7 @@ impl Settings {
         }
         for (field, list) in [("names", names), ("namespaces", namespaces)] {
             let field = format!("bound_service_account_{field}");
-            if list.len() > ITEMS_MAX {
-                return Err(Error::invalid(format!("{field} can have at most {ITEMS_MAX} items")));
-            }
+            sdk::check_size(&field, list.len(), ITEMS_MAX, "items")?;
             if list.len() > 1 && list.iter().any(|it| it == "*") {
                 return Err(Error::invalid(format!("can not mix \"*\" with values in {field}")));
             }
@@ -107,10 +93,7 @@ impl Settings {
 pub(crate) async fn write(_: &Kubernetes, cx: Context<'_>, input: Write) -> Result<Reply> {
     sdk::check_name("a role name", &input.name)?;
     let name = RESOURCE.key(&input.name)?;
-    let (before, mut old) = match ROLES.get(cx.view, &name).await? {
-        Some(role) => (role.settings, role.old),
-        None => Default::default(),
-    };
+    let Role { settings: before, mut old } = ROLES.get(cx.view, &name).await?.unwrap_or_default();
     // As in Vault, an update does not keep the selector.
     let before = Settings { bound_service_account_namespace_selector: String::new(), ..before };
     let settings = input.changes.ignoring_empty(&["alias_name_source"]).apply(Some(&before))?;

@@ -219,7 +219,7 @@ pub(crate) async fn read(
     cx: Context<'_>,
     _: Nothing,
 ) -> Result<Reply<WithUnset<Config, NoRotation>>> {
-    Reply::new(&WithUnset::new(CONFIG.get(cx.view).await?.unwrap_or_default()))
+    Reply::new(&WithUnset::new(CONFIG.get_or_default(cx.view).await?))
 }
 
 pub(crate) async fn write(

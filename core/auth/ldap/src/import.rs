@@ -17,7 +17,7 @@ use crate::{
 
 /// Returns the reason why each login fails with the stored configuration, if there is one.
 pub async fn obstacle(view: &dyn View) -> Result<Option<String>> {
-    let directory = Directory::try_from(CONFIG.get(view).await?.unwrap_or_default())?;
+    let directory = Directory::try_from(CONFIG.get_or_default(view).await?)?;
     Ok(directory.check().err().map(|error| error.public.to_string()))
 }
 
@@ -49,10 +49,7 @@ pub fn session(username: &str, groups: &[String], time: Timestamp) -> Result<Dat
     let groups = groups.iter().map(|name| names::lower_case(name)).collect();
     sdk::session_data(&Session {
         username: names::without_blanks(username),
-        entry: None,
-        dn: String::new(),
-        password_changed: String::new(),
-        groups_hash: String::new(),
         imported: Some(Imported { time, groups }),
+        ..Session::default()
     })
 }

@@ -38,7 +38,7 @@ pub(crate) struct Credentials {
 }
 
 /// What is stored with a token.
-#[derive(Deserialize, Serialize)]
+#[derive(Default, Deserialize, Serialize)]
 pub(crate) struct Session {
     pub(crate) username: String,
     /// See [`account::id`]. Tokens of releases up to 0.3.0 have only the DN.

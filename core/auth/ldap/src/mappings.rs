@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use logical::PeekView;
 use sdk::{
-    Collection, Context, Error, JsonSchema, Keys, LoginLimit, Paging, PolicyNames, Record, Reply,
-    Result, View,
+    Collection, Context, JsonSchema, Keys, LoginLimit, Paging, PolicyNames, Record, Reply, Result,
+    View,
 };
 use serde::{Deserialize, Serialize};
 
@@ -113,7 +113,7 @@ pub(crate) async fn has_user(view: &dyn View, key: &str) -> Result<bool> {
 
 impl Named {
     async fn key(&self, view: &dyn View) -> Result<String> {
-        names::key(&folded(&CONFIG.get(view).await?.unwrap_or_default(), &self.name))
+        names::key(&folded(&CONFIG.get_or_default(view).await?, &self.name))
     }
 }
 
@@ -128,10 +128,7 @@ async fn list<T: Record>(
 }
 
 pub(crate) fn check_length(field: &str, items: &[String]) -> Result<()> {
-    match items.len() > ITEMS_MAX {
-        true => Err(Error::invalid(format!("{field} can have at most {ITEMS_MAX} items"))),
-        false => Ok(()),
-    }
+    sdk::check_size(field, items.len(), ITEMS_MAX, "items")
 }
 
 pub(crate) async fn list_groups(
@@ -175,8 +172,7 @@ pub(crate) async fn read_user(
 }
 
 pub(crate) async fn write_user(_: &LdapMethod, cx: Context<'_>, input: WriteUser) -> Result<Reply> {
-    let (config, User { groups, policies }) =
-        (CONFIG.get(cx.view).await?.unwrap_or_default(), input.user);
+    let (config, User { groups, policies }) = (CONFIG.get_or_default(cx.view).await?, input.user);
     check_length("groups", &groups)?;
     check_length("policies", &policies.0)?;
     let groups = groups.iter().map(|name| folded(&config, name.trim())).filter(|it| !it.is_empty());

@@ -66,7 +66,7 @@ impl<'a> Api<'a> {
         mount: &'a MountInfo,
         view: &dyn View,
     ) -> Result<Self> {
-        let config = CONFIG.get(&PeekView(view)).await?.unwrap_or_default();
+        let config = CONFIG.get_or_default(&PeekView(view)).await?;
         Ok(Self { connection: &engine.connection, mount, config })
     }
 

@@ -6,11 +6,11 @@ use jiff::Timestamp;
 use logical::duration;
 use sdk::{
     Changes, Context, DurationText, Error, Item, JsonSchema, LeaseTerms, NoAwsAutomation, Nothing,
-    Reply, Result, Routes, Seconds, Sensitive, View, WithUnset, WriteTarget,
+    Reply, Result, Routes, Seconds, Sensitive, View, WithUnset, WriteTarget, check_size,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{AwsEngine, check_size, root::ROTATION};
+use crate::{AwsEngine, root::ROTATION};
 
 pub(crate) const CONFIG: Item<Config> = Item::new("config/root");
 const LEASE: Item<Lifetimes> = Item::new("config/lease");
@@ -174,7 +174,7 @@ struct LeaseSettings {
 
 /// Returns the terms of the lease of an IAM user.
 pub(crate) async fn lease_terms(view: &dyn View) -> Result<LeaseTerms> {
-    let Lifetimes { ttl, max_ttl } = LEASE.get(view).await?.unwrap_or_default();
+    let Lifetimes { ttl, max_ttl } = LEASE.get_or_default(view).await?;
     Ok(LeaseTerms {
         ttl: ttl.into(),
         max_ttl: max_ttl.into(),

@@ -41,16 +41,7 @@ pub async fn store_static_role(view: &dyn View, name: &str, account: StaticAccou
     check_name(name)?;
     let StaticAccount { username, user_id, rotation_period, key: (id, secret), due } = account;
     let key = Some(AccessKey { id, secret });
-    let mut role = StaticRole {
-        username,
-        user_id,
-        rotation_period,
-        key,
-        previous_key: None,
-        foreign_key: None,
-        old_keys: None,
-        due: None,
-    };
+    let mut role = StaticRole { username, user_id, rotation_period, key, ..StaticRole::default() };
     role.validate()?;
     role.claim_user(view, name).await?;
     role.store(view, name, Some(due))

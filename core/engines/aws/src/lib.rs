@@ -151,14 +151,6 @@ fn check_name(name: &str) -> Result<()> {
     sdk::check_name("a role name", &name.replace('@', "."))
 }
 
-/// Fails if a parameter has more than `max` bytes or items.
-fn check_size(parameter: &str, size: usize, max: usize, unit: &str) -> Result<()> {
-    match size <= max {
-        true => Ok(()),
-        false => Err(Error::invalid(format!("{parameter} can have at most {max} {unit}"))),
-    }
-}
-
 /// Adds a duration to a time. The result is in the year 9999 at the latest.
 fn after(time: Timestamp, duration: Duration) -> Timestamp {
     time.checked_add(duration).unwrap_or(Timestamp::MAX)

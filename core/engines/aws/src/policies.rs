@@ -1,13 +1,12 @@
 //! IAM policies in JSON, and the session policy that limits temporary credentials.
 
 use percent_encoding::percent_decode_str;
-use sdk::{Error, Result};
+use sdk::{Error, Result, check_size};
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
 use crate::{
     api::Api,
-    check_size,
     roles::{Settings, items},
 };
 

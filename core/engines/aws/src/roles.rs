@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use sdk::{
     Changes, Code, Collection, Context, Error, Implied, JsonSchema, Reply, Resource, Result,
-    Routes, Seconds,
+    Routes, Seconds, check_size,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::{AwsEngine, Named, check_name, check_size, policies};
+use crate::{AwsEngine, Named, check_name, policies};
 
 pub(crate) const ROLES: Collection<Role> = Collection::new("role/");
 

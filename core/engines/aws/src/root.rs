@@ -39,7 +39,7 @@ pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
 }
 
 async fn start(engine: &AwsEngine, cx: Context<'_>, _: Nothing) -> Result<Reply<Rotated>> {
-    let access_key = CONFIG.get(cx.view).await?.unwrap_or_default().access_key;
+    let access_key = CONFIG.get_or_default(cx.view).await?.access_key;
     if cx.memo.is_detached() {
         return Reply::new(&Rotated { access_key });
     }
@@ -78,7 +78,7 @@ async fn start(engine: &AwsEngine, cx: Context<'_>, _: Nothing) -> Result<Reply<
 
 /// Creates and stores the new key, unless that is done.
 pub(crate) async fn create_key(api: &Api<'_>, new_keys: &NewKeys, view: &dyn View) -> Result<()> {
-    let mut config = CONFIG.get(view).await?.unwrap_or_default();
+    let mut config = CONFIG.get_or_default(view).await?;
     let rotation = ROTATION.get(view).await?.filter(|it| it.old_key == config.access_key);
     let Some(Rotation { username, old_key }) = rotation else {
         return new_keys.finish(view, TASK, Some(config.access_key.as_str()));

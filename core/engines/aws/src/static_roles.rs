@@ -35,7 +35,7 @@ const USERNAME_BYTES_MAX: usize = 64;
 /// Parameters of Vault Enterprise for users in other accounts.
 const OTHER_ACCOUNTS: [&str; 3] = ["assume_role_arn", "assume_role_session_name", "external_id"];
 
-#[derive(Deserialize, Serialize)]
+#[derive(Default, Deserialize, Serialize)]
 pub(crate) struct StaticRole {
     pub(crate) username: String,
     /// ID of the IAM user. A later user with the same name gets no key.
@@ -66,7 +66,7 @@ struct Write {
     rotation_period: Option<Seconds>,
 }
 
-#[derive(JsonSchema, Serialize)]
+#[derive(Default, JsonSchema, Serialize)]
 struct Shown {
     /// Name of the role.
     name: String,
@@ -145,15 +145,7 @@ impl StaticRole {
 
     fn shown(self, name: String) -> Shown {
         let Self { username, user_id, rotation_period, .. } = self;
-        Shown {
-            name,
-            id: user_id,
-            username,
-            rotation_period,
-            assume_role_arn: "",
-            assume_role_session_name: "",
-            external_id: "",
-        }
+        Shown { name, id: user_id, username, rotation_period, ..Shown::default() }
     }
 }
 
@@ -206,18 +198,9 @@ async fn write(engine: &AwsEngine, cx: Context<'_>, input: Write) -> Result<Repl
 }
 
 async fn new_role(engine: &AwsEngine, cx: Context<'_>, input: &Write) -> Result<StaticRole> {
-    let mut role = StaticRole {
-        username: input.username.clone().ok_or_else(|| Error::invalid("missing username"))?,
-        user_id: String::new(),
-        rotation_period: input
-            .rotation_period
-            .ok_or_else(|| Error::invalid("missing rotation_period"))?,
-        key: None,
-        previous_key: None,
-        foreign_key: None,
-        old_keys: None,
-        due: None,
-    };
+    let username = input.username.clone().ok_or_else(|| Error::invalid("missing username"))?;
+    let period = input.rotation_period.ok_or_else(|| Error::invalid("missing rotation_period"))?;
+    let mut role = StaticRole { username, rotation_period: period, ..StaticRole::default() };
     role.validate()?;
     role.claim_user(cx.view, &input.name).await?;
     let api = Api::of(engine, cx.mount, cx.view).await?;

@@ -1,15 +1,12 @@
 //! Temporary credentials from STS. They end by themselves, and AWS cannot revoke or renew them.
 
-use std::time::Duration;
-
 use jiff::Timestamp;
-use sdk::{Context, Error, LeaseCall, LeaseTerms, Leased, Reply, Result, Seconds};
+use sdk::{Context, Error, LeaseCall, LeaseTerms, Leased, Reply, Result, Seconds, check_size};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     AwsEngine,
     api::{Answer, Api, borrowed, tag_parameters},
-    check_size,
     config::{NameInputs, normalized},
     credentials::{Issued, Order},
     policies,
@@ -33,10 +30,6 @@ impl Leased for Session {
 
     const KIND: &'static str = "sts";
     const SURVIVOR: Option<&'static str> = Some(SURVIVOR);
-
-    async fn renew(self, _: &AwsEngine, _: LeaseCall<'_>, _: Duration) -> Result<LeaseTerms> {
-        Err(Error::invalid("lease is not renewable"))
-    }
 
     async fn revoke(self, _: &AwsEngine, _: LeaseCall<'_>) -> Result<()> {
         Ok(())

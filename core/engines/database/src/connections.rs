@@ -1,8 +1,8 @@
 //! The endpoints `config`, `reset` and `reload`, which manage connections.
 
 use sdk::{
-    Changes, Context, Data, Error, JsonSchema, NoRotation, Reply, Resource, Result, Routes,
-    WriteTarget, Writes, check_name, refuse_parameters,
+    Changes, Context, Data, Error, JsonSchema, NoRotation, Reply, Resource, Result, Routes, Writes,
+    check_name, refuse_parameters,
 };
 use serde::{Deserialize, Serialize};
 
@@ -93,7 +93,7 @@ pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
         .write(write)
         .delete(delete)
         .revoking_nothing()
-        .exists(exists)
+        .record_exists(Resource::new(CONNECTIONS))
         .changing_dependencies();
     // The sessions belong to the active node of each cluster.
     routes
@@ -104,10 +104,6 @@ pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
         .at("reload/:plugin_name", "Resets all connections that use a plugin.")
         .write(reload)
         .writes(Writes::Local);
-}
-
-async fn exists(_: &DatabaseEngine, target: WriteTarget<'_>, input: Named) -> Result<bool> {
-    CONNECTIONS.contains(target.view, &input.name).await
 }
 
 async fn read(_: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply<Shown>> {

@@ -44,17 +44,6 @@ const RESTRICTIONS: &[&str] = &[
     "generate_lease",
 ];
 
-/// A role in the cache of parsed values.
-struct Cached(Arc<Role>);
-
-impl TryFrom<Role> for Cached {
-    type Error = Error;
-
-    fn try_from(role: Role) -> Result<Self> {
-        Ok(Self(Arc::new(role)))
-    }
-}
-
 #[derive(Deserialize, JsonSchema)]
 struct Write {
     /// Name of the role.
@@ -77,8 +66,7 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
 
 /// Reads a role. A missing role is the client's mistake.
 pub(crate) async fn get(view: &dyn View, name: &str) -> Result<Arc<Role>> {
-    let cached = ROLES.get_parsed::<Cached>(view, name).await?;
-    let role = cached.map(|cached| Arc::clone(&cached.0));
+    let role = ROLES.get_cached(view, name).await?;
     role.ok_or_else(|| Error::invalid(format!("unknown role: {name}")))
 }
 

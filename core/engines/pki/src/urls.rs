@@ -35,7 +35,7 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Reads the addresses. `view` is the view of the mount.
     pub(crate) async fn load(view: &dyn View) -> Result<Self> {
-        Ok(CLUSTER.get(&view.local()).await?.unwrap_or_default())
+        CLUSTER.get_or_default(&view.local()).await
     }
 }
 

@@ -12,7 +12,7 @@ use crate::{
     roles,
 };
 
-const ZERO_ADDRESS: Item<ZeroAddress> = Item::new("config/zeroaddress");
+pub(crate) const ZERO_ADDRESS: Item<ZeroAddress> = Item::new("config/zeroaddress");
 
 /// Maximum number of roles in `config/zeroaddress`.
 const ZERO_ADDRESS_ROLES_MAX: usize = 1000;
@@ -50,10 +50,6 @@ pub(crate) fn routes(routes: &mut Routes<Ssh>) {
 }
 
 impl ZeroAddress {
-    pub(crate) async fn load(view: &dyn View) -> Result<Self> {
-        Ok(ZERO_ADDRESS.get(view).await?.unwrap_or_default())
-    }
-
     /// Reports whether a role issues passwords for an address.
     pub(crate) fn allows(&self, name: &str, role: &Role, ip: IpAddr) -> Result<bool> {
         let (included, excluded) = role.otp.networks()?;
@@ -102,7 +98,7 @@ async fn delete(_: &Ssh, cx: Context<'_>, _: Nothing) -> Result<Reply> {
 }
 
 async fn lookup(_: &Ssh, cx: Context<'_>, input: Lookup) -> Result<Reply<Found>> {
-    let (ip, zero_address) = (parse_ip(&input.ip)?, ZeroAddress::load(cx.view).await?);
+    let (ip, zero_address) = (parse_ip(&input.ip)?, ZERO_ADDRESS.get_or_default(cx.view).await?);
     let mut names = Vec::new();
     for (name, role) in roles::page(cx.view, &Paging::default()).await? {
         if zero_address.allows(&name, &role, ip)? {

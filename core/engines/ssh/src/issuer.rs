@@ -60,7 +60,7 @@ impl Issuer {
 
 impl Issuers {
     pub(crate) async fn load(view: &dyn View) -> Result<Self> {
-        Ok(ISSUERS.get(view).await?.unwrap_or_default())
+        ISSUERS.get_or_default(view).await
     }
 
     pub(crate) fn store(&self, view: &dyn View) -> Result<()> {

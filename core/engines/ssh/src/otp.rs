@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Ssh,
-    addresses::{ZeroAddress, parse_ip},
+    addresses::{ZERO_ADDRESS, parse_ip},
     permissions::check_text,
     role::{ROLES, Role, items},
 };
@@ -104,7 +104,7 @@ async fn create(_: &Ssh, cx: Context<'_>, input: Create) -> Result<Reply<Created
         return Err(Error::invalid("the role issues certificates; use one with key_type otp"));
     }
     let username = username(&role, input.username)?;
-    if !ZeroAddress::load(cx.view).await?.allows(&role_name, &role, ip)? {
+    if !ZERO_ADDRESS.get_or_default(cx.view).await?.allows(&role_name, &role, ip)? {
         return Err(Error::invalid("Error validating IP: IP does not belong to role"));
     }
     // A lease cannot last longer than the mount allows.
@@ -150,10 +150,6 @@ impl Leased for PasswordLease {
     type Engine = Ssh;
 
     const KIND: &'static str = "otp";
-
-    async fn renew(self, _: &Ssh, _: LeaseCall<'_>, _: Duration) -> Result<LeaseTerms> {
-        Err(Error::invalid("lease is not renewable"))
-    }
 
     async fn revoke(self, _: &Ssh, call: LeaseCall<'_>) -> Result<()> {
         PASSWORDS.delete(&call.view.local(), &self.hash)

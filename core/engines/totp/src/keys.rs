@@ -4,7 +4,7 @@ use otp::{
     Exported, Key, QR_SIZE_MAX, SECRET_BYTES_MAX, Settings, decode_secret, encode_secret, otpauth,
 };
 use sdk::{
-    Context, Error, Implied, JsonSchema, Keys, Paging, Reply, Result, Routes, Seconds, Sensitive,
+    Context, Error, Implied, JsonSchema, Reply, Resource, Result, Routes, Seconds, Sensitive,
 };
 use serde::Deserialize;
 
@@ -44,17 +44,13 @@ struct Write {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Totp>) {
-    routes.at("keys", "Lists the keys.").list(list);
+    routes.at("keys", "Lists the keys.").list_records(Resource::new(KEYS));
     routes
         .at("keys/:name", "Generates, imports or deletes a key, or shows its settings.")
         .splitting(&[("url", |url| split_url(url.as_str()?))])
         .read(read)
         .write(write)
         .delete(delete);
-}
-
-async fn list(_: &Totp, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys>> {
-    Ok(Reply::keys(KEYS.page(cx.view, &paging.after, paging.limit()).await?.keys))
 }
 
 async fn read(_: &Totp, cx: Context<'_>, input: Named) -> Result<Reply<Settings>> {

@@ -1,7 +1,5 @@
 //! The endpoints `backup` and `restore`. A backup is Vault's JSON document in base64.
 
-use std::sync::Arc;
-
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use jiff::Timestamp;
 use sdk::{Code, Context, Error, JsonSchema, Reply, Result, Routes};
@@ -49,13 +47,13 @@ struct Restore {
 /// A request for a backup.
 struct Job {
     name: String,
-    key: Arc<Key>,
+    key: Key,
     now: Timestamp,
 }
 
 impl PartialEq for Job {
     fn eq(&self, other: &Self) -> bool {
-        self.name == other.name && Arc::ptr_eq(&self.key, &other.key)
+        self.name == other.name && self.key == other.key
     }
 }
 

@@ -139,7 +139,7 @@ async fn trim(_: &Transit, cx: Context<'_>, input: Trim) -> Result<Reply<KeyInfo
 
 /// Reports whether `encrypt` may create a missing key.
 pub(crate) async fn allows_upsert(view: &dyn View) -> Result<bool> {
-    Ok(KEYS_CONFIG.get(view).await?.unwrap_or_default().disable_upsert != Some(true))
+    Ok(KEYS_CONFIG.get_or_default(view).await?.disable_upsert != Some(true))
 }
 
 async fn read_keys(_: &Transit, cx: Context<'_>, _: Nothing) -> Result<Reply<KeysConfig>> {
@@ -154,7 +154,7 @@ async fn write_keys(it: &Transit, cx: Context<'_>, input: KeysConfig) -> Result<
 }
 
 async fn read_cache(_: &Transit, cx: Context<'_>, _: Nothing) -> Result<Reply<CacheConfig>> {
-    Reply::new(&CACHE_CONFIG.get(cx.view).await?.unwrap_or_default())
+    Reply::new(&CACHE_CONFIG.get_or_default(cx.view).await?)
 }
 
 async fn write_cache(

@@ -135,7 +135,7 @@ fn not_found() -> Error {
 }
 
 async fn exists(_: &Transit, target: WriteTarget<'_>, input: Name) -> Result<bool> {
-    Ok(KEYS.get_parsed::<Key>(target.view, &input.name).await?.is_some())
+    Ok(KEYS.get_cached(target.view, &input.name).await?.is_some())
 }
 
 async fn encrypt(_: &Transit, cx: Context<'_>, input: Encrypt) -> Result<Reply<Results>> {
@@ -159,8 +159,8 @@ async fn encrypt(_: &Transit, cx: Context<'_>, input: Encrypt) -> Result<Reply<R
     }
     (record.derived, record.convergent) = (items.has_context(), input.convergent_encryption);
     Box::pin(rotation::add_version(&cx, &name, &mut record)).await?;
-    let key = Arc::new(Key(record));
-    let (reply, has_success) = Box::pin(items.run(&cx, Arc::clone(&key))).await?;
+    let key = Key(Arc::new(record));
+    let (reply, has_success) = Box::pin(items.run(&cx, key.clone())).await?;
     if has_success {
         key.store(cx.view, &name)?;
     }

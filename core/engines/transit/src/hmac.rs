@@ -1,7 +1,5 @@
 //! `hmac`, and the verification of HMACs. Each version of a key of any type has an HMAC key.
 
-use std::sync::Arc;
-
 use base64::{Engine, engine::general_purpose::STANDARD};
 use keypair::Digest;
 use sdk::{Context, Error, JsonSchema, Reply, Result, Routes, Writes};
@@ -64,7 +62,7 @@ pub(crate) async fn verify(
     items.process(cx, key, Verify(digest(algorithm)?)).await
 }
 
-async fn load(cx: Context<'_>, name: &str) -> Result<Arc<Key>> {
+async fn load(cx: Context<'_>, name: &str) -> Result<Key> {
     Key::load(cx.view, name).await?.ok_or_else(|| Error::invalid("encryption key not found"))
 }
 

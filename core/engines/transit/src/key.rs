@@ -20,23 +20,22 @@ const MISSING_CONTEXT: &str = "missing 'context' for key derivation; the key was
                                derived key, which means additional, per-request information must \
                                be included in order to perform operations with the key";
 
-/// A parsed key, which requests share until the stored key changes.
-pub(crate) struct Key(pub(crate) Record);
+/// A key from the cache. Two values are equal only if they come from the same stored record.
+#[derive(Clone)]
+pub(crate) struct Key(pub(crate) Arc<Record>);
 
 impl Key {
     /// Reads a key for use. Fails if the key is soft-deleted.
-    pub(crate) async fn load(view: &dyn View, name: &str) -> Result<Option<Arc<Self>>> {
-        let key = KEYS.get_parsed::<Self>(view, name).await?;
+    pub(crate) async fn load(view: &dyn View, name: &str) -> Result<Option<Self>> {
+        let key = KEYS.get_cached(view, name).await?.map(Self);
         key.as_ref().map_or(Ok(()), |key| key.check_usable())?;
         Ok(key)
     }
 }
 
-impl TryFrom<Record> for Key {
-    type Error = Error;
-
-    fn try_from(record: Record) -> Result<Self> {
-        Ok(Self(record))
+impl PartialEq for Key {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
     }
 }
 

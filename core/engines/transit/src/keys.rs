@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use keypair::KeyKind;
 use logical::budget;
-use sdk::{Context, Error, JsonSchema, Keys, Paging, Reply, Result, Routes, Seconds};
+use sdk::{Context, Error, JsonSchema, Reply, Resource, Result, Routes, Seconds};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Transit, batch, export,
-    key::{Key, PRIVATE_KEY_UNITS},
+    key::PRIVATE_KEY_UNITS,
     kind::KeyType,
     record::{self, Event, KEYS, Record, Version},
     rotation,
@@ -26,7 +26,7 @@ pub(crate) const ENTERPRISE: [&str; 5] = [
 ];
 
 pub(crate) fn routes(routes: &mut Routes<Transit>) {
-    routes.at("keys", "Lists the names of the keys.").list(list);
+    routes.at("keys", "Lists the names of the keys.").list_records(Resource::new(KEYS));
     routes.at("keys/:name", "Manages a key.").read(read).write(create).delete(delete);
     routes
         .at(
@@ -205,12 +205,8 @@ fn describe_version(
     })
 }
 
-async fn list(_: &Transit, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys>> {
-    Ok(Reply::keys(KEYS.page(cx.view, &paging.after, paging.limit()).await?.keys))
-}
-
 async fn read(_: &Transit, cx: Context<'_>, input: Read) -> Result<Reply<KeyInfo>> {
-    match KEYS.get_parsed::<Key>(cx.view, &input.name).await? {
+    match KEYS.get_cached(cx.view, &input.name).await? {
         Some(key) => describe(&input.name, &key, &batch::decode(&input.context)?).await,
         None => Ok(Reply::none()),
     }
@@ -220,7 +216,7 @@ async fn create(_: &Transit, cx: Context<'_>, input: Create) -> Result<Reply<Key
     sdk::refuse_parameters(&cx.request.data, &ENTERPRISE)?;
     let mut key = Record::new(KeyType::parse(&input.kind)?);
     // Scripts create their keys on each start, so an existing key is no error.
-    if let Some(existing) = KEYS.get_parsed::<Key>(cx.view, &input.name).await? {
+    if let Some(existing) = KEYS.get_cached(cx.view, &input.name).await? {
         let differences = [
             ("type", key.kind != existing.kind),
             ("key_size", input.key_size != existing.key_size),

@@ -10,10 +10,11 @@ use serde::{Deserialize, Serialize};
 pub(crate) const HMAC_BYTES: RangeInclusive<usize> = 32..=512;
 
 /// The type of a key. It is stored under its name in the API.
-#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(into = "&'static str", try_from = "String")]
 pub(crate) enum KeyType {
     Aes128,
+    #[default]
     Aes256,
     ChaCha20,
     XChaCha20,

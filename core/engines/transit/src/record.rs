@@ -34,7 +34,7 @@ const ROTATION_PERIOD_MAX: Seconds = Seconds(9_223_372_036);
 const CONVERGENT_SCHEME: u8 = 3;
 
 /// A named key.
-#[derive(Clone, Deserialize, Serialize)]
+#[derive(Clone, Default, Deserialize, Serialize)]
 pub(crate) struct Record {
     #[serde(rename = "type")]
     pub(crate) kind: KeyType,
@@ -124,28 +124,7 @@ pub(crate) async fn load(view: &dyn View, name: &str) -> Result<Option<Record>> 
 impl Record {
     /// Creates a key without versions.
     pub(crate) fn new(kind: KeyType) -> Self {
-        Self {
-            kind,
-            key_size: 0,
-            derived: false,
-            counter_kdf: false,
-            convergent: false,
-            old_convergent_scheme: None,
-            exportable: false,
-            allow_plaintext_backup: false,
-            deletion_allowed: false,
-            soft_deleted: false,
-            imported: false,
-            allow_imported_rotation: false,
-            auto_rotate_period: Seconds(0),
-            min_decryption_version: 1,
-            min_encryption_version: 0,
-            min_available_version: 0,
-            backup_info: None,
-            restore_info: None,
-            versions: BTreeMap::new(),
-            scheduled: None,
-        }
+        Self { kind, min_decryption_version: 1, ..Self::default() }
     }
 
     pub(crate) fn latest(&self) -> u32 {

@@ -1,7 +1,5 @@
 //! `sign` and `verify`.
 
-use std::sync::Arc;
-
 use base64::{Engine, engine::general_purpose::STANDARD};
 use sdk::{Context, Error, JsonSchema, Reply, Result, Routes, Writes};
 use serde::Deserialize;
@@ -105,7 +103,7 @@ async fn load(
     name: &str,
     parameters: &Parameters,
     not_found: &'static str,
-) -> Result<(Arc<Key>, Method)> {
+) -> Result<(Key, Method)> {
     let key = Key::load(cx.view, name).await?.ok_or_else(|| Error::invalid(not_found))?;
     let Some(kind) = key.kind.pair() else {
         return Err(Error::invalid(format!("key type {} does not support signing", key.kind)));

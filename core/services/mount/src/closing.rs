@@ -24,10 +24,6 @@ impl Closer {
         Self { backend, path, is_closed: watch::Sender::new(false) }
     }
 
-    pub(crate) fn backend(&self) -> &Arc<dyn Backend> {
-        &self.backend
-    }
-
     /// Closes the backend in a separate task, so that a hanging backend delays nothing.
     pub(crate) fn close(&self) {
         if self.is_closed.send_replace(true) {

@@ -7,7 +7,6 @@ use crate::{
     LockoutDefaults, MountClass, MountRecord, SystemTtls,
     enable::{MOUNT_PATH_MAX, check_visibility},
     table::{GENERATION, put_record},
-    ttl,
 };
 
 /// Checks and stores the record of a mount. `view` is the view of its namespace.
@@ -24,16 +23,6 @@ pub fn store(view: &dyn View, class: MountClass, record: &MountRecord) -> Result
 
 /// Returns what the backend of a mount receives with each call.
 pub fn info(class: MountClass, record: &MountRecord, system: SystemTtls) -> MountInfo {
-    let terms = ttl::effective(&record.config, system);
-    MountInfo {
-        path: format!("{}{}", class.prefix(), record.path),
-        kind: record.kind.clone(),
-        accessor: record.accessor.clone(),
-        uuid: record.uuid.clone(),
-        options: record.options.clone().unwrap_or_default(),
-        default_ttl: terms.default,
-        max_ttl: terms.max,
-        lockout: LockoutDefaults::default().rules(record),
-        denies_server_identity: false,
-    }
+    let lockout = LockoutDefaults::default().rules(record);
+    MountInfo { lockout, ..crate::mount::info(class, record, system) }
 }

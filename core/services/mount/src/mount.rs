@@ -10,6 +10,7 @@ use crate::{
 };
 
 /// A mount with its running backend.
+#[derive(Clone)]
 pub struct Mount {
     /// Stored settings of the mount.
     pub record: MountRecord,
@@ -43,18 +44,30 @@ impl Mount {
         backend: Arc<dyn Backend>,
         system: SystemTtls,
     ) -> Self {
-        let closer = Closer::new(backend, format!("{}{}", class.prefix(), record.path));
-        Self::with_closer(record, class, kind, Arc::new(closer), system)
+        let info = info(class, &record, system);
+        Self {
+            prefix: data_prefix(class, &record.uuid),
+            closer: Arc::new(Closer::new(Arc::clone(&backend), info.path.clone())),
+            info,
+            class,
+            scope: kind.map_or(Scope::Mount, |kind| kind.scope),
+            builtin: kind.is_some_and(|kind| kind.builtin),
+            running_version: match kind.filter(|_| !record.is_external) {
+                Some(kind) => kind.running_version.clone(),
+                None => record.config.plugin_version.as_str().into(),
+            },
+            backend,
+            expiry_check: kind.filter(|_| !record.is_external).and_then(|kind| kind.expiry_check),
+            has_external_leases: kind.is_some_and(|kind| kind.has_external_leases),
+            lockout_defaults: Arc::default(),
+            record,
+        }
     }
 
-    /// Returns this mount with other settings and the same open backend.
-    pub(crate) fn with_record(
-        &self,
-        record: MountRecord,
-        kind: Option<&BackendType>,
-        system: SystemTtls,
-    ) -> Self {
-        Self::with_closer(record, self.class, kind, Arc::clone(&self.closer), system)
+    /// Returns this mount with other settings and the same open backend. The record must keep the UUID,
+    /// the type, the options and the plugin version.
+    pub(crate) fn with_record(&self, record: MountRecord, system: SystemTtls) -> Self {
+        Self { info: info(self.class, &record, system), record, ..self.clone() }
             .with_lockout(&self.lockout_defaults)
             .denying_server_identity(self.info.denies_server_identity)
     }
@@ -70,44 +83,6 @@ impl Mount {
         self.info.lockout = defaults.rules(&self.record);
         self.lockout_defaults = Arc::clone(defaults);
         self
-    }
-
-    fn with_closer(
-        record: MountRecord,
-        class: MountClass,
-        kind: Option<&BackendType>,
-        closer: Arc<Closer>,
-        system: SystemTtls,
-    ) -> Self {
-        let terms = ttl::effective(&record.config, system);
-        let info = MountInfo {
-            path: format!("{}{}", class.prefix(), record.path),
-            kind: record.kind.clone(),
-            accessor: record.accessor.clone(),
-            uuid: record.uuid.clone(),
-            options: record.options.clone().unwrap_or_default(),
-            default_ttl: terms.default,
-            max_ttl: terms.max,
-            lockout: LockoutRules::default(),
-            denies_server_identity: false,
-        };
-        Self {
-            prefix: data_prefix(class, &record.uuid),
-            info,
-            class,
-            scope: kind.map_or(Scope::Mount, |kind| kind.scope),
-            builtin: kind.is_some_and(|kind| kind.builtin),
-            running_version: match kind.filter(|_| !record.is_external) {
-                Some(kind) => kind.running_version.clone(),
-                None => record.config.plugin_version.as_str().into(),
-            },
-            backend: Arc::clone(closer.backend()),
-            expiry_check: kind.filter(|_| !record.is_external).and_then(|kind| kind.expiry_check),
-            has_external_leases: kind.is_some_and(|kind| kind.has_external_leases),
-            closer,
-            lockout_defaults: Arc::default(),
-            record,
-        }
     }
 
     /// Returns the full mount path, such as `kv/` or `auth/approle/`.
@@ -181,4 +156,20 @@ impl Mount {
 /// Returns the folder of the data of the mount with this UUID.
 pub fn data_prefix(class: MountClass, uuid: &str) -> String {
     format!("{}{uuid}/", class.data())
+}
+
+/// Returns what a backend learns about its mount, with the default rules for lockouts.
+pub(crate) fn info(class: MountClass, record: &MountRecord, system: SystemTtls) -> MountInfo {
+    let terms = ttl::effective(&record.config, system);
+    MountInfo {
+        path: format!("{}{}", class.prefix(), record.path),
+        kind: record.kind.clone(),
+        accessor: record.accessor.clone(),
+        uuid: record.uuid.clone(),
+        options: record.options.clone().unwrap_or_default(),
+        default_ttl: terms.default,
+        max_ttl: terms.max,
+        lockout: LockoutRules::default(),
+        denies_server_identity: false,
+    }
 }

@@ -4,9 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use logical::{Result, View, read_each};
 
-use crate::{
-    BackendCatalog, Mount, MountClass, MountRecord, MountTable, routes::Routes, table::record_key,
-};
+use crate::{Mount, MountClass, MountRecord, MountTable, routes::Routes, table::record_key};
 
 /// The node on which a mount table follows the storage.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -41,7 +39,17 @@ impl MountTable {
                 if record.is_staging() {
                     continue;
                 }
-                mounts.insert(uuid, Arc::new(self.reopen(&catalog, class, record, before)));
+
+                // The backend stays open unless it depends on a setting that has changed.
+                let is_alike = |before: &MountRecord| {
+                    before.options == record.options
+                        && before.config.plugin_version == record.config.plugin_version
+                };
+                let mount = match before.filter(|it| !it.is_damaged() && is_alike(&it.record)) {
+                    Some(before) => before.with_record(record, self.system),
+                    None => self.open_stored(&catalog, class, record),
+                };
+                mounts.insert(uuid, Arc::new(mount));
             }
         }
         let next = Routes::new(mounts.into_values().collect(), routes.generation() + 1);
@@ -58,27 +66,5 @@ impl MountTable {
             Follower::Active => self.commit(view, next)?,
         }
         Ok(())
-    }
-
-    /// Returns the mount of a changed record. It keeps the open backend, unless its options or its
-    /// version differ.
-    fn reopen(
-        &self,
-        catalog: &BackendCatalog,
-        class: MountClass,
-        record: MountRecord,
-        before: Option<Arc<Mount>>,
-    ) -> Mount {
-        let is_alike = |before: &MountRecord| {
-            before.options == record.options
-                && before.config.plugin_version == record.config.plugin_version
-        };
-        match before.filter(|it| !it.is_damaged() && is_alike(&it.record)) {
-            Some(before) => {
-                let kind = catalog.of(class, &record);
-                before.with_record(record, kind, self.system)
-            }
-            None => self.open_stored(catalog, class, record),
-        }
     }
 }

@@ -26,7 +26,9 @@ impl MountTable {
         now_micros: i64,
     ) -> Result<()> {
         self.check_undamaged()?;
-        let (catalog, routes) = (self.catalog()?, self.begin(view).await?);
+        // A table that is not loaded must fail, and not report a missing mount.
+        self.catalog()?;
+        let routes = self.begin(view).await?;
         let is_protected = |path: &str| match path.strip_prefix(MountClass::Auth.prefix()) {
             Some(method) => method.is_empty() || method.starts_with("token/"),
             None => is_reserved(path),
@@ -54,8 +56,7 @@ impl MountTable {
         record.former_paths.insert(0, from.to_owned());
         record.former_paths.truncate(FORMER_PATHS_MAX);
         record.moved_micros = (mount.class == MountClass::Auth).then_some(now_micros);
-        let kind = catalog.of(mount.class, &record);
-        let moved: Arc<Mount> = Arc::new(mount.with_record(record, kind, self.system));
+        let moved: Arc<Mount> = Arc::new(mount.with_record(record, self.system));
         update_record(view, moved.class, &moved.record).await?;
         self.commit(view, routes.replaced(from, Some(moved)))
     }

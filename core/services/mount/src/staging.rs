@@ -110,7 +110,7 @@ impl MountTable {
         let replaced = routes.at(&record.path).cloned();
         if let Some(replaced) = &replaced {
             view.delete(&record_key(Secret, &replaced.record.uuid))?;
-            self.keep_removed(view, &self.without_rotations(replaced)?)?;
+            self.keep_removed(view, &self.without_rotations(replaced))?;
         }
         view.delete(&task_key(&record.uuid))?;
         put_record(view, Secret, &record)?;
@@ -121,23 +121,22 @@ impl MountTable {
 
     /// Returns a replaced mount with a hold, so that it only revokes its leases. A rotation would
     /// invalidate the credentials in the safety snapshot.
-    fn without_rotations(&self, mount: &Mount) -> Result<Arc<Mount>> {
+    fn without_rotations(&self, mount: &Mount) -> Arc<Mount> {
         let mut record = mount.record.clone();
         record.is_held |= !record.is_external && !mount.backend.has_internal_intents();
 
-        let catalog = self.catalog()?;
-        let kind = catalog.of(Secret, &record);
-        Ok(Arc::new(mount.with_record(record, kind, self.system)))
+        Arc::new(mount.with_record(record, self.system))
     }
 
     /// Ends the hold of the recovered mount at `path`.
     pub async fn release(&self, view: &dyn View, path: &str) -> Result<()> {
-        let (catalog, routes) = (self.catalog()?, self.begin(view).await?);
+        // A table that is not loaded must fail, and not report a missing mount.
+        self.catalog()?;
+        let routes = self.begin(view).await?;
         let Some(mount) = routes.at(path).filter(|it| it.record.is_held) else { return Ok(()) };
         let record = MountRecord { is_held: false, ..mount.record.clone() };
         update_record(view, mount.class, &record).await?;
-        let kind = catalog.of(mount.class, &record);
-        let released = Arc::new(mount.with_record(record, kind, self.system));
+        let released = Arc::new(mount.with_record(record, self.system));
         self.commit(view, routes.replaced(path, Some(released)))
     }
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use logical::{Error, Reason, Result, View, Warning};
 
 use crate::{
-    IssuedTokens, Lockout, Mount, MountClass, MountRecord, MountTable, enable::check_visibility,
+    IssuedTokens, Mount, MountClass, MountRecord, MountTable, enable::check_visibility,
     table::update_record, ttl,
 };
 
@@ -93,8 +93,7 @@ impl MountTable {
             }
             self.open(&catalog, mount.class, record)?
         } else {
-            let kind = catalog.of(mount.class, &record);
-            mount.with_record(record, kind, self.system)
+            mount.with_record(record, self.system)
         };
         update_record(view, next.class, &next.record).await?;
         self.commit(view, routes.replaced(mount.path(), Some(Arc::new(next))))?;
@@ -158,7 +157,12 @@ fn apply(record: &mut MountRecord, mount: &Mount, request: TuneRequest) -> Resul
                 "tuning of user lockout configuration for auth type \"{kind}\" not allowed"
             )));
         }
-        tune_lockout(record.config.user_lockout.get_or_insert_default(), lockout);
+
+        let stored = record.config.user_lockout.get_or_insert_default();
+        replace(&mut stored.threshold, lockout.threshold);
+        replace(&mut stored.duration, lockout.duration);
+        replace(&mut stored.counter_reset, lockout.counter_reset);
+        replace(&mut stored.disable, lockout.disable);
     }
     if let Some(word) = &request.listing_visibility {
         check_visibility(word)?;
@@ -188,13 +192,6 @@ fn issued_tokens(mount: &Mount, word: &str) -> Result<IssuedTokens> {
         ));
     }
     IssuedTokens::parse(word)
-}
-
-fn tune_lockout(lockout: &mut Lockout, request: LockoutChanges) {
-    replace(&mut lockout.threshold, request.threshold);
-    replace(&mut lockout.duration, request.duration);
-    replace(&mut lockout.counter_reset, request.counter_reset);
-    replace(&mut lockout.disable, request.disable);
 }
 
 /// Sets a mount's options. The version cannot be lowered, because an older backend cannot read the

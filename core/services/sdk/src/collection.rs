@@ -48,6 +48,12 @@ impl<T: Record> Collection<T> {
         get_parsed::<T, P>(view, &self.key(name)?).await
     }
 
+    /// Reads a record. The result is reused while the record is unchanged.
+    pub async fn get_cached(&self, view: &dyn View, name: &str) -> Result<Option<Arc<T>>> {
+        let cached = view.get_parsed::<Cached<T>>(&self.key(name)?).await?;
+        Ok(cached.map(|cached| Arc::clone(&cached.0)))
+    }
+
     /// Reports whether a record exists.
     pub async fn contains(&self, view: &dyn View, name: &str) -> Result<bool> {
         view.contains(&self.key(name)?).await
@@ -177,6 +183,13 @@ impl<T: Record> Item<T> {
     }
 }
 
+impl<T: Record + Default> Item<T> {
+    /// Reads the record, or returns the default if none is stored.
+    pub async fn get_or_default(&self, view: &dyn View) -> Result<T> {
+        Ok(self.get(view).await?.unwrap_or_default())
+    }
+}
+
 /// Checks that a name has the form that Vault demands of most users and roles. Such names are ASCII,
 /// so each has one spelling in lower case. `what` begins the error, for example "a role name".
 pub fn check_name(what: &str, name: &str) -> Result<()> {
@@ -201,6 +214,15 @@ where
 {
     let converted = view.get_parsed::<Converted<T, P>>(key).await?;
     Ok(converted.map(|converted| Arc::clone(&converted.0)))
+}
+
+/// A record in the cache of parsed values.
+struct Cached<T>(Arc<T>);
+
+impl<T: Record> Parse for Cached<T> {
+    fn parse(key: &str, value: Bytes) -> Result<Self> {
+        decode(key, &value).map(Arc::new).map(Self)
+    }
 }
 
 /// A record of the type `T`, converted to `P`.

@@ -47,13 +47,12 @@ pub trait Engine: Send + Sync + Sized + 'static {
     fn routes(routes: &mut Routes<Self>);
 
     /// Returns the stored name of the role that a login would use, for the quotas of roles. The
-    /// function checks no credentials and asks no other system.
+    /// function checks no credentials and asks no other system. The default is the parameter `role`.
     fn login_role(
         &self,
         login: LoginAttempt<'_>,
     ) -> impl Future<Output = Result<Option<String>>> + Send {
-        let _ = login;
-        async { Ok(None) }
+        std::future::ready(Ok(Self::HAS_LOGIN_ROLES.then(|| login.role_parameter()).flatten()))
     }
 
     /// Returns the names under which an auth method keeps the lockout and the tokens of the user who

@@ -29,13 +29,16 @@ pub trait Leased: Record {
     }
 
     /// Returns the terms for a renewal by `increment`, which is zero if the client has named none.
-    /// The node limits them to the mount's maximum.
+    /// The node limits them to the mount's maximum. By default, a lease is not renewable.
     fn renew(
         self,
         engine: &Self::Engine,
         call: LeaseCall<'_>,
         increment: Duration,
-    ) -> impl Future<Output = Result<LeaseTerms>> + Send;
+    ) -> impl Future<Output = Result<LeaseTerms>> + Send {
+        let _ = (engine, call, increment);
+        async { Err(Error::invalid("lease is not renewable")) }
+    }
 
     /// Revokes the secret. The node repeats the call if its outcome is unknown. If another system
     /// fails, the error must have the code `Upstream`.

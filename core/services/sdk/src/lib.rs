@@ -58,13 +58,13 @@ pub use crate::{
     lease::{Leased, lease_data},
     login::{
         Accepted, AuthMethod, Lockout, LoginLimit, NoAutomation, NoAwsAutomation, NoRotation,
-        OldTokenParams, Subject, TokenChoice, TokenParams, Verdict, WithUnset, ignore_automation,
-        refuse_automation, session_data, session_field,
+        OldTokenParams, RoleWrite, Subject, TokenChoice, TokenParams, Verdict, WithOldNames,
+        WithUnset, ignore_automation, refuse_automation, session_data, session_field,
     },
     omitted::{is_omitted, reset_warning},
     params::{
         Base64, Change, Changes, Cidr, DurationText, Input, Nothing, Object, Paging, PolicyNames,
-        Seconds, Sensitive, SignedSeconds, refuse_parameters,
+        Seconds, Sensitive, SignedSeconds, check_size, refuse_parameters,
     },
     password::PasswordPolicy,
     reply::{Encoded, Keys, Output, Reply},

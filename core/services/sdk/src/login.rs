@@ -8,6 +8,7 @@ use serde::Deserialize;
 mod automation;
 mod limits;
 mod lockout;
+mod roles;
 mod token_params;
 
 pub(crate) use self::automation::is_unset_automation;
@@ -17,6 +18,7 @@ pub use self::{
     },
     limits::LoginLimit,
     lockout::Lockout,
+    roles::{RoleWrite, WithOldNames},
     token_params::{OldTokenParams, Subject, TokenChoice, TokenParams},
 };
 use crate::{

@@ -65,3 +65,11 @@ pub fn refuse_parameters(given: &logical::Data, names: &[&str]) -> logical::Resu
         None => Ok(()),
     }
 }
+
+/// Fails if `size` exceeds `max`. The error is "`what` can have at most `max` `unit`".
+pub fn check_size(what: &str, size: usize, max: usize, unit: &str) -> logical::Result<()> {
+    if size > max {
+        return Err(logical::Error::invalid(format!("{what} can have at most {max} {unit}")));
+    }
+    Ok(())
+}

@@ -6,7 +6,6 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
-    check_length,
     exchange::{self, Tokens},
     pending::Pending,
     provider,
@@ -75,7 +74,7 @@ async fn authenticate(
     let found = roles::find(cx.view, &prepared.config, &login.role).await;
     let (name, role) = found.map_err(|why| prefixed(LOGIN_FAILED, why))?;
     let code = if given.code.expose() == POSTED_CODE { &login.code } else { &given.code };
-    check_length("code", code.expose(), CODE_BYTES_MAX)?;
+    sdk::check_size("'code'", code.expose().len(), CODE_BYTES_MAX, "bytes")?;
     // An ID token from the browser counts only if the mount has asked the provider for one.
     let tokens = if prepared.config.is_implicit() && !login.id_token.expose().is_empty() {
         Tokens { id_token: login.id_token.clone(), access_token: Sensitive::default() }.into()
@@ -92,17 +91,17 @@ async fn authenticate(
         let words = format!("{LOGIN_FAILED} Error exchanging oidc code:");
         redeemed.map_err(|why| prefixed(&words, why))?
     };
-    let verified = verify(cx, prepared, login, &role.0.rules, tokens.id_token.expose()).await;
+    let verified = verify(cx, prepared, login, &role.rules, tokens.id_token.expose()).await;
     let mut claims = verified.map_err(|why| prefixed(VERIFICATION_FAILED, why))?;
     let access_token = tokens.access_token.expose();
     if !access_token.is_empty() {
         add_user_info(cx, prepared, &mut claims, access_token).await;
     }
-    if role.0.rules.verbose_oidc_logging {
+    if role.rules.verbose_oidc_logging {
         let (mount, claims) = (&cx.mount.path, json!(claims.0).to_string());
         tracing::debug!("the provider of {mount} has sent these claims: {claims}");
     }
-    Authenticated { claims, access_token }.admit(cx, prepared, name, &role.0).await
+    Authenticated { claims, access_token }.admit(cx, prepared, name, &role).await
 }
 
 /// Returns the claims of a valid ID token (OpenID Connect Core, section 3.1.3.7).
@@ -158,8 +157,8 @@ pub(crate) async fn take_form(_: &JwtAuth, cx: Context<'_>, given: Callback) -> 
         let text = "this endpoint takes a form only if 'oidc_response_mode' is 'form_post'";
         return Err(Error::new(Code::UnsupportedOperation, text));
     }
-    check_length("code", given.code.expose(), CODE_BYTES_MAX)?;
-    check_length("id_token", given.id_token.expose(), POSTED_TOKEN_BYTES_MAX)?;
+    sdk::check_size("'code'", given.code.expose().len(), CODE_BYTES_MAX, "bytes")?;
+    sdk::check_size("'id_token'", given.id_token.expose().len(), POSTED_TOKEN_BYTES_MAX, "bytes")?;
     let found = Pending::find(cx.view, &given.state).await?;
     let Some(login) = found.filter(|login| !login.is_expired(cx.now)) else {
         return Ok(page(400, "<p>The login has expired. Close this window and log in again.</p>"));

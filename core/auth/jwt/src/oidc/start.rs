@@ -4,7 +4,7 @@ use sdk::{Context, Error, JsonSchema, Reply, Result, Sensitive};
 use serde::{Deserialize, Serialize};
 use url::{Host, Url, form_urlencoded};
 
-use super::{check_length, pending::Pending, provider};
+use super::{pending::Pending, provider};
 use crate::{
     JwtAuth,
     config::{Config, Prepared},
@@ -38,10 +38,15 @@ pub(crate) async fn begin(_: &JwtAuth, cx: Context<'_>, given: Start) -> Result<
     if given.redirect_uri.is_empty() {
         return Err(Error::invalid("missing redirect_uri"));
     }
-    check_length("redirect_uri", &given.redirect_uri, REDIRECT_URI_BYTES_MAX)?;
-    check_length("client_nonce", given.client_nonce.expose(), CLIENT_NONCE_BYTES_MAX)?;
+    sdk::check_size("'redirect_uri'", given.redirect_uri.len(), REDIRECT_URI_BYTES_MAX, "bytes")?;
+    sdk::check_size(
+        "'client_nonce'",
+        given.client_nonce.expose().len(),
+        CLIENT_NONCE_BYTES_MAX,
+        "bytes",
+    )?;
     let (mut redirect_uri, namespace) = split_namespace(config, given.redirect_uri);
-    let mut allowed = role.0.rules.allowed_redirect_uris.iter().flatten();
+    let mut allowed = role.rules.allowed_redirect_uris.iter().flatten();
     if !allowed.any(|allowed| is_same_redirect(allowed, &redirect_uri)) {
         // Clients of Vault expect an empty URL instead of an error.
         let text = "The role does not allow this redirect_uri. Add it to allowed_redirect_uris.";
@@ -59,7 +64,7 @@ pub(crate) async fn begin(_: &JwtAuth, cx: Context<'_>, given: Start) -> Result<
         Some(namespace) => format!("{},ns={namespace}", login.state),
         None => login.state.clone(),
     };
-    let pairs = parameters(config, &role.0.rules, &login, state);
+    let pairs = parameters(config, &role.rules, &login, state);
     let endpoint = discovery.authorization_endpoint.as_deref().and_then(|it| Url::parse(it).ok());
     let Some(mut url) = endpoint.filter(|url| matches!(url.scheme(), "http" | "https")) else {
         // Vault returns only the query in this case, and clients test that.

@@ -91,7 +91,7 @@ impl Default for Config {
 
 impl Config {
     pub(super) async fn load(view: &dyn View) -> Result<Self> {
-        Ok(CONFIG.get(view).await?.unwrap_or_default())
+        CONFIG.get_or_default(view).await
     }
 
     /// Reports whether the settings and the environment of the server allow ACME.

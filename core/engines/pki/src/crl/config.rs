@@ -68,7 +68,7 @@ impl Default for Config {
 
 impl Config {
     pub(super) async fn load(view: &dyn View) -> Result<Self> {
-        Ok(CONFIG.get(view).await?.unwrap_or_default())
+        CONFIG.get_or_default(view).await
     }
 
     /// Returns the validity of a CRL in seconds.

@@ -175,7 +175,7 @@ pub(super) struct Journal {
 
 impl Journal {
     pub(super) async fn load(view: &dyn View) -> Result<Self> {
-        Ok(JOURNAL.get(view).await?.unwrap_or_default())
+        JOURNAL.get_or_default(view).await
     }
 
     /// Reports whether `other` is this state or a later one.

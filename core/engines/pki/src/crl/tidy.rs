@@ -204,7 +204,7 @@ async fn count<T: Record>(view: &dyn View, records: Collection<T>) -> Result<u32
 }
 
 async fn read_config(_: &Pki, cx: Context<'_>, _: Nothing) -> Result<Reply<AutoTidy>> {
-    show_config(AUTO_TIDY.get(cx.view).await?.unwrap_or_default())
+    show_config(AUTO_TIDY.get_or_default(cx.view).await?)
 }
 
 async fn write_config(

@@ -83,15 +83,11 @@ pub(super) struct PrivateKeyRecord {
     private_key: Sensitive,
 }
 
-/// The parsed form of a private key, for `get_parsed`.
-pub(super) struct ParsedKey(pub(super) Key);
-
-impl TryFrom<PrivateKeyRecord> for ParsedKey {
+impl TryFrom<PrivateKeyRecord> for Key {
     type Error = Error;
 
     fn try_from(record: PrivateKeyRecord) -> Result<Self> {
-        let key = Key::from_pem("a stored key", record.private_key.expose());
-        key.map(Self).map_err(Error::internal)
+        Self::from_pem("a stored key", record.private_key.expose()).map_err(Error::internal)
     }
 }
 

@@ -77,10 +77,9 @@ impl Names {
     pub(super) fn alt_names(&self) -> Result<AltNames> {
         let given = sdk::comma_separated(&self.alt_names);
         let lists = self.ip_sans.len() + self.uri_sans.len() + self.other_sans.len();
-        if sdk::comma_separated(&self.alt_names).count() + lists > ALT_NAMES_MAX {
-            let text = format!("a CA can have at most {ALT_NAMES_MAX} alternative names");
-            return Err(Error::invalid(text));
-        }
+        let count = sdk::comma_separated(&self.alt_names).count() + lists;
+        sdk::check_size("a CA", count, ALT_NAMES_MAX, "alternative names")?;
+
         let refuse = |field: &str, value: &str, what: &str| {
             Error::invalid(format!("{field}: {value:?} is not {what}; correct or remove it"))
         };

@@ -5,10 +5,7 @@ use std::sync::Arc;
 use sdk::{Context, Error, Result, View};
 use x509_cert::AlgorithmIdentifier;
 
-use super::{
-    Issuer, Issuers, Usage,
-    records::{PRIVATE_KEYS, ParsedKey},
-};
+use super::{Issuer, Issuers, Usage, records::PRIVATE_KEYS};
 use crate::x509::{Certificate, Key, Parent, Scheme, Serial, Template, Urls};
 
 /// An issuer that can sign.
@@ -127,8 +124,8 @@ impl Signer {
 
 /// Reads a private key that the records name.
 pub(super) async fn private_key(view: &dyn View, id: &str) -> Result<Key> {
-    let found = PRIVATE_KEYS.get_parsed::<ParsedKey>(view, id).await?;
+    let found = PRIVATE_KEYS.get_parsed::<Key>(view, id).await?;
     // Another request can delete the key after this one has read the records.
     let missing = || Error::invalid(format!("the key {id} has been deleted; use another issuer"));
-    Ok(found.ok_or_else(missing)?.0.clone())
+    found.as_deref().cloned().ok_or_else(missing)
 }

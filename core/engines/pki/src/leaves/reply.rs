@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use sdk::{Context, Error, JsonSchema, LeaseCall, LeaseTerms, Leased, Reply, Result};
+use sdk::{Context, JsonSchema, LeaseCall, LeaseTerms, Leased, Reply, Result};
 use serde::{Deserialize, Serialize};
 
 use super::Order;
@@ -104,10 +104,6 @@ impl Leased for CertificateLease {
     type Engine = Pki;
 
     const KIND: &'static str = "pki";
-
-    async fn renew(self, _: &Pki, _: LeaseCall<'_>, _: Duration) -> Result<LeaseTerms> {
-        Err(Error::invalid("lease is not renewable"))
-    }
 
     async fn revoke(self, _: &Pki, call: LeaseCall<'_>) -> Result<()> {
         crl::revoke_leased(call.view, call.now, &Serial::parse(&self.serial_number)?).await

@@ -143,7 +143,7 @@ pub(crate) enum NotAfterBound {
 }
 
 /// An entry of `policy_identifiers` with qualifiers.
-#[derive(Deserialize, Serialize)]
+#[derive(Default, Deserialize, Serialize)]
 pub(super) struct QualifiedPolicy {
     oid: String,
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -156,83 +156,61 @@ impl Default for Role {
     fn default() -> Self {
         Self {
             issuer_ref: "default".to_owned(),
+            ttl: Seconds(0),
+            max_ttl: Seconds(0),
             not_before_duration: Seconds(30),
+            not_before: String::new(),
             not_before_bound: "permit".to_owned(),
+            not_after: String::new(),
             not_after_bound: "permit".to_owned(),
+            allow_any_name: false,
             allow_localhost: true,
+            allowed_domains: Vec::new(),
+            allowed_domains_template: false,
+            allow_globs_in_identity_templates: false,
+            allow_bare_domains: false,
+            allow_subdomains: false,
+            allow_glob_domains: false,
             allow_wildcard_certificates: true,
+            allow_token_displayname: false,
             enforce_hostnames: true,
             allow_ip_sans: true,
+            allowed_ip_sans_cidr: Vec::new(),
+            allowed_uri_sans: Vec::new(),
+            allowed_uri_sans_template: false,
+            allowed_other_sans: Vec::new(),
+            allowed_serial_numbers: Vec::new(),
             serial_number_source: "json-csr".to_owned(),
+            allowed_user_ids: Vec::new(),
             require_cn: true,
             cn_validations: vec!["email".to_owned(), "hostname".to_owned()],
             use_csr_common_name: true,
             use_csr_sans: true,
             key_type: "rsa".to_owned(),
+            key_bits: 0,
+            signature_bits: 0,
+            use_pss: false,
             key_usage: Self::default_key_usage(),
+            ext_key_usage: Vec::new(),
+            ext_key_usage_oids: Vec::new(),
             server_flag: true,
             client_flag: true,
-            ..EMPTY
+            code_signing_flag: false,
+            email_protection_flag: false,
+            policy_identifiers: Vec::new(),
+            basic_constraints_valid_for_non_ca: false,
+            country: Vec::new(),
+            province: Vec::new(),
+            locality: Vec::new(),
+            street_address: Vec::new(),
+            postal_code: Vec::new(),
+            organization: Vec::new(),
+            ou: Vec::new(),
+            generate_lease: false,
+            no_store: false,
         }
     }
 }
-
-/// The role in which every field is empty, zero or false.
-const EMPTY: Role = Role {
-    issuer_ref: String::new(),
-    ttl: Seconds(0),
-    max_ttl: Seconds(0),
-    not_before_duration: Seconds(0),
-    not_before: String::new(),
-    not_before_bound: String::new(),
-    not_after: String::new(),
-    not_after_bound: String::new(),
-    allow_any_name: false,
-    allow_localhost: false,
-    allowed_domains: Vec::new(),
-    allowed_domains_template: false,
-    allow_globs_in_identity_templates: false,
-    allow_bare_domains: false,
-    allow_subdomains: false,
-    allow_glob_domains: false,
-    allow_wildcard_certificates: false,
-    allow_token_displayname: false,
-    enforce_hostnames: false,
-    allow_ip_sans: false,
-    allowed_ip_sans_cidr: Vec::new(),
-    allowed_uri_sans: Vec::new(),
-    allowed_uri_sans_template: false,
-    allowed_other_sans: Vec::new(),
-    allowed_serial_numbers: Vec::new(),
-    serial_number_source: String::new(),
-    allowed_user_ids: Vec::new(),
-    require_cn: false,
-    cn_validations: Vec::new(),
-    use_csr_common_name: false,
-    use_csr_sans: false,
-    key_type: String::new(),
-    key_bits: 0,
-    signature_bits: 0,
-    use_pss: false,
-    key_usage: Vec::new(),
-    ext_key_usage: Vec::new(),
-    ext_key_usage_oids: Vec::new(),
-    server_flag: false,
-    client_flag: false,
-    code_signing_flag: false,
-    email_protection_flag: false,
-    policy_identifiers: Vec::new(),
-    basic_constraints_valid_for_non_ca: false,
-    country: Vec::new(),
-    province: Vec::new(),
-    locality: Vec::new(),
-    street_address: Vec::new(),
-    postal_code: Vec::new(),
-    organization: Vec::new(),
-    ou: Vec::new(),
-    generate_lease: false,
-    no_store: false,
-};
 
 impl Role {
     /// Returns a role for TLS servers that allows all names and keys.
@@ -292,12 +270,9 @@ impl Role {
     /// Returns the certificate policies.
     pub(crate) fn policies(&self) -> Result<Vec<Policy>> {
         let parse = |entry: &String| {
+            let plain = |_| QualifiedPolicy { oid: entry.clone(), ..QualifiedPolicy::default() };
             let QualifiedPolicy { oid, cps, notice } =
-                serde_json::from_str(entry).unwrap_or_else(|_| QualifiedPolicy {
-                    oid: entry.clone(),
-                    cps: String::new(),
-                    notice: String::new(),
-                });
+                serde_json::from_str(entry).unwrap_or_else(plain);
             if !cps.is_ascii() {
                 return Err(Error::invalid("policy_identifiers: cps must be a URL in ASCII"));
             }

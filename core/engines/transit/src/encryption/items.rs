@@ -1,7 +1,5 @@
 //! Runs the items of a request to encrypt, decrypt or rewrap, and builds the response.
 
-use std::sync::Arc;
-
 use base64::Engine as _;
 use sdk::{Code, Context, Encoded, Error, JsonSchema, Reply, Result};
 use serde::{Deserialize, Serialize};
@@ -103,15 +101,10 @@ pub(super) struct Items {
     partial_status: Option<i64>,
 }
 
+#[derive(PartialEq)]
 struct Job {
-    key: Arc<Key>,
+    key: Key,
     items: Items,
-}
-
-impl PartialEq for Job {
-    fn eq(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.key, &other.key) && self.items == other.items
-    }
 }
 
 fn text(field: &Option<String>) -> &str {
@@ -142,11 +135,7 @@ impl Items {
     }
 
     /// Runs all items. Also reports whether any item has succeeded.
-    pub(super) async fn run(
-        self,
-        cx: &Context<'_>,
-        key: Arc<Key>,
-    ) -> Result<(Reply<Results>, bool)> {
+    pub(super) async fn run(self, cx: &Context<'_>, key: Key) -> Result<(Reply<Results>, bool)> {
         let (count, is_rsa) = (self.items.len(), key.kind.is_rsa());
         let limit = if is_rsa { RSA_ITEMS_MAX } else { ITEMS_MAX };
         if count > limit {

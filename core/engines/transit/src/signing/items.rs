@@ -1,7 +1,5 @@
 //! The items of `sign`, `hmac` and `verify`. A request without `batch_input` has one item.
 
-use std::sync::Arc;
-
 use logical::budget;
 use sdk::{Context, Error, JsonSchema, Reply, Result};
 use serde::{Deserialize, Serialize};
@@ -139,7 +137,7 @@ impl Items {
     pub(crate) async fn process<O: Operation>(
         self,
         cx: Context<'_>,
-        key: Arc<Key>,
+        key: Key,
         operation: O,
     ) -> Result<Reply<Response>> {
         let (items, micros) = (self.as_slice(), operation.micros().max(1));
@@ -167,18 +165,11 @@ impl Items {
     }
 }
 
+#[derive(PartialEq)]
 struct Job<O> {
-    key: Arc<Key>,
+    key: Key,
     operation: O,
     items: Items,
-}
-
-impl<O: PartialEq> PartialEq for Job<O> {
-    fn eq(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.key, &other.key)
-            && self.operation == other.operation
-            && self.items == other.items
-    }
 }
 
 impl<O: Operation> Job<O> {

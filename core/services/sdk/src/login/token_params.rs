@@ -6,7 +6,7 @@ use logical::{Alias, Call, Code, Data, Error, Login, LoginRenewal, LoginTerms, R
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Accepted, Cidr, PolicyNames, Record, Seconds, Verdict};
+use crate::{Accepted, Cidr, PolicyNames, Record, Seconds, Verdict, check_size};
 
 /// Maximum number of policies, and of networks, of a role.
 const ITEMS_MAX: usize = 1000;
@@ -93,11 +93,9 @@ impl Subject {
 impl TokenParams {
     /// Checks that the settings agree with each other.
     pub fn validate(&self) -> Result<()> {
-        if self.token_policies.0.len().max(self.token_bound_cidrs.len()) > ITEMS_MAX {
-            return Err(Error::invalid(format!(
-                "'token_policies' and 'token_bound_cidrs' can have at most {ITEMS_MAX} items each"
-            )));
-        }
+        let longest = self.token_policies.0.len().max(self.token_bound_cidrs.len());
+        check_size("'token_policies' and 'token_bound_cidrs'", longest, ITEMS_MAX, "items each")?;
+
         let fits = |(key, value): (&String, &String)| {
             (1..=KEY_BYTES_MAX).contains(&key.len()) && value.len() <= VALUE_BYTES_MAX
         };

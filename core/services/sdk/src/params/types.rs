@@ -139,7 +139,8 @@ impl<'de> Deserialize<'de> for Base64 {
 }
 
 /// A text such as a password, which is stored with its record but left out of every response.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq)]
+#[serde(from = "String")]
 pub struct Sensitive(Secret<String>);
 
 schema!(Sensitive, { "type": "string", "writeOnly": true });
@@ -166,12 +167,6 @@ impl From<String> for Sensitive {
 impl Serialize for Sensitive {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(self.expose())
-    }
-}
-
-impl<'de> Deserialize<'de> for Sensitive {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        String::deserialize(deserializer).map(Self::from)
     }
 }
 

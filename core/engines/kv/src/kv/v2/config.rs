@@ -42,7 +42,7 @@ impl From<i64> for VersionCount {
 impl Config {
     /// Loads the settings of a KV version 2 mount. Returns the default if they were never written.
     pub(super) async fn load(view: &dyn View) -> Result<Self> {
-        Ok(CONFIG.get(view).await?.unwrap_or_default())
+        CONFIG.get_or_default(view).await
     }
 }
 

@@ -80,7 +80,7 @@ enum Origin {
 }
 
 /// Metadata of a secret version.
-#[derive(Clone, Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(super) struct Version {
     #[serde(with = "crate::time::required")]
     pub(super) created: Timestamp,
@@ -104,14 +104,7 @@ pub(super) struct Version {
 impl Version {
     /// Creates a version without authors.
     pub(super) fn new(created: Timestamp, deletion: Option<Timestamp>) -> Self {
-        Self {
-            created,
-            deletion,
-            destroyed: false,
-            created_by: None,
-            deleted_by: None,
-            inline: None,
-        }
+        Self { created, deletion, ..Self::default() }
     }
 
     /// Reports whether the data has its own storage entry, unless the version is the current one.

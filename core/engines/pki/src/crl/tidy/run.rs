@@ -41,9 +41,10 @@ pub(super) enum State {
 }
 
 /// The parts of an operation, in their order.
-#[derive(Clone, Copy, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
+#[derive(Clone, Copy, Default, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Phase {
+    #[default]
     Certificates,
     Revocations,
     Issuers,
@@ -85,7 +86,7 @@ pub(crate) struct AcmeCounts {
 }
 
 /// The running or the last tidy operation of this cluster.
-#[derive(Deserialize, Serialize)]
+#[derive(Default, Deserialize, Serialize)]
 pub(super) struct Run {
     pub(super) settings: Settings,
     pub(super) state: State,
@@ -103,18 +104,9 @@ pub(super) struct Run {
 
 impl Run {
     pub(super) fn new(settings: Settings, previous: Option<Self>, now: Timestamp) -> Self {
-        let mut run = Self {
-            settings,
-            state: State::Running,
-            phase: Phase::Certificates,
-            after: String::new(),
-            started: now,
-            ended: previous.and_then(|previous| previous.ended),
-            certificates_deleted: 0,
-            revocations_deleted: 0,
-            issuers_missing: 0,
-            acme: AcmeCounts::default(),
-        };
+        let ended = previous.and_then(|previous| previous.ended);
+        let mut run =
+            Self { settings, state: State::Running, started: now, ended, ..Self::default() };
         if !run.phase.is_wanted(&run.settings) {
             run.next_phase(now);
         }
