@@ -92,4 +92,22 @@ mod tests {
         assert_eq!(config.listeners, ["[::]:8200"]);
         assert_eq!((&*config.seals[0].0, config.seals[0].1.line), ("ocikms", 5));
     }
+
+    #[test]
+    fn only_the_old_servers_variables_apply() {
+        let folder = tempfile::tempdir().unwrap();
+        let text = "storage \"postgresql\" {}\nha_storage \"mysql\" {}";
+        std::fs::write(folder.path().join("a.hcl"), text).unwrap();
+        let config = SourceConfig::load(folder.path()).unwrap();
+
+        let all = |name: &str| Some(name.to_owned());
+        let postgresql = config.storage.clone().with_source_variables(&all);
+        assert_eq!(postgresql.settings["connection_url"], "BAO_PG_CONNECTION_URL");
+        let mysql = config.ha_storage.unwrap().with_source_variables(&all);
+        assert_eq!(mysql.settings["username"], "VAULT_MYSQL_USERNAME");
+
+        let others_empty = |name: &str| Some(name.strip_prefix("VAULT_").unwrap_or("").to_owned());
+        let postgresql = config.storage.with_source_variables(&others_empty);
+        assert_eq!(postgresql.settings["connection_url"], "PG_CONNECTION_URL");
+    }
 }
