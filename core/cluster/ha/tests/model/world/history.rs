@@ -64,7 +64,6 @@ impl fmt::Display for History {
 }
 
 impl fmt::Display for Step {
-    #[expect(clippy::too_many_lines, reason = "a table with one sentence for each step")]
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let shown = |claim: &Option<Id>| claim.map_or("none".to_owned(), |claim| claim.to_string());
         match self {
