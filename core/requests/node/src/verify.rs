@@ -75,13 +75,25 @@ pub async fn verify(
                 keys.push(key);
             }
         }
+
         let checks: Vec<_> = keys.iter().map(|key| check(barrier, storage.as_ref(), key)).collect();
         for (key, checked) in keys.iter().zip(join_all(checks).await) {
             report.entries += 1;
-            if let Some(problem) = problem(key, checked, limits)? {
-                report.damaged.push(describe(barrier, key, problem).await?);
-            }
+            let problem = match checked {
+                Ok(bytes) => {
+                    let excess = limits.and_then(|limits| limits.excess(key, bytes));
+                    let Some((part, bytes, limit)) = excess else { continue };
+                    format!("the {part} has {bytes} bytes; the limit is {limit}")
+                }
+                Err(barrier::Error::Corrupt { reason, .. }) => reason.to_string(),
+                Err(error) if error.is_damage() || error == barrier::Error::WrongRootKey => {
+                    error.to_string()
+                }
+                Err(error) => return Err(translate(error)),
+            };
+            report.damaged.push(describe(barrier, key, problem).await?);
         }
+
         if keys.is_empty() || start.elapsed() >= time || report.damaged.len() >= DAMAGED_MAX {
             report.next = keys.pop().unwrap_or_default();
             report.warnings = scan.foreign().report();
@@ -125,24 +137,6 @@ async fn check(barrier: &Barrier, storage: &dyn Storage, key: &str) -> barrier::
         return Ok(0);
     }
     barrier.decrypt_entry(key, &entry.value).map(|value| value.len())
-}
-
-/// Returns what is wrong with an entry. Fails if the storage as a whole has failed.
-fn problem(
-    key: &str,
-    checked: barrier::Result<usize>,
-    limits: Option<EntryLimits>,
-) -> Result<Option<String>> {
-    let too_large =
-        |(part, bytes, limit)| format!("the {part} has {bytes} bytes; the limit is {limit}");
-    match checked {
-        Ok(bytes) => Ok(limits.and_then(|limits| limits.excess(key, bytes)).map(too_large)),
-        Err(barrier::Error::Corrupt { reason, .. }) => Ok(Some(reason.to_string())),
-        Err(error) if error.is_damage() || error == barrier::Error::WrongRootKey => {
-            Ok(Some(error.to_string()))
-        }
-        Err(error) => Err(translate(error)),
-    }
 }
 
 async fn describe(barrier: &Barrier, key: &str, problem: String) -> Result<DamagedEntry> {

@@ -57,8 +57,7 @@ impl HoldFlag {
 pub(crate) async fn begin(facts: &Facts, archives: &Archives, active: &Active) -> Result<()> {
     let mut restored = archives.restored().await?;
     // The restore could not read the roles. A primary replaces its original, as it must.
-    let is_secondary = Kind::ALL.into_iter().any(|kind| active.roles.is_secondary(kind));
-    if restored == Some(Restored::Secondary) && !is_secondary {
+    if restored == Some(Restored::Secondary) && active.roles.owns_shared_data() {
         restored = None;
         if active.claim.is_some() {
             let transaction = active.begin();

@@ -8,16 +8,13 @@ use std::sync::Arc;
 use barrier::{Barrier, Claim, Class, CommitLog, LogOptions, Stream, StreamOptions, Transaction};
 use logical::{Error, Result, View, Walk};
 use mount::{TransactionView, keys::KeyClasses, translate};
-use replication::{
-    DR_SECONDARY_FOLDER, Kind, Mode, Receiver, Role, Target, TookOver, Unfinished, link::Links,
-};
+use replication::{DR_SECONDARY_FOLDER, Kind, Mode, Role, TookOver, Unfinished, link::Links};
 use sys::{Handover, PathFilters, SnapshotSchedule};
 
-use super::transfers::DrTarget;
+use super::transfers::new_receiver;
 use crate::{
     active::Active,
     data_format::EngineFeature,
-    performance,
     readiness::compare::{Candidate, compare},
     settings::NodeSettings,
 };
@@ -110,17 +107,7 @@ async fn prepare(
     let mut role = Role::read(&transaction, kind).await?;
     let recover = async || {
         let engines = EngineFeature::all(settings);
-        let target: Arc<dyn Target> = match kind {
-            Kind::Dr => Arc::new(DrTarget {
-                barrier: barrier.clone(),
-                log: log.clone(),
-                engines,
-                active: None,
-                cache: None,
-            }),
-            Kind::Performance => performance::target(barrier, log, engines, None),
-        };
-        Receiver::new(target, kind).recover().await.map_err(failed)
+        new_receiver(kind, barrier, log, engines, None, None).recover().await.map_err(failed)
     };
     match role.unfinished {
         // A DR secondary loads none of the data. It stays available even if its storage is full.
@@ -142,21 +129,17 @@ async fn prepare(
         Some(Unfinished::Departure) => {
             recover().await?;
             replication::reset(&transaction, kind);
-            if kind == Kind::Dr {
-                leave_performance_replication(&transaction).await?;
+            // A DR secondary ends the performance role that it has received, which its primary still has.
+            if kind == Kind::Dr
+                && Role::read(&transaction, Kind::Performance).await?.mode != Mode::Disabled
+            {
+                let departure = Role::new(Mode::Disabled, Some(Unfinished::Departure));
+                departure.write(&transaction, Kind::Performance)?;
             }
         }
     }
     transaction.commit().await.map_err(translate)?;
     Ok(role.mode)
-}
-
-/// Ends the performance role that a DR secondary has received, because its primary still has it.
-async fn leave_performance_replication(transaction: &Transaction) -> Result<()> {
-    if Role::read(transaction, Kind::Performance).await?.mode == Mode::Disabled {
-        return Ok(());
-    }
-    Role::new(Mode::Disabled, Some(Unfinished::Departure)).write(transaction, Kind::Performance)
 }
 
 /// Does the rest of a change of role, after the activation has loaded its state. These commits follow

@@ -38,13 +38,13 @@ struct ActiveSource {
 }
 
 /// The storage of a DR secondary, which keeps nothing of it in memory.
-pub(super) struct DrTarget {
-    pub(super) barrier: Barrier,
-    pub(super) log: CommitLog,
-    pub(super) engines: EngineFeatures,
+struct DrTarget {
+    barrier: Barrier,
+    log: CommitLog,
+    engines: EngineFeatures,
     /// `None` before the activation has loaded its state.
-    pub(super) active: Option<Arc<Active>>,
-    pub(super) cache: Option<Arc<Cache>>,
+    active: Option<Arc<Active>>,
+    cache: Option<Arc<Cache>>,
 }
 
 // === impl Transfers ===
@@ -75,19 +75,10 @@ impl Transfers {
         kind: Kind,
         cache: Option<Arc<Cache>>,
     ) -> Option<Arc<Receiver>> {
-        let (barrier, log) = (active.barrier.clone(), log_of(active)?.clone());
+        let log = log_of(active)?;
         let engines = Arc::clone(&active.format.engines);
-        let target: Arc<dyn Target> = match kind {
-            Kind::Dr => Arc::new(DrTarget {
-                barrier,
-                log,
-                engines,
-                active: Some(Arc::clone(active)),
-                cache,
-            }),
-            Kind::Performance => performance::target(&barrier, &log, engines, Some(active)),
-        };
-        let receiver = Arc::new(Receiver::new(target, kind));
+        let receiver =
+            Arc::new(new_receiver(kind, &active.barrier, log, engines, Some(active), cache));
         self.receivers.lock().insert(kind, Arc::downgrade(&receiver));
         Some(receiver)
     }
@@ -137,6 +128,31 @@ impl Transfers {
         }
         self.receiver(kind).ok_or(Error::Inactive)?.recover().await
     }
+}
+
+/// Creates the receiver of a secondary. `active` is `None` before the activation has loaded its state.
+pub(super) fn new_receiver(
+    kind: Kind,
+    barrier: &Barrier,
+    log: &CommitLog,
+    engines: EngineFeatures,
+    active: Option<&Arc<Active>>,
+    cache: Option<Arc<Cache>>,
+) -> Receiver {
+    let target: Arc<dyn Target> = match kind {
+        Kind::Dr => {
+            let active = active.cloned();
+            Arc::new(DrTarget {
+                barrier: barrier.clone(),
+                log: log.clone(),
+                engines,
+                active,
+                cache,
+            })
+        }
+        Kind::Performance => performance::target(barrier, log, engines, active),
+    };
+    Receiver::new(target, kind)
 }
 
 /// Returns the problem of a secondary that could not store its claim.

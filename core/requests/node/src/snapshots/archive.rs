@@ -11,7 +11,7 @@ use snapshot::Summary;
 use tokio::{sync::mpsc, task::spawn_blocking};
 
 use super::{
-    Archives, Batch, KEYRING, PARALLEL, archive_error, blocking,
+    Archives, Batch, KEYRING, PARALLEL, archive_error, blocking, checksums,
     copy::Edits,
     foreign::{self, ArchiveFilter},
     stage,
@@ -19,7 +19,6 @@ use super::{
 use crate::{
     HEARTBEAT_KEY,
     active::{ACTIVATION, Active},
-    errors::seal_error,
     storage_calls::{op, storage_error},
 };
 
@@ -42,26 +41,15 @@ impl Archives {
         force: bool,
     ) -> Result<()> {
         let summary = check_for(&self.storage, archive, force).await?;
-        if force {
+        if force || checksums::match_seal(&self.protection, active, &summary).await? == Some(true) {
             return Ok(());
         }
-        let key = super::combined_key(&self.protection, active).await?;
-        match self.protection.unwrap(key.as_ref(), &summary.sealed).await {
-            Ok(checksums) if summary.has_checksums(checksums.expose()) => Ok(()),
-            Err(seal::Error::Seal(error)) if error.retryable => {
-                Err(seal_error(seal::Error::Seal(error)))
-            }
-            Ok(_) | Err(_) => {
-                let keys = match self.protection.is_auto() {
-                    true => "autoseal key",
-                    false => "set of unseal keys",
-                };
-                Err(Error::invalid(format!(
-                    "could not verify hash file, possibly the snapshot is using a different \
-                     {keys}; use the snapshot-force API to bypass this check"
-                )))
-            }
-        }
+
+        let keys = if self.protection.is_auto() { "autoseal key" } else { "set of unseal keys" };
+        Err(Error::invalid(format!(
+            "could not verify hash file, possibly the snapshot is using a different \
+             {keys}; use the snapshot-force API to bypass this check"
+        )))
     }
 }
 

@@ -1,12 +1,15 @@
-//! The copy of a snapshot's checksums that the keyring encrypts.
+//! The two copies of a snapshot's checksums, which the seals and the keyring encrypt.
 //!
-//! The keyring outlasts rekeys and seal migrations, and emergency keys open it. So this copy proves
+//! The keyring outlasts rekeys and seal migrations, and emergency keys open it. So its copy proves
 //! that a snapshot is complete after the seal that has encrypted the first copy is gone.
 
 use barrier::Barrier;
 use logical::Result;
 use mount::translate;
+use seal::Protection;
 use snapshot::Summary;
+
+use crate::{active::Active, errors::seal_error};
 
 const PURPOSE: &[u8] = b"snapshot checksums";
 
@@ -21,4 +24,20 @@ pub(super) fn add_copy(barrier: &Barrier, checksums: &[u8], sealed: Vec<u8>) -> 
 pub fn match_keyring(barrier: &Barrier, summary: &Summary) -> Option<bool> {
     let checksums = barrier.decrypt_blob(PURPOSE, &summary.keyring_copy()).ok()?;
     Some(summary.has_checksums(&checksums))
+}
+
+/// Compares the checksums that a seal has encrypted. Returns `None` if no seal decrypts them.
+pub(super) async fn match_seal(
+    protection: &Protection,
+    active: &Active,
+    summary: &Summary,
+) -> Result<Option<bool>> {
+    let key = super::combined_key(protection, active).await?;
+    match protection.unwrap(key.as_ref(), &summary.sealed).await {
+        Ok(checksums) => Ok(Some(summary.has_checksums(checksums.expose()))),
+        Err(seal::Error::Seal(error)) if error.retryable => {
+            Err(seal_error(seal::Error::Seal(error)))
+        }
+        Err(_) => Ok(None),
+    }
 }

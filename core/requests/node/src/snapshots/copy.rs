@@ -8,7 +8,6 @@ use std::{collections::BTreeMap, fs::File, sync::Arc};
 use bytes::Bytes;
 use logical::{Error, Result};
 use mount::translate;
-use replication::Kind;
 use snapshot::Writer;
 
 use super::{Archives, blocking};
@@ -111,10 +110,9 @@ impl Archives {
         let traits = blocking(move || traits(&archive)).await?;
         let is_own =
             cluster_record::is_of(&active.barrier, &traits.cluster_record, &active.cluster);
-        let is_secondary = Kind::ALL.into_iter().any(|kind| active.roles.is_secondary(kind));
 
         // After a foreign snapshot, a secondary takes its own for that of another secondary.
-        let of_undo = (is_secondary && !is_own).then_some(Restored::Secondary);
+        let of_undo = (!active.roles.owns_shared_data() && !is_own).then_some(Restored::Secondary);
         let lasting = traits.marker.filter(|marker| *marker == Restored::TestCopy);
         Ok(lasting.max(of_undo) > self.restored().await?)
     }

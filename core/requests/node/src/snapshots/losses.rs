@@ -11,7 +11,7 @@ use std::{
 
 use barrier::Barrier;
 use bytes::Bytes;
-use logical::{CredentialKind, Error, Parse, Result, RotatedCredential, keys_below};
+use logical::{CredentialKind, Error, Parse, Result, keys_below};
 use mount::{MountClass, MountRecord, TransactionView, mount::data_prefix, translate};
 use seal::StoredKeys;
 use serde_json::Value;
@@ -89,7 +89,12 @@ impl Archives {
         let mut warnings = Vec::new();
         let mut keeps_keys = false;
         if cluster_record::is_of(&active.barrier, &found.cluster_record, &active.cluster) {
-            warnings.extend(self.changed_keys(active, &found.keys).await);
+            match self.protection.changes_by(&found.keys, &*self.storage, &active.barrier).await {
+                Ok(changes) => warnings.extend(changes),
+                Err(error) => warnings.push(format!(
+                    "Other keys may unseal the snapshot; the comparison has failed: {error}."
+                )),
+            }
             keeps_keys = warnings.is_empty();
             warnings.extend(Kept::find(active, &archive).await?.warnings);
             warnings.extend(describe_all(found.lost));
@@ -117,13 +122,6 @@ impl Archives {
         }
         Ok(Losses { warnings, keeps_keys, keys: found.keys })
     }
-
-    async fn changed_keys(&self, active: &Active, saved: &StoredKeys) -> Vec<String> {
-        let changes = self.protection.changes_by(saved, self.storage.as_ref(), &active.barrier);
-        changes.await.unwrap_or_else(|error| {
-            vec![format!("Other keys may unseal the snapshot; the comparison has failed: {error}.")]
-        })
-    }
 }
 
 /// Collects the entries to compare.
@@ -136,10 +134,21 @@ async fn read_present(active: &Active, entries: &mut Entries) -> Result<()> {
             let path = format!("{}{}", state.namespace.path, mount.path());
             for rotated in mount.backend.rotated_credentials() {
                 let start = format!("{prefix}{}{}", mount.data_prefix(), rotated.prefix);
+                let loss = match rotated.kind {
+                    CredentialKind::Root => Loss::Root,
+                    CredentialKind::StaticRole => Loss::StaticRole,
+                };
+
                 for key in keys_at(barrier, &start).await? {
                     let name = key.trim_start_matches(start.as_str());
                     let path = format!("{path}{}{name}", rotated.path);
-                    entries.extend(read_entry(barrier, key, path, rotated).await?);
+                    let stored = barrier.begin().peek(&key).await.map_err(translate);
+                    // The restore repairs a corrupt entry.
+                    let value = Error::unless_damaged(stored)?.flatten();
+                    let digest = value.and_then(|value| digest(&value, rotated.field));
+                    if digest.is_some() {
+                        entries.insert(key, Entry { loss, path, field: rotated.field, digest });
+                    }
                 }
             }
 
@@ -156,24 +165,6 @@ async fn read_present(active: &Active, entries: &mut Entries) -> Result<()> {
         }
     }
     Ok(())
-}
-
-/// Skips a corrupt entry, which the restore repairs.
-async fn read_entry(
-    barrier: &Barrier,
-    key: String,
-    path: String,
-    rotated: &RotatedCredential,
-) -> Result<Option<(String, Entry)>> {
-    let field = rotated.field;
-    let loss = match rotated.kind {
-        CredentialKind::Root => Loss::Root,
-        CredentialKind::StaticRole => Loss::StaticRole,
-    };
-
-    let value = Error::unless_damaged(barrier.begin().peek(&key).await.map_err(translate))?;
-    let digest = value.flatten().and_then(|value| digest(&value, field));
-    Ok(digest.is_some().then_some((key, Entry { loss, path, field, digest })))
 }
 
 /// Returns the keys at any depth below a folder, or `start` itself if it is no folder.

@@ -16,7 +16,6 @@ use super::{
 };
 use crate::{
     active::{Active, cluster_record::CLUSTER, namespaces::NamespaceState},
-    errors::seal_error,
     snapshots::Archives,
 };
 
@@ -40,19 +39,6 @@ impl Host {
             path => argument("namespace", path)?,
         };
         Ok(format!("operator snapshot recover{namespace}{} -overwrite", argument(flag, name)?))
-    }
-
-    /// Compares the checksums that a seal has encrypted. Returns `None` if no seal decrypts them.
-    async fn matches_seal(&self, summary: &snapshot::Summary) -> Result<Option<bool>> {
-        let archives = &self.archives;
-        let key = super::combined_key(&archives.protection, &self.active).await?;
-        match archives.protection.unwrap(key.as_ref(), &summary.sealed).await {
-            Ok(checksums) => Ok(Some(summary.has_checksums(checksums.expose()))),
-            Err(seal::Error::Seal(error)) if error.retryable => {
-                Err(seal_error(seal::Error::Seal(error)))
-            }
-            Err(_) => Ok(None),
-        }
     }
 }
 
@@ -89,7 +75,9 @@ impl RecoveryHost for Host {
                      cluster if it is the replication primary, or use a snapshot of this one",
                 ));
             }
-            None => self.matches_seal(&summary).await?,
+            None => {
+                checksums::match_seal(&self.archives.protection, &self.active, &summary).await?
+            }
             known => known,
         };
         match matches {
