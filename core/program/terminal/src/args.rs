@@ -1,5 +1,7 @@
 //! A parsed command line.
 
+use std::io::{IsTerminal, stdin};
+
 use server::Catalog;
 
 use crate::{api_path, flags::FlagValues, format::Format, pasted};
@@ -40,6 +42,16 @@ impl Args {
     /// Returns the name of the only field to print, if one was given.
     pub fn field(&self) -> Option<&str> {
         self.flags.non_empty("field")
+    }
+
+    /// Reports whether the command prints its requests instead of sending them.
+    pub fn prints_requests(&self) -> bool {
+        self.flags.is("output-curl-string") || self.flags.is("output-policy")
+    }
+
+    /// Reports whether the command may prompt for input.
+    pub fn is_interactive(&self) -> bool {
+        stdin().is_terminal() && !self.flags.is("non-interactive")
     }
 
     /// Reports whether a listing is printed with all columns.

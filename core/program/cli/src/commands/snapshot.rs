@@ -232,7 +232,7 @@ pub(crate) fn check_saves_first(
 
 /// Warns that the restored cluster changes other systems.
 fn suggest_test_copy(args: &Args) {
-    if args.flags.is("output-curl-string") || args.flags.is("output-policy") {
+    if args.prints_requests() {
         return;
     }
     out::warning(

@@ -1,7 +1,5 @@
 //! The second step of a login whose response demands one-time codes.
 
-use std::io::{IsTerminal, stdin};
-
 use client::{ApiRequest, Reason, Reply, Token};
 use serde_json::{Map, Value, json};
 use terminal::{Failure, Outcome, out, show::Secret, warnings};
@@ -15,7 +13,7 @@ const TRIES_MAX: usize = 3;
 /// Asks for the codes that a response demands, and returns the response with the token. Without a
 /// terminal, returns the demand, so that a script can call `sys/mfa/validate`.
 pub(super) fn complete(attempt: &Attempt<'_>, secret: Secret) -> Outcome<Secret> {
-    let is_interactive = stdin().is_terminal() && !attempt.args.flags.is("non-interactive");
+    let is_interactive = attempt.args.is_interactive();
     let secret = unwrap_demand(attempt, secret, is_interactive)?;
     let requirement = secret.auth().and_then(|auth| auth.get("mfa_requirement")?.as_object());
     let Some(requirement) = requirement.filter(|_| is_interactive) else { return Ok(secret) };

@@ -9,7 +9,7 @@ use std::{
 
 use client::ApiRequest;
 use serde_json::{Value, json};
-use terminal::{Args, Arguments, Command, Failure, Flag, Globals, Outcome, durations, show};
+use terminal::{Args, Arguments, Command, Failure, Flag, Globals, Outcome, show};
 
 use self::report::Report;
 use crate::{progress::Progress, session::Session};
@@ -55,11 +55,7 @@ pub(super) const COMMAND: Command = Command {
 };
 
 fn run(args: &Args) -> Outcome {
-    let wait = match args.flags.text("wait").map(durations::parse) {
-        None => WAIT,
-        Some(Some(seconds)) => Duration::from_secs(seconds),
-        Some(None) => return Err(Failure::local("-wait needs a duration, such as 30s or 0")),
-    };
+    let wait = super::replication::wait_time(args, WAIT)?;
     let session = Session::open(args)?.without_wrapping();
     if let Some(address) = args.flags.text("forget") {
         let request = ApiRequest::put("sys/ha-status/forget", json!({ "address": address }));
@@ -87,7 +83,7 @@ fn run(args: &Args) -> Outcome {
 fn test(args: &Args, session: &Session, is_fresh: bool) -> Outcome<Report> {
     let request = ApiRequest::get("sys/ha-status/connectivity")
         .query("fresh", if is_fresh { "true" } else { "false" });
-    let is_printed = args.flags.is("output-curl-string") || args.flags.is("output-policy");
+    let is_printed = args.prints_requests();
     let reply = if is_printed { session.send(&request)? } else { session.send_once(&request) };
     let failed = |error: client::Error| Failure::request(CONTEXT, &error);
     let reply = reply.map_err(failed)?;

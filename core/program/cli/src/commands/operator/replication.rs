@@ -15,7 +15,6 @@ mod status;
 mod switch;
 
 use std::{
-    io::{IsTerminal, stdin},
     thread::sleep,
     time::{Duration, Instant},
 };
@@ -235,7 +234,7 @@ fn chosen_kind(args: &Args) -> Outcome<Option<Kind>> {
 }
 
 /// Returns the value of `-wait`, or `default`.
-fn wait_time(args: &Args, default: Duration) -> Outcome<Duration> {
+pub(super) fn wait_time(args: &Args, default: Duration) -> Outcome<Duration> {
     let Some(text) = args.flags.text("wait") else { return Ok(default) };
     let seconds = durations::parse(text);
     seconds
@@ -245,7 +244,7 @@ fn wait_time(args: &Args, default: Duration) -> Outcome<Duration> {
 
 /// Prints the consequences of a command, and fails unless the user types `yes` or has given `-yes`.
 fn confirm(args: &Args, consequences: &str) -> Outcome {
-    if args.flags.is("output-curl-string") || args.flags.is("output-policy") {
+    if args.prints_requests() {
         return Ok(());
     }
     terminal::warnings::print();
@@ -253,7 +252,7 @@ fn confirm(args: &Args, consequences: &str) -> Outcome {
     if args.flags.is("yes") {
         return Ok(());
     }
-    if !stdin().is_terminal() || args.flags.is("non-interactive") {
+    if !args.is_interactive() {
         return Err(Failure::local(
             "This needs a confirmation. Run the command in a terminal, or add -yes. Nothing was \
              changed.",

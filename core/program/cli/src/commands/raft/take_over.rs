@@ -1,6 +1,6 @@
 //! `operator raft take-over`: lets the survivor of two voters continue alone.
 
-use std::io::{IsTerminal, stdin};
+use std::io::stdin;
 
 use client::{ApiRequest, Reply};
 use serde_json::{Map, Value, json};
@@ -56,7 +56,7 @@ pub(super) const COMMAND: Command = Command {
 fn take_over(args: &Args) -> Outcome {
     let dry_run = args.flags.is("dry-run");
     let must_confirm = !dry_run && !args.flags.is("yes");
-    if must_confirm && !can_ask(args) {
+    if must_confirm && !args.is_interactive() {
         return Err(Failure::local(
             "A take-over needs a confirmation. Run the command in a terminal, or add -yes.",
         ));
@@ -78,10 +78,6 @@ fn take_over(args: &Args) -> Outcome {
         ));
     }
     Ok(())
-}
-
-fn can_ask(args: &Args) -> bool {
-    stdin().is_terminal() && !args.flags.is("non-interactive")
 }
 
 /// Sends the request with the keys, or else with the token. Returns the data of the response.
@@ -119,7 +115,7 @@ fn keys(args: &Args, session: &Session) -> Outcome<Option<Vec<String>>> {
     if !args.flags.is("keys") && session.client().settings().token.is_some() {
         return Ok(None);
     }
-    if !can_ask(args) {
+    if !args.is_interactive() {
         return Err(Failure::local(
             "A take-over needs a token or keys. Set VAULT_TOKEN, give -keys-file, or run the \
              command in a terminal.",

@@ -24,7 +24,7 @@ struct Counter<'a> {
 pub(super) fn warning(args: &Args, session: &Session) -> Option<String> {
     // Without a question, nobody can act on a count. Its requests could use up the rate limit
     // that the join of a script needs.
-    if ["yes", "output-curl-string", "output-policy"].iter().any(|flag| args.flags.is(flag)) {
+    if args.flags.is("yes") || args.prints_requests() {
         return Some("It deletes any leases without revoking their credentials.".to_owned());
     }
     let mut counter = Counter { session, requests: 0, is_complete: true };

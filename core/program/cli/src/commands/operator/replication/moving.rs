@@ -62,7 +62,7 @@ pub(super) const COMMAND: Command = Command {
 };
 
 fn run(args: &Args) -> Outcome {
-    if args.flags.is("output-curl-string") || args.flags.is("output-policy") {
+    if args.prints_requests() {
         return Err(Failure::local(
             "operator move sends many requests, and cannot print them. The manual has its policy.",
         ));
