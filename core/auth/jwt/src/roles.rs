@@ -109,10 +109,10 @@ impl Rules {
         let mappings = self.claim_mappings.as_ref().map_or(0, BTreeMap::len);
         let (uris, audiences) = (count(&self.allowed_redirect_uris), count(&self.bound_audiences));
         let sizes = [uris, audiences, count(&self.oidc_scopes), bound_claims, mappings];
-        if sizes.into_iter().any(|size| size > ITEMS_MAX) {
-            let text = format!("a list or map of a role can have at most {ITEMS_MAX} items");
-            return Err(Error::invalid(text));
+        for size in sizes {
+            sdk::check_size("a list or map of a role", size, ITEMS_MAX, "items")?;
         }
+
         let bounds = audiences + bound_claims + token.token_bound_cidrs.len();
         let text = if !matches!(self.role_type.as_str(), "jwt" | "oidc") {
             "invalid 'role_type': 'jwt' and 'oidc' are allowed"

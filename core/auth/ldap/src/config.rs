@@ -238,9 +238,9 @@ pub(crate) async fn write(
     let config = &directory.config;
     let before = before.as_ref().unwrap_or(config);
     if before.binddn != config.binddn || before.bindpass != config.bindpass {
-        rotation::cancel(cx.view)?;
+        rotation::NEXT.delete(cx.view)?;
     } else if before.password_policy != config.password_policy
-        && rotation::next_password(cx.view).await?.is_some()
+        && rotation::NEXT.get(cx.view).await?.is_some()
     {
         // A server may already have that password, so only the operator can give it up.
         reply = reply.with_warning(

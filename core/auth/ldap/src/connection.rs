@@ -123,13 +123,11 @@ impl Connection {
     pub(crate) async fn open(servers: &[Server], config: &Config) -> Result<Self> {
         let share = CONNECT_TIME_MAX / u32::try_from(servers.len().max(1)).unwrap_or(1);
         let time = limited(config.connection_timeout, share);
-        match connect_any(servers, time).await {
-            Ok(stream) => Self::on(stream, config).await,
-            Err(causes) => Err(failed(format!("cannot connect to a server in url: {causes}"))),
-        }
-    }
+        let stream = connect_any(servers, time)
+            .await
+            .map_err(|causes| failed(format!("cannot connect to a server in url: {causes}")))?;
 
-    async fn on(stream: Box<dyn Stream>, config: &Config) -> Result<Self> {
+        //").await;
         let (ours, theirs) = UnixStream::pair().map_err(Error::internal)?;
         let theirs = StdStream::Unix(theirs.into_std().map_err(Error::internal)?);
         let settings = LdapConnSettings::new().set_std_stream(theirs);

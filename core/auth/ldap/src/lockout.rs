@@ -18,7 +18,7 @@ pub(crate) async fn of_name<'a>(call: &Call<'a>, name: &str) -> Result<Lockout<'
         None => KNOWN.get(&call.view.local(), &key).await?.map(|it| it.names),
     };
 
-    let is_known = mappings::has_user(call.view, &key).await? || stored.is_some();
+    let is_known = mappings::USERS.contains(call.view, &key).await? || stored.is_some();
     let counter = stored.iter().flatten().next().map_or(name, String::as_str);
     Lockout::read(call, &names::lower_case(counter), is_known).await
 }

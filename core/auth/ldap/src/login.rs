@@ -94,7 +94,14 @@ pub(crate) async fn login(
     let name = names::without_blanks(&given.username);
     let lower_case = names::lower_case(&name);
     let mut counter = lockout::of_name(&cx, &lower_case).await?;
-    check_length(&given.password)?;
+
+    let length = given.password.expose().len();
+    if length == 0 {
+        let text = "password cannot be of zero length when passwordless binds are being denied";
+        return Err(Error::invalid(text));
+    }
+    sdk::check_size("password", length, PASSWORD_BYTES_MAX, "bytes")?;
+
     let question = question(cx.view, name).await?;
     if counter.is_locked() {
         return Ok(Verdict::denied());
@@ -129,17 +136,6 @@ pub(crate) async fn login(
     Ok(Verdict::refused(Code::InvalidRequest, REFUSAL))
 }
 
-fn check_length(password: &Sensitive) -> Result<()> {
-    match password.expose().len() {
-        // Vault's text. A directory accepts an empty password for every name.
-        0 => Err(Error::invalid(
-            "password cannot be of zero length when passwordless binds are being denied",
-        )),
-        1..=PASSWORD_BYTES_MAX => Ok(()),
-        _ => Err(Error::invalid(format!("password can have at most {PASSWORD_BYTES_MAX} bytes"))),
-    }
-}
-
 pub(crate) async fn question(view: &dyn View, name: String) -> Result<Question> {
     let directory = CONFIG.get_parsed::<Directory>(view).await?;
     let directory = directory
@@ -147,7 +143,7 @@ pub(crate) async fn question(view: &dyn View, name: String) -> Result<Question> 
     if !directory.can_find_users() {
         return Err(Error::invalid(NO_USERS));
     }
-    Ok(Question { next_bindpass: rotation::next_password(view).await?, directory, name })
+    Ok(Question { next_bindpass: rotation::NEXT.get(view).await?, directory, name })
 }
 
 async fn accept(cx: Context<'_>, config: &Config, member: &Member) -> Result<Verdict<Session>> {

@@ -52,19 +52,11 @@ pub(crate) struct Named {
 }
 
 #[derive(Deserialize, JsonSchema)]
-pub(crate) struct WriteGroup {
+pub(crate) struct Write<T> {
     #[serde(flatten)]
     name: Named,
     #[serde(flatten)]
-    group: Group,
-}
-
-#[derive(Deserialize, JsonSchema)]
-pub(crate) struct WriteUser {
-    #[serde(flatten)]
-    name: Named,
-    #[serde(flatten)]
-    user: User,
+    record: T,
 }
 
 /// The groups of a user from the directory and from `users/`, and all policies that follow.
@@ -106,11 +98,6 @@ pub(crate) async fn rights(
     Ok(Rights { groups, policies: policies.into_iter().collect() })
 }
 
-/// Reports whether a user has a record.
-pub(crate) async fn has_user(view: &dyn View, key: &str) -> Result<bool> {
-    USERS.contains(view, key).await
-}
-
 impl Named {
     async fn key(&self, view: &dyn View) -> Result<String> {
         names::key(&folded(&CONFIG.get_or_default(view).await?, &self.name))
@@ -146,10 +133,10 @@ pub(crate) async fn read_group(_: &LdapMethod, cx: Context<'_>, at: Named) -> Re
 pub(crate) async fn write_group(
     _: &LdapMethod,
     cx: Context<'_>,
-    input: WriteGroup,
+    input: Write<Group>,
 ) -> Result<Reply> {
-    check_length("policies", &input.group.policies.0)?;
-    GROUPS.put(cx.view, &input.name.key(cx.view).await?, &input.group)?;
+    check_length("policies", &input.record.policies.0)?;
+    GROUPS.put(cx.view, &input.name.key(cx.view).await?, &input.record)?;
     Ok(Reply::none())
 }
 
@@ -171,8 +158,13 @@ pub(crate) async fn read_user(
     Reply::found(user.map(|it| ShownUser { groups: it.groups.join(","), policies: it.policies }))
 }
 
-pub(crate) async fn write_user(_: &LdapMethod, cx: Context<'_>, input: WriteUser) -> Result<Reply> {
-    let (config, User { groups, policies }) = (CONFIG.get_or_default(cx.view).await?, input.user);
+pub(crate) async fn write_user(
+    _: &LdapMethod,
+    cx: Context<'_>,
+    input: Write<User>,
+) -> Result<Reply> {
+    let config = CONFIG.get_or_default(cx.view).await?;
+    let User { groups, policies } = input.record;
     check_length("groups", &groups)?;
     check_length("policies", &policies.0)?;
     let groups = groups.iter().map(|name| folded(&config, name.trim())).filter(|it| !it.is_empty());

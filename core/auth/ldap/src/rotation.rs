@@ -25,16 +25,6 @@ const TASK: &str = "rotate-root";
 /// The capability by which a domain controller of Active Directory identifies itself.
 const ACTIVE_DIRECTORY: &str = "1.2.840.113556.1.4.800";
 
-/// Returns the password that the directory may have instead of `bindpass`.
-pub(crate) async fn next_password(view: &dyn View) -> Result<Option<Sensitive>> {
-    NEXT.get(view).await
-}
-
-/// Ends an unfinished rotation, because an operator has configured another account or password.
-pub(crate) fn cancel(view: &dyn View) -> Result<()> {
-    NEXT.delete(view)
-}
-
 pub(crate) async fn start(_: &LdapMethod, cx: Context<'_>, _: Nothing) -> Result<Reply> {
     let Some(config) = CONFIG.get(cx.view).await?.filter(Config::has_account) else {
         return Err(Error::invalid("the mount has no account; set binddn and bindpass first"));

@@ -165,13 +165,8 @@ impl<'a> Api<'a> {
     pub(crate) async fn credentials(&self) -> Result<Credentials> {
         let Config { access_key, secret_key, .. } = &self.config;
         if !access_key.is_empty() {
-            return Ok(Credentials::new(
-                access_key,
-                secret_key.expose(),
-                None,
-                None,
-                "config/root",
-            ));
+            let secret = secret_key.expose();
+            return Ok(Credentials::new(access_key, secret, None, None, "config/root"));
         }
         self.mount.check_server_identity(OWN_KEY)?;
         let (http, region) = (self.http().await?.with_retries(aws::retries(-1)), self.region());

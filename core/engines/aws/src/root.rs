@@ -100,18 +100,15 @@ pub(crate) async fn delete_old_key(api: &Api<'_>, view: &dyn View) -> Result<()>
     if CONFIG.get(view).await?.is_none_or(|config| config.access_key == old_key) {
         return Ok(());
     }
-    wait_until_accepted(api, &username).await?;
-    api.delete_key(&username, &old_key).await?;
-    ROTATION.delete(view)
-}
 
-/// Waits for the few seconds in which IAM does not know a new key everywhere.
-async fn wait_until_accepted(api: &Api<'_>, username: &str) -> Result<()> {
+    // IAM accepts the new key only after a while.
     for _ in 0..ACCEPTANCE_CALLS_MAX {
-        let answer = api.iam("ListAccessKeys", &[("UserName", username)]).await?;
+        let answer = api.iam("ListAccessKeys", &[("UserName", &username)]).await?;
         if !answer.is_error("InvalidClientTokenId") {
             break;
         }
     }
-    Ok(())
+
+    api.delete_key(&username, &old_key).await?;
+    ROTATION.delete(view)
 }

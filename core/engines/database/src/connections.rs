@@ -142,13 +142,24 @@ async fn write(engine: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result
         sent_passwords: Vec::new(),
         plugin_parameters: None,
     };
-    match external_version(engine, &connection.settings, before.as_ref()).await? {
+
+    // A connection keeps the kind of its plugin until a write names another plugin or version.
+    let Settings { plugin_name, plugin_version, .. } = &connection.settings;
+    let is_same =
+        |old: &Settings| old.plugin_name == *plugin_name && old.plugin_version == *plugin_version;
+    let external_version = match &before {
+        _ if plugin_name.is_empty() => return Err(Error::invalid("empty plugin name")),
+        Some(old) if is_same(&old.settings) => old.is_external().then(|| plugin_version.clone()),
+        _ => engine.pools.external.choose(&connection.settings).await?,
+    };
+    match external_version {
         Some(version) => {
             connection.settings.plugin_version = version;
             connection.use_plugin(before.as_ref(), &cx.request.data)?;
         }
         None => refuse_parameters(&cx.request.data, &CLOUD_LOGIN)?,
     }
+
     connection.validate()?;
     connection.check_socket(cx.mount)?;
     // A password of the request is verified alone, without those of earlier rotations.
@@ -162,25 +173,6 @@ async fn write(engine: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result
     CONNECTIONS.put(cx.view, &input.name, &connection)?;
     let reply = warnings::of_connection(&connection)?;
     Ok(if connection.is_external() { reply.using_all_parameters() } else { reply })
-}
-
-/// Returns the version of the external plugin that serves a connection after a write, if one does.
-/// A connection keeps its plugin until a write names another.
-async fn external_version(
-    engine: &DatabaseEngine,
-    settings: &Settings,
-    before: Option<&Connection>,
-) -> Result<Option<String>> {
-    let Settings { plugin_name: name, plugin_version: version, .. } = settings;
-    match before {
-        _ if name.is_empty() => Err(Error::invalid("empty plugin name")),
-        Some(old)
-            if (&old.settings.plugin_name, &old.settings.plugin_version) == (name, version) =>
-        {
-            Ok(old.is_external().then(|| version.clone()))
-        }
-        _ => engine.pools.external.choose(settings).await,
-    }
 }
 
 /// Logs in if `verify_connection` is set. An external plugin checks its parameters in any case, and
@@ -243,12 +235,8 @@ async fn delete(engine: &DatabaseEngine, cx: Context<'_>, input: Named) -> Resul
 async fn reset(engine: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply> {
     let connection = Connection::named(cx.view, &input.name).await?;
     engine.pools.close(&input.name);
-    cx.once_at(
-        cx.path,
-        LoginSettings::of(&connection)?,
-        engine.pools.working_password(&connection),
-    )
-    .await?;
+    let login = engine.pools.working_password(&connection);
+    cx.once_at(cx.path, LoginSettings::of(&connection)?, login).await?;
     Ok(Reply::none())
 }
 

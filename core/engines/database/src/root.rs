@@ -23,13 +23,8 @@ pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
 async fn start(engine: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply> {
     let mut connection = Connection::named(cx.view, &input.name).await?;
     own_user(&connection)?;
-    let working = cx
-        .once_at(
-            cx.path,
-            LoginSettings::of(&connection)?,
-            engine.pools.working_password(&connection),
-        )
-        .await?;
+    let login = engine.pools.working_password(&connection);
+    let working = cx.once_at(cx.path, LoginSettings::of(&connection)?, login).await?;
     if let Some(unfinished) = connection.next_password.take() {
         remember(&mut connection, unfinished);
     }

@@ -11,10 +11,14 @@ const SECOND: i64 = 1_000_000_000;
 
 /// Serialization of a timestamp field that is not optional.
 pub(crate) mod required {
-    use super::{Deserialize, Deserializer, RawValue, Serializer, Timestamp, read, write};
+    use super::{Deserialize, Deserializer, RawValue, Serializer, Timestamp, read};
 
     pub(crate) fn serialize<S: Serializer>(time: &Timestamp, out: S) -> Result<S::Ok, S::Error> {
-        write(*time, out)
+        let nanoseconds = time.as_nanosecond();
+        match i64::try_from(nanoseconds) {
+            Ok(short) => out.serialize_i64(short),
+            Err(_) => out.serialize_i128(nanoseconds),
+        }
     }
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Timestamp, D::Error> {
@@ -24,7 +28,7 @@ pub(crate) mod required {
 
 /// Serialization of an optional time.
 pub(crate) mod optional {
-    use super::{Deserialize, Deserializer, RawValue, Serializer, Timestamp, read, write};
+    use super::{Deserialize, Deserializer, RawValue, Serializer, Timestamp, read};
 
     #[expect(clippy::ref_option, reason = "serde passes a reference")]
     pub(crate) fn serialize<S: Serializer>(
@@ -32,7 +36,7 @@ pub(crate) mod optional {
         out: S,
     ) -> Result<S::Ok, S::Error> {
         match time {
-            Some(time) => write(*time, out),
+            Some(time) => super::required::serialize(time, out),
             None => out.serialize_none(),
         }
     }
@@ -41,14 +45,6 @@ pub(crate) mod optional {
         from: D,
     ) -> Result<Option<Timestamp>, D::Error> {
         Option::<&RawValue>::deserialize(from)?.map(read).transpose()
-    }
-}
-
-fn write<S: Serializer>(time: Timestamp, out: S) -> Result<S::Ok, S::Error> {
-    let nanoseconds = time.as_nanosecond();
-    match i64::try_from(nanoseconds) {
-        Ok(short) => out.serialize_i64(short),
-        Err(_) => out.serialize_i128(nanoseconds),
     }
 }
 

@@ -30,15 +30,10 @@ pub(crate) use self::{eab::EAB_FOLDER, tidy::tidy};
 use crate::Pki;
 
 /// The state of a mount's ACME server that is not stored.
+#[derive(Default)]
 pub(crate) struct State {
     nonces: nonces::Nonces,
     validations: running::Running,
-}
-
-impl Default for State {
-    fn default() -> Self {
-        Self { nonces: nonces::Nonces::new(), validations: running::Running::default() }
-    }
 }
 
 /// Adds the endpoints for ACME clients and for operators.

@@ -23,7 +23,7 @@ pub(crate) use self::{
     ocsp::OcspPlaces,
     publish::Cache,
     revoke::{revoke, revoke_leased},
-    tidy::{AcmeCounts, CountGauges},
+    tidy::{AcmeCounts, CountGauges, step as tidy_step},
 };
 use crate::Pki;
 
@@ -48,10 +48,4 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
 pub(crate) async fn periodic(engine: &Pki, call: BackgroundCall<'_>) -> Result<()> {
     tidy::periodic(&engine.counts, call).await?;
     publish::advance_delta_base(call).await
-}
-
-pub(crate) async fn run(_: &Pki, call: BackgroundCall<'_>, task: Task) -> Result<()> {
-    match task {
-        Task::Tidy => tidy::step(call).await,
-    }
 }

@@ -47,7 +47,7 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .at("issuer/:issuer_ref", "Manages an issuer's name, usages, chain and URLs.")
         .read(settings::read)
         .write(settings::write)
-        .patch(settings::patch)
+        .patch(settings::write)
         .delete(settings::delete)
         .revoking_nothing();
     routes
@@ -90,10 +90,10 @@ fn public_routes(routes: &mut Routes<Pki>) {
         .at("ca/pem", "Returns the default issuer in PEM format.")
         .read(fetch::default_pem)
         .auth(open);
-    routes.at("cert/ca", "Returns the default issuer.").read(fetch::default_json).auth(open);
+    routes.at("cert/ca", "Returns the default issuer.").read(fetch::default_issuer).auth(open);
     let help = "Returns the chain of the default issuer.";
     routes.at("ca_chain", help).read(fetch::chain_pem).auth(open);
-    routes.at("cert/ca_chain", help).read(fetch::chain_json).auth(open);
+    routes.at("cert/ca_chain", help).read(fetch::default_issuer).auth(open);
     let help = "Returns the certificate of an issuer.";
     routes.at("issuer/:issuer_ref/json", help).read(fetch::json).auth(open);
     routes.at("issuer/:issuer_ref/der", help).read(fetch::der).auth(open);

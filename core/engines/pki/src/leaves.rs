@@ -128,7 +128,8 @@ async fn issue(_: &Pki, cx: Context<'_>, order: Order) -> Result<Reply<Issued>> 
     let (signer, mut warnings) = (order.signer(&cx, &role).await?, Vec::new());
     let identity = order.names.resolve(&role, None, &mut warnings)?;
     identity.check(&role, Requester(cx.caller))?;
-    let validity = order.validity(&cx, &role, &signer, &mut warnings)?;
+    let validity = Validity::requested(&cx, &role, order.ttl, &order.not_after, &mut warnings)?;
+    let validity = validity.checked(&cx, &role, &signer)?;
     let template = template(&role, identity, validity, spec.kind)?;
     // The key comes last, so that a refused request costs no generation.
     let key = Key::generate(&cx, spec).await?;
@@ -151,7 +152,8 @@ async fn sign(_: &Pki, cx: Context<'_>, input: Sign) -> Result<Reply<Issued>> {
                     issuance";
         warnings.push(text.to_owned());
     }
-    let validity = order.validity(&cx, &role, &signer, &mut warnings)?;
+    let validity = Validity::requested(&cx, &role, order.ttl, &order.not_after, &mut warnings)?;
+    let validity = validity.checked(&cx, &role, &signer)?;
     let template = template(&role, identity, validity, key)?;
     let template = Template { public_key: csr.public_key, ..template };
     let certificate = signer.issue(&cx, template, scheme(&role)?).await?;
@@ -192,17 +194,6 @@ impl Order {
         let is_other = !self.issuer_ref.is_empty() && self.issuer_ref != role.issuer_ref;
         let text = "issuer_ref has no effect, because it is not in the path; use issuer/REF/";
         (is_other && !cx.path.starts_with("issuer/")).then(|| format!("{text}{}", cx.path))
-    }
-
-    fn validity(
-        &self,
-        cx: &Context<'_>,
-        role: &Role,
-        signer: &Signer,
-        warnings: &mut Vec<String>,
-    ) -> Result<Validity> {
-        Validity::requested(cx, role, self.ttl, &self.not_after, warnings)?
-            .checked(cx, role, signer)
     }
 }
 

@@ -98,9 +98,9 @@ impl Engine for Pki {
     }
 }
 
-async fn run(engine: &Pki, call: BackgroundCall<'_>, task: Task) -> Result<()> {
+async fn run(_: &Pki, call: BackgroundCall<'_>, task: Task) -> Result<()> {
     match task {
         Task::DeleteKeys(ids) => issuers::delete_keys(call.view, ids),
-        Task::Crl(task) => crl::run(engine, call, task).await,
+        Task::Crl(crl::Task::Tidy) => crl::tidy_step(call).await,
     }
 }

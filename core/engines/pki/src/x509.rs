@@ -31,7 +31,7 @@ pub(crate) use self::{
     name_constraints::NameLimits,
     serial::Serial,
     subject::Subject,
-    template::{Constraints, Parent, Policy, Template, Urls, key_id},
+    template::{Constraints, Parent, Policy, Template, Urls, distribution_points, key_id},
     times::{format_time, parse_time, time},
     usage::{KeyUsage, ext_key_usage},
 };

@@ -6,7 +6,7 @@ use keypair::{Curve, KeyKind};
 use logical::FieldType;
 use sdk::{Data, Error, Result};
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
-use ssh_key::{EcdsaCurve, public::KeyData};
+use ssh_key::public::KeyData;
 
 /// Sizes in bits, by the name of a key type. An empty map accepts all keys.
 #[derive(Default, Serialize)]
@@ -72,11 +72,7 @@ impl KeyShape<'static> {
     pub(crate) fn of_key(key: &KeyData) -> Self {
         let kind = match key {
             KeyData::Rsa(key) => KeyKind::Rsa(key.key_size()),
-            KeyData::Ecdsa(key) => KeyKind::Ecdsa(match key.curve() {
-                EcdsaCurve::NistP256 => Curve::P256,
-                EcdsaCurve::NistP384 => Curve::P384,
-                EcdsaCurve::NistP521 => Curve::P521,
-            }),
+            KeyData::Ecdsa(key) => KeyKind::Ecdsa(crate::public_key::curve(key.curve())),
             KeyData::SkEcdsaSha2NistP256(_) => KeyKind::Ecdsa(Curve::P256),
             KeyData::Ed25519(_) | KeyData::SkEd25519(_) => KeyKind::Ed25519,
             KeyData::Dsa(key) => {

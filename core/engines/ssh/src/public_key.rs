@@ -69,13 +69,18 @@ fn is_on_curve(key: &EcdsaPublicKey) -> bool {
 
 /// Returns the curve and the coordinates of an uncompressed point.
 pub(crate) fn ecdsa_point(curve: EcdsaCurve, sec1: &[u8]) -> Option<(Curve, Vec<u8>, Vec<u8>)> {
-    let curve = match curve {
+    let curve = self::curve(curve);
+    let (x, y) = sec1.strip_prefix(&[4])?.split_at_checked(curve.coordinate_bytes())?;
+    Some((curve, x.to_vec(), y.to_vec()))
+}
+
+/// Converts the curve of an SSH key.
+pub(crate) fn curve(curve: EcdsaCurve) -> Curve {
+    match curve {
         EcdsaCurve::NistP256 => Curve::P256,
         EcdsaCurve::NistP384 => Curve::P384,
         EcdsaCurve::NistP521 => Curve::P521,
-    };
-    let (x, y) = sec1.strip_prefix(&[4])?.split_at_checked(curve.coordinate_bytes())?;
-    Some((curve, x.to_vec(), y.to_vec()))
+    }
 }
 
 /// Returns the public half of a key pair.

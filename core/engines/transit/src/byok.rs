@@ -8,7 +8,13 @@ use logical::budget;
 use sdk::{Context, Error, JsonSchema, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
 
-use crate::{Transit, export::check_denials, import::wrapping, key::Key};
+use crate::{
+    Transit,
+    export::{check_denials, selected_versions},
+    import::wrapping,
+    key::Key,
+    signing::method::refused,
+};
 
 /// Units of work for the encryption of one version.
 const VERSION_UNITS: usize = 16;
@@ -53,8 +59,9 @@ async fn export(_: &Transit, cx: Context<'_>, input: Input) -> Result<Reply<Expo
     let digest = wrapping::hash_function(input.hash.as_deref())?;
     let folder = format!("{}byok-export/{}/{}/", cx.mount.path, input.destination, input.source);
     let version = input.version.as_deref().unwrap_or_default();
+    let not_a_number = "invalid key version; use a number or \"latest\"";
     let mut keys = BTreeMap::new();
-    for number in selected(&source, version)? {
+    for number in selected_versions(&source, version, not_a_number)? {
         budget::spend(VERSION_UNITS).await;
         check_denials(&cx, &folder, number)?;
         let secret = &source.version(number)?.secret;
@@ -62,10 +69,8 @@ async fn export(_: &Transit, cx: Context<'_>, input: Input) -> Result<Reply<Expo
             let text = format!("version {number} has only a public key; export another version");
             return Err(Error::invalid(text));
         }
-        keys.insert(
-            number.to_string(),
-            STANDARD.encode(wrapping::wrap(&receiver, digest, secret)?),
-        );
+        let wrapped = receiver.wrap_key(digest, secret).map_err(refused)?;
+        keys.insert(number.to_string(), STANDARD.encode(wrapped));
     }
     Reply::new(&Exported { name: input.source, kind: source.kind.to_string(), keys })
 }
@@ -77,24 +82,4 @@ async fn receiver(cx: Context<'_>, name: &str) -> Result<PublicKey> {
         return Err(Error::invalid(format!("the destination is {}; use an RSA key", key.kind)));
     }
     key.version(key.latest())?.public()
-}
-
-/// Returns the numbers of the versions that a request names.
-fn selected(key: &Key, version: &str) -> Result<Vec<u32>> {
-    let number = match version {
-        "" => return Ok(key.usable_versions().map(|(number, _)| number).collect()),
-        "latest" => key.latest(),
-        _ => version
-            .strip_prefix('v')
-            .unwrap_or(version)
-            .parse()
-            .map_err(|_| Error::invalid("invalid key version; use a number or \"latest\""))?,
-    };
-    if number < key.min_decryption_version {
-        return Err(Error::invalid("version for export is below minimum decryption version"));
-    }
-    if !key.versions.contains_key(&number) {
-        return Err(Error::invalid("version does not exist or cannot be found"));
-    }
-    Ok(vec![number])
 }

@@ -67,11 +67,7 @@ async fn export(_: &Transit, cx: Context<'_>, input: Export) -> Result<Reply<Exp
     };
     let Some(key) = Key::load(cx.view, &input.name).await? else { return Ok(Reply::none()) };
     check(&key, part)?;
-    let numbers: Vec<u32> = match input.version.as_str() {
-        "" => key.usable_versions().map(|(number, _)| number).collect(),
-        "latest" => vec![key.latest()],
-        text => vec![parse_version(&key, text)?],
-    };
+    let numbers = selected_versions(&key, &input.version, "invalid key version")?;
     let folder = format!("{}export/{}/{}/", cx.mount.path, input.part, input.name);
     let mut keys = BTreeMap::new();
     for number in numbers {
@@ -110,15 +106,26 @@ fn check(key: &Key, part: Part) -> Result<()> {
     }))
 }
 
-fn parse_version(key: &Key, text: &str) -> Result<u32> {
-    Err(Error::invalid(match text.strip_prefix('v').unwrap_or(text).parse::<u32>() {
-        Err(_) => "invalid key version",
-        Ok(number) if number < key.min_decryption_version => {
-            "version for export is below minimum decryption version"
-        }
-        Ok(number) if number > key.latest() => "version does not exist or cannot be found",
-        Ok(number) => return Ok(number),
-    }))
+/// Returns the versions that a path selects. `not_a_number` is the error for a malformed `version`.
+pub(crate) fn selected_versions(
+    key: &Key,
+    version: &str,
+    not_a_number: &'static str,
+) -> Result<Vec<u32>> {
+    let digits = match version {
+        "" => return Ok(key.usable_versions().map(|(number, _)| number).collect()),
+        "latest" => return Ok(vec![key.latest()]),
+        text => text.strip_prefix('v').unwrap_or(text),
+    };
+
+    let number: u32 = digits.parse().map_err(|_| Error::invalid(not_a_number))?;
+    if number < key.min_decryption_version {
+        return Err(Error::invalid("version for export is below minimum decryption version"));
+    }
+    if !key.versions.contains_key(&number) {
+        return Err(Error::invalid("version does not exist or cannot be found"));
+    }
+    Ok(vec![number])
 }
 
 fn text(key: &Key, number: u32, part: Part, format: &str) -> Result<String> {

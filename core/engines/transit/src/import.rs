@@ -199,7 +199,19 @@ async fn read_version(cx: Context<'_>, record: &Record, source: &Source) -> Resu
     match texts {
         (Some(ciphertext), None) => {
             let digest = wrapping::hash_function(source.hash_function.as_deref())?;
-            read_secret(cx, record.kind, digest, ciphertext).await
+            let kind = record.kind;
+            let ciphertext = decode("unable to decode ciphertext as base64", ciphertext.trim())?;
+            let Some(receiver) = WRAPPING_KEY.get(cx.view).await? else {
+                return Err(Error::invalid(
+                    "ciphertext was not made for this mount; read wrapping_key, and encrypt with it",
+                ));
+            };
+
+            let receiver = Zeroizing::new(receiver.secret.to_vec());
+            match &*cx.compute(Wrapped { receiver, digest, ciphertext, kind }, unwrap).await? {
+                Unwrapped::Symmetric(secret) => Version::symmetric(kind, secret, cx.now),
+                Unwrapped::Private(key) => Version::private(key, cx.now),
+            }
         }
         (None, Some(pem)) => Ok(Version::from_public(&read_public(record, pem)?, cx.now)),
         _ => Err(Error::invalid("set exactly one of ciphertext and public_key")),
@@ -233,25 +245,6 @@ struct Wrapped {
 enum Unwrapped {
     Symmetric(Zeroizing<Vec<u8>>),
     Private(PrivateKey),
-}
-
-async fn read_secret(
-    cx: Context<'_>,
-    kind: KeyType,
-    digest: Digest,
-    ciphertext: &str,
-) -> Result<Version> {
-    let ciphertext = decode("unable to decode ciphertext as base64", ciphertext.trim())?;
-    let Some(receiver) = WRAPPING_KEY.get(cx.view).await? else {
-        return Err(Error::invalid(
-            "ciphertext was not made for this mount; read wrapping_key, and encrypt with it",
-        ));
-    };
-    let receiver = Zeroizing::new(receiver.secret.to_vec());
-    match &*cx.compute(Wrapped { receiver, digest, ciphertext, kind }, unwrap).await? {
-        Unwrapped::Symmetric(secret) => Version::symmetric(kind, secret, cx.now),
-        Unwrapped::Private(key) => Version::private(key, cx.now),
-    }
 }
 
 fn unwrap(wrapped: &Wrapped) -> Result<Unwrapped> {

@@ -70,8 +70,8 @@ pub(crate) fn type_name(mount: &Mount) -> String {
     match mount.info.options.get("version") {
         _ if mount.record.is_external => format!("{}-plugin-{kind}", mount.class.name()),
         _ if mount.class == MountClass::Auth => format!("auth-{kind}"),
-        Some(version) if kind == "kv" && version == "2" => "kv-v2".to_owned(),
-        _ if kind == "kv" => "kv-v1".to_owned(),
+        Some(version) if kind == engine_kv::kv::TYPE && version == "2" => "kv-v2".to_owned(),
+        _ if kind == engine_kv::kv::TYPE => "kv-v1".to_owned(),
         _ => kind.clone(),
     }
 }

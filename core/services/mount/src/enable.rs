@@ -5,10 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use logical::{Error, Result, View};
 
 use crate::{
-    MountClass, MountConfig, MountRecord, MountTable,
-    catalog::{BackendCatalog, unknown},
-    table::put_record,
-    ttl,
+    MountClass, MountConfig, MountRecord, MountTable, catalog::unknown, table::put_record, ttl,
 };
 
 /// Maximum length of a mount path in bytes.
@@ -53,48 +50,15 @@ impl MountTable {
     ) -> Result<()> {
         let catalog = self.catalog()?;
         let path = with_slash(path);
-        let record = self.record(&catalog, class, &path, request)?;
-        if class == MountClass::Secret && is_reserved(&path) {
-            return Err(Error::invalid(format!("cannot mount \"{path}\"")));
-        }
-        if catalog.of(class, &record).is_some_and(|kind| kind.builtin) {
-            return Err(not_mountable(class, &record.kind));
-        }
-        self.check_undamaged()?;
-        let routes = self.begin(view).await?;
-        if let Some(taken) = routes.conflict(&format!("{}{path}", class.prefix())) {
-            let taken = &taken.record.path;
-            return Err(Error::invalid(format!("path is already in use at {taken}")));
-        }
-        if class == MountClass::Secret {
-            self.check_no_namespace(view, &path).await?;
-        }
-        if routes.all().len() >= MOUNTS_MAX {
-            return Err(Error::invalid(format!(
-                "the namespace has the maximum of {MOUNTS_MAX} mounts; disable one first"
-            )));
-        }
-        let mount = Arc::new(self.open(&catalog, class, record)?);
-        put_record(view, class, &mount.record)?;
-        self.commit(view, routes.replaced(mount.path(), Some(Arc::clone(&mount))))
-    }
-
-    fn record(
-        &self,
-        catalog: &BackendCatalog,
-        class: MountClass,
-        path: &str,
-        request: EnableRequest,
-    ) -> Result<MountRecord> {
         if path.len() > MOUNT_PATH_MAX {
-            let limit = MOUNT_PATH_MAX;
-            return Err(Error::invalid(format!("a mount path has at most {limit} bytes")));
+            return Err(Error::invalid(format!("a mount path has at most {MOUNT_PATH_MAX} bytes")));
         }
         if path == "/" {
             return Err(Error::invalid("a mount needs a path"));
         }
         ttl::check_new(&request.config, self.system)?;
         check_visibility(&request.config.listing_visibility)?;
+
         let (kind, implied) = match catalog.resolve(class, &request.kind) {
             _ if request.is_external => (request.kind.as_str(), &[][..]),
             Some((kind, implied)) => (kind.name, implied),
@@ -116,7 +80,8 @@ impl MountTable {
             MountClass::Secret => None,
             MountClass::Auth => Some(request.config.token_type.unwrap_or_default()),
         };
-        Ok(MountRecord {
+
+        let record = MountRecord {
             description: request.description,
             config: MountConfig { token_type, ..request.config },
             options: Some(options),
@@ -124,8 +89,37 @@ impl MountTable {
             seal_wrap: request.seal_wrap,
             external_entropy_access: request.external_entropy_access,
             is_external: request.is_external,
-            ..MountRecord::new(class, path, kind)
-        })
+            ..MountRecord::new(class, &path, kind)
+        };
+
+        if class == MountClass::Secret && is_reserved(&path) {
+            return Err(Error::invalid(format!("cannot mount \"{path}\"")));
+        }
+        if catalog.of(class, &record).is_some_and(|kind| kind.builtin) {
+            return Err(Error::invalid(match class {
+                MountClass::Secret => format!("mount type of \"{kind}\" is not mountable"),
+                MountClass::Auth => format!("{kind} credential backend cannot be instantiated"),
+            }));
+        }
+
+        self.check_undamaged()?;
+        let routes = self.begin(view).await?;
+        if let Some(taken) = routes.conflict(&format!("{}{path}", class.prefix())) {
+            let taken = &taken.record.path;
+            return Err(Error::invalid(format!("path is already in use at {taken}")));
+        }
+        if class == MountClass::Secret {
+            self.check_no_namespace(view, &path).await?;
+        }
+        if routes.all().len() >= MOUNTS_MAX {
+            return Err(Error::invalid(format!(
+                "the namespace has the maximum of {MOUNTS_MAX} mounts; disable one first"
+            )));
+        }
+
+        let mount = Arc::new(self.open(&catalog, class, record)?);
+        put_record(view, class, &mount.record)?;
+        self.commit(view, routes.replaced(mount.path(), Some(Arc::clone(&mount))))
     }
 }
 
@@ -144,14 +138,5 @@ pub(crate) fn check_visibility(word: &str) -> Result<()> {
     match word {
         "" | "hidden" | "unauth" => Ok(()),
         other => Err(Error::invalid(format!("invalid listing_visibility {other}"))),
-    }
-}
-
-fn not_mountable(class: MountClass, kind: &str) -> Error {
-    match class {
-        MountClass::Secret => Error::invalid(format!("mount type of \"{kind}\" is not mountable")),
-        MountClass::Auth => {
-            Error::invalid(format!("{kind} credential backend cannot be instantiated"))
-        }
     }
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use logical::{Error, INTENTS, LOCAL, Result, View, keys_below};
 use parking_lot::Mutex;
 
-use crate::{Mount, MountClass, MountRecord, MountTable, mount::data_prefix};
+use crate::{Mount, MountClass, MountRecord, MountTable, keys::REMOVED_MOUNTS, mount::data_prefix};
 
 #[cfg(test)]
 mod tests;
@@ -15,9 +15,6 @@ mod tests;
 /// Folder of the intents to delete the data of removed mounts. The key of an intent ends in the
 /// UUID of the mount, and its value is the prefix of the data.
 pub const PURGE_INTENTS: &str = "core/purge/";
-
-/// Folder of the records of removed mounts, by UUID.
-const RECORDS: &str = "core/removed/";
 
 /// Maximum number of a removed mount's keys that one transaction deletes.
 const PURGE_MAX: usize = 64;
@@ -57,7 +54,7 @@ impl RemovedMounts {
 pub async fn purge(view: &dyn View, key: &str, keeps_local: bool) -> Result<()> {
     let Some(value) = view.get(key).await? else { return Ok(()) };
     let prefix = String::from_utf8_lossy(&value);
-    view.delete(&key.replacen(PURGE_INTENTS, RECORDS, 1))?;
+    view.delete(&key.replacen(PURGE_INTENTS, REMOVED_MOUNTS, 1))?;
     let mut left = PURGE_MAX.min(view.writes_max());
     let local = (!keeps_local).then(|| format!("{LOCAL}{prefix}"));
     for folder in [prefix.to_string(), format!("{INTENTS}{prefix}")].into_iter().chain(local) {
@@ -82,7 +79,7 @@ pub fn start_purge(
     record: Option<&MountRecord>,
 ) -> Result<()> {
     if let Some(record) = record {
-        view.put(&format!("{RECORDS}{uuid}"), record.encode()?)?;
+        view.put(&format!("{REMOVED_MOUNTS}{uuid}"), record.encode()?)?;
     }
     view.put(&format!("{PURGE_INTENTS}{uuid}"), Bytes::from(data_prefix(class, uuid)))
 }
@@ -117,7 +114,7 @@ impl MountTable {
             return Ok(None);
         };
         let uuid = uuid.trim_end_matches('/');
-        let key = format!("{RECORDS}{uuid}");
+        let key = format!("{REMOVED_MOUNTS}{uuid}");
         let Some(value) = view.get(&key).await? else { return Ok(None) };
         let record = MountRecord::decode(&key, &value)?;
         let catalog = self.catalog()?;

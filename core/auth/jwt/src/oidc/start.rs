@@ -39,12 +39,8 @@ pub(crate) async fn begin(_: &JwtAuth, cx: Context<'_>, given: Start) -> Result<
         return Err(Error::invalid("missing redirect_uri"));
     }
     sdk::check_size("'redirect_uri'", given.redirect_uri.len(), REDIRECT_URI_BYTES_MAX, "bytes")?;
-    sdk::check_size(
-        "'client_nonce'",
-        given.client_nonce.expose().len(),
-        CLIENT_NONCE_BYTES_MAX,
-        "bytes",
-    )?;
+    let nonce_bytes = given.client_nonce.expose().len();
+    sdk::check_size("'client_nonce'", nonce_bytes, CLIENT_NONCE_BYTES_MAX, "bytes")?;
     let (mut redirect_uri, namespace) = split_namespace(config, given.redirect_uri);
     let mut allowed = role.rules.allowed_redirect_uris.iter().flatten();
     if !allowed.any(|allowed| is_same_redirect(allowed, &redirect_uri)) {

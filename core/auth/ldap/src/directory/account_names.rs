@@ -121,24 +121,15 @@ impl Question {
     ) -> Result<Vec<String>> {
         let mut checks = Vec::new();
         for name in &person.possible_names {
-            checks.push(
-                Self { name: name.clone(), ..self.clone() }.confirm(connection, entry, typed),
-            );
+            checks.push(async move {
+                if names::lower_case(name) == names::lower_case(typed) {
+                    return Ok::<_, sdk::Error>(Some(typed.to_owned()));
+                }
+                let question = Self { name: name.clone(), ..self.clone() };
+                Ok(question.find(connection).await?.filter(|it| it.0.dn == entry.dn).map(|it| it.1))
+            });
         }
         Ok(try_join_all(checks).await?.into_iter().flatten().collect())
-    }
-
-    /// Returns the name of this question in the spelling of the directory, if it finds the entry.
-    async fn confirm(
-        self,
-        connection: &Connection,
-        entry: &Entry,
-        typed: &str,
-    ) -> Result<Option<String>> {
-        if names::lower_case(&self.name) == names::lower_case(typed) {
-            return Ok(Some(typed.to_owned()));
-        }
-        Ok(self.find(connection).await?.filter(|it| it.0.dn == entry.dn).map(|it| it.1))
     }
 
     /// Returns the name in the DN, unless another entry has it too.

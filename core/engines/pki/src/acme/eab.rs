@@ -148,13 +148,11 @@ async fn create(_: &Pki, cx: Context<'_>, _: Nothing) -> sdk::Result<Reply<Creat
     let (id, directory) = (crypto::random::uuid(), Location::of(cx.path).directory.to_owned());
     let random = Zeroizing::new(jose::base64url(crypto::random::secret(32).expose()));
     let binding = Binding { id: id.clone(), directory, created: cx.now.as_second() };
-    let unused = Unused { binding, key: [PREFIX, &random].concat().into() };
-    KEYS.put(&cx.view.local(), &id, &unused)?;
-    Reply::new(&Created {
-        id,
-        details: unused.binding.details(),
-        key: unused.key.expose().to_owned(),
-    })
+    let key = [PREFIX, &random].concat();
+    let details = binding.details();
+
+    binding.save_unused(cx.view, key.clone().into())?;
+    Reply::new(&Created { id, key, details })
 }
 
 async fn list(_: &Pki, cx: Context<'_>, paging: Paging) -> sdk::Result<Reply<Listed>> {

@@ -31,11 +31,13 @@ struct Window {
 #[derive(PartialEq)]
 struct Redeemed;
 
-impl Nonces {
-    pub(super) fn new() -> Self {
+impl Default for Nonces {
+    fn default() -> Self {
         Self { key: Hmac::new(crypto::random::secret(32).expose()), window: Mutex::default() }
     }
+}
 
+impl Nonces {
     /// Returns a new nonce.
     pub(super) fn issue(&self) -> String {
         let mut window = self.window.lock();

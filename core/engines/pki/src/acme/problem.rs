@@ -13,6 +13,8 @@ pub(super) enum Failure {
     Problem(Problem),
     /// An error that the node handles, such as a conflict in the storage.
     Node(sdk::Error),
+    /// The mount serves no ACME.
+    TurnedOff,
 }
 
 /// The type of a problem.

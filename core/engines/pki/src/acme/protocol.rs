@@ -89,25 +89,22 @@ pub(super) fn routes(routes: &mut Routes<Pki>) {
 }
 
 async fn read_directory(_: &Pki, cx: Context<'_>, _: Nothing) -> sdk::Result<Reply> {
-    let Some(directory) = open(&cx).await? else { return Ok(turned_off()) };
-    reply(directory.map(|directory| document(200, &directory.to_json())))
+    reply(open(&cx).await.map(|directory| document(200, &directory.to_json())))
 }
 
 async fn new_nonce(engine: &Pki, cx: Context<'_>, _: Nothing) -> sdk::Result<Reply> {
-    let directory = match open(&cx).await? {
-        Some(Ok(directory)) => directory,
-        Some(Err(failure)) => return reply(Err(failure)),
-        None => return Ok(turned_off()),
+    let directory = match open(&cx).await {
+        Ok(directory) => directory,
+        Err(failure) => return reply(Err(failure)),
     };
     let status = if cx.operation == Operation::Header { 200 } else { 204 };
     Ok(with_headers(Reply::raw(status, "", ""), &engine.acme, &directory))
 }
 
 async fn post(engine: &Pki, cx: Context<'_>, message: Jws) -> sdk::Result<Reply> {
-    let directory = match open(&cx).await? {
-        Some(Ok(directory)) => directory,
-        Some(Err(failure)) => return reply(Err(failure)),
-        None => return Ok(turned_off()),
+    let directory = match open(&cx).await {
+        Ok(directory) => directory,
+        Err(failure) => return reply(Err(failure)),
     };
     let result = match authenticate(cx, &engine.acme, &directory, message).await {
         Ok(request) => dispatch(&request).await,
@@ -116,13 +113,13 @@ async fn post(engine: &Pki, cx: Context<'_>, message: Jws) -> sdk::Result<Reply>
     Ok(with_headers(reply(result)?, &engine.acme, &directory))
 }
 
-/// Opens the directory of a request. Returns `None` if ACME is turned off.
-async fn open(cx: &Context<'_>) -> sdk::Result<Option<Result<Directory>>> {
+/// Opens the directory in the path of a request.
+async fn open(cx: &Context<'_>) -> Result<Directory> {
     let config = Config::load(cx.view).await?;
     if !config.is_served() {
-        return Ok(None);
+        return Err(Failure::TurnedOff);
     }
-    Ok(Some(Directory::open(cx.view, config, Location::of(cx.path)).await))
+    Directory::open(cx.view, config, Location::of(cx.path)).await
 }
 
 async fn authenticate<'a>(
@@ -178,11 +175,8 @@ fn reply(result: Result<Reply>) -> sdk::Result<Reply> {
             Ok(Reply::raw(it.status(), "application/problem+json", it.to_json().to_string()))
         }
         Failure::Node(error) => Err(error),
+        Failure::TurnedOff => Ok(Reply::raw(404, "application/json", "")),
     })
-}
-
-fn turned_off() -> Reply {
-    Reply::raw(404, "application/json", "")
 }
 
 /// Adds the next nonce and the link to the directory.

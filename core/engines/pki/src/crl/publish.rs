@@ -10,16 +10,9 @@ use std::{
 
 use jiff::Timestamp;
 use logical::{AHEAD_MAX, PeekView, is_ahead};
-use sdk::{BackgroundCall, Context, Error, Result, View};
+use sdk::{BackgroundCall, Context, Result, View};
 use tokio::sync::Mutex;
-use x509_cert::{
-    AlgorithmIdentifier,
-    der::asn1::Ia5String,
-    ext::pkix::{
-        crl::dp::DistributionPoint,
-        name::{DistributionPointName, GeneralName},
-    },
-};
+use x509_cert::AlgorithmIdentifier;
 
 use super::{
     config::Config,
@@ -28,10 +21,8 @@ use super::{
 };
 use crate::{
     issuers::{Issuers, Signer, Usage},
-    x509::{self, Extension, Oid},
+    x509::{self},
 };
-
-const FRESHEST_CRL: Oid = Oid::new_unwrap("2.5.29.46");
 
 #[derive(Clone, Copy, Eq, Hash, PartialEq)]
 pub(super) enum Scope {
@@ -190,7 +181,10 @@ impl Crl {
         let revoked = |(serial, time)| Revoked { serial, time, extensions: Vec::new() };
         let (number, this_update) = (self.edition.number(), self.this_update(now));
         let (base_number, extensions) = match self.scope {
-            Scope::Complete => (None, freshest(&self.signer.urls.delta_crl_distribution_points)?),
+            Scope::Complete => {
+                let urls = &self.signer.urls.delta_crl_distribution_points;
+                (None, Vec::from_iter(x509::distribution_points(x509::oid::FRESHEST_CRL, urls)?))
+            }
             Scope::Delta if self.config.enable_delta => {
                 (Some(self.edition.local.delta_base.crl_number), Vec::new())
             }
@@ -205,21 +199,6 @@ impl Crl {
             revoked: times.into_iter().map(revoked).collect(),
             extensions,
         })
-    }
-}
-
-/// Returns the extension that tells clients where the delta CRL is, if there are URLs.
-fn freshest(urls: &[String]) -> Result<Vec<Extension>> {
-    let point = |url: &String| {
-        let url = Ia5String::new(url).map_err(Error::internal)?;
-        let names = vec![GeneralName::UniformResourceIdentifier(url)];
-        let distribution_point = Some(DistributionPointName::FullName(names));
-        Ok(DistributionPoint { distribution_point, reasons: None, crl_issuer: None })
-    };
-    let points = urls.iter().map(point).collect::<Result<Vec<_>>>()?;
-    match points.is_empty() {
-        true => Ok(Vec::new()),
-        false => Ok(vec![x509::extension(FRESHEST_CRL, false, &points)?]),
     }
 }
 

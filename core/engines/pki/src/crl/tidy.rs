@@ -18,8 +18,7 @@ use sdk::{
 use serde::Serialize;
 use serde_json::Value;
 
-pub(crate) use self::run::AcmeCounts;
-pub(super) use self::run::step;
+pub(crate) use self::run::{AcmeCounts, step};
 use self::{
     run::{Run, State},
     settings::{AutoTidy, OPERATIONS, Settings},

@@ -125,29 +125,17 @@ async fn default_file(
     Ok(unchanged(&cx, &issuers).unwrap_or_else(|| Reply::raw(200, media_type, body(issuer))))
 }
 
-pub(super) async fn default_json(
+pub(super) async fn default_issuer(
     _: &Pki,
     cx: Context<'_>,
     _: Nothing,
 ) -> Result<Reply<DefaultIssuer>> {
-    default_issuer(cx, false).await
-}
-
-pub(super) async fn chain_json(
-    _: &Pki,
-    cx: Context<'_>,
-    _: Nothing,
-) -> Result<Reply<DefaultIssuer>> {
-    default_issuer(cx, true).await
-}
-
-async fn default_issuer(cx: Context<'_>, with_chain: bool) -> Result<Reply<DefaultIssuer>> {
     let issuers = Issuers::load(cx.view).await?;
     let issuer = issuers.get(DEFAULT)?;
     if let Some(reply) = unchanged(&cx, &issuers) {
         return Ok(reply);
     }
-    let ca_chain = with_chain.then(|| issuer.chain.join("\n"));
+    let ca_chain = cx.path.starts_with("cert/ca_chain").then(|| issuer.chain.join("\n"));
     let revoked = issuer.record.revocation_time;
     Reply::new(&DefaultIssuer {
         certificate: ca_chain.clone().unwrap_or_else(|| issuer.pem.clone()),

@@ -236,19 +236,7 @@ pub(super) async fn read(_: &Pki, cx: Context<'_>, input: IssuerRef) -> Result<R
 }
 
 pub(super) async fn write(engine: &Pki, cx: Context<'_>, input: Update) -> Result<Reply<Details>> {
-    update(engine, cx, input, false).await
-}
-
-pub(super) async fn patch(engine: &Pki, cx: Context<'_>, input: Update) -> Result<Reply<Details>> {
-    update(engine, cx, input, true).await
-}
-
-async fn update(
-    engine: &Pki,
-    cx: Context<'_>,
-    input: Update,
-    is_patch: bool,
-) -> Result<Reply<Details>> {
+    let is_patch = cx.operation == logical::Operation::Patch;
     let mut records = Records::load(cx.view).await?;
     let before = records.issuer(&input.target.issuer_ref)?.clone();
     let resets_usage = !is_patch && !input.changes.has("usage");

@@ -4,7 +4,7 @@ use sdk::{Context, Error, JsonSchema, Reply, Result};
 use serde::Deserialize;
 use x509_cert::{der::Decode as _, ext::pkix::BasicConstraints};
 
-use super::{Identity, Issued, Sign, scheme, template};
+use super::{Identity, Issued, Sign, Validity, scheme, template};
 use crate::{
     Pki,
     roles::{self, Role},
@@ -50,7 +50,8 @@ pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Verbatim) -> Result<Re
     let key = role.check_key(&csr.public_key)?;
     let mut warnings = role.unknown_usages();
     order.names.warn_of_overrides(&role, &mut warnings);
-    let validity = order.validity(&cx, &role, &signer, &mut warnings)?;
+    let validity = Validity::requested(&cx, &role, order.ttl, &order.not_after, &mut warnings)?;
+    let validity = validity.checked(&cx, &role, &signer)?;
 
     let unused = overridden_parameters(&csr);
     let Csr { subject, public_key, mut alt_names, mut extensions } = csr;

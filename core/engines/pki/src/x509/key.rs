@@ -227,14 +227,10 @@ impl Key {
         keypair::x509::algorithm(kind, scheme.for_key(kind)).map_err(Error::internal)
     }
 
-    /// Returns the signature of `content`. Blocks the thread if the key is slow.
-    fn sign(&self, scheme: Scheme, content: &[u8]) -> Result<Vec<u8>> {
-        self.0.sign(scheme.for_key(self.0.kind()), content).map_err(Error::internal)
-    }
-
     /// Returns the sequence of `content`, the algorithm and the signature, as in a certificate.
     pub(crate) fn seal(&self, scheme: Scheme, content: &[u8]) -> Result<Vec<u8>> {
-        let signature = self.sign(scheme, content)?;
+        let signature =
+            self.0.sign(scheme.for_key(self.0.kind()), content).map_err(Error::internal)?;
         let signature = encode(&BitStringRef::from_bytes(&signature).map_err(Error::internal)?)?;
         wrap(Tag::Sequence, &[content, &encode(&self.algorithm(scheme)?)?, &signature])
     }

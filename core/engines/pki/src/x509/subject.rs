@@ -46,7 +46,7 @@ pub(crate) struct Subject {
 }
 
 impl Subject {
-    /// Reads the known attributes of a name. Of several common names, the last one counts.
+    /// Reads the attributes that a CSR can choose: the common name, serial number and user IDs.
     pub(crate) fn of(name: &Name) -> Self {
         let all = |oid: Oid| -> Vec<String> {
             name.iter().filter(|it| it.oid == oid).filter_map(|it| text(&it.value)).collect()
@@ -54,14 +54,8 @@ impl Subject {
         Self {
             common_name: all(COMMON_NAME).pop().unwrap_or_default(),
             serial_number: all(SERIAL_NUMBER).pop().unwrap_or_default(),
-            country: all(COUNTRY),
-            province: all(PROVINCE),
-            locality: all(LOCALITY),
-            street_address: all(STREET_ADDRESS),
-            postal_code: all(POSTAL_CODE),
-            organization: all(ORGANIZATION),
-            ou: all(UNIT),
             user_ids: all(USER_ID),
+            ..Self::default()
         }
     }
 

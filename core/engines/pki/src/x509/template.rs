@@ -165,37 +165,39 @@ impl Template {
 
 impl Urls {
     fn add_extensions(&self, all: &mut Vec<Extension>) -> Result<()> {
-        let name = |url: &str| ia5("the URL", url).map(GeneralName::UniformResourceIdentifier);
         let mut access = Vec::new();
         for (access_method, urls) in
             [(oid::OCSP, &self.ocsp_servers), (CA_ISSUERS, &self.issuing_certificates)]
         {
             for url in urls {
-                access.push(AccessDescription { access_method, access_location: name(url)? });
+                access.push(AccessDescription { access_method, access_location: uri(url)? });
             }
         }
         if !access.is_empty() {
             all.push(extension(oid::AUTHORITY_INFO_ACCESS, false, &access)?);
         }
-        for (oid, urls) in [
-            (oid::CRL_DISTRIBUTION_POINTS, &self.crl_distribution_points),
-            (oid::FRESHEST_CRL, &self.delta_crl_distribution_points),
-        ] {
-            let mut points = Vec::new();
-            for url in urls {
-                let distribution_point = Some(DistributionPointName::FullName(vec![name(url)?]));
-                points.push(DistributionPoint {
-                    distribution_point,
-                    reasons: None,
-                    crl_issuer: None,
-                });
-            }
-            if !points.is_empty() {
-                all.push(extension(oid, false, &points)?);
-            }
-        }
+
+        all.extend(distribution_points(
+            oid::CRL_DISTRIBUTION_POINTS,
+            &self.crl_distribution_points,
+        )?);
+        all.extend(distribution_points(oid::FRESHEST_CRL, &self.delta_crl_distribution_points)?);
         Ok(())
     }
+}
+
+/// Returns an extension that lists the URLs of CRLs, or `None` if there are no URLs.
+pub(crate) fn distribution_points(oid: Oid, urls: &[String]) -> Result<Option<Extension>> {
+    let mut points = Vec::new();
+    for url in urls {
+        let distribution_point = Some(DistributionPointName::FullName(vec![uri(url)?]));
+        points.push(DistributionPoint { distribution_point, reasons: None, crl_issuer: None });
+    }
+    (!points.is_empty()).then(|| extension(oid, false, &points)).transpose()
+}
+
+fn uri(url: &str) -> Result<GeneralName> {
+    ia5("the URL", url).map(GeneralName::UniformResourceIdentifier)
 }
 
 /// Returns the identifier of a `SubjectPublicKeyInfo`, by the first method of RFC 5280, 4.2.1.2.

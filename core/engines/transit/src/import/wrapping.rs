@@ -4,11 +4,11 @@
 //! key, wrapped with this AES key as in RFC 5649.
 
 use aws_lc_rs::key_wrap::{AES_256, AesKek, KeyWrapPadded};
-use keypair::{Digest, Encryption, PrivateKey, PublicKey};
+use keypair::{Digest, Encryption, PrivateKey};
 use sdk::{Error, Result};
 use zeroize::Zeroizing;
 
-use crate::signing::method::{quoted, refused};
+use crate::signing::method::quoted;
 
 /// Returns the hash algorithm of OAEP that a parameter names, or the default.
 pub(crate) fn hash_function(name: Option<&str>) -> Result<Digest> {
@@ -22,11 +22,6 @@ pub(crate) fn hash_function(name: Option<&str>) -> Result<Digest> {
             quoted(other)
         ))),
     }
-}
-
-/// Encrypts key material for the holder of an RSA key.
-pub(crate) fn wrap(receiver: &PublicKey, digest: Digest, material: &[u8]) -> Result<Vec<u8>> {
-    receiver.wrap_key(digest, material).map_err(refused)
 }
 
 /// Decrypts key material.

@@ -154,7 +154,9 @@ impl Change<'_> {
         permissions: &Permissions,
     ) -> Result<Option<&'static str>> {
         let mount = sys.mounts()?.at(self.from);
-        let Some(mount) = mount.filter(|it| self.to.is_some() && it.record.kind != "kv") else {
+        let Some(mount) =
+            mount.filter(|it| self.to.is_some() && it.record.kind != engine_kv::kv::TYPE)
+        else {
             return Ok(None);
         };
         if !mount.record.local && sys.control.has_performance_replication() {

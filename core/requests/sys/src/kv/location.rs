@@ -144,5 +144,5 @@ impl Location {
 /// Returns the API path of the secret to which a storage entry belongs, if the mount is a KV mount.
 pub(crate) fn data_path(mount: &MountRecord, entry: &SecretEntry<'_>) -> Option<String> {
     let endpoint = if mount.option("version") == "2" { "data/" } else { "" };
-    (mount.kind == "kv").then(|| format!("{}{endpoint}{}", mount.path, entry.path))
+    (mount.kind == engine_kv::kv::TYPE).then(|| format!("{}{endpoint}{}", mount.path, entry.path))
 }

@@ -208,3 +208,10 @@ fn policies_and_descriptions_come_from_the_declaration() {
     assert_eq!(write.input["properties"]["enabled"], enabled);
     assert!(role.distinguishes_create && write.output.is_none());
 }
+
+#[test]
+fn a_size_may_reach_its_limit() {
+    sdk::check_size("names", 2, 2, "items").unwrap();
+    let error = sdk::check_size("names", 3, 2, "items").unwrap_err();
+    assert_eq!(error.public, "names can have at most 2 items");
+}

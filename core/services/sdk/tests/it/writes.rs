@@ -110,3 +110,18 @@ async fn a_task_continues_in_further_commits() {
 async fn the_kit_refuses_a_large_commit() {
     Kit::new(sdk::backend(Marks)).write("many", Value::Null).await.unwrap();
 }
+
+#[tokio::test]
+async fn cached_and_default_reads_follow_the_stored_record() {
+    const COUNTS: sdk::Collection<u32> = sdk::Collection::new("count/");
+    let view = Kit::new(sdk::backend(Marks)).storage;
+    assert_eq!(COUNTS.get_cached(&view, "a").await.unwrap(), None);
+    assert_eq!(MARK.get_or_default(&view).await.unwrap(), 0);
+
+    for count in [1, 2] {
+        COUNTS.put(&view, "a", &count).unwrap();
+        MARK.put(&view, &count).unwrap();
+        assert_eq!(COUNTS.get_cached(&view, "a").await.unwrap().as_deref(), Some(&count));
+        assert_eq!(MARK.get_or_default(&view).await.unwrap(), count);
+    }
+}

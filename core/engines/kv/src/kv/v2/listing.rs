@@ -72,7 +72,13 @@ async fn list_detailed(kv: &Kv2, cx: Context<'_>, input: List) -> Result<Reply<D
     let keys = names(&kv.store, &cx, &folder, &input.paging).await?;
     let (view, folder): (_, &str) = (cx.view, &folder);
     let reads = read_each(&keys, |name| async move {
-        key_info(&kv.store, view, folder, name.clone()).await.map(Some)
+        let record = match name.ends_with('/') {
+            true => None,
+            false => {
+                kv.store.load::<IgnoredAny>(&PeekView(view), &format!("{folder}{name}")).await?
+            }
+        };
+        Ok(Some((name.clone(), KeyInfo { metadata: record.as_ref().map(Metadata::of) })))
     });
     let key_info = BTreeMap::from_iter(reads.await?);
     Reply::new(&DetailedKeys { key_info, keys })
@@ -90,18 +96,4 @@ async fn names(
         true => scan::keys(&SecretTree { store, view }, folder, after, limit).await,
         false => Ok(store.list(view, folder, after, limit).await?.keys),
     }
-}
-
-/// Returns a listed name with the metadata of its secret. A folder has no metadata.
-async fn key_info(
-    store: &Store,
-    view: &dyn View,
-    folder: &str,
-    name: String,
-) -> Result<(String, KeyInfo)> {
-    let record = match name.ends_with('/') {
-        true => None,
-        false => store.load::<IgnoredAny>(&PeekView(view), &format!("{folder}{name}")).await?,
-    };
-    Ok((name, KeyInfo { metadata: record.as_ref().map(Metadata::of) }))
 }

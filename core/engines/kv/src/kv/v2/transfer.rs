@@ -40,8 +40,13 @@ pub struct Secret {
 impl<'a> Secrets<'a> {
     /// Opens the secrets in the view of a mount. Returns `None` if the mount has another engine.
     pub fn open(mount: &MountInfo, view: &'a dyn View) -> Option<Self> {
-        let is_versioned = mount.options.get("version").is_some_and(|version| version == "2");
-        (mount.kind == "kv").then(|| Self { view, store: is_versioned.then(Store::default) })
+        let version = mount.options.get("version").map_or("", String::as_str);
+        (mount.kind == crate::kv::TYPE).then(|| Self::of_version(view, version))
+    }
+
+    /// Opens the secrets of a KV mount that has this `version` option.
+    pub(super) fn of_version(view: &'a dyn View, version: &str) -> Self {
+        Self { view, store: (version == "2").then(Store::default) }
     }
 
     /// Reports whether the mount has version 2 of the engine.

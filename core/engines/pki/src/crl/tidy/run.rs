@@ -285,7 +285,7 @@ async fn remove_issuers(call: BackgroundCall<'_>, buffer: Seconds) -> Result<boo
 }
 
 /// Does the next step of the running operation.
-pub(in crate::crl) async fn step(call: BackgroundCall<'_>) -> Result<()> {
+pub(crate) async fn step(call: BackgroundCall<'_>) -> Result<()> {
     let Some(mut run) = Run::load(call.view).await?.filter(|run| run.state == State::Running)
     else {
         return Ok(());

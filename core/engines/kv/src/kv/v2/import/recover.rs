@@ -5,10 +5,8 @@
 //! record comes first, because a pending task deletes the versions that no record refers to. It is
 //! marked as incomplete until a last step, so that nobody reads versions of the replaced secret.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
-use sdk::{Error, MountInfo, Result, View};
+use sdk::{Error, Result, View};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -79,15 +77,14 @@ impl PlannedSecret {
             return Ok(Some("damaged".to_owned()));
         };
         let Some(record) = found else { return Ok(None) };
-        let digest = crypto::sha256(&sdk::encode(path, &record)?);
-        Ok(Some(digest.map(|byte| format!("{byte:02x}")).concat()))
+        Ok(Some(crypto::sha256_hex(&sdk::encode(path, &record)?)))
     }
 
     /// Reads the secret from the staging area, and returns it with its path.
     pub async fn read(&self, staged: &dyn View) -> Result<(&str, Secret)> {
         let version = if self.key.starts_with(v1::PREFIX) { "1" } else { "2" };
         let path = SecretEntry::parse(&self.key).ok_or_else(missing)?.path;
-        Ok((path, open(staged, version)?.get(path).await?.ok_or_else(missing)?))
+        Ok((path, Secrets::of_version(staged, version).get(path).await?.ok_or_else(missing)?))
     }
 }
 
@@ -128,7 +125,7 @@ impl RecoveryProgress {
             self.version =
                 copy_versions(view, staged, path, &versions, 0).await?.or(Some(ALL_COPIED));
         } else if PlannedSecret::stamp(view, path).await? == planned.replaces {
-            let secrets = open(view, version)?;
+            let secrets = Secrets::of_version(view, version);
             secrets.remove(path).await?;
             let bytes = path.len() + sdk::encode(path, &secret.record)?.len();
             self.version = copy_versions(view, staged, path, &versions, bytes).await?;
@@ -143,12 +140,6 @@ impl RecoveryProgress {
         self.item += u64::from(self.version.is_none());
         Ok(true)
     }
-}
-
-fn open<'v>(view: &'v dyn View, version: &str) -> Result<Secrets<'v>> {
-    let options = BTreeMap::from([("version".to_owned(), version.to_owned())]);
-    let mount = MountInfo { kind: "kv".to_owned(), options, ..MountInfo::default() };
-    Secrets::open(&mount, view).ok_or_else(|| Error::internal("not a KV mount"))
 }
 
 /// Reads the record of a secret in a mount of either KV version, without listing any keys.
