@@ -76,7 +76,7 @@ fn device(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Audit
         kind: section.label(0),
         path: section.label(1).trim_matches('/').to_owned(),
         description: section.text("description")?.unwrap_or_default(),
-        local: section.flag("local")?.unwrap_or(false),
+        local: section.is_on("local")?,
         options,
         location: section.location(),
     };

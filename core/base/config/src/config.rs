@@ -182,9 +182,14 @@ impl Config {
     ) -> Result<LoadedConfig> {
         let mut warnings = root.discard_negative(SIGNED_DURATIONS);
         let storages = storage::read(root, files, env, &mut warnings)?;
-        let (seals, ttls) = (seal::read(root, env, &mut warnings)?, lease_ttls(root)?);
-        let listeners = listeners(root, env, &mut warnings)?;
-        let urls = addresses(root, &storages, &listeners, env, &mut warnings)?;
+        let seals = seal::read(root, env, &mut warnings)?;
+        let (default_lease_ttl, max_lease_ttl) = lease_ttls(root)?;
+
+        let duration =
+            root.nonzero_duration("default_max_request_duration")?.unwrap_or(REQUEST_DURATION);
+        let listeners = listener::read(root, duration, env, &mut warnings)?;
+        let (api_addr, cluster_addr) = addresses(root, &storages, &listeners, env, &mut warnings)?;
+
         let config = Self {
             witness: witness::read(root, &storages, &seals)?,
             seals,
@@ -198,77 +203,53 @@ impl Config {
             plugins: plugin::read(root)?,
             programs: crate::program::read(root)?,
             log: log::read(root, env, &mut warnings)?,
-            api_addr: urls.0,
-            cluster_addr: urls.1,
+            api_addr,
+            cluster_addr,
             disable_clustering: disable_clustering(root, &storages)?,
             disable_standby_reads: disable_standby_reads(root)?,
             cluster_name: root.text("cluster_name")?,
-            default_lease_ttl: ttls.0,
-            max_lease_ttl: ttls.1,
+            default_lease_ttl,
+            max_lease_ttl,
             user_lockout: lockout::read(root, env, &mut warnings)?,
-            disable_server_identity_in_namespaces: is_on(root, SERVER_IDENTITY)?,
-            disable_cache: is_on(root, "disable_cache")?,
+            disable_server_identity_in_namespaces: root.is_on(SERVER_IDENTITY)?,
+            disable_cache: root.is_on("disable_cache")?,
             cache_size: root.limit("cache_size", CACHE_SIZE)?,
             ui: ui(root, env)?,
-            introspection_endpoint: is_on(root, "introspection_endpoint")?,
-            raw_storage_endpoint: is_on(root, "raw_storage_endpoint")?,
-            unsafe_allow_api_audit_creation: is_on(root, "unsafe_allow_api_audit_creation")?,
-            unsafe_allow_api_audit_log_raw: is_on(root, "unsafe_allow_api_audit_log_raw")?,
-            audit_directory: audit_directory(root, env)?,
+            introspection_endpoint: root.is_on("introspection_endpoint")?,
+            raw_storage_endpoint: root.is_on("raw_storage_endpoint")?,
+            unsafe_allow_api_audit_creation: root.is_on("unsafe_allow_api_audit_creation")?,
+            unsafe_allow_api_audit_log_raw: root.is_on("unsafe_allow_api_audit_log_raw")?,
+            audit_directory: env
+                .get("AUDIT_DIRECTORY")
+                .map(PathBuf::from)
+                .or(root.path("audit_directory")?),
             audit_destinations: root.list("audit_destinations")?,
-            enable_response_header_hostname: is_on(root, "enable_response_header_hostname")?,
-            disable_mlock: is_on(root, "disable_mlock")?,
-            allow_core_dumps: is_on(root, "allow_core_dumps")?,
-            peer_directory: root.text("peer_directory")?.map(PathBuf::from),
-            plugin_directory: root.text("plugin_directory")?.map(PathBuf::from),
-            plugin_cache_directory: root.text("plugin_cache_directory")?.map(PathBuf::from),
-            disable_plugin_cache: is_on(root, "disable_plugin_cache")?,
-            pid_file: root.text("pid_file")?.map(PathBuf::from),
+            enable_response_header_hostname: root.is_on("enable_response_header_hostname")?,
+            disable_mlock: root.is_on("disable_mlock")?,
+            allow_core_dumps: root.is_on("allow_core_dumps")?,
+            peer_directory: root.path("peer_directory")?,
+            plugin_directory: root.path("plugin_directory")?,
+            plugin_cache_directory: root.path("plugin_cache_directory")?,
+            disable_plugin_cache: root.is_on("disable_plugin_cache")?,
+            pid_file: root.path("pid_file")?,
             ha_lock_ttl: ha_lock::read_ttl(root, &storages, &mut warnings)?,
             storage: storages.storage,
             ha_storage: storages.ha_storage,
             raft: storages.raft,
         };
-        config.finish(root, env, warnings)
-    }
 
-    fn finish(
-        self,
-        root: &mut Section<'_>,
-        env: Environment<'_>,
-        mut warnings: Vec<String>,
-    ) -> Result<LoadedConfig> {
-        permissions::check_plugins(root, &self, env, &mut warnings)?;
-        warn_of_rest(root, &mut warnings);
+        permissions::check_plugins(root, &config, env, &mut warnings)?;
+        root.warn_without_effect(WITHOUT_EFFECT, &mut warnings);
+        root.warn_unknown(&mut warnings);
         root.refuse_misspelled(&[SERVER_IDENTITY])?;
-        Ok(LoadedConfig { config: self, warnings })
+        Ok(LoadedConfig { config, warnings })
     }
-}
-
-/// Adds a warning for each top-level key that has no effect or is unknown.
-fn warn_of_rest(root: &mut Section<'_>, warnings: &mut Vec<String>) {
-    root.warn_without_effect(WITHOUT_EFFECT, warnings);
-    root.warn_unknown(warnings);
-}
-
-fn is_on(root: &mut Section<'_>, key: &'static str) -> Result<bool> {
-    Ok(root.flag(key)?.unwrap_or(false))
-}
-
-fn listeners(
-    root: &mut Section<'_>,
-    env: Environment<'_>,
-    warnings: &mut Vec<String>,
-) -> Result<Vec<ListenerStanza>> {
-    let duration = root.duration("default_max_request_duration")?;
-    let duration = duration.filter(|time| !time.is_zero()).unwrap_or(REQUEST_DURATION);
-    listener::read(root, duration, env, warnings)
 }
 
 /// Returns the default and the maximum lifetime of a lease.
 pub(crate) fn lease_ttls(root: &mut Section<'_>) -> Result<(Duration, Duration)> {
-    let max = root.duration("max_lease_ttl")?.filter(|ttl| !ttl.is_zero());
-    let default = root.duration("default_lease_ttl")?.filter(|ttl| !ttl.is_zero());
+    let max = root.nonzero_duration("max_lease_ttl")?;
+    let default = root.nonzero_duration("default_lease_ttl")?;
     let max = max.unwrap_or(LEASE_TTL);
     match (default, root.entry("default_lease_ttl")) {
         (Some(default), Some(entry)) if default > max => {
@@ -313,20 +294,16 @@ fn default_api_addr(listeners: &[ListenerStanza], cluster_addr: Option<&str>) ->
     }
 }
 
-fn audit_directory(root: &mut Section<'_>, env: Environment<'_>) -> Result<Option<PathBuf>> {
-    Ok(env.get("AUDIT_DIRECTORY").or(root.text("audit_directory")?).map(PathBuf::from))
-}
-
 /// Reads `ui`. The environment takes precedence.
 fn ui(root: &mut Section<'_>, env: Environment<'_>) -> Result<bool> {
-    let configured = is_on(root, "ui")?;
+    let configured = root.is_on("ui")?;
     Ok(env.parsed("UI", section::flag)?.unwrap_or(configured))
 }
 
 /// Reads `disable_standby_reads`, and Vault's name for it. One of them is enough.
 fn disable_standby_reads(root: &mut Section<'_>) -> Result<bool> {
-    let vault = is_on(root, "disable_performance_standby")?;
-    Ok(is_on(root, "disable_standby_reads")? || vault)
+    let vault = root.is_on("disable_performance_standby")?;
+    Ok(root.is_on("disable_standby_reads")? || vault)
 }
 
 /// Reads `disable_clustering`. The top-level key takes precedence over the storage stanza.

@@ -279,7 +279,7 @@ fn source<'a>(entry: Entry<'a>, body: &'a Body, known: &KnownRequests) -> Result
     let source = match required_text(section, "eval_source")?.as_str() {
         "env" => ValueSource::Variable {
             name: required_text(section, "env_var")?,
-            is_required: section.flag("require_present")?.unwrap_or(false),
+            is_required: section.is_on("require_present")?,
         },
         "file" => ValueSource::File(required_text(section, "path")?.into()),
         "request" => earlier(section, "request_name", known)?,

@@ -174,7 +174,12 @@ fn listener(
     warnings: &mut Vec<String>,
 ) -> Result<ListenerStanza> {
     let bind = bind(section, env, warnings)?;
-    let cluster_address = cluster_address(section, &bind, env)?;
+    let given = section.parsed("cluster_address", |text| env.address(text, Address::parse))?;
+    let cluster_address = match (given, &bind) {
+        (None, Bind::Tcp(address)) => address.next_port(),
+        (given, _) => given,
+    };
+
     let is_for_metrics = section.parsed("role", is_metrics_role)?;
     section.parsed("chroot_namespace", root_namespace)?;
     let mut metrics = metrics(section, warnings)?;
@@ -194,10 +199,14 @@ fn listener(
         limits: limits::requests(section, request_duration)?,
         timeouts: limits::timeouts(section, warnings)?,
         forwarded_for,
-        redaction: redaction(section)?,
+        redaction: Redaction {
+            addresses: section.is_on("redact_addresses")?,
+            cluster_name: section.is_on("redact_cluster_name")?,
+            version: section.is_on("redact_version")?,
+        },
         response_headers: headers::read(section, warnings)?,
         metrics,
-        require_request_header: section.flag("require_request_header")?.unwrap_or(false),
+        require_request_header: section.is_on("require_request_header")?,
         disable_unauthed_rekey_endpoints: section
             .flag("disable_unauthed_rekey_endpoints")?
             .unwrap_or(true),
@@ -205,26 +214,13 @@ fn listener(
             .flag("disable_unauthed_generate_root_endpoints")?
             .unwrap_or(true),
         disable_replication_status_endpoints: section
-            .flag("disable_replication_status_endpoints")?
-            .unwrap_or(false),
+            .is_on("disable_replication_status_endpoints")?,
         location: section.location(),
     };
     section.warn_without_effect(WITHOUT_EFFECT, warnings);
     section.warn_unknown(warnings);
     section.refuse_misspelled(PROTECTIONS)?;
     Ok(listener)
-}
-
-fn cluster_address(
-    section: &mut Section<'_>,
-    bind: &Bind,
-    env: Environment<'_>,
-) -> Result<Option<Address>> {
-    let given = section.parsed("cluster_address", |text| env.address(text, Address::parse))?;
-    Ok(match (given, bind) {
-        (None, Bind::Tcp(address)) => address.next_port(),
-        (given, _) => given,
-    })
 }
 
 fn is_metrics_role(role: &str) -> Result<bool, String> {
@@ -246,14 +242,6 @@ fn root_namespace(name: &str) -> Result<(), String> {
     }
 }
 
-fn redaction(section: &mut Section<'_>) -> Result<Redaction> {
-    Ok(Redaction {
-        addresses: section.flag("redact_addresses")?.unwrap_or(false),
-        cluster_name: section.flag("redact_cluster_name")?.unwrap_or(false),
-        version: section.flag("redact_version")?.unwrap_or(false),
-    })
-}
-
 /// Adds a warning about a key of the listener, if the stanza has this key.
 fn warn(section: &mut Section<'_>, key: &'static str, text: &str, warnings: &mut Vec<String>) {
     warnings.extend(section.entry(key).map(|entry| format!("{}: {key} {text}", entry.location())));
@@ -263,9 +251,9 @@ fn warn(section: &mut Section<'_>, key: &'static str, text: &str, warnings: &mut
 fn metrics(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<MetricsSettings> {
     let Some(mut inner) = section.merged("telemetry")? else { return Ok(Default::default()) };
     let metrics = MetricsSettings {
-        unauthenticated: inner.flag("unauthenticated_metrics_access")?.unwrap_or(false),
-        only: inner.flag("metrics_only")?.unwrap_or(false),
-        disallowed: inner.flag("disallow_metrics")?.unwrap_or(false),
+        unauthenticated: inner.is_on("unauthenticated_metrics_access")?,
+        only: inner.is_on("metrics_only")?,
+        disallowed: inner.is_on("disallow_metrics")?,
         path: inner.text("metrics_path")?,
     };
     inner.warn_unknown(warnings);

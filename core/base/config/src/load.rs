@@ -24,23 +24,13 @@ impl Config {
     ///
     /// If a key exists twice, the last one counts. Stanzas that may exist several times are all
     /// kept. `env` returns an environment variable. If `paths` is empty, `STRONGROOM_CONFIG_PATH`
-    /// counts. Refuses address templates; see [`Config::load_with`].
+    /// counts. Refuses address templates; see [`Config::load_for`].
     pub fn load(paths: &[PathBuf], env: &dyn Fn(&str) -> Option<String>) -> Result<LoadedConfig> {
-        Self::load_with(paths, env, |text| Ok(text.to_owned()))
+        Self::load_for(paths, env, |text| Ok(text.to_owned()), &[])
     }
 
-    /// Loads files like [`Config::load`]. `expand` replaces the templates in `api_addr`,
-    /// `cluster_addr` and the addresses of TCP listeners.
-    pub fn load_with(
-        paths: &[PathBuf],
-        env: &dyn Fn(&str) -> Option<String>,
-        expand: ExpandAddress,
-    ) -> Result<LoadedConfig> {
-        Self::load_for(paths, env, expand, &[])
-    }
-
-    /// Loads files like [`Config::load_with`], for a binary in which the storage backends with the
-    /// labels `clustered` take the same keys as Raft, such as `retry_join`.
+    /// Loads files like [`Config::load`], and replaces address templates with `expand`. The storage
+    /// backends with the labels `clustered` take the same keys as Raft, such as `retry_join`.
     pub fn load_for(
         paths: &[PathBuf],
         env: &dyn Fn(&str) -> Option<String>,

@@ -63,8 +63,8 @@ pub(crate) fn read(
         }
         let stanza = LockoutStanza {
             threshold: section.count("lockout_threshold")?.filter(|count| *count > 0),
-            duration: section.duration("lockout_duration")?.filter(|time| !time.is_zero()),
-            counter_reset: section.duration("lockout_counter_reset")?.filter(|it| !it.is_zero()),
+            duration: section.nonzero_duration("lockout_duration")?,
+            counter_reset: section.nonzero_duration("lockout_counter_reset")?,
             is_disabled: section.flag("disable_lockout")?,
         };
         section.warn_unknown(warnings);

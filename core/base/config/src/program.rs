@@ -81,7 +81,7 @@ fn program(section: &mut Section<'_>) -> Result<ProgramStanza> {
                       name it in path";
         return Err(entry.error(remedy));
     }
-    let api_registration = section.flag("api_registration")?.unwrap_or_default();
+    let api_registration = section.is_on("api_registration")?;
     let file = match (either(section, "path", "command")?, either(section, "sha256", "sha256sum")?)
     {
         (Some(path), Some(digest)) => Some((path, digest.to_ascii_lowercase())),
@@ -171,9 +171,9 @@ fn add_grant(rights: &mut ProgramRights, grant: &mut Section<'_>) -> Result<()> 
             rights.ports.extend(ports.filter(|ports| !ports.is_empty()).ok_or_else(wrong)?);
         }
         "dir" => {
-            let path = grant.text("path")?.map(PathBuf::from).filter(|path| path.is_absolute());
+            let path = grant.path("path")?.filter(|path| path.is_absolute());
             let path = path.ok_or_else(|| grant.error("path", "must be an absolute path"))?;
-            rights.folders.push((path, grant.flag("writable")?.unwrap_or_default()));
+            rights.folders.push((path, grant.is_on("writable")?));
         }
         "env" => rights.variables.push(grant.label(1)),
         other => return Err(grant.error(other, "is unknown; write http, tcp, dir or env")),

@@ -74,13 +74,13 @@ pub(crate) fn read(
             if seals.len() == SEALS_MAX {
                 return Err(Error::TooManySeals(section.location()));
             }
-            let disabled = section.flag("disabled")?.unwrap_or(false);
+            let disabled = section.is_on("disabled")?;
             let health_checks = health_checks(&mut section)?;
             section.warn_without_effect(WITHOUT_EFFECT, warnings);
             let name = section.text("name")?;
             let priority = section.count("priority")?.unwrap_or(1);
-            let ignores_variables = variables::exist_for(&section.label(0))
-                && section.flag("disallow_env_vars")?.unwrap_or(false);
+            let ignores_variables =
+                variables::exist_for(&section.label(0)) && section.is_on("disallow_env_vars")?;
             let stanza = Stanza::rest_of(&section)?;
             let name = name.unwrap_or_else(|| stanza.label.clone());
             seals.push(SealStanza {

@@ -2,7 +2,7 @@
 //!
 //! A [`Section`] remembers which keys were read. All other keys are unknown.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
 use hcl::{Block, Body, Item, Value, units};
 
@@ -203,6 +203,21 @@ impl<'a> Section<'a> {
     /// Reads a boolean setting of the configuration; see [`flag`].
     pub(crate) fn flag(&mut self, key: &'static str) -> Result<Option<bool>> {
         self.parsed(key, flag)
+    }
+
+    /// Reads a flag that is off by default.
+    pub(crate) fn is_on(&mut self, key: &'static str) -> Result<bool> {
+        Ok(self.flag(key)?.unwrap_or(false))
+    }
+
+    /// Reads the path of a file or directory.
+    pub(crate) fn path(&mut self, key: &'static str) -> Result<Option<PathBuf>> {
+        Ok(self.text(key)?.map(PathBuf::from))
+    }
+
+    /// Reads a duration for which zero selects the default.
+    pub(crate) fn nonzero_duration(&mut self, key: &'static str) -> Result<Option<Duration>> {
+        Ok(self.duration(key)?.filter(|time| !time.is_zero()))
     }
 
     /// Reads a whole number from the configuration setting `key`.

@@ -95,19 +95,3 @@ fn index_from(random: [u8; 16], length: usize) -> usize {
     let index = u128::from_le_bytes(random).checked_rem(length as u128);
     index.and_then(|index| usize::try_from(index).ok()).unwrap_or(0)
 }
-
-/// Returns a random number below `bound`, or 0 if `bound` is 0.
-pub fn below(bound: u8) -> u8 {
-    if bound == 0 {
-        return 0;
-    }
-    // Bytes from `fair` on are rejected: they would make small numbers more likely.
-    let whole = u16::from(u8::MAX) + 1;
-    let fair = whole - whole % u16::from(bound);
-    loop {
-        let [byte] = bytes::<1>();
-        if u16::from(byte) < fair {
-            return byte % bound;
-        }
-    }
-}

@@ -100,8 +100,8 @@ fn parse(shares: &[Secret<Vec<u8>>]) -> Result<Vec<(u8, &[u8])>> {
 /// Returns the x coordinates for Shamir shares: the numbers 1..=255 in random order.
 fn coordinates() -> Vec<u8> {
     let mut xs: Vec<u8> = (1..=u8::MAX).collect();
-    for last in (1..u8::MAX).rev() {
-        xs.swap(usize::from(last), usize::from(random::below(last + 1)));
+    for last in (1..xs.len()).rev() {
+        xs.swap(last, random::index(last + 1));
     }
     xs
 }

@@ -3,7 +3,9 @@
 //! The type of a record decides what is unknown. A member is a candidate if decoding and encoding
 //! the old record loses it. That also happens to known members, such as a default value or a former
 //! name. So a candidate is kept only if the type ignores it even when it appears twice, which serde
-//! rejects for each declared field.
+//! rejects for each declared field. serde offers no list of a type's fields that covers `flatten`.
+//!
+//! Kept members are inserted into the text of the new record, so all its other bytes stay the same.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,8 +33,8 @@ type Members<'a> = BTreeMap<String, &'a RawValue>;
 
 /// A member of the old record that the new record may need.
 struct Candidate<'a> {
-    /// Address of the closing brace of its object, in the text of the new record.
-    address: usize,
+    /// The object that gets the member. It is a slice of the new record, not a copy.
+    object: &'a str,
     /// The name, as JSON text.
     name: String,
     value: &'a str,
@@ -74,39 +76,45 @@ pub fn keep_unknown(old: Option<&[u8]>, new: Bytes, recode: Recode) -> Bytes {
 
 /// Returns `None` if there is nothing to keep.
 fn merge(old: &[u8], new: &[u8], recode: Recode) -> Option<String> {
-    let (old, new) = (str::from_utf8(old).ok()?, str::from_utf8(new).ok()?);
+    let old = str::from_utf8(old).ok()?;
+    let new = str::from_utf8(new).ok()?;
     if paths::are_kept(old, new) {
         return None;
     }
+
     let mut found = Vec::new();
     collect(old.trim(), str::from_utf8(&recode(old)?).ok()?, new, &mut found);
     if found.is_empty() {
         return None;
     }
-    found.sort_by_key(|it| it.address);
+    found.sort_by_key(|it| closing_brace(new, it.object));
+
     let expected = recode(new)?;
     let means_the_same = |json: &String| recode(json).is_some_and(|it| it == expected);
     let is_ignored = |name: &&str| {
         let named = found.iter().filter(|it| it.name == *name);
+        // A declared field rejects the second member. A map rejects one of the values, or changes.
         let probe = insert(new, named.flat_map(|it| [(it, "true"), (it, "[[]]")]));
         probe.as_ref().is_some_and(means_the_same)
     };
     let names = BTreeSet::from_iter(found.iter().map(|it| it.name.as_str()));
     let unknown = BTreeSet::from_iter(names.into_iter().take(NAMES_MAX).filter(is_ignored));
+
     let kept = found.iter().filter(|it| unknown.contains(it.name.as_str()));
     insert(new, kept.map(|it| (it, it.value))).filter(means_the_same)
 }
 
 /// Finds the candidates in a value. `known` is the old value after decoding and encoding. The
 /// recursion follows only values that serde has decoded, so serde limits its depth.
-fn collect<'a>(old: &'a str, known: &str, new: &str, found: &mut Vec<Candidate<'a>>) {
+fn collect<'a>(old: &'a str, known: &str, new: &'a str, found: &mut Vec<Candidate<'a>>) {
     if old == known {
         return;
     }
     if old.starts_with('[') {
         return collect_in_array(old, known, new, found);
     }
-    let address = new.as_ptr().addr() + new.len().saturating_sub(1);
+
+    let object = new;
     let (Some(old), Some(known), Some(new)) = (members(old), members(known), members(new)) else {
         return;
     };
@@ -118,7 +126,7 @@ fn collect<'a>(old: &'a str, known: &str, new: &str, found: &mut Vec<Candidate<'
             (Some(known), Some(new)) => collect(value.get(), known.get(), new.get(), found),
             (None, None) => {
                 let name = Value::String(name).to_string();
-                found.push(Candidate { address, name, value: value.get() });
+                found.push(Candidate { object, name, value: value.get() });
             }
             (Some(_), None) | (None, Some(_)) => {}
         }
@@ -126,7 +134,7 @@ fn collect<'a>(old: &'a str, known: &str, new: &str, found: &mut Vec<Candidate<'
 }
 
 /// Pairs the elements by their identity, or else by their content, because positions can change.
-fn collect_in_array<'a>(old: &'a str, known: &str, new: &str, found: &mut Vec<Candidate<'a>>) {
+fn collect_in_array<'a>(old: &'a str, known: &str, new: &'a str, found: &mut Vec<Candidate<'a>>) {
     let (old, known) = (elements(old), elements(known));
     if old.len() != known.len() {
         return;
@@ -161,14 +169,21 @@ fn identity<'a>(members: &Members<'a>) -> Option<&'a str> {
     values.map(RawValue::get).find(|value| !value.starts_with('{'))
 }
 
-/// Adds members with the given values to the new record. The members are sorted by address.
+/// Returns the position in `record` of the last byte of `object`, which is a slice of it.
+fn closing_brace(record: &str, object: &str) -> Option<usize> {
+    let start = object.as_ptr().addr().checked_sub(record.as_ptr().addr())?;
+    Some(start + object.len().saturating_sub(1))
+}
+
+/// Adds members with the given values to the new record. The members are sorted by position.
 fn insert<'a, 'b: 'a>(
     new: &str,
     members: impl Iterator<Item = (&'a Candidate<'b>, &'b str)>,
 ) -> Option<String> {
-    let (mut json, mut copied) = (String::with_capacity(new.len() + VALUE_BYTES), 0);
+    let mut json = String::with_capacity(new.len() + VALUE_BYTES);
+    let mut copied = 0;
     for (member, value) in members {
-        let end = member.address.checked_sub(new.as_ptr().addr())?;
+        let end = closing_brace(new, member.object)?;
         json.push_str(new.get(copied..end)?);
         let comma = if json.ends_with('{') { "" } else { "," };
         json.extend([comma, member.name.as_str(), ":", value]);

@@ -36,7 +36,9 @@ pub fn decide_spellings(
 ) -> Decision {
     match (request.auth, acl) {
         (PathAuth::None, _) => Decision::Granted(Grant::unauthenticated()),
-        (_, Some(acl)) => acl.judge(request, spellings).map_or(Decision::Denied, Decision::Granted),
+        (_, Some(acl)) => {
+            acl.evaluate(request, spellings).map_or(Decision::Denied, Decision::Granted)
+        }
         (_, None) => Decision::Denied,
     }
 }

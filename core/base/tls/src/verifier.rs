@@ -96,12 +96,8 @@ macro_rules! handshake_signature_methods {
             certificate: &CertificateDer<'_>,
             signature: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, rustls::Error> {
-            verify_tls12_signature(
-                message,
-                &carrier(&parse_peer(certificate)?, &[]),
-                signature,
-                &ALGORITHMS,
-            )
+            let carrier = carrier(&parse_peer(certificate)?, &[]);
+            verify_tls12_signature(message, &carrier, signature, &ALGORITHMS)
         }
 
         fn verify_tls13_signature(
@@ -110,12 +106,8 @@ macro_rules! handshake_signature_methods {
             certificate: &CertificateDer<'_>,
             signature: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, rustls::Error> {
-            verify_tls13_signature(
-                message,
-                &carrier(&parse_peer(certificate)?, &[]),
-                signature,
-                &ALGORITHMS,
-            )
+            let carrier = carrier(&parse_peer(certificate)?, &[]);
+            verify_tls13_signature(message, &carrier, signature, &ALGORITHMS)
         }
 
         fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

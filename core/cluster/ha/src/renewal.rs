@@ -131,7 +131,8 @@ impl Renewer {
             if holds {
                 held_at = CallStart::now();
             } else if awaited.is_empty()
-                && let Some(error) = failure.take().or_else(|| self.judge_lapse(&mut held_at))
+                && let Some(error) =
+                    failure.take().or_else(|| self.error_after_long_lapse(&mut held_at))
             {
                 return LockLoss::Expired(error);
             }
@@ -181,7 +182,7 @@ impl Renewer {
 
     /// Returns a reason to give up the lock although its renewals succeed. A lapse that has lasted
     /// long `since` its start, or since the last report, is logged.
-    fn judge_lapse(&self, since: &mut CallStart) -> Option<Error> {
+    fn error_after_long_lapse(&self, since: &mut CallStart) -> Option<Error> {
         if since.elapsed() < TTL_MAX {
             return None;
         }

@@ -4,9 +4,7 @@
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
-use rustls::{
-    AlertDescription, CommonState, ConnectionCommon, Error as TlsError, server::Acceptor,
-};
+use rustls::{AlertDescription, CommonState, Error as TlsError, server::Acceptor};
 use rustls_pki_types::ServerName;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::{
@@ -184,7 +182,7 @@ async fn verify_server(
     mut tls: client::TlsStream<TcpStream>,
     secret: &ClusterSecret,
 ) -> Result<Stream, Failure> {
-    let Proofs { client, server } = proofs(secret, tls.get_ref().1)?;
+    let Proofs { client, server } = secret.proofs(tls.get_ref().1).map_err(Failure::Handshake)?;
     let mut received = [0; 32];
     tls.read_exact(&mut received).await?;
     if !crypto::ct_eq(&received, &server) {
@@ -199,7 +197,7 @@ async fn verify_member(
     mut tls: server::TlsStream<TcpStream>,
     secret: &ClusterSecret,
 ) -> Result<Client, Failure> {
-    let Proofs { client, server } = proofs(secret, tls.get_ref().1)?;
+    let Proofs { client, server } = secret.proofs(tls.get_ref().1).map_err(Failure::Handshake)?;
     tls.write_all(&server).await?;
     tls.flush().await?;
     let mut received = [0; 32];
@@ -211,13 +209,6 @@ async fn verify_member(
         return Err(Failure::WrongProof);
     }
     Ok(Client::Member(Stream::new(tls.into())?))
-}
-
-fn proofs<Side>(
-    secret: &ClusterSecret,
-    session: &ConnectionCommon<Side>,
-) -> Result<Proofs, Failure> {
-    secret.proofs(session).map_err(|error| Failure::Handshake(io::Error::other(error)))
 }
 
 /// Why a handshake on the cluster port has failed, whichever side notices it.

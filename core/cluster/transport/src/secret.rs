@@ -9,6 +9,8 @@
 //!
 //! [exporter]: https://www.rfc-editor.org/rfc/rfc8446#section-7.5
 
+use std::io;
+
 use crypto::{Hmac, Secret};
 use rustls::ConnectionCommon;
 
@@ -47,10 +49,7 @@ impl ClusterSecret {
     /// Computes the proofs of cluster membership for a TLS session. They are different in every
     /// session, and they differ from each other, so that a peer cannot return the proof that it has
     /// received.
-    pub(crate) fn proofs<Side>(
-        &self,
-        session: &ConnectionCommon<Side>,
-    ) -> Result<Proofs, rustls::Error> {
+    pub(crate) fn proofs<Side>(&self, session: &ConnectionCommon<Side>) -> io::Result<Proofs> {
         Ok(Proofs::new(&self.secret, &binding(session)?))
     }
 }
@@ -62,6 +61,6 @@ impl Proofs {
     }
 }
 
-pub(crate) fn binding<Side>(session: &ConnectionCommon<Side>) -> Result<Binding, rustls::Error> {
-    session.export_keying_material([0; 32], EXPORTER_LABEL, None)
+pub(crate) fn binding<Side>(session: &ConnectionCommon<Side>) -> io::Result<Binding> {
+    session.export_keying_material([0; 32], EXPORTER_LABEL, None).map_err(io::Error::other)
 }

@@ -16,9 +16,7 @@ use rustls::{
         AlwaysResolvesClientRawPublicKeys, Resumption,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     },
-    crypto::{
-        CryptoProvider, WebPkiSupportedAlgorithms, aws_lc_rs, verify_tls13_signature_with_raw_key,
-    },
+    crypto::{WebPkiSupportedAlgorithms, aws_lc_rs, verify_tls13_signature_with_raw_key},
     server::{
         AlwaysResolvesServerRawPublicKeys,
         danger::{ClientCertVerified, ClientCertVerifier},
@@ -44,6 +42,7 @@ pub(crate) const LINK_PROTOCOL: &[u8] = b"strongroom-replication/1";
 /// A key pair of this node, with the TLS configurations for one protocol of the cluster port.
 #[derive(Clone)]
 pub(crate) struct NodeKey {
+    /// SHA-256 digest of the public key, which is a `SubjectPublicKeyInfo` in DER.
     pub(crate) fingerprint: String,
     /// ALPN name of the protocol between the nodes. TLS refuses a peer that offers other protocols
     /// only.
@@ -63,84 +62,43 @@ impl NodeKey {
         let provider = Arc::new(aws_lc_rs::default_provider());
         let private = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(pkcs8.expose().clone()));
         let private = provider.key_provider.load_private_key(private)?;
-        let public = private.public_key().map(|key| key.to_vec());
-        let public = public.ok_or_else(|| {
-            TlsError::General(
-                "cannot derive the public \
-            key from the private key"
-                    .to_owned(),
-            )
-        })?;
-        let fingerprint = fingerprint(&public);
+        let no_public =
+            || TlsError::General("cannot derive the public key from the private key".to_owned());
+        let public = private.public_key().ok_or_else(no_public)?.to_vec();
+        let fingerprint = crypto::sha256_hex(&public);
         let pair = Arc::new(CertifiedKey::new(vec![CertificateDer::from(public)], private));
-        Ok(Self {
-            fingerprint,
-            protocol,
-            server: Arc::new(server_config(&provider, &pair, protocol)?),
-            connector: Arc::new(client_config(&provider, &pair, protocol)?).into(),
-        })
+        let verifier = Arc::new(AnyKeyVerifier(provider.signature_verification_algorithms));
+
+        let mut server = ServerConfig::builder_with_provider(Arc::clone(&provider))
+            .with_protocol_versions(&[&TLS13])?
+            .with_client_cert_verifier(verifier.clone())
+            .with_cert_resolver(Arc::new(AlwaysResolvesServerRawPublicKeys::new(pair.clone())));
+        server.alpn_protocols = vec![protocol.to_vec()];
+        // Connections are few and long, so it does not pay to resume a session.
+        server.send_tls13_tickets = 0;
+
+        let mut client = ClientConfig::builder_with_provider(provider)
+            .with_protocol_versions(&[&TLS13])?
+            .dangerous()
+            .with_custom_certificate_verifier(verifier)
+            .with_client_cert_resolver(Arc::new(AlwaysResolvesClientRawPublicKeys::new(pair)));
+        client.alpn_protocols = vec![protocol.to_vec()];
+        client.enable_sni = false;
+        client.resumption = Resumption::disabled();
+
+        let connector = Arc::new(client).into();
+        Ok(Self { fingerprint, protocol, server: Arc::new(server), connector })
     }
 }
 
 /// Returns the fingerprint of the key that the other end of a connection holds.
 pub(crate) fn peer_fingerprint(session: &CommonState) -> Option<String> {
-    Some(fingerprint(session.peer_certificates()?.first()?))
-}
-
-/// Returns the SHA-256 digest of a public key, which is a `SubjectPublicKeyInfo` in DER.
-fn fingerprint(public: &[u8]) -> String {
-    hex::encode(crypto::sha256(public))
-}
-
-fn server_config(
-    provider: &Arc<CryptoProvider>,
-    pair: &Arc<CertifiedKey>,
-    protocol: &[u8],
-) -> Result<ServerConfig, TlsError> {
-    let verifier = AnyKeyVerifier(provider.signature_verification_algorithms);
-    let mut config = ServerConfig::builder_with_provider(Arc::clone(provider))
-        .with_protocol_versions(&[&TLS13])?
-        .with_client_cert_verifier(Arc::new(verifier))
-        .with_cert_resolver(Arc::new(AlwaysResolvesServerRawPublicKeys::new(Arc::clone(pair))));
-    config.alpn_protocols = vec![protocol.to_vec()];
-    // Connections are few and long, so it does not pay to resume a session.
-    config.send_tls13_tickets = 0;
-    Ok(config)
-}
-
-fn client_config(
-    provider: &Arc<CryptoProvider>,
-    pair: &Arc<CertifiedKey>,
-    protocol: &[u8],
-) -> Result<ClientConfig, TlsError> {
-    let verifier = AnyKeyVerifier(provider.signature_verification_algorithms);
-    let resolver = AlwaysResolvesClientRawPublicKeys::new(Arc::clone(pair));
-    let mut config = ClientConfig::builder_with_provider(Arc::clone(provider))
-        .with_protocol_versions(&[&TLS13])?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier))
-        .with_client_cert_resolver(Arc::new(resolver));
-    config.alpn_protocols = vec![protocol.to_vec()];
-    config.enable_sni = false;
-    config.resumption = Resumption::disabled();
-    Ok(config)
+    Some(crypto::sha256_hex(session.peer_certificates()?.first()?))
 }
 
 /// Verifies that the peer holds the private key of its public key, and accepts every key.
 #[derive(Debug)]
 struct AnyKeyVerifier(WebPkiSupportedAlgorithms);
-
-impl AnyKeyVerifier {
-    fn verify(
-        &self,
-        message: &[u8],
-        public: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, TlsError> {
-        let public = SubjectPublicKeyInfoDer::from(public.as_ref());
-        verify_tls13_signature_with_raw_key(message, &public, signature, &self.0)
-    }
-}
 
 impl ServerCertVerifier for AnyKeyVerifier {
     fn verify_server_cert(
@@ -170,7 +128,8 @@ impl ServerCertVerifier for AnyKeyVerifier {
         public: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, TlsError> {
-        self.verify(message, public, signature)
+        let public = SubjectPublicKeyInfoDer::from(public.as_ref());
+        verify_tls13_signature_with_raw_key(message, &public, signature, &self.0)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -212,7 +171,8 @@ impl ClientCertVerifier for AnyKeyVerifier {
         public: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, TlsError> {
-        self.verify(message, public, signature)
+        let public = SubjectPublicKeyInfoDer::from(public.as_ref());
+        verify_tls13_signature_with_raw_key(message, &public, signature, &self.0)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

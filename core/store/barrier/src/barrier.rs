@@ -87,7 +87,9 @@ impl Barrier {
 
     /// Returns the decrypted value of a storage key.
     pub async fn get(&self, key: &str) -> Result<Option<Bytes>> {
-        Ok(self.load(key).await?.map(|(_, plaintext)| plaintext))
+        check_entry_key(key)?;
+        let stored = self.inner.store.get(key).await?;
+        stored.map(|stored| self.decrypt_entry(key, &stored.value)).transpose()
     }
 
     /// Writes one value to the barrier in its own commit.
@@ -153,14 +155,6 @@ impl Barrier {
         self.inner.keyring.load_full().ok_or(Error::Sealed)
     }
 
-    /// Returns the version of a key and its decrypted value.
-    pub(crate) async fn load(&self, key: &str) -> Result<Option<(Version, Bytes)>> {
-        check_entry_key(key)?;
-        let Some(stored) = self.inner.store.get(key).await? else { return Ok(None) };
-        let plaintext = self.with_keyring(|keyring| keyring.decrypt(key, &stored.value))?;
-        Ok(Some((stored.version, plaintext)))
-    }
-
     /// Returns the value of a key without decrypting it.
     pub(crate) async fn load_encrypted(&self, key: &str) -> Result<Option<Value>> {
         check_entry_key(key)?;
@@ -217,8 +211,13 @@ impl Barrier {
     async fn write(&self, key: &str, value: Option<Bytes>) -> Result<()> {
         let write = self.encrypt_write(key.to_owned(), value)?;
         let batch = Batch { writes: vec![write], ..Batch::default() };
+        self.commit_detached(batch).await.map(drop)
+    }
+
+    /// Commits a batch, and finishes even if the caller stops waiting.
+    pub(crate) async fn commit_detached(&self, batch: Batch) -> Result<Vec<Version>> {
         let barrier = self.clone();
-        detached(async move { barrier.commit(batch).await }).await.map(drop)
+        detached(async move { barrier.commit(batch).await }).await
     }
 }
 

@@ -15,7 +15,6 @@ use crate::{
     barrier::KeyState,
     claim::written,
     commit::{Batch, put, unchanged},
-    detached::detached,
     keyring::{KEYRING, Keyring, ROOT_KEY, UPGRADES},
 };
 
@@ -98,12 +97,7 @@ impl Barrier {
     pub(crate) async fn commit_step(&self, step: &Write) -> Result<Version> {
         self.keyring()?;
         let batch = Batch { writes: vec![step.clone()], ..Batch::default() };
-        let barrier = self.clone();
-        Ok(detached(async move { barrier.commit(batch).await })
-            .await?
-            .first()
-            .copied()
-            .unwrap_or(Version::NONE))
+        Ok(self.commit_detached(batch).await?.first().copied().unwrap_or(Version::NONE))
     }
 
     /// Reads the stored keyring, and replaces the keyring in memory if the stored one has changed.

@@ -15,7 +15,6 @@ use crate::{
     Barrier, Error, Result, Stream,
     barrier::check_entry_key,
     commit::{Batch, unchanged},
-    detached::detached,
     rollback::Stamp,
 };
 
@@ -143,7 +142,7 @@ impl Barrier {
 
     /// Returns the value of a stored claim. It is empty if the claim cannot be decrypted.
     async fn decrypt_claim(&self, key: &str, stored: &[u8]) -> Result<Bytes> {
-        let decrypt = || self.with_keyring(|keyring| keyring.decrypt(key, stored));
+        let decrypt = || self.decrypt_entry(key, stored);
         let value = match decrypt() {
             // A standby may have missed a rotation, or may have a key that the storage has lost.
             Err(error) if error.is_damage() => self.refresh().await.and_then(|_| decrypt()),
@@ -182,8 +181,7 @@ impl Barrier {
 
         let writes = vec![self.encrypt_write(key.clone(), Some(encode(stamp, lineage).into()))?];
         let batch = Batch { checks: vec![found.unchanged.clone()], writes, ..Batch::default() };
-        let barrier = self.clone();
-        let versions = detached(async move { barrier.commit(batch).await }).await?;
+        let versions = self.commit_detached(batch).await?;
         let version = *versions.first().ok_or_else(no_version)?;
 
         memory.note_written(stamp);

@@ -66,11 +66,10 @@ fn is_zero(count: &u64) -> bool {
 }
 
 mod base64_secret {
-    use std::fmt;
 
     use base64::{Engine, engine::general_purpose::STANDARD};
     use crypto::Secret;
-    use serde::{Deserializer, Serializer, de};
+    use serde::{Deserialize, Deserializer, Serializer, de};
 
     pub(super) fn serialize<S: Serializer>(
         key: &Secret<Vec<u8>>,
@@ -82,25 +81,8 @@ mod base64_secret {
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<Secret<Vec<u8>>, D::Error> {
-        deserializer.deserialize_str(Base64Text)
-    }
-
-    /// Serde visitor that decodes a key from borrowed base64 text, so that no copy of the key stays
-    /// in memory.
-    struct Base64Text;
-
-    impl de::Visitor<'_> for Base64Text {
-        type Value = Secret<Vec<u8>>;
-
-        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("base64 text")
-        }
-
-        fn visit_str<E: de::Error>(self, text: &str) -> Result<Self::Value, E> {
-            STANDARD
-                .decode(text)
-                .map(Secret::new)
-                .map_err(|_| E::custom("the key is not valid base64"))
-        }
+        let text = Secret::new(String::deserialize(deserializer)?);
+        let key = STANDARD.decode(text.expose());
+        key.map(Secret::new).map_err(|_| de::Error::custom("the key is not valid base64"))
     }
 }

@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use crate::{
     Barrier, Error, KeyInfo, Result, RotationChange, RotationConfig, RotationReason,
     commit::{Batch, put},
-    keyring::{Keyring, ROOT_KEY},
+    keyring::ROOT_KEY,
     root_key::RootKeyChange,
 };
 
@@ -62,14 +62,17 @@ impl Barrier {
         let Some(KeyChange { rotate, rotation, root_key }) = change else {
             return self.commit(batch).await.map(drop);
         };
-        let next = {
-            let before = keys.keyring()?;
-            let next = before.with_rotation(rotation.applied_to(before.rotation()));
-            match rotate {
-                None => next,
-                Some(now) => rotated(&next, now, &mut batch)?,
-            }
-        };
+
+        let mut next =
+            self.with_keyring(|it| Ok(it.with_rotation(rotation.applied_to(it.rotation()))))?;
+        if let Some(now) = rotate {
+            // The upgrade entry gives the new key to nodes that have only the previous one.
+            let rotated = next.rotated(now)?;
+            let (upgrade, sealed) = rotated.encrypted_upgrade(&next)?;
+            batch.writes.push(put(&upgrade, sealed));
+            next = rotated;
+        }
+
         if let Some(change) = root_key {
             return self.commit_root_key(keys, &next, change, batch).await;
         }
@@ -78,12 +81,4 @@ impl Barrier {
         }
         keys.replace(next, batch).await
     }
-}
-
-/// Returns the keyring with a new active key. Adds the upgrade entry for standbys to the batch.
-fn rotated(before: &Keyring, now: Timestamp, batch: &mut Batch) -> Result<Keyring> {
-    let next = before.rotated(now)?;
-    let (upgrade, sealed) = next.encrypted_upgrade(before)?;
-    batch.writes.push(put(&upgrade, sealed));
-    Ok(next)
 }

@@ -35,9 +35,7 @@ pub use self::{
 };
 pub(crate) use self::{history::HISTORY, records::LOG};
 use self::{lifetime::Lifetime, recent::RecentKeys};
-use crate::{
-    Barrier, Claim, Error, Result, Transaction, commit::Batch, detached::detached, keyring::KEYRING,
-};
+use crate::{Barrier, Claim, Error, Result, Transaction, commit::Batch, keyring::KEYRING};
 
 /// Settings of a [`Stream`].
 #[derive(Clone, Default)]
@@ -188,8 +186,7 @@ impl Context {
     /// do not learn of them.
     async fn write(&self, writes: Vec<Write>) -> Result<Vec<Version>> {
         let batch = Batch { claim: Some(self.claim.check()), writes, ..Batch::default() };
-        let barrier = self.barrier.clone();
-        let written = detached(async move { barrier.commit(batch).await }).await;
+        let written = self.barrier.commit_detached(batch).await;
         if matches!(written, Err(Error::Deposed)) {
             self.lifetime.end(Ending::Deposed);
         }

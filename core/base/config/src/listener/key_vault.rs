@@ -28,7 +28,7 @@ pub(super) fn read(listener: &mut Section<'_>) -> Result<Option<KeyVaultCertific
             return Err(block.error(BLOCK, problem));
         }
     }
-    let cache_file = block.text("cache_file")?.map(PathBuf::from).ok_or_else(|| {
+    let cache_file = block.path("cache_file")?.ok_or_else(|| {
         let problem = "cache_file is missing; set it to a file that the server may write, such as \
                        /var/lib/strongroom/listener.pem";
         block.error(BLOCK, problem)

@@ -50,12 +50,10 @@ impl RequestLimits {
 /// `max_request_duration`.
 pub(super) fn requests(section: &mut Section<'_>, duration: Duration) -> Result<RequestLimits> {
     let default = RequestLimits::DEFAULT;
-    let max_request_duration = section.duration("max_request_duration")?;
+    let max_request_duration = section.nonzero_duration("max_request_duration")?;
     Ok(RequestLimits {
         max_request_size: section.limit("max_request_size", default.max_request_size)?,
-        max_request_duration: max_request_duration
-            .filter(|duration| !duration.is_zero())
-            .unwrap_or(duration),
+        max_request_duration: max_request_duration.unwrap_or(duration),
         max_request_json_memory: section
             .limit("max_request_json_memory", default.max_request_json_memory)?,
         max_request_json_strings: section

@@ -102,7 +102,7 @@ pub(super) fn read(
     key_vault: Option<&KeyVaultCertificate>,
     warnings: &mut Vec<String>,
 ) -> Result<Option<TlsSettings>> {
-    let disabled = section.flag("tls_disable")?.unwrap_or(false);
+    let disabled = section.is_on("tls_disable")?;
     if disabled {
         section.discard(&["tls_min_version", "tls_max_version", "tls_disable_client_certs"]);
     }
@@ -112,8 +112,8 @@ pub(super) fn read(
     let cipher_suites = section.list("tls_cipher_suites")?;
     let key_exchanges = section.list("tls_key_exchange_preferences")?;
     let client_certificates = client_certificates(section)?;
-    let client_ca_file = section.text("tls_client_ca_file")?.map(PathBuf::from);
-    let reload = section.flag("tls_auto_reload")?.unwrap_or(false);
+    let client_ca_file = section.path("tls_client_ca_file")?;
+    let reload = section.is_on("tls_auto_reload")?;
     let interval = section.duration("tls_auto_reload_interval")?.unwrap_or(RELOAD_DEFAULT);
     if disabled {
         if client_certificates == ClientCertificates::Required {
@@ -200,8 +200,8 @@ fn version(word: &str) -> Result<TlsVersion, String> {
 }
 
 fn client_certificates(section: &mut Section<'_>) -> Result<ClientCertificates> {
-    let required = section.flag("tls_require_and_verify_client_cert")?.unwrap_or(false);
-    let disabled = section.flag("tls_disable_client_certs")?.unwrap_or(false);
+    let required = section.is_on("tls_require_and_verify_client_cert")?;
+    let disabled = section.is_on("tls_disable_client_certs")?;
     match (required, disabled) {
         (true, true) => {
             let problem = "cannot be set together with tls_disable_client_certs";

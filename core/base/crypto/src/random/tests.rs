@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{base62, below, bytes, indices, nonce, request_id, secret, uuid};
+use super::{base62, bytes, index, indices, nonce, request_id, secret, uuid};
 
 #[test]
 fn uuids_are_valid() {
@@ -49,10 +49,10 @@ fn letters_are_equally_frequent() {
 
 #[test]
 fn random_numbers_are_below_the_bound() {
-    for bound in 1..=u8::MAX {
-        assert!((0..50).all(|_| below(bound) < bound));
+    for bound in 1..=255 {
+        assert!((0..50).all(|_| index(bound) < bound));
     }
-    assert_eq!(below(0), 0);
+    assert_eq!(index(0), 0);
 }
 
 #[test]

@@ -81,7 +81,7 @@ impl Acl {
         request: &AccessRequest<'_>,
         spellings: &Spellings,
     ) -> Result<Option<ListFilter>, Refusal> {
-        self.judge(request, spellings).map(|grant| grant.list_filter().cloned())
+        self.evaluate(request, spellings).map(|grant| grant.list_filter().cloned())
     }
 
     /// Explains the decision of [`decide_spellings`](crate::decide_spellings) at the time `now`.
@@ -95,7 +95,7 @@ impl Acl {
             return Explanation { refusal: None, path: request.path.to_owned(), rules: Vec::new() };
         }
         let (mut path, mut rules) = (self.full(request.path).into_owned(), Vec::new());
-        let result = self.judge_and_report(request, spellings, |reading| {
+        let result = self.evaluate_and_report(request, spellings, |reading| {
             reading.path.clone_into(&mut path);
             rules = self.matching(reading, request.capability, now);
         });

@@ -30,16 +30,16 @@ impl Reading<'_> {
 impl Acl {
     /// Decides a request to a path that needs a token. Both real decisions and explanations come
     /// from here.
-    pub(crate) fn judge(
+    pub(crate) fn evaluate(
         &self,
         request: &AccessRequest<'_>,
         spellings: &Spellings,
     ) -> Result<Grant, Refusal> {
-        self.judge_and_report(request, spellings, |_| ())
+        self.evaluate_and_report(request, spellings, |_| ())
     }
 
     /// Decides a request, and calls `report` with readings. The last of them has decided.
-    pub(super) fn judge_and_report(
+    pub(super) fn evaluate_and_report(
         &self,
         request: &AccessRequest<'_>,
         spellings: &Spellings,

@@ -59,7 +59,7 @@ pub async fn connect(
 ) -> Result<LinkReply, ConnectError> {
     let connecting = async {
         let tls = open(address, key()?).await?;
-        let Proofs { client, server } = proofs(secret, &session_binding(tls.get_ref().1)?);
+        let Proofs { client, server } = proofs(secret, &binding(tls.get_ref().1)?);
         let mut stream = Stream::new(tls.into())?;
         write(&mut stream, &client, greeting).await?;
         let (proof, reply) = read(&mut stream).await?;
@@ -74,7 +74,7 @@ pub async fn connect(
 /// Completes the TLS handshake with another cluster, and reads its greeting.
 pub(crate) async fn accept(hello: StartHandshake<TcpStream>) -> Result<LinkRequest, Failure> {
     let tls = accept_tls(hello, key()?).await?;
-    let binding = session_binding(tls.get_ref().1)?;
+    let binding = binding(tls.get_ref().1)?;
     let mut stream = Stream::new(tls.into())?;
     let (proof, greeting) = read(&mut stream).await?;
     Ok(LinkRequest { stream, binding, proof, greeting })
@@ -121,10 +121,6 @@ fn key() -> io::Result<&'static NodeKey> {
     }
     let key = NodeKey::generate().and_then(|pair| NodeKey::new(&pair, LINK_PROTOCOL));
     key.map(|key| KEY.get_or_init(|| key)).map_err(io::Error::other)
-}
-
-fn session_binding<Side>(session: &rustls::ConnectionCommon<Side>) -> io::Result<Binding> {
-    binding(session).map_err(io::Error::other)
 }
 
 fn proofs(secret: &Secret<[u8; 32]>, binding: &Binding) -> Proofs {

@@ -256,7 +256,7 @@ pub(super) fn log_flags(args: &Args) -> Outcome<ServerOptions> {
 /// do so if they have a storage and a listener, and the generated listener could not open its port.
 fn own_address(paths: &[PathBuf], dev: &DevOptions) -> Option<String> {
     let env = |name: &str| std::env::var(name).ok();
-    let config = Config::load_with(paths, &env, address_template::expand).ok()?.config;
+    let config = Config::load_for(paths, &env, address_template::expand, &[]).ok()?.config;
     let mut addresses = config
         .listeners
         .iter()

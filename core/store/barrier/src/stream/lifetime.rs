@@ -1,8 +1,6 @@
 //! The end of a stream.
 
-use std::sync::OnceLock;
-
-use tokio::sync::Notify;
+use tokio::sync::SetOnce;
 
 use crate::{Error, Result};
 
@@ -20,10 +18,7 @@ pub enum Ending {
 
 /// Whether a stream has ended, and why.
 #[derive(Default)]
-pub(super) struct Lifetime {
-    ending: OnceLock<Ending>,
-    changed: Notify,
-}
+pub(super) struct Lifetime(SetOnce<Ending>);
 
 impl Ending {
     /// Returns the ending that this error of a commit causes, if any.
@@ -39,22 +34,14 @@ impl Ending {
 impl Lifetime {
     /// Ends the stream. Only the first reason is kept.
     pub(super) fn end(&self, ending: Ending) {
-        self.ending.get_or_init(|| ending);
-        self.changed.notify_waiters();
+        let _ = self.0.set(ending);
     }
 
     pub(super) fn check(&self) -> Result<()> {
-        self.ending.get().map_or(Ok(()), |_| Err(Error::StreamEnded))
+        self.0.get().map_or(Ok(()), |_| Err(Error::StreamEnded))
     }
 
     pub(super) async fn ended(&self) -> Ending {
-        loop {
-            // Created before the check, so that no call of `end` is missed.
-            let changed = self.changed.notified();
-            if let Some(ending) = self.ending.get() {
-                return *ending;
-            }
-            changed.await;
-        }
+        *self.0.wait().await
     }
 }

@@ -28,7 +28,7 @@ where
         };
         let first = if is_connection_failure(&error) { CONNECTION_PAUSE } else { ERROR_PAUSE };
         // The random part keeps the nodes of a cluster from retrying at the same time.
-        let percent = 100 + u32::from(random::below(25));
+        let percent = 100 + random::index(25) as u32;
         let pause = Backoff::new(first, Duration::MAX).after(retry) * percent / 100;
         if op.remaining() < pause * 2 {
             return Err(error);
