@@ -53,13 +53,29 @@ pub(crate) async fn login(
     let (role, instance) = admit(aws, &cx, cx.mount, cx.view, &config, &session).await?;
 
     let identity = IDENTITY.get_or_default(cx.view).await?;
-    let mut metadata = facts(&caller, &role, (*instance).as_ref())?;
+
+    let bounds = &role.settings.bounds;
+    let instance = (*instance).as_ref();
+    let canonical = parts.canonical();
+    let facts = [
+        ("account_id", parts.account),
+        ("auth_type", "iam"),
+        ("canonical_arn", canonical.as_str()),
+        ("client_arn", caller.arn.as_str()),
+        ("client_user_id", caller.unique_id.as_str()),
+        ("inferred_aws_region", bounds.inferred_aws_region.as_str()),
+        ("inferred_entity_id", instance.map_or("", |it| it.id.as_str())),
+        ("inferred_entity_type", bounds.inferred_entity_type.as_str()),
+        ("inferred_hostname", instance.map_or("", |it| it.hostname.as_str())),
+    ];
+    let mut metadata = BTreeMap::from(facts.map(|(key, value)| (key.to_owned(), value.to_owned())));
     metadata.retain(|key, value| identity.iam_metadata.contains(key) && !value.is_empty());
+
     let name = match identity.iam_alias {
         IamAlias::RoleId => role.role_id.clone(),
         IamAlias::UniqueId => caller.unique_id.clone(),
         IamAlias::FullArn => caller.arn.clone(),
-        IamAlias::CanonicalArn => parts.canonical(),
+        IamAlias::CanonicalArn => canonical,
     };
     let alias = Alias { name, metadata: metadata.clone() };
     metadata.insert("role_id".to_owned(), role.role_id.clone());
@@ -97,28 +113,6 @@ async fn admit<C: Sync>(
     // The role decides whether this asks IAM, EC2 or nothing.
     let instance = cx.once_at(name, question, checking).await?;
     Ok((role, instance))
-}
-
-/// Returns all metadata that `iam_metadata` can choose.
-fn facts(
-    caller: &Caller,
-    role: &Role,
-    instance: Option<&Instance>,
-) -> Result<BTreeMap<String, String>> {
-    let (parts, bounds) = (caller.parts()?, &role.settings.bounds);
-    let canonical = parts.canonical();
-    let facts = [
-        ("account_id", parts.account),
-        ("auth_type", "iam"),
-        ("canonical_arn", canonical.as_str()),
-        ("client_arn", caller.arn.as_str()),
-        ("client_user_id", caller.unique_id.as_str()),
-        ("inferred_aws_region", bounds.inferred_aws_region.as_str()),
-        ("inferred_entity_id", instance.map_or("", |it| it.id.as_str())),
-        ("inferred_entity_type", bounds.inferred_entity_type.as_str()),
-        ("inferred_hostname", instance.map_or("", |it| it.hostname.as_str())),
-    ];
-    Ok(facts.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect())
 }
 
 impl AuthMethod for Aws {

@@ -217,11 +217,8 @@ impl AuthMethod for Kubernetes {
         let cluster = Cluster::of(cx.view).await?;
         let candidate = Candidate::new(&cluster, &role.settings, &session.jwt)?;
         let has_expired = candidate.claims.time("exp")?.is_some_and(|it| it <= cx.now.as_second());
-        cx.once(
-            candidate.question(&cluster),
-            candidate.confirm_again(&cluster, cx.mount, has_expired),
-        )
-        .await?;
+        let confirming = candidate.confirm_again(&cluster, cx.mount, has_expired);
+        cx.once(candidate.question(&cluster), confirming).await?;
         Ok(terms)
     }
 }

@@ -238,6 +238,7 @@ pub(crate) async fn write(
     let config = &directory.config;
     let before = before.as_ref().unwrap_or(config);
     if before.binddn != config.binddn || before.bindpass != config.bindpass {
+        // Another account or password ends an unfinished rotation.
         rotation::NEXT.delete(cx.view)?;
     } else if before.password_policy != config.password_policy
         && rotation::NEXT.get(cx.view).await?.is_some()

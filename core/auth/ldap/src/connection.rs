@@ -127,7 +127,6 @@ impl Connection {
             .await
             .map_err(|causes| failed(format!("cannot connect to a server in url: {causes}")))?;
 
-        //").await;
         let (ours, theirs) = UnixStream::pair().map_err(Error::internal)?;
         let theirs = StdStream::Unix(theirs.into_std().map_err(Error::internal)?);
         let settings = LdapConnSettings::new().set_std_stream(theirs);

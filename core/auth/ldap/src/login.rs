@@ -97,6 +97,7 @@ pub(crate) async fn login(
 
     let length = given.password.expose().len();
     if length == 0 {
+        // Vault's text. A directory accepts an empty password for every name.
         let text = "password cannot be of zero length when passwordless binds are being denied";
         return Err(Error::invalid(text));
     }

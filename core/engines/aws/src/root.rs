@@ -101,7 +101,7 @@ pub(crate) async fn delete_old_key(api: &Api<'_>, view: &dyn View) -> Result<()>
         return Ok(());
     }
 
-    // IAM accepts the new key only after a while.
+    // For a few seconds, IAM does not know a new key everywhere.
     for _ in 0..ACCEPTANCE_CALLS_MAX {
         let answer = api.iam("ListAccessKeys", &[("UserName", &username)]).await?;
         if !answer.is_error("InvalidClientTokenId") {

@@ -66,16 +66,12 @@ async fn read(_: &Cubbyhole, cx: Context<'_>, input: AtPath) -> Result<Reply<Dat
     let view = token_view(cx.caller, cx.view)?;
     let Some(path) = path::secret(&input.path)? else { return Ok(Reply::none()) };
     let Some(value) = view.get(path).await? else { return Ok(Reply::none()) };
+    let is_wrapping = cx.caller.is_some_and(|caller| caller.policies == [WRAPPING_POLICY]);
     let reply = Reply::data(sdk::decode(path, &value)?);
-    Ok(match path == WRAPPED_RESPONSE && is_wrapping(cx.caller) {
+    Ok(match path == WRAPPED_RESPONSE && is_wrapping {
         true => reply.with_warning(DEPRECATION_WARNING),
         false => reply,
     })
-}
-
-/// Reports whether the caller's token is a wrapping token.
-fn is_wrapping(caller: Option<&Caller>) -> bool {
-    caller.is_some_and(|caller| caller.policies == [WRAPPING_POLICY])
 }
 
 async fn write(_: &Cubbyhole, cx: Context<'_>, input: WholeSecret) -> Result<Reply> {

@@ -130,15 +130,27 @@ async fn import(
     let imported = add(&cx, &bundle, &mut records)?;
     records.link(&cx, first_new).await?;
     let mut reply = Reply::new(&imported)?;
-    for id in restore_revocations(&cx, &mut records, first_new).await? {
+
+    // An issuer that was revoked before its deletion stays revoked.
+    let mut revoked = Vec::new();
+    for issuer in records.issuers.iter().skip(first_new) {
+        let certificate = Certificate::from_der(&issuer.certificate.0)?;
+        if let Some(time) = crl::issuer_revocation_time(&PeekView(cx.view), &certificate).await? {
+            revoked.push((issuer.id.clone(), time));
+        }
+    }
+    for (id, time) in revoked {
+        records.revoke(&id, time);
         reply =
             reply.with_warning(format!("the issuer {id} is revoked, and issues no certificates"));
     }
+
     for Certificate { serial, public_key, .. } in &bundle.certificates {
         if let Err(error) = Scheme::default().for_issuer(public_key) {
             reply = reply.with_warning(format!("certificate {serial}: {}", error.public));
         }
     }
+
     let new = records.issuers.iter().skip(first_new);
     let signing = new.filter(|it| !it.key_id.is_empty() && it.revocation_time.is_none());
     match signing.map(|it| it.id.clone()).collect::<Vec<_>>().as_slice() {
@@ -154,26 +166,6 @@ async fn import(
     }
     records.publish(engine, &cx)?;
     Ok(if records.urls.is_empty() { reply.with_warning(NO_URLS) } else { reply })
-}
-
-/// Marks the new issuers that were revoked and deleted before, and returns their IDs.
-async fn restore_revocations(
-    cx: &Context<'_>,
-    records: &mut Records,
-    first_new: usize,
-) -> Result<Vec<String>> {
-    // A commit cannot check a key for each certificate. But a revocation also changes the records.
-    let (view, mut revoked) = (PeekView(cx.view), Vec::new());
-    for issuer in records.issuers.iter().skip(first_new) {
-        let certificate = Certificate::from_der(&issuer.certificate.0)?;
-        if let Some(time) = crl::issuer_revocation_time(&view, &certificate).await? {
-            revoked.push((issuer.id.clone(), time));
-        }
-    }
-    for (id, time) in &revoked {
-        records.revoke(id, *time);
-    }
-    Ok(revoked.into_iter().map(|(id, _)| id).collect())
 }
 
 /// Adds the keys and then the certificates that the mount lacks.

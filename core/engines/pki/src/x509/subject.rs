@@ -46,7 +46,8 @@ pub(crate) struct Subject {
 }
 
 impl Subject {
-    /// Reads the attributes that a CSR can choose: the common name, serial number and user IDs.
+    /// Reads the attributes that a CSR can choose: the common name, serial number and user IDs. Of
+    /// several common names, the last one counts.
     pub(crate) fn of(name: &Name) -> Self {
         let all = |oid: Oid| -> Vec<String> {
             name.iter().filter(|it| it.oid == oid).filter_map(|it| text(&it.value)).collect()
