@@ -66,7 +66,6 @@ fn is_zero(count: &u64) -> bool {
 }
 
 mod base64_secret {
-
     use base64::{Engine, engine::general_purpose::STANDARD};
     use crypto::Secret;
     use serde::{Deserialize, Deserializer, Serializer, de};
@@ -81,6 +80,7 @@ mod base64_secret {
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<Secret<Vec<u8>>, D::Error> {
+        // `Secret` wipes this copy of the key.
         let text = Secret::new(String::deserialize(deserializer)?);
         let key = STANDARD.decode(text.expose());
         key.map(Secret::new).map_err(|_| de::Error::custom("the key is not valid base64"))
