@@ -46,6 +46,7 @@ impl Services {
         mounts: &Arc<MountTable>,
         access: &Access,
         audit: Arc<Broker>,
+        quotas: Arc<quota::Quotas>,
         barrier: Barrier,
         control: Arc<dyn Control>,
     ) -> Self {
@@ -58,18 +59,12 @@ impl Services {
             identities: Arc::clone(&access.identities),
             wrapping: Arc::clone(&access.wrapping),
             audit,
-            quotas: Arc::default(),
+            quotas,
             barrier,
             control,
             attempts: Attempts::default(),
             settings: SysSettings::default(),
         }
-    }
-
-    /// Sets the quotas that `sys/quotas` manages.
-    #[must_use]
-    pub fn with_quotas(self, quotas: &Arc<quota::Quotas>) -> Self {
-        Self { quotas: Arc::clone(quotas), ..self }
     }
 
     /// Returns the mount table, or an error if the node is being sealed.

@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use identity::{Identities, IdentityBackend};
+use identity::Identities;
 use jiff::Timestamp;
 use logical::{Backend, Namespace, Result, View};
 
 use crate::{
-    BatchCipher, Leases, MountLookup, Policies, Tokens, Wrapping, mounts::IdentityMounts,
-    token::paths::TokenBackend,
+    BatchCipher, Leases, MountLookup, Policies, Tokens, Wrapping, token::paths::TokenBackend,
 };
 
 /// Policies, tokens, leases and response wrapping of one namespace.
@@ -27,20 +26,10 @@ pub struct Access {
 }
 
 impl Access {
-    /// Loads the services of the root namespace, as [`open_in`](Self::open_in) describes.
-    pub async fn open(
-        view: &dyn View,
-        mounts: Arc<dyn MountLookup>,
-        cipher: Arc<dyn BatchCipher>,
-        now: Timestamp,
-    ) -> Result<Self> {
-        Self::open_in(&Namespace::root(), None, view, mounts, cipher, now).await
-    }
-
     /// Loads the services of a namespace from its view. `parent` has those of the parent namespace.
     /// The caller commits the transaction, because a new namespace gets its first entries.
     /// [`Leases::load`] starts the timers of leases later.
-    pub async fn open_in(
+    pub async fn open(
         namespace: &Namespace,
         parent: Option<&Self>,
         view: &dyn View,
@@ -48,25 +37,19 @@ impl Access {
         cipher: Arc<dyn BatchCipher>,
         now: Timestamp,
     ) -> Result<Self> {
-        let identities = Arc::new(Identities::new(Arc::new(IdentityMounts(Arc::clone(&mounts)))));
+        let identities = Arc::new(Identities::new(mounts.clone()));
         let above = parent.map(|parent| Arc::clone(&parent.policies));
-        let policies = Arc::new(
-            Policies::load(view, Arc::clone(&identities), now)
-                .await?
-                .in_namespace(namespace.clone(), above),
-        );
+        let policies =
+            Arc::new(Policies::load(namespace, above, view, Arc::clone(&identities), now).await?);
+
         let above = parent.map(|parent| Arc::clone(&parent.tokens));
         let tokens =
-            Tokens::load(view, Arc::clone(&mounts), Arc::clone(&identities), cipher).await?;
-        let tokens = Arc::new(tokens.in_namespace(namespace.clone(), above));
+            Tokens::load(namespace, above, view, mounts.clone(), identities.clone(), cipher);
+        let tokens = Arc::new(tokens.await?);
+
         let wrapping = Wrapping::load(view, Arc::clone(&tokens), Arc::clone(&mounts)).await?;
         let leases = Arc::new(Leases::new(Arc::clone(&tokens), mounts));
         Ok(Self { policies, identities, tokens, leases, wrapping: Arc::new(wrapping) })
-    }
-
-    /// Creates the engine of `identity/`. `api_address` is the default issuer of identity tokens.
-    pub fn identity_backend(&self, api_address: &str) -> IdentityBackend {
-        IdentityBackend::new(Arc::clone(&self.identities), api_address)
     }
 
     /// Creates the backend of `auth/token`.

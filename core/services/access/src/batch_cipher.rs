@@ -41,14 +41,8 @@ pub struct NamespaceCipher {
 
 impl NamespaceCipher {
     /// Creates the cipher of a namespace.
-    pub fn new(barrier: Barrier, namespace: &Namespace) -> Self {
-        Self { barrier, shared: Arc::default(), purpose: format!("{PURPOSE}{}", namespace.uuid) }
-    }
-
-    /// Sets the keys that replicated clusters share.
-    #[must_use]
-    pub fn with_shared(self, shared: Arc<BatchKeys>) -> Self {
-        Self { shared, ..self }
+    pub fn new(barrier: Barrier, shared: Arc<BatchKeys>, namespace: &Namespace) -> Self {
+        Self { barrier, shared, purpose: format!("{PURPOSE}{}", namespace.uuid) }
     }
 
     /// Reports whether a token is a batch token that this cipher of the root namespace has encrypted.

@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use logical::{Data, Namespace, Result, View};
 
 use crate::{
-    Lease, NamespaceCipher, TokenEntry, WrapDetails, json,
+    Lease, NamespaceCipher, TokenEntry, WrapDetails,
     lease::records::{LeaseRecords, lease_marker},
     marker,
     token::{
@@ -50,7 +50,7 @@ impl Store {
     pub fn create(&self, view: &dyn View, origin: Origin) -> Result<()> {
         let Origin { time, signing_key, methods } = origin;
         view.put(SALT, Bytes::from(self.salt.clone()))?;
-        json::put(view, IMPORTED, &Imported { time, signing_key, methods })
+        view.put_record(IMPORTED, &Imported { time, signing_key, methods })
     }
 
     /// Returns the ID of a token of this store.
@@ -81,11 +81,6 @@ impl Store {
     }
 }
 
-/// Returns the entry of an orphan service token that never expires.
-pub fn entry(path: &str, policies: Vec<String>, created: Timestamp) -> TokenEntry {
-    TokenEntry::new(path, policies, created)
-}
-
 /// Writes the lease of a secret, and adds it to the index of its token.
 pub fn put_lease(view: &dyn View, id: &str, lease: &Lease) -> Result<()> {
     if !lease.owner.is_empty() {
@@ -106,7 +101,7 @@ pub fn put_role(view: &dyn View, name: &str, rules: Data, older_names: Vec<Strin
 
 /// Writes the metadata of a wrapped response to `key` in the cubbyhole of its token.
 pub fn put_wrap_details(view: &dyn View, key: &str, details: &WrapDetails) -> Result<()> {
-    json::put(view, key, details)
+    view.put_record(key, details)
 }
 
 /// Writes the key that signs wrapping tokens in JWT format: PKCS #8 in DER.
@@ -123,6 +118,6 @@ pub fn stored_text(token: &str) -> Secret<String> {
 /// Decrypts a batch token of the source. The parent in the result is the text of a token.
 pub fn read_batch(barrier: &Barrier, token: &str) -> Result<Option<TokenEntry>> {
     let Some(namespace) = crate::namespace_of_token(token) else { return Ok(None) };
-    let cipher = NamespaceCipher::new(barrier.clone(), &Namespace::root());
+    let cipher = NamespaceCipher::new(barrier.clone(), Default::default(), &Namespace::root());
     imported::read_batch(&cipher, token, &namespace)
 }

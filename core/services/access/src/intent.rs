@@ -75,7 +75,7 @@ pub(crate) struct PrefixIntent {
 impl Intent {
     /// Stores this unfinished revocation. Replaces an earlier one for the same token or prefix.
     pub(crate) fn put(&self, view: &dyn View) -> Result<()> {
-        json::put(view, &self.key(), self)
+        view.put_record(&self.key(), self)
     }
 
     /// Reports whether a token was revoked with `revoke-orphan`, and the records of some children

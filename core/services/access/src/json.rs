@@ -1,10 +1,8 @@
 //! Reads and writes storage records as JSON.
 
 use bytes::Bytes;
-use logical::{Parse, Result, View};
-use serde::{Serialize, de::DeserializeOwned};
-
-use crate::Error;
+use logical::{Error, Parse, Result, View};
+use serde::de::DeserializeOwned;
 
 /// A JSON record for `View::get_parsed`, which decodes it again only after a change.
 pub(crate) struct Cached<T>(pub(crate) T);
@@ -22,14 +20,12 @@ pub(crate) async fn get<T: DeserializeOwned>(view: &dyn View, key: &str) -> Resu
 
 fn decode<T: DeserializeOwned>(key: &str, bytes: &[u8]) -> Result<T> {
     serde_json::from_slice(bytes)
-        .map_err(|source| Error::Corrupt { key: key.to_owned(), source }.into())
+        .map_err(|source| Error::internal(Corrupt { key: key.to_owned(), source }))
 }
 
-/// Writes a record to the storage as JSON.
-pub(crate) fn put<T: Serialize + DeserializeOwned>(
-    view: &dyn View,
-    key: &str,
-    record: &T,
-) -> Result<()> {
-    view.put_record(key, record)
+#[derive(Debug, thiserror::Error)]
+#[error("the record at {key} cannot be read, because its content in the storage is invalid")]
+struct Corrupt {
+    key: String,
+    source: serde_json::Error,
 }

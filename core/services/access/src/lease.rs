@@ -19,7 +19,7 @@ pub(crate) mod undelivered;
 pub(crate) mod unfinished;
 
 /// Record of a lease.
-#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 pub struct Lease {
     /// Path of the request that created the lease.
     pub path: String,
@@ -63,10 +63,11 @@ pub struct Lease {
 }
 
 /// Token or secret that ends with a lease.
-#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LeaseSubject {
     /// The lease limits the lifetime of a token.
+    #[default]
     Token,
     /// A secret of a backend, with the data that the backend needs to revoke it.
     Secret(Data),

@@ -29,7 +29,6 @@ pub use crate::{
     access::Access,
     batch_cipher::{BatchCipher, NamespaceCipher},
     batch_keys::{BATCH_KEYS, BatchKeys, FORMER_KEYS},
-    error::{Error, Result},
     intent::{REVOKE_INTENTS, is_prefix_revocation},
     lease::{
         Lease, LeaseState, LeaseSubject,

@@ -1,13 +1,12 @@
 //! Access to the mount table for leases and tokens.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use async_trait::async_trait;
-use identity::AuthMount;
 use jiff::Timestamp;
 use logical::{Data, LeaseTerms, LoginTerms, Memo, Peer, Result, View};
 
-use crate::{Error, Lease, TtlLimits};
+use crate::{Lease, TtlLimits, error};
 
 /// The renewal of a token that a login has created.
 #[derive(Clone, Copy)]
@@ -33,47 +32,17 @@ pub struct TokenRenewal<'a> {
 /// Looks up mounts and calls their backends. The node implements this trait. Each `view` covers the
 /// whole barrier.
 #[async_trait]
-pub trait MountLookup: Send + Sync {
+pub trait MountLookup: identity::Mounts {
     /// Returns the TTL limits of the mount that handles a path, or `None` if there is no mount.
     fn limits(&self, path: &str) -> Option<TtlLimits>;
 
     /// Returns the accessor of the mount that handles a path, or `None` if there is no mount.
-    fn accessor(&self, path: &str) -> Option<String> {
-        let _ = path;
+    fn accessor(&self, _path: &str) -> Option<String> {
         None
     }
 
     /// Returns the time of the last move of the auth method that handles a path.
-    fn last_move(&self, path: &str) -> Option<Timestamp> {
-        let _ = path;
-        None
-    }
-
-    /// Returns the enabled auth method with an accessor.
-    fn auth_method(&self, accessor: &str) -> Option<AuthMount> {
-        let _ = accessor;
-        None
-    }
-
-    /// Reports whether an auth method of this type is enabled.
-    fn has_auth_type(&self, kind: &str) -> bool {
-        let _ = kind;
-        false
-    }
-
-    /// Reports whether the server has a built-in auth method of this type, enabled or not.
-    fn is_builtin_auth_type(&self, kind: &str) -> bool {
-        let _ = kind;
-        false
-    }
-
-    /// Fails while the record of an auth method is damaged.
-    fn check_auth_methods(&self) -> Result<()> {
-        Ok(())
-    }
-
-    /// Returns the storage folder of the mount `identity/`, or `None` if there is none.
-    fn identity_prefix(&self) -> Option<String> {
+    fn last_move(&self, _path: &str) -> Option<Timestamp> {
         None
     }
 
@@ -82,8 +51,7 @@ pub trait MountLookup: Send + Sync {
 
     /// Reports whether the revocation of a lease may wait for another system, and the background
     /// worker is allowed to call that system.
-    fn prefers_queue(&self, lease: &Lease) -> bool {
-        let _ = lease;
+    fn prefers_queue(&self, _lease: &Lease) -> bool {
         false
     }
 
@@ -106,7 +74,7 @@ pub trait MountLookup: Send + Sync {
     /// Asks the auth method of a login for the new terms of its token.
     async fn renew_login(&self, view: &dyn View, renewal: TokenRenewal<'_>) -> Result<LoginTerms> {
         let _ = (view, renewal);
-        Err(Error::NotRenewable.into())
+        Err(error::not_renewable())
     }
 
     /// Lets the backend that made a lease revoke it, also if its mount was removed. `internal` is
@@ -118,29 +86,4 @@ pub trait MountLookup: Send + Sync {
         internal: &Data,
         now: Timestamp,
     ) -> Result<()>;
-}
-
-/// The mount table as the identity store uses it.
-pub(crate) struct IdentityMounts(pub(crate) Arc<dyn MountLookup>);
-
-impl identity::Mounts for IdentityMounts {
-    fn identity_prefix(&self) -> Option<String> {
-        self.0.identity_prefix()
-    }
-
-    fn auth_method(&self, accessor: &str) -> Option<AuthMount> {
-        self.0.auth_method(accessor)
-    }
-
-    fn has_auth_type(&self, kind: &str) -> bool {
-        self.0.has_auth_type(kind)
-    }
-
-    fn is_builtin_auth_type(&self, kind: &str) -> bool {
-        self.0.is_builtin_auth_type(kind)
-    }
-
-    fn check_auth_methods(&self) -> Result<()> {
-        self.0.check_auth_methods()
-    }
 }

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use identity::{Identities, Profile};
 use jiff::Timestamp;
-use logical::{Namespace, PeekView, Result, View, budget, keys_below};
+use logical::{Error, Namespace, PeekView, Reason, Result, View, budget, keys_below};
 use policy::{Acl, Policy, TEMPLATE_BYTES_MAX, TemplateOptions};
 
 use crate::{
-    Error, Identity, PolicyRecord, PolicyWrite, json,
+    Identity, PolicyRecord, PolicyWrite, json,
     policies::compiled::{CompiledAcl, KeptAcl, ParsedPolicy, PolicyCache},
     time::earlier,
     token::entity::Holder,
@@ -54,7 +54,9 @@ enum Cacheable {
 
 impl Policies {
     /// Loads the policies of a store, and creates the built-in ones in a new store.
-    pub async fn load(
+    pub(crate) async fn load(
+        namespace: &Namespace,
+        parent: Option<Arc<Self>>,
         view: &dyn View,
         identities: Arc<Identities>,
         now: Timestamp,
@@ -63,12 +65,12 @@ impl Policies {
             [(DEFAULT, policy::DEFAULT), (RESPONSE_WRAPPING, policy::RESPONSE_WRAPPING)]
         {
             // The text of `default` may have been stricter, so only an operator may replace it.
-            let stored = logical::Error::unless_damaged(view.get(&key(name)).await)?;
+            let stored = Error::unless_damaged(view.get(&key(name)).await)?;
             if stored.map_or(name == RESPONSE_WRAPPING, |stored| stored.is_none()) {
-                json::put(view, &key(name), &PolicyRecord::first(name, text, now))?;
+                view.put_record(&key(name), &PolicyRecord::first(name, text, now))?;
             }
         }
-        Ok(Self { namespace: Namespace::root(), parent: None, identities, cache: Arc::default() })
+        Ok(Self { namespace: namespace.clone(), parent, identities, cache: Arc::default() })
     }
 
     /// Returns the access control list of a token. After the first request it comes from memory
@@ -131,7 +133,7 @@ impl Policies {
             return Ok(true);
         }
         let Ok(key) = checked_key(&name) else { return Ok(false) };
-        let stored = logical::Error::unless_damaged(view.get_parsed(&key).await)?;
+        let stored = Error::unless_damaged(view.get_parsed(&key).await)?;
         let is_live = |record: Arc<json::Cached<PolicyRecord>>| record.0.is_live(now);
         Ok(stored.is_none_or(|stored| stored.is_some_and(is_live)))
     }
@@ -162,16 +164,16 @@ impl Policies {
     ) -> Result<()> {
         let name = name.to_lowercase();
         if name == ROOT || name == RESPONSE_WRAPPING {
-            return Err(Error::PolicyReadOnly(name).into());
+            return Err(Error::invalid(format!("cannot update \"{name}\" policy")));
         }
         let text = decode_text(write.text);
         if text.is_empty() {
-            return Err(Error::PolicyEmpty.into());
+            return Err(Error::invalid("'policy' parameter not supplied or empty"));
         }
         let key = checked_key(&name)?;
         budget::spend(text.len() / PARSED_BYTES_PER_UNIT).await;
-        Policy::parse_new(&name, &text).map_err(Error::from)?;
-        let old = logical::Error::unless_damaged(self.get(view, &name, now).await)?.flatten();
+        Policy::parse_new(&name, &text).map_err(invalid_policy)?;
+        let old = Error::unless_damaged(self.get(view, &name, now).await)?.flatten();
         let cas_required = old.as_ref().is_some_and(|old| old.cas_required);
         check_version(&write, old.as_ref(), cas_required)?;
         let record = PolicyRecord {
@@ -184,7 +186,7 @@ impl Policies {
             wildcards: write.wildcards,
             slashes: write.slashes,
         };
-        json::put(view, &key, &record)?;
+        view.put_record(&key, &record)?;
         self.forget(view, name);
         Ok(())
     }
@@ -193,16 +195,18 @@ impl Policies {
     /// update the cache.
     pub fn import(view: &dyn View, record: &PolicyRecord) -> Result<()> {
         let key = checked_key(&record.name)?;
-        Policy::parse_new(&record.name, &record.text).map_err(Error::from)?;
-        json::put(view, &key, record)
+        Policy::parse_new(&record.name, &record.text).map_err(invalid_policy)?;
+        view.put_record(&key, record)
     }
 
     /// Deletes a policy, if it exists.
     pub async fn delete(&self, view: &dyn View, name: &str) -> Result<()> {
         let name = name.to_lowercase();
         match name.as_str() {
-            DEFAULT => return Err(Error::DefaultPolicyUndeletable.into()),
-            ROOT | RESPONSE_WRAPPING => return Err(Error::PolicyUndeletable(name).into()),
+            DEFAULT => return Err(Error::invalid("cannot delete default policy")),
+            ROOT | RESPONSE_WRAPPING => {
+                return Err(Error::invalid(format!("cannot delete \"{name}\" policy")));
+            }
             _ => {}
         }
         let Ok(key) = checked_key(&name) else { return Ok(()) };
@@ -329,7 +333,7 @@ impl Policies {
     ) -> Result<Option<ParsedPolicy>> {
         // The commit does not check this read, as it does not check cached policies.
         let Some(record) = self.get(&PeekView(view), name, now).await? else { return Ok(None) };
-        let policy = Policy::parse(name, &record.text).map_err(logical::Error::internal)?;
+        let policy = Policy::parse(name, &record.text).map_err(Error::internal)?;
         if let Some(warning) = record.warning() {
             tracing::warn!("{warning}");
         }
@@ -349,15 +353,19 @@ fn check_version(
     write: &PolicyWrite<'_>,
     old: Option<&PolicyRecord>,
     cas_required: bool,
-) -> Result<(), Error> {
-    match (write.cas, old) {
-        (None, _) if cas_required => Err(Error::CasRequired),
-        (None, _) => Ok(()),
-        (Some(-1), Some(_)) => Err(Error::CasExists),
-        (Some(-1 | 0), None) => Ok(()),
-        (Some(cas), old) if cas == old.map_or(0, |old| old.version) => Ok(()),
-        (Some(_), _) => Err(Error::CasMismatch),
-    }
+) -> Result<()> {
+    let (reason, problem) = match (write.cas, old) {
+        (None, _) if cas_required => (Reason::CasRequired, "required for this call"),
+        (None, _) | (Some(-1 | 0), None) => return Ok(()),
+        (Some(-1), Some(_)) => (Reason::CasMismatch, "set to -1 on existing entry"),
+        (Some(cas), Some(old)) if cas == old.version => return Ok(()),
+        (Some(_), _) => (Reason::CasMismatch, "did not match the current version"),
+    };
+    Err(Error::invalid(format!("check-and-set parameter {problem}")).with_reason(reason))
+}
+
+fn invalid_policy(error: policy::Error) -> Error {
+    Error::invalid(error.to_string()).with_reason(Reason::InvalidPolicy)
 }
 
 /// Decodes the text of a policy if it is in base64.
@@ -371,12 +379,10 @@ fn key(name: &str) -> String {
 }
 
 /// Returns the storage key of a policy, or an error if the name is invalid.
-fn checked_key(name: &str) -> Result<String, Error> {
+fn checked_key(name: &str) -> Result<String> {
     let key = key(name);
-    match plugin_api::key::check_key(&key) {
-        Ok(()) => Ok(key),
-        Err(_) => Err(Error::PolicyName),
-    }
+    plugin_api::key::check_key(&key).map_err(|_| Error::invalid("invalid policy name"))?;
+    Ok(key)
 }
 
 async fn compile_all(policies: &[Arc<Policy>], now: Timestamp) -> Acl {

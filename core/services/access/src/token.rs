@@ -10,7 +10,7 @@ use logical::{Namespace, PeekView, Result, View};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    BatchCipher, Error, Identity, MountLookup, TokenEntry,
+    BatchCipher, Identity, MountLookup, TokenEntry, error,
     intent::{Intent, PrefixIntent},
     json,
     lease::records::LeaseRecords,
@@ -89,7 +89,9 @@ struct AccessorRecord {
 
 impl Tokens {
     /// Loads the token store, and creates the salt in a new store.
-    pub async fn load(
+    pub(crate) async fn load(
+        namespace: &Namespace,
+        parent: Option<Arc<Self>>,
         view: &dyn View,
         mounts: Arc<dyn MountLookup>,
         identities: Arc<Identities>,
@@ -103,16 +105,15 @@ impl Tokens {
                 salt
             }
         };
-        let (cache, leases) = (Arc::default(), LeaseRecords::open(view).await?);
-        let (namespace, parent) = (Namespace::root(), None);
+
         Ok(Self {
             unstored: Arc::default(),
             hmac: Hmac::new(salt.as_bytes()),
             salt,
-            namespace,
+            namespace: namespace.clone(),
             parent,
-            cache,
-            leases,
+            cache: Arc::default(),
+            leases: LeaseRecords::open(view).await?,
             mounts,
             identities,
             cipher,
@@ -290,7 +291,7 @@ impl Tokens {
 
     /// Replaces the stored entry of a token.
     fn replace(&self, view: &dyn View, id: &str, entry: &TokenEntry) -> Result<()> {
-        json::put(view, &id_key(id), entry)?;
+        view.put_record(&id_key(id), entry)?;
         self.forget(view, id);
         Ok(())
     }
@@ -329,7 +330,7 @@ impl Tokens {
     ) -> Result<TokenEntry> {
         // `entry` reads without a check, so the key must be read here first.
         self.exists(view, id).await?;
-        Ok(self.entry(view, id, now).await?.ok_or(Error::TokenNotFound)?)
+        self.entry(view, id, now).await?.ok_or_else(error::token_not_found)
     }
 }
 

@@ -3,11 +3,9 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use logical::{Error, Result};
 
-use crate::{
-    Error, Result,
-    time::{after, until, whole_seconds},
-};
+use crate::time::{after, until, whole_seconds};
 
 #[cfg(test)]
 mod tests;
@@ -69,7 +67,7 @@ impl TtlLimits {
         // shortened.
         let left = until(whole_seconds(now), after(whole_seconds(issued), bound));
         if left.is_zero() {
-            return Err(Error::PastMaxTtl);
+            return Err(Error::invalid("past the max TTL, cannot renew"));
         }
         if ttl > left {
             warnings.push(capped_warning("TTL", ttl, left));

@@ -4,10 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use crypto::Secret;
 use jiff::Timestamp;
-use logical::{Result, View, Wrap, WrapFormat, WrapInfo};
+use logical::{Code, Error, Result, View, Wrap, WrapFormat, WrapInfo};
 
 use crate::{
-    Error, MountLookup, TokenEntry, Tokens, json,
+    MountLookup, TokenEntry, Tokens, json,
     wrapping::{
         details::{StoredResponse, WrapDetails},
         jwt::{Jwts, PublicPoint},
@@ -93,7 +93,10 @@ impl Wrapping {
     /// request.
     pub async fn validate(&self, view: &dyn View, token: &str, now: Timestamp) -> Result<()> {
         if token.is_empty() {
-            return Err(Error::WrappingEmpty.into());
+            return Err(Error::new(
+                Code::PermissionDenied,
+                "error validating wrapping token: token is empty",
+            ));
         }
         self.find(view, token, now).await.map(|_| ())
     }
@@ -146,8 +149,8 @@ impl Wrapping {
         entry.set_ttl(details.creation_ttl.max(Duration::from_secs(1)));
         let issued = self.tokens.issue(view, entry, None).await?;
         let key = |name| self.key(&issued.entry, name);
-        json::put(view, &key("response"), &StoredResponse { response: body.to_owned() })?;
-        json::put(view, &key("wrapinfo"), &details)?;
+        view.put_record(&key("response"), &StoredResponse { response: body.to_owned() })?;
+        view.put_record(&key("wrapinfo"), &details)?;
         Ok(WrapInfo {
             token: issued.token.clone(),
             accessor: issued.entry.accessor.clone(),
@@ -170,20 +173,24 @@ impl Wrapping {
         let token = inside.as_ref().map_or(token, |token| token.expose());
         let found = self.tokens.lookup(view, token, now).await?;
         let found = found.filter(|(_, entry)| entry.policies.as_slice() == [POLICY]);
-        Ok(found.ok_or(Error::WrappingInvalid)?)
+        found.ok_or_else(invalid_token)
     }
 
     async fn body(&self, view: &dyn View, entry: &TokenEntry) -> Result<Secret<String>> {
         let stored: Option<StoredResponse> = json::get(view, &self.key(entry, "response")).await?;
-        Ok(Secret::new(stored.ok_or(Error::WrappingInvalid)?.response))
+        Ok(Secret::new(stored.ok_or_else(invalid_token)?.response))
     }
 
     async fn details(&self, view: &dyn View, entry: &TokenEntry) -> Result<WrapDetails> {
         let details = json::get(view, &self.key(entry, "wrapinfo")).await?;
-        Ok(details.ok_or(Error::WrappingInvalid)?)
+        details.ok_or_else(invalid_token)
     }
 
     fn key(&self, entry: &TokenEntry, name: &str) -> String {
         format!("{}{}/{name}", self.mounts.cubbyhole(), entry.cubbyhole_id)
     }
+}
+
+fn invalid_token() -> Error {
+    Error::invalid("wrapping token is not valid or does not exist")
 }

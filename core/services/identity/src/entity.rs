@@ -179,7 +179,7 @@ impl Entity {
     /// Reads all entities. The commit checks none of them.
     pub(crate) async fn all(view: &dyn View) -> Result<Vec<Self>> {
         let ids = store::list(view, ENTITIES).await?;
-        store::read_each(ids, |id| async move { Self::by_id(&PeekView(view), &id).await }).await
+        sdk::read_each(ids, |id| async move { Self::by_id(&PeekView(view), &id).await }).await
     }
 
     /// Reports whether an ID is that of this entity, or of one that was merged into it.

@@ -101,7 +101,7 @@ impl Group {
     /// Reads all groups. The commit checks none of them.
     pub(crate) async fn all(view: &dyn View) -> Result<Vec<Self>> {
         let ids = store::list(view, GROUPS).await?;
-        store::read_each(ids, |id| async move { Self::by_id(&PeekView(view), &id).await }).await
+        sdk::read_each(ids, |id| async move { Self::by_id(&PeekView(view), &id).await }).await
     }
 
     /// Replaces or removes the group's alias and its indexes. The caller stores the group.

@@ -9,7 +9,7 @@ use crate::{
     cache::Cache,
     entity::{ENTITIES, MERGED},
     group::GROUPS,
-    members::{MEMBER_OF, MEMBERS, Members, PENDING},
+    members::{MEMBER_OF, MEMBERS, PENDING},
     store,
 };
 
@@ -22,14 +22,12 @@ pub trait Mounts: Send + Sync {
     fn auth_method(&self, accessor: &str) -> Option<AuthMount>;
 
     /// Reports whether an auth method of this type is enabled.
-    fn has_auth_type(&self, kind: &str) -> bool {
-        let _ = kind;
+    fn has_auth_type(&self, _kind: &str) -> bool {
         false
     }
 
     /// Reports whether the server has a built-in auth method of this type, enabled or not.
-    fn is_builtin_auth_type(&self, kind: &str) -> bool {
-        let _ = kind;
+    fn is_builtin_auth_type(&self, _kind: &str) -> bool {
         false
     }
 
@@ -172,16 +170,6 @@ impl Identities {
         let mut groups = Group::all(&view).await?;
         groups.retain(|group| holds(&group.policies));
         Ok((entities, groups))
-    }
-
-    /// Returns the IDs of the entities and of the groups that are direct members of a group.
-    pub async fn member_ids(
-        &self,
-        view: &dyn View,
-        group: &Group,
-    ) -> Result<(Vec<String>, Vec<String>)> {
-        let members = Members::present(&self.mount_view(view)?, group).await?;
-        Ok((Vec::from_iter(members.entities), Vec::from_iter(members.groups)))
     }
 
     /// Works like [`profile`](Self::profile) with the view of the identity mount.

@@ -19,7 +19,7 @@ const REPORTED_GROUPS_MAX: usize = 10_000;
 const OTHER_WRITES: usize = 4;
 
 /// What an auth method reports about a user.
-#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 pub struct Link {
     /// Accessor of the auth method.
     pub mount_accessor: String,
@@ -233,7 +233,7 @@ async fn external_groups(
     names: &[String],
 ) -> Result<BTreeMap<String, String>> {
     let keys = names.iter().map(|name| store::alias_key(mount_accessor, name));
-    let found = store::read_each(Vec::from_iter(keys), |key| async move {
+    let found = sdk::read_each(Vec::from_iter(keys), |key| async move {
         Group::ids_by_alias_key(&PeekView(view), &key).await
     });
     Ok(found.await?.into_iter().collect())

@@ -64,7 +64,7 @@ impl Members {
         if group.kind == GroupType::External {
             let aliases = store::list(view, &format!("{EXTERNAL}{}/", group.id)).await?;
             let wanted = group.alias.as_ref().map(|alias| &alias.id);
-            let entities = store::read_each(aliases, |id| async move {
+            let entities = sdk::read_each(aliases, |id| async move {
                 let found = Entity::by_alias_id(view, &id).await?;
                 let found = found.filter(|(_, alias)| alias.groups.get(&group.id) == wanted);
                 Ok(found.filter(|_| wanted.is_some()).map(|(entity, _)| entity.id))
@@ -72,11 +72,11 @@ impl Members {
             return Ok(Self { entities: entities.await?.into_iter().collect(), ..Self::default() });
         }
         let stored = Self::stored(view, &group.id).await?;
-        let entities = store::read_each(Vec::from_iter(stored.entities), |id| async move {
+        let entities = sdk::read_each(Vec::from_iter(stored.entities), |id| async move {
             Ok(Entity::follow(view, &id).await?.map(|entity| entity.id))
         });
         let entities = entities.await?.into_iter().collect();
-        let groups = store::read_each(Vec::from_iter(stored.groups), |id| async move {
+        let groups = sdk::read_each(Vec::from_iter(stored.groups), |id| async move {
             Ok(Group::by_id(view, &id).await?.map(|group| group.id))
         });
         Ok(Self { entities, groups: groups.await?.into_iter().collect() })

@@ -73,7 +73,7 @@ impl Profile {
         stamp: Stamp,
     ) -> Result<Self> {
         let mut direct = graph.parents(view, &entity.id).await?;
-        let of_merged = store::read_each(entity.merged_ids.clone(), |id| async move {
+        let of_merged = sdk::read_each(entity.merged_ids.clone(), |id| async move {
             graph.parents(view, &id).await.map(Some)
         });
         direct.extend(of_merged.await?.into_iter().flatten());
@@ -210,7 +210,7 @@ impl Graph {
 
     /// Returns the groups with these IDs that exist, and reads the unknown ones concurrently.
     async fn read_nodes(&self, view: &dyn View, ids: Vec<String>) -> Result<Vec<Node>> {
-        store::read_each(ids, |id| async move { self.node(view, &id).await }).await
+        sdk::read_each(ids, |id| async move { self.node(view, &id).await }).await
     }
 
     async fn pending(&self, view: &dyn View) -> Result<&BTreeMap<String, Arc<Members>>> {

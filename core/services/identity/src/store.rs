@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::future::BoxFuture;
 use logical::{Result, View};
 use sdk::Record;
 
@@ -41,17 +40,6 @@ pub(crate) fn delete(view: &dyn View, folder: &str, id: &str) -> Result<()> {
 /// Returns all names in a folder.
 pub(crate) async fn list(view: &dyn View, folder: &str) -> Result<Vec<String>> {
     Ok(view.list(folder, "", 0).await?.keys)
-}
-
-/// Runs a read for each name, several at a time, and returns what they find in the same order.
-pub(crate) fn read_each<'a, T: Send + 'a, F>(
-    names: Vec<String>,
-    read: impl FnMut(String) -> F + Send + 'a,
-) -> BoxFuture<'a, Result<Vec<T>>>
-where
-    F: Future<Output = Result<Option<T>>> + Send + 'a,
-{
-    logical::read_each(names, read)
 }
 
 /// Returns the index key of the name of an entity or a group. Names are case-insensitive.

@@ -83,7 +83,7 @@ impl OldToken {
             entity_id: record.take("entity_id")?,
             bound_cidrs: record.take("bound_cidrs")?,
             role: Some(record.take::<String>("role")?).filter(|role| !role.is_empty()),
-            ..access::import::entry(&path, policies, created)
+            ..TokenEntry::new(&path, policies, created)
         };
         let text = Secret::new(record.take::<String>("id")?);
         if text.expose().is_empty() || record.take::<u8>("type")? == BATCH {

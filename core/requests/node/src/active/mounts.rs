@@ -50,21 +50,7 @@ impl NodeMounts {
     }
 }
 
-#[async_trait]
-impl MountLookup for NodeMounts {
-    fn limits(&self, path: &str) -> Option<TtlLimits> {
-        self.find(path).map(|(mount, _)| limits(&mount))
-    }
-
-    fn accessor(&self, path: &str) -> Option<String> {
-        self.find(path).map(|(mount, _)| mount.info.accessor.clone())
-    }
-
-    fn last_move(&self, path: &str) -> Option<Timestamp> {
-        let (mount, _) = self.find(path)?;
-        Timestamp::from_microsecond(mount.record.moved_micros?).ok()
-    }
-
+impl identity::Mounts for NodeMounts {
     fn auth_method(&self, accessor: &str) -> Option<AuthMount> {
         let mount = self.mounts.upgrade()?.by_accessor(accessor)?;
         let (path, kind) = (mount.path().to_owned(), mount.record.kind.clone());
@@ -88,6 +74,22 @@ impl MountLookup for NodeMounts {
 
     fn identity_prefix(&self) -> Option<String> {
         Some(self.mounts.upgrade()?.at(mount::IDENTITY_PATH)?.data_prefix().to_owned())
+    }
+}
+
+#[async_trait]
+impl MountLookup for NodeMounts {
+    fn limits(&self, path: &str) -> Option<TtlLimits> {
+        self.find(path).map(|(mount, _)| limits(&mount))
+    }
+
+    fn accessor(&self, path: &str) -> Option<String> {
+        self.find(path).map(|(mount, _)| mount.info.accessor.clone())
+    }
+
+    fn last_move(&self, path: &str) -> Option<Timestamp> {
+        let (mount, _) = self.find(path)?;
+        Timestamp::from_microsecond(mount.record.moved_micros?).ok()
     }
 
     fn cubbyhole(&self) -> String {

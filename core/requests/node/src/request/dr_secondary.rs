@@ -107,8 +107,9 @@ async fn batch_token(active: &Active, token: &str, now: Timestamp) -> Result<Opt
     let shared = SharedServices { batch_keys, ..active.namespaces.shared.clone() };
     shared.batch_keys.load(&view).await?;
     // Otherwise any client could make the node read all mounts.
-    let cipher = NamespaceCipher::new(active.barrier.clone(), &Namespace::root());
-    if !cipher.with_shared(Arc::clone(&shared.batch_keys)).has_encrypted(token)? {
+    let keys = Arc::clone(&shared.batch_keys);
+    let cipher = NamespaceCipher::new(active.barrier.clone(), keys, &Namespace::root());
+    if !cipher.has_encrypted(token)? {
         return Ok(None);
     }
     let replicated = NamespaceState::open(Namespace::root(), None, &view, &shared, now).await?;

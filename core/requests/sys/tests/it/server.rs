@@ -85,11 +85,19 @@ impl Server {
         let transaction = barrier.begin();
         store_seal_key(&transaction, seal_key.unwrap());
         let view = TransactionView(&transaction);
-        let cipher = Arc::new(access::NamespaceCipher::new(barrier.clone(), &Namespace::root()));
-        let access = Access::open(&view, lookup, cipher, Timestamp::now()).await.unwrap();
+        let cipher = Arc::new(access::NamespaceCipher::new(
+            barrier.clone(),
+            Arc::default(),
+            &Namespace::root(),
+        ));
+        let access =
+            Access::open(&Namespace::root(), None, &view, lookup, cipher, Timestamp::now())
+                .await
+                .unwrap();
         audit.load(&view, declared).await.unwrap();
         let control = Arc::new(TestNode { seal: SealAccess { protection, storage } });
-        let services = Services::new(&mounts, &access, audit, barrier.clone(), control);
+        let services =
+            Services::new(&mounts, &access, audit, Arc::default(), barrier.clone(), control);
         let sys = sys::backend(services, SysSettings { raw: true, ..SysSettings::default() });
         let catalog = Arc::new(catalog(sys, access.token_backend()));
         mounts.load(&view, catalog).await.unwrap();
@@ -307,6 +315,16 @@ fn catalog(sys: Arc<dyn Backend>, tokens: Arc<dyn Backend>) -> BackendCatalog {
 
 struct TestMounts {
     mounts: std::sync::Weak<MountTable>,
+}
+
+impl identity::Mounts for TestMounts {
+    fn identity_prefix(&self) -> Option<String> {
+        None
+    }
+
+    fn auth_method(&self, _: &str) -> Option<identity::AuthMount> {
+        None
+    }
 }
 
 #[async_trait]

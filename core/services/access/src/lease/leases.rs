@@ -9,13 +9,14 @@ use std::{
 use crypto::random;
 use jiff::Timestamp;
 use logical::{
-    Code, LeaseTerms, ReadAhead, Result, TokenType, View, Walk, budget, keys_below, read_each,
+    Code, Error, LeaseTerms, ReadAhead, Result, TokenType, View, Walk, budget, keys_below,
+    read_each,
 };
 use parking_lot::Mutex;
 
 use crate::{
-    Error, Identity, MountLookup, Tokens, TtlLimits,
-    intent::Budget,
+    Identity, MountLookup, Tokens, TtlLimits, error,
+    intent::{Budget, Children},
     lease::{
         Lease, LeaseState, LeaseSubject,
         records::{LEASES, LeaseRecords, lease_marker, timer_state},
@@ -176,7 +177,7 @@ impl Leases {
         let owner = self.tokens.reference(caller, owner);
         if !owner.is_empty() {
             if !self.tokens.attach(view, &owner).await? {
-                return Err(Error::NoToken.into());
+                return Err(Error::no_token());
             }
             marker::ensure(view, &lease_marker(&owner)).await?;
         }
@@ -186,17 +187,14 @@ impl Leases {
             path: path.to_owned(),
             mount: mount.to_owned(),
             owner,
-            login_role: String::new(),
             subject: LeaseSubject::Secret(internal.clone()),
             issued: now,
             expires: after(now, lifetime.ttl),
-            renewed: None,
             ttl: lifetime.ttl,
             max_ttl: terms.max_ttl,
             ends_by,
             renewable: terms.renewable,
-            state: LeaseState::Live,
-            revoked: false,
+            ..Lease::default()
         };
         self.records.insert(view, &lease_id, &lease)?;
         let terms = LeaseTerms { ttl: lifetime.ttl, internal: Some(internal), ..terms };
@@ -206,7 +204,8 @@ impl Leases {
     /// Returns a lease. If its token or its prefix was revoked, the expiry time is `now`, even if
     /// the record is not updated yet.
     pub async fn lookup(&self, view: &dyn View, id: &str, now: Timestamp) -> Result<Lease> {
-        let lease = self.records.get(view, id).await?.ok_or(Error::LeaseInvalid)?;
+        let lease =
+            self.records.get(view, id).await?.ok_or_else(|| Error::invalid("invalid lease"))?;
         match lease.expires > now && !self.is_live(view, &lease, now).await? {
             true => Ok(lease.ended(now)),
             false => Ok(lease),
@@ -221,18 +220,20 @@ impl Leases {
         increment: Duration,
         now: Timestamp,
     ) -> Result<RenewedLease> {
-        let lease = self.records.get(view, id).await?.ok_or(Error::LeaseNotFound)?;
+        let lease = self.records.get(view, id).await?.ok_or_else(not_found)?;
         if !self.is_live(view, &lease, now).await? {
-            return Err(Error::LeaseNotFound.into());
+            return Err(not_found());
         }
         let internal = match &lease.subject {
-            LeaseSubject::Token => return Err(Error::TokenLease.into()),
+            LeaseSubject::Token => {
+                return Err(Error::invalid("tokens cannot be renewed through this endpoint"));
+            }
             LeaseSubject::Secret(internal) => internal,
         };
         if !lease.renewable || lease.state != LeaseState::Live {
-            return Err(Error::NotRenewable.into());
+            return Err(error::not_renewable());
         }
-        let limits = self.mounts.limits(&lease.path).ok_or(Error::LeaseNotFound)?;
+        let limits = self.mounts.limits(&lease.path).ok_or_else(not_found)?;
         let terms = self.mounts.renew(view, &lease, internal, increment, now).await?;
         let increment = if increment.is_zero() { lease.ttl } else { increment };
         let ttl = if terms.ttl.is_zero() { increment } else { terms.ttl };
@@ -374,9 +375,13 @@ impl Leases {
         now: Timestamp,
         budget: &mut Budget,
     ) -> Result<()> {
-        if !self.tokens.revoke_within(view, &lease.owner, now, budget).await? {
+        if !self.tokens.revoke_within(view, &lease.owner, Children::Revoke, now, budget).await? {
             self.records.remove(view, id, lease)?;
         }
         Ok(())
     }
+}
+
+fn not_found() -> Error {
+    Error::invalid("lease not found")
 }

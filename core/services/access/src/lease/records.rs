@@ -67,7 +67,7 @@ impl LeaseRecords {
         if let Some(observer) = self.observer.get() {
             observer.admit(view, id, lease)?;
         }
-        json::put(view, &key(id), lease)?;
+        view.put_record(&key(id), lease)?;
         if matches!(lease.subject, LeaseSubject::Secret(_)) && !lease.owner.is_empty() {
             view.put(&index_key(&lease.owner, id), Bytes::copy_from_slice(id.as_bytes()))?;
         }
@@ -76,7 +76,7 @@ impl LeaseRecords {
     }
 
     pub(crate) fn update(&self, view: &dyn View, id: &str, old: &Lease, new: &Lease) -> Result<()> {
-        json::put(view, &key(id), new)?;
+        view.put_record(&key(id), new)?;
         self.set_timer(view, id, timer_state(old), timer_state(new));
         Ok(())
     }

@@ -10,11 +10,7 @@ use crypto::random;
 use jiff::Timestamp;
 use logical::{Data, Result, View};
 
-use crate::{
-    Lease, LeaseId, Leases, RevokeMode,
-    lease::{LeaseState, LeaseSubject},
-    time::after,
-};
+use crate::{Lease, LeaseId, Leases, RevokeMode, lease::LeaseSubject, time::after};
 
 /// A lease whose secret the client has not received yet.
 #[derive(Debug)]
@@ -50,18 +46,11 @@ impl Leases {
         let lease = Lease {
             path: path.to_owned(),
             mount: mount.to_owned(),
-            owner: String::new(),
-            login_role: String::new(),
             subject: LeaseSubject::Secret(internal.clone()),
             issued,
             expires: issued,
-            renewed: None,
-            ttl: Duration::ZERO,
-            max_ttl: Duration::ZERO,
-            ends_by: None,
-            renewable: false,
-            state: LeaseState::Live,
             revoked: true,
+            ..Lease::default()
         };
         self.records.insert(view, &format!("{path}/{}", random::base62(24)), &lease)
     }

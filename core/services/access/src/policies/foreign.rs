@@ -6,17 +6,12 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use logical::{Caller, Error, Namespace, Result, View};
+use logical::{Caller, Error, Result, View};
 use policy::Acl;
 
 use crate::{Identity, Policies};
 
 impl Policies {
-    /// Places the policy store in a namespace. `parent` is the store of the parent namespace.
-    pub(crate) fn in_namespace(self, namespace: Namespace, parent: Option<Arc<Self>>) -> Self {
-        Self { namespace, parent, ..self }
-    }
-
     /// Returns the caller's access control list for the paths of this namespace. Only the pipeline
     /// calls this, for the reason that [`acl`](Self::acl) gives.
     pub async fn acl_of_request(

@@ -5,7 +5,7 @@ use policy::Flaw;
 use serde::{Deserialize, Serialize};
 
 /// Stored policy.
-#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub struct PolicyRecord {
     /// Name of the policy, in lower case.
     pub name: String,
@@ -54,17 +54,13 @@ impl PolicyRecord {
             text: text.to_owned(),
             version: 1,
             modified: Some(now),
-            expiration: None,
-            cas_required: false,
-            wildcards: false,
-            slashes: false,
+            ..Self::default()
         }
     }
 
     /// Returns the policy `root`, which permits everything.
     pub(crate) fn root() -> Self {
-        let first = Self::first("root", "", Timestamp::UNIX_EPOCH);
-        Self { version: 0, modified: None, ..first }
+        Self { name: "root".to_owned(), ..Self::default() }
     }
 
     /// Reports whether the policy has not expired.

@@ -39,7 +39,7 @@ async fn a_token_has_the_policies_of_its_own_namespace() -> Result<()> {
     let identity = server.identity(&root, &token).await?;
     let view = root.in_namespace(&team.storage_prefix())?;
     let (mounts, cipher) = (Arc::clone(&server.mounts), Arc::new(NoEncryption));
-    let lower = Access::open_in(&team, Some(&server.access), &*view, mounts, cipher, now).await?;
+    let lower = Access::open(&team, Some(&server.access), &*view, mounts, cipher, now).await?;
     let text = r#"path "a" { capabilities = ["update"] }"#;
     lower.policies.set(&*view, "p", PolicyWrite { text, ..Default::default() }, now).await?;
     let acl = lower.policies.acl_of_request(&*view, &identity, now).await?;
@@ -71,7 +71,7 @@ async fn a_cluster_that_joins_another_rejects_its_older_batch_tokens() -> Result
     let storage = FlakyStorage::with_values(Kind::Plain, 4096);
     let barrier = Barrier::initialize(storage, &RootKey::generate(), server.now()).await.unwrap();
     let keys = Arc::new(BatchKeys::new("secondary"));
-    let cipher = NamespaceCipher::new(barrier, &Namespace::root()).with_shared(Arc::clone(&keys));
+    let cipher = NamespaceCipher::new(barrier, Arc::clone(&keys), &Namespace::root());
     let (older, view) = (cipher.encrypt(b"token")?, server.store.begin());
     assert!(cipher.decrypt(&older)?.is_some());
     Arc::new(BatchKeys::new("primary")).rotate(&view).await?;

@@ -48,6 +48,16 @@ pub(crate) struct TestMounts {
 /// Test double that leaves batch tokens unencrypted.
 pub(crate) struct NoEncryption;
 
+impl identity::Mounts for TestMounts {
+    fn identity_prefix(&self) -> Option<String> {
+        Some("logical/identity/".to_owned())
+    }
+
+    fn auth_method(&self, _: &str) -> Option<identity::AuthMount> {
+        None
+    }
+}
+
 #[async_trait]
 impl MountLookup for TestMounts {
     fn limits(&self, _path: &str) -> Option<TtlLimits> {
@@ -56,10 +66,6 @@ impl MountLookup for TestMounts {
 
     fn accessor(&self, _path: &str) -> Option<String> {
         self.accessor.lock().clone()
-    }
-
-    fn identity_prefix(&self) -> Option<String> {
-        Some("logical/identity/".to_owned())
     }
 
     fn cubbyhole(&self) -> String {
@@ -115,8 +121,15 @@ impl TestServer {
         let (store, mounts) = (Store::default(), Arc::new(TestMounts::default()));
         let start = Timestamp::from_nanosecond(1_700_000_000_123_456_789).unwrap_or_default();
         let view = store.begin();
-        let access =
-            Access::open(&view, Arc::clone(&mounts) as _, Arc::new(NoEncryption), start).await?;
+        let access = Access::open(
+            &Namespace::root(),
+            None,
+            &view,
+            Arc::clone(&mounts) as _,
+            Arc::new(NoEncryption),
+            start,
+        )
+        .await?;
         let root = access.tokens.create_root(&view, start).await?;
         commit(view)?;
         Ok(Self {
@@ -138,7 +151,15 @@ impl TestServer {
     pub(crate) async fn restarted(self) -> Result<Self> {
         let view = self.store.begin();
         let mounts = Arc::clone(&self.mounts);
-        let access = Access::open(&view, mounts, Arc::new(NoEncryption), self.now()).await?;
+        let access = Access::open(
+            &Namespace::root(),
+            None,
+            &view,
+            mounts,
+            Arc::new(NoEncryption),
+            self.now(),
+        )
+        .await?;
         access.leases.load(&view).await?;
         while access.leases.load_timers(&view, 3).await? {}
         commit(view)?;

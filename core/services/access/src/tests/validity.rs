@@ -170,7 +170,7 @@ async fn a_child_in_a_lower_namespace_ends_with_its_parent() -> Result<()> {
     let caller = server.identity(&root, &parent).await?.caller.clone();
     let view = root.in_namespace(&prefix)?;
     let (mounts, cipher) = (Arc::clone(&server.mounts), Arc::new(NoEncryption));
-    let lower = Access::open_in(&team, Some(&server.access), &*view, mounts, cipher, now).await?;
+    let lower = Access::open(&team, Some(&server.access), &*view, mounts, cipher, now).await?;
     let mut entry = TokenEntry::new("auth/token/create", vec!["default".to_owned()], now);
     entry.parent = lower.tokens.reference(&caller, &caller.token_id);
     let child = lower.tokens.issue(&*view, entry, None).await?.token;

@@ -4,12 +4,12 @@ use std::{collections::BTreeMap, time::Duration};
 
 use crypto::Secret;
 use jiff::Timestamp;
-use logical::{Data, TokenType, duration};
+use logical::{Data, Error, Result, TokenType, duration};
 use sdk::{DurationText, JsonSchema, PolicyNames, Sensitive};
 use serde::Deserialize;
 
 use crate::{
-    Error, Result, TokenEntry, TtlLimits,
+    TokenEntry, TtlLimits, error,
     token::{
         TOKEN_BYTES_MAX,
         foreign::is_foreign,
@@ -127,11 +127,11 @@ impl CreateRequest {
             "" | "default" => None,
             "service" => Some(TokenType::Service),
             "batch" => Some(TokenType::Batch),
-            _ => return Err(Error::TypeInvalid),
+            _ => return Err(Error::invalid("invalid 'token_type' value")),
         };
         let num_uses = input.num_uses;
         if num_uses < 0 {
-            return Err(Error::UsesNegative);
+            return Err(Error::invalid("number of uses cannot be negative"));
         }
         check_alias(&input.entity_alias, role.as_ref())?;
         let explicit_max_ttl = parse_duration(&input.explicit_max_ttl, "explicit_max_ttl")?;
@@ -184,7 +184,7 @@ impl CreateRequest {
     /// entry.
     pub(crate) fn permit(self, parent: &Parent<'_>) -> Result<NewToken> {
         if parent.entry.num_uses != 0 {
-            return Err(Error::RestrictedParent);
+            return Err(Error::invalid("restricted use token cannot generate child tokens"));
         }
         if self.kind == TokenType::Batch {
             self.check_batch()?;
@@ -195,14 +195,16 @@ impl CreateRequest {
         policies.retain(|name| !(self.no_default_policy && name == "default"));
         self.check_policies(&policies, parent)?;
         if self.no_parent && !parent.sudo {
-            return Err(Error::SudoRequired("create orphan token"));
+            return Err(error::needs_sudo("create orphan token"));
         }
         if !self.period.is_zero() && !parent.sudo {
-            return Err(Error::SudoRequired("create periodic token"));
+            return Err(error::needs_sudo("create periodic token"));
         }
         let Lifetime { ttl, mut warnings } = self.lifetime(&policies, parent)?;
         if ttl.is_zero() && !parent.entry.ttl.is_zero() {
-            return Err(Error::ExpiringRoot);
+            return Err(Error::invalid(
+                "expiring root tokens cannot create non-expiring root tokens",
+            ));
         }
         // A token must not be older than its parent, even if the clocks of two nodes differ.
         let created = parent.now.max(parent.entry.created);
@@ -233,13 +235,13 @@ impl CreateRequest {
 
     fn check_limits(&self) -> Result<()> {
         if self.policies.len() > POLICIES_MAX {
-            return Err(Error::TooMany { what: "policies", max: POLICIES_MAX });
+            return Err(error::too_many("policies", POLICIES_MAX));
         }
         if self.meta.len() > META_PAIRS_MAX {
-            return Err(Error::TooMany { what: "pairs of metadata", max: META_PAIRS_MAX });
+            return Err(error::too_many("pairs of metadata", META_PAIRS_MAX));
         }
         if self.id.as_ref().is_some_and(|id| id.expose().len() > TOKEN_BYTES_MAX) {
-            return Err(Error::TooMany { what: "bytes", max: TOKEN_BYTES_MAX });
+            return Err(error::too_many("bytes", TOKEN_BYTES_MAX));
         }
         Ok(())
     }
@@ -251,7 +253,7 @@ impl CreateRequest {
             ("period", !self.period.is_zero()),
         ];
         match set.into_iter().find(|(_, set)| *set) {
-            Some((name, _)) => Err(Error::BatchSet(name)),
+            Some((name, _)) => Err(error::not_for_batch_tokens(name)),
             None => Ok(()),
         }
     }
@@ -259,13 +261,13 @@ impl CreateRequest {
     /// Checks the rules for tokens in other namespaces than the root.
     fn check_namespace(&self, parent: &Parent<'_>) -> Result<()> {
         if self.id.is_some() && !parent.in_root {
-            return Err(Error::RootNamespaceOnly("custom token IDs"));
+            return Err(Error::invalid("custom token IDs exist only in the root namespace"));
         }
         if !parent.in_root && is_root(&names::policies(&self.policies, false)) {
-            return Err(Error::RootNamespaceOnly("root tokens"));
+            return Err(Error::invalid("root tokens exist only in the root namespace"));
         }
         match is_foreign(parent.id) && !parent.sudo {
-            true => Err(Error::SudoRequired("directly generate a token in a child namespace")),
+            true => Err(error::needs_sudo("directly generate a token in a child namespace")),
             false => Ok(()),
         }
     }
@@ -273,13 +275,15 @@ impl CreateRequest {
     fn check_id(&self, sudo: bool) -> Result<()> {
         let Some(id) = &self.id else { return Ok(()) };
         if !sudo {
-            return Err(Error::SudoRequired("specify token id"));
+            return Err(error::needs_sudo("specify token id"));
         }
         if let Some(prefix) = ["s.", "b."].into_iter().find(|&p| id.expose().starts_with(p)) {
-            return Err(Error::IdPrefix(prefix));
+            return Err(Error::invalid(format!(
+                "custom token ID cannot have the '{prefix}' prefix"
+            )));
         }
         match id.expose().contains('.') {
-            true => Err(Error::IdDot),
+            true => Err(Error::invalid("custom token ID cannot have a '.' in the value")),
             false => Ok(()),
         }
     }
@@ -299,7 +303,7 @@ impl CreateRequest {
             return Ok(names::policies(&self.policies, true));
         }
         if !names::policies(&self.policies, false).iter().all(|name| inherited.contains(name)) {
-            return Err(Error::NotSubset);
+            return Err(Error::invalid("child policies must be subset of parent"));
         }
         let has_default = inherited.iter().any(|name| name == "default");
         Ok(names::policies(&self.policies, has_default))
@@ -311,13 +315,15 @@ impl CreateRequest {
             return Ok(());
         }
         if !parent.in_root {
-            return Err(Error::RootNamespaceOnly("root tokens"));
+            return Err(Error::invalid("root tokens exist only in the root namespace"));
         }
         if !is_root(&parent.entry.policies) {
-            return Err(Error::RootParent);
+            return Err(Error::invalid(
+                "root tokens may not be created without parent token being root",
+            ));
         }
         match self.kind {
-            TokenType::Batch => Err(Error::Batch("be root tokens")),
+            TokenType::Batch => Err(Error::invalid("batch tokens cannot be root tokens")),
             TokenType::Service => Ok(()),
         }
     }
@@ -359,16 +365,18 @@ impl CreateRequest {
 fn check_alias(alias: &str, role: Option<&TokenRole>) -> Result<()> {
     match role {
         _ if alias.is_empty() => Ok(()),
-        None => Err(Error::EntityAlias),
+        None => {
+            Err(Error::invalid("'entity_alias' is only allowed in combination with token role"))
+        }
         Some(role) if role.rules.allows_alias(alias) => Ok(()),
-        Some(_) => Err(Error::Role("invalid 'entity_alias' value".to_owned())),
+        Some(_) => Err(Error::invalid("invalid 'entity_alias' value")),
     }
 }
 
 /// Checks that no policy is one that only the server may assign.
 pub(super) fn check_assignable(policies: &[String]) -> Result<()> {
     match policies.iter().find(|name| NOT_ASSIGNABLE.contains(&name.as_str())) {
-        Some(name) => Err(Error::PolicyNotAssignable(name.clone())),
+        Some(name) => Err(Error::invalid(format!("cannot assign policy \"{name}\""))),
         None => Ok(()),
     }
 }
@@ -379,6 +387,8 @@ fn is_root(policies: &[String]) -> bool {
 
 /// Parses a parameter with a duration. Returns zero if it is not set.
 fn parse_duration(text: &DurationText, name: &'static str) -> Result<Duration> {
-    let seconds = duration::seconds(&text.0).map_err(Error::Duration)?;
-    u64::try_from(seconds).map(Duration::from_secs).map_err(|_| Error::NotPositive(name))
+    let seconds = duration::seconds(&text.0).map_err(Error::invalid)?;
+    u64::try_from(seconds)
+        .map(Duration::from_secs)
+        .map_err(|_| Error::invalid(format!("{name} must be positive")))
 }

@@ -97,10 +97,8 @@ fn link(mount_accessor: &str, name: &str, groups: &[Alias]) -> Link {
     Link {
         mount_accessor: mount_accessor.to_owned(),
         name: name.to_owned(),
-        metadata: None,
-        custom_metadata: None,
         groups: groups.iter().map(|group| group.name.clone()).collect(),
         creates: true,
-        keeps_alias: false,
+        ..Link::default()
     }
 }

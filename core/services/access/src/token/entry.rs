@@ -8,7 +8,7 @@ use logical::{Alias, Auth, Caller, Data, TokenType};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    lease::{Lease, LeaseState, LeaseSubject},
+    lease::{Lease, LeaseSubject},
     time::{after, seconds},
 };
 
@@ -16,7 +16,7 @@ use crate::{
 pub(crate) const ROOT_PATH: &str = "auth/token/root";
 
 /// Record of a token.
-#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 pub struct TokenEntry {
     /// Whether the token is a service token or a batch token.
     #[serde(rename = "type")]
@@ -104,37 +104,8 @@ pub struct TokenEntry {
 impl TokenEntry {
     /// Creates the entry of an orphan service token that never expires. The caller sets the other
     /// fields.
-    pub(crate) fn new(path: &str, policies: Vec<String>, now: Timestamp) -> Self {
-        Self {
-            kind: TokenType::Service,
-            accessor: String::new(),
-            parent: String::new(),
-            policies,
-            path: path.trim_matches('/').to_owned(),
-            display_name: String::new(),
-            meta: BTreeMap::new(),
-            created: now,
-            creation_second: None,
-            expires: None,
-            renewed: None,
-            ttl: Duration::ZERO,
-            max_ttl: Duration::ZERO,
-            explicit_max_ttl: Duration::ZERO,
-            period: Duration::ZERO,
-            renewable: false,
-            num_uses: 0,
-            given_uses: 0,
-            cubbyhole_id: String::new(),
-            entity_id: String::new(),
-            bound_cidrs: Vec::new(),
-            role: None,
-            login: None,
-            mount_accessor: None,
-            alias: None,
-            groups: Vec::new(),
-            login_role: String::new(),
-            inherited_login: None,
-        }
+    pub fn new(path: &str, policies: Vec<String>, now: Timestamp) -> Self {
+        Self { policies, path: path.trim_matches('/').to_owned(), created: now, ..Self::default() }
     }
 
     /// Sets the token's lifetime, which begins at the creation time. Zero means no expiry.
@@ -199,7 +170,6 @@ impl TokenEntry {
     pub(crate) fn lease(&self, id: &str) -> Option<(String, Lease)> {
         let lease = Lease {
             path: self.path.clone(),
-            mount: String::new(),
             owner: id.to_owned(),
             login_role: self.login_role.clone(),
             subject: LeaseSubject::Token,
@@ -208,10 +178,9 @@ impl TokenEntry {
             renewed: self.renewed,
             ttl: self.ttl,
             max_ttl: self.max_ttl,
-            ends_by: None,
+
             renewable: self.renewable,
-            state: LeaseState::Live,
-            revoked: false,
+            ..Lease::default()
         };
         Some((format!("{}/{id}", self.path), lease))
     }

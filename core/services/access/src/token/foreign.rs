@@ -5,7 +5,7 @@
 //! this reference. The home lists the lower namespace among the children of the token. So the
 //! revocation of the token can leave an intent there, which cleans up as for a local token.
 
-use std::{borrow::Cow, sync::Arc};
+use std::borrow::Cow;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -61,11 +61,6 @@ pub(super) fn is_foreign(id: &str) -> bool {
 }
 
 impl Tokens {
-    /// Places the token store in a namespace. `parent` is the store of the parent namespace.
-    pub(crate) fn in_namespace(self, namespace: Namespace, parent: Option<Arc<Self>>) -> Self {
-        Self { namespace, parent, ..self }
-    }
-
     /// Returns the namespace of the token store.
     pub const fn namespace(&self) -> &Namespace {
         &self.namespace

@@ -75,19 +75,14 @@ pub(crate) struct TokenInfo {
 }
 
 impl TokenInfo {
-    /// Adds the namespace of the token.
-    pub(crate) fn in_namespace(self, namespace: &logical::Namespace) -> Self {
-        Self { namespace_path: namespace.path.to_string(), ..self }
-    }
-
-    /// Adds the policies of the token's entity.
-    pub(crate) fn with_identity_policies(self, policies: &[String]) -> Self {
-        let external_namespace_policies = (!policies.is_empty()).then(BTreeMap::new);
-        Self { identity_policies: policies.to_vec(), external_namespace_policies, ..self }
-    }
-
     /// Describes a token. `token` is empty if the request named only the accessor.
-    pub(crate) fn new(entry: TokenEntry, token: String, now: Timestamp) -> Self {
+    pub(crate) fn new(
+        entry: TokenEntry,
+        token: String,
+        namespace_path: &str,
+        identity_policies: &[String],
+        now: Timestamp,
+    ) -> Self {
         let is_issued = entry.path != ROOT_PATH;
         Self {
             meta: entry.shown_meta().cloned(),
@@ -99,13 +94,13 @@ impl TokenInfo {
             entity_id: entry.entity_id,
             expire_time: entry.expires.map(|end| end.to_string()),
             explicit_max_ttl: entry.explicit_max_ttl.into(),
-            external_namespace_policies: None,
+            external_namespace_policies: (!identity_policies.is_empty()).then(BTreeMap::new),
             id: token,
-            identity_policies: Vec::new(),
+            identity_policies: identity_policies.to_vec(),
             issue_time: is_issued.then(|| entry.created.to_string()),
             last_renewal: entry.renewed.map(|time| time.to_string()),
             last_renewal_time: entry.renewed.map(Timestamp::as_second),
-            namespace_path: String::new(),
+            namespace_path: namespace_path.to_owned(),
             num_uses: entry.num_uses,
             orphan: entry.parent.is_empty(),
             path: entry.path,

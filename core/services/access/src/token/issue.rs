@@ -3,12 +3,11 @@
 use bytes::Bytes;
 use crypto::{Secret, random};
 use jiff::Timestamp;
-use logical::{Auth, Login, Result, TokenType, View};
+use logical::{Auth, Error, Login, Result, TokenType, View};
 
 use crate::{
-    Error, TokenEntry, Tokens, TtlLimits,
+    TokenEntry, Tokens, TtlLimits, error,
     intent::Intent,
-    json,
     lease::records::LeaseRecords,
     marker,
     time::whole_seconds,
@@ -133,12 +132,36 @@ impl Tokens {
     ) -> Result<IssuedToken> {
         entry.given_uses = entry.num_uses;
         if !entry.parent.is_empty() && !self.attach(view, &entry.parent).await? {
-            return Err(Error::NoToken.into());
+            return Err(Error::no_token());
         }
-        match entry.kind {
-            TokenType::Batch => self.issue_batch(entry),
-            TokenType::Service => self.issue_service(view, entry, custom).await,
+        if entry.kind == TokenType::Batch {
+            return self.issue_batch(entry);
         }
+
+        let is_custom = custom.is_some();
+        let generate = || {
+            Secret::new(format!("{SERVICE_PREFIX}{}{}", random::base62(NAME_LENGTH), self.suffix()))
+        };
+        let token = custom.unwrap_or_else(generate);
+        let id = self.id(token.expose());
+        if is_custom && self.exists(view, &id).await? {
+            return Err(Error::invalid("cannot create a token with a duplicate ID"));
+        }
+        // The children of a revoked token with the same ID must not become children of the new
+        // token. Their records are deleted soon, so the client can retry.
+        if is_custom
+            && (Intent::has_token_cleanup(view, &id).await? || has_dependents(view, &id).await?)
+        {
+            let why = "a revoked token with this ID is still being deleted; retry the request";
+            return Err(Error::unavailable(why, barrier::Error::Conflict));
+        }
+        entry.accessor = random::base62(NAME_LENGTH);
+        entry.cubbyhole_id = random::base62(NAME_LENGTH);
+        if !entry.parent.is_empty() {
+            marker::ensure(view, &children_marker(&entry.parent)).await?;
+        }
+        store(view, &self.salt, &self.leases, &id, &entry)?;
+        Ok(IssuedToken { token, id, entry })
     }
 
     fn issue_batch(&self, mut entry: TokenEntry) -> Result<IssuedToken> {
@@ -152,41 +175,9 @@ impl Tokens {
         let token = self.seal_batch(&entry)?;
         // Requests with a longer token would be refused.
         if token.expose().len() > TOKEN_BYTES_MAX {
-            return Err(Error::TooMany { what: "bytes", max: TOKEN_BYTES_MAX }.into());
+            return Err(error::too_many("bytes", TOKEN_BYTES_MAX));
         }
         Ok(IssuedToken { token, id: String::new(), entry })
-    }
-
-    async fn issue_service(
-        &self,
-        view: &dyn View,
-        mut entry: TokenEntry,
-        custom: Option<Secret<String>>,
-    ) -> Result<IssuedToken> {
-        let is_custom = custom.is_some();
-        let generate = || {
-            Secret::new(format!("{SERVICE_PREFIX}{}{}", random::base62(NAME_LENGTH), self.suffix()))
-        };
-        let token = custom.unwrap_or_else(generate);
-        let id = self.id(token.expose());
-        if is_custom && self.exists(view, &id).await? {
-            return Err(Error::IdTaken.into());
-        }
-        // The children of a revoked token with the same ID must not become children of the new
-        // token. Their records are deleted soon, so the client can retry.
-        if is_custom
-            && (Intent::has_token_cleanup(view, &id).await? || has_dependents(view, &id).await?)
-        {
-            let why = "a revoked token with this ID is still being deleted; retry the request";
-            return Err(logical::Error::unavailable(why, barrier::Error::Conflict));
-        }
-        entry.accessor = random::base62(NAME_LENGTH);
-        entry.cubbyhole_id = random::base62(NAME_LENGTH);
-        if !entry.parent.is_empty() {
-            marker::ensure(view, &children_marker(&entry.parent)).await?;
-        }
-        store(view, &self.salt, &self.leases, &id, &entry)?;
-        Ok(IssuedToken { token, id, entry })
     }
 }
 
@@ -199,9 +190,9 @@ pub(crate) fn store(
     id: &str,
     entry: &TokenEntry,
 ) -> Result<()> {
-    json::put(view, &id_key(id), entry)?;
+    view.put_record(&id_key(id), entry)?;
     let record = AccessorRecord { accessor: entry.accessor.clone(), token: id.to_owned() };
-    json::put(view, &accessor_key(salt, &entry.accessor), &record)?;
+    view.put_record(&accessor_key(salt, &entry.accessor), &record)?;
     if !entry.parent.is_empty() {
         view.put(&child_key(&entry.parent, id), Bytes::new())?;
     }
@@ -209,19 +200,19 @@ pub(crate) fn store(
 }
 
 /// Checks that a login may have a token with these policies.
-fn check_login(login: &Login, policies: &[String]) -> crate::Result<()> {
+fn check_login(login: &Login, policies: &[String]) -> Result<()> {
     if policies.iter().any(|name| name == "root") {
-        return Err(Error::RootLogin);
+        return Err(Error::invalid("auth methods cannot create root tokens"));
     }
     if policies.len() > POLICIES_MAX {
-        return Err(Error::TooMany { what: "policies", max: POLICIES_MAX });
+        return Err(error::too_many("policies", POLICIES_MAX));
     }
     if login.metadata.len() > META_PAIRS_MAX {
-        return Err(Error::TooMany { what: "pairs of metadata", max: META_PAIRS_MAX });
+        return Err(error::too_many("pairs of metadata", META_PAIRS_MAX));
     }
     // Nothing could count the uses of a batch token.
     if login.token_type == Some(TokenType::Batch) && login.num_uses > 0 {
-        return Err(Error::BatchSet("num_uses"));
+        return Err(error::not_for_batch_tokens("num_uses"));
     }
     check_assignable(policies)
 }

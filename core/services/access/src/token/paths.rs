@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use logical::{Auth, Call, Caller, PeekView, TokenType};
+use logical::{Auth, Call, Caller, Code, Error, PeekView, Reason, TokenType};
 use sdk::{
     Context, Engine, Flag, FlagIndex, JsonSchema, Keys, Nothing, Outcome, PathAuth, Reply, Result,
     Routes, SignedSeconds, Warning, Writes,
@@ -10,7 +10,7 @@ use sdk::{
 use serde::Deserialize;
 
 use crate::{
-    Error, Policies, TokenEntry, Tokens, TtlLimits, Wrapping,
+    Policies, TokenEntry, Tokens, TtlLimits, Wrapping, error,
     intent::Children,
     token::{
         ancestry::ANCESTORS_MAX,
@@ -123,109 +123,97 @@ impl Engine for TokenBackend {
     const FLAGS: &'static [Flag] = &[Flag::OnStandbys];
 
     fn routes(routes: &mut Routes<Self>) {
-        creations(routes);
+        routes
+            .at("create", "Creates a child of the caller's token.")
+            .write(TokenBackend::create::<false>)
+            .writes(Writes::Local);
+        routes
+            .at("create-orphan", "Creates an orphan token.")
+            .write(TokenBackend::create::<true>)
+            .writes(Writes::Local);
+        routes
+            .at("create/:role_name", "Creates a token with the settings of a role.")
+            .write(TokenBackend::create_with_role)
+            .writes(Writes::Local);
+
         role_paths::routes(routes);
-        lookups(routes);
-        renewals(routes);
-        revocations(routes);
+
+        routes
+            .at("lookup-self", "Looks up the caller's token.")
+            .flags(&[Flag::FollowsOwnToken])
+            .read(TokenBackend::lookup::<Own>)
+            .write(TokenBackend::lookup::<Own>)
+            .writes(Writes::Nothing);
+        routes
+            .at("lookup", "Looks up a token.")
+            .flags(&[Flag::FollowsNamedToken])
+            .read(TokenBackend::lookup::<ByToken>)
+            .write(TokenBackend::lookup::<ByToken>)
+            .writes(Writes::Nothing);
+        routes
+            .at("lookup-accessor", "Looks up a token by accessor.")
+            .write(TokenBackend::lookup::<ByAccessor>)
+            .writes(Writes::Nothing);
+        routes
+            .at("accessors", "Lists the accessors of all tokens.")
+            .auth(PathAuth::Sudo)
+            .list(TokenBackend::accessors);
+
+        routes
+            .at("renew-self", "Renews the caller's token.")
+            .flags(&[Flag::FollowsOwnToken])
+            .write(TokenBackend::renew::<Own>)
+            .writes(Writes::Local);
+        routes
+            .at("renew", "Renews a token.")
+            .flags(&[Flag::FollowsNamedToken])
+            .write(TokenBackend::renew::<ByToken>)
+            .writes(Writes::Local);
+        routes
+            .at("renew-accessor", "Renews a token by accessor.")
+            .write(TokenBackend::renew::<ByAccessor>)
+            .writes(Writes::Local);
+
+        routes
+            .at("revoke-self", "Revokes the caller's token and its children.")
+            .flags(&[Flag::FollowsOwnToken])
+            .write(TokenBackend::revoke::<Nothing>)
+            .writes(Writes::Local)
+            .using_reserve();
+        routes
+            .at("revoke", "Revokes a token and its children.")
+            .flags(&[Flag::FollowsNamedToken])
+            .write(TokenBackend::revoke::<ByToken>)
+            .writes(Writes::Local)
+            .using_reserve();
+        routes
+            .at("revoke-accessor", "Revokes a token and its children by accessor.")
+            .write(TokenBackend::revoke::<ByAccessor>)
+            .writes(Writes::Local)
+            .using_reserve();
+        routes
+            .at("revoke-orphan", "Revokes a token. Its children become orphan tokens.")
+            .flags(&[Flag::FollowsNamedToken])
+            .write(TokenBackend::revoke_orphan)
+            .writes(Writes::Local)
+            .using_reserve();
+        routes
+            .at("revoke-entity", "Revokes the tokens of an entity and their children, in pages.")
+            .reaches(&["revoke-accessor"])
+            .auth(PathAuth::Sudo)
+            .write(TokenBackend::revoke_entity)
+            .writes(Writes::Local)
+            .using_reserve();
+        routes
+            .at("tidy", "Accepted, but has no effect: the server cleans up tokens continuously.")
+            .write(tidy)
+            .writes(Writes::Local);
     }
 }
 
 /// Returns the flags of the endpoints of `auth/token`.
 pub fn token_endpoint_flags() -> FlagIndex {
     FlagIndex::of::<TokenBackend>()
-}
-
-fn creations(routes: &mut Routes<TokenBackend>) {
-    routes
-        .at("create", "Creates a child of the caller's token.")
-        .write(TokenBackend::create::<false>)
-        .writes(Writes::Local);
-    routes
-        .at("create-orphan", "Creates an orphan token.")
-        .write(TokenBackend::create::<true>)
-        .writes(Writes::Local);
-    routes
-        .at("create/:role_name", "Creates a token with the settings of a role.")
-        .write(TokenBackend::create_with_role)
-        .writes(Writes::Local);
-}
-
-fn lookups(routes: &mut Routes<TokenBackend>) {
-    routes
-        .at("lookup-self", "Looks up the caller's token.")
-        .flags(&[Flag::FollowsOwnToken])
-        .read(TokenBackend::lookup::<Own>)
-        .write(TokenBackend::lookup::<Own>)
-        .writes(Writes::Nothing);
-    routes
-        .at("lookup", "Looks up a token.")
-        .flags(&[Flag::FollowsNamedToken])
-        .read(TokenBackend::lookup::<ByToken>)
-        .write(TokenBackend::lookup::<ByToken>)
-        .writes(Writes::Nothing);
-    routes
-        .at("lookup-accessor", "Looks up a token by accessor.")
-        .write(TokenBackend::lookup::<ByAccessor>)
-        .writes(Writes::Nothing);
-    routes
-        .at("accessors", "Lists the accessors of all tokens.")
-        .auth(PathAuth::Sudo)
-        .list(TokenBackend::accessors);
-}
-
-fn renewals(routes: &mut Routes<TokenBackend>) {
-    routes
-        .at("renew-self", "Renews the caller's token.")
-        .flags(&[Flag::FollowsOwnToken])
-        .write(TokenBackend::renew::<Own>)
-        .writes(Writes::Local);
-    routes
-        .at("renew", "Renews a token.")
-        .flags(&[Flag::FollowsNamedToken])
-        .write(TokenBackend::renew::<ByToken>)
-        .writes(Writes::Local);
-    routes
-        .at("renew-accessor", "Renews a token by accessor.")
-        .write(TokenBackend::renew::<ByAccessor>)
-        .writes(Writes::Local);
-}
-
-fn revocations(routes: &mut Routes<TokenBackend>) {
-    routes
-        .at("revoke-self", "Revokes the caller's token and its children.")
-        .flags(&[Flag::FollowsOwnToken])
-        .write(TokenBackend::revoke::<Nothing>)
-        .writes(Writes::Local)
-        .using_reserve();
-    routes
-        .at("revoke", "Revokes a token and its children.")
-        .flags(&[Flag::FollowsNamedToken])
-        .write(TokenBackend::revoke::<ByToken>)
-        .writes(Writes::Local)
-        .using_reserve();
-    routes
-        .at("revoke-accessor", "Revokes a token and its children by accessor.")
-        .write(TokenBackend::revoke::<ByAccessor>)
-        .writes(Writes::Local)
-        .using_reserve();
-    routes
-        .at("revoke-orphan", "Revokes a token. Its children become orphan tokens.")
-        .flags(&[Flag::FollowsNamedToken])
-        .write(TokenBackend::revoke_orphan)
-        .writes(Writes::Local)
-        .using_reserve();
-    routes
-        .at("revoke-entity", "Revokes the tokens of an entity and their children, in pages.")
-        .reaches(&["revoke-accessor"])
-        .auth(PathAuth::Sudo)
-        .write(TokenBackend::revoke_entity)
-        .writes(Writes::Local)
-        .using_reserve();
-    routes
-        .at("tidy", "Accepted, but has no effect: the server cleans up tokens continuously.")
-        .write(tidy)
-        .writes(Writes::Local);
 }
 
 impl TokenBackend {
@@ -240,7 +228,7 @@ impl TokenBackend {
     async fn create_with_role(&self, cx: Context<'_>, input: CreateWithRole) -> Result<Reply> {
         let name = input.role.key()?;
         let role = ROLES.get(cx.view, name).await?;
-        let role = role.ok_or_else(|| Error::UnknownRole(name.to_owned()))?;
+        let role = role.ok_or_else(|| Error::invalid(format!("unknown role {name}")))?;
         let orphan = role.rules.orphan;
         self.issue(cx, input.token, Some(role), orphan).await
     }
@@ -253,10 +241,13 @@ impl TokenBackend {
         orphan: bool,
     ) -> Result<Reply> {
         let caller = caller(&cx)?;
-        Error::require_service_token(caller.token_type, "create more tokens")?;
+        if caller.token_type == TokenType::Batch {
+            return Err(Error::invalid("batch tokens cannot create more tokens"));
+        }
+
         let parent_id = self.tokens.reference(caller, &caller.token_id);
         let parent = self.tokens.find_valid(cx.view, &parent_id, cx.now).await?;
-        let parent = parent.ok_or(Error::NoToken)?;
+        let parent = parent.ok_or_else(Error::no_token)?;
         let request = CreateRequest::parse(input, &cx.request.data, role)?;
         let mut new = request.permit(&Parent {
             id: &parent_id,
@@ -269,7 +260,7 @@ impl TokenBackend {
             now: cx.now,
         })?;
         if !new.entry.parent.is_empty() && parent.ancestors >= ANCESTORS_MAX {
-            return Err(Error::TooMany { what: "ancestors", max: ANCESTORS_MAX }.into());
+            return Err(error::too_many("ancestors", ANCESTORS_MAX));
         }
         if !new.entity_alias.is_empty() {
             new.entry.entity_id = self.tokens.entity_of_alias(&cx, &new.entity_alias).await?;
@@ -295,15 +286,15 @@ impl TokenBackend {
 
     async fn lookup<T: NamesToken>(&self, cx: Context<'_>, input: T) -> Result<Reply<TokenInfo>> {
         let target = input.target();
-        let found = self.find(&cx, target).await?.ok_or(match target {
-            Target::Own => Error::NoToken,
-            Target::Token(_) => Error::BadToken,
-            Target::Accessor(_) => Error::AccessorInvalid,
+        let found = self.find(&cx, target).await?.ok_or_else(|| match target {
+            Target::Own => Error::no_token(),
+            Target::Token(_) => Error::new(Code::PermissionDenied, "bad token"),
+            Target::Accessor(_) => error::invalid_accessor(),
         })?;
         let holder = self.tokens.holder(cx.view, &found.entry.entity_id).await?;
-        let info = TokenInfo::new(found.entry, found.token, cx.now);
-        let info = info.in_namespace(self.tokens.namespace());
-        Ok(Reply::new(&info.with_identity_policies(holder.policies()))?.audited(TIMES, &["meta"]))
+        let namespace = &self.tokens.namespace().path;
+        let info = TokenInfo::new(found.entry, found.token, namespace, holder.policies(), cx.now);
+        Ok(Reply::new(&info)?.audited(TIMES, &["meta"]))
     }
 
     async fn accessors(&self, cx: Context<'_>, _: Nothing) -> Result<Reply<Keys>> {
@@ -312,11 +303,14 @@ impl TokenBackend {
 
     async fn renew<T: NamesToken>(&self, cx: Context<'_>, input: Renew<T>) -> Result<Reply> {
         let target = named(input.named.target())?;
-        let found = self.find(&cx, target).await?.ok_or(match target {
-            Target::Own | Target::Token(_) => Error::TokenNotFound,
-            Target::Accessor(_) => Error::AccessorInvalid,
+        let found = self.find(&cx, target).await?.ok_or_else(|| match target {
+            Target::Own | Target::Token(_) => error::token_not_found(),
+            Target::Accessor(_) => error::invalid_accessor(),
         })?;
-        Error::require_service_token(found.entry.kind, "be renewed")?;
+        if found.entry.kind == TokenType::Batch {
+            return Err(Error::invalid("batch tokens cannot be renewed"));
+        }
+
         let increment = input.increment.or_zero();
         let renewed = self.tokens.renew(&cx, &found.id, increment, limits(&cx)).await?;
         Ok(with_token(renewed.entry.auth(found.token.into(), renewed.ttl), renewed.warnings))
@@ -340,7 +334,7 @@ impl TokenBackend {
     async fn revoke_orphan(&self, cx: Context<'_>, input: ByToken) -> Result<Reply> {
         let target = named(input.target())?;
         if !self.has_sudo(&cx, caller(&cx)?).await? {
-            return Err(Error::SudoRequired("revoke and orphan").into());
+            return Err(error::needs_sudo("revoke and orphan"));
         }
         let Some(found) = self.find_revocable(&cx, target).await? else {
             return Ok(Reply::unmatched("valid token"));
@@ -380,7 +374,8 @@ impl TokenBackend {
         let found = self.find(call, target).await?;
         if let Some(found) = &found {
             if found.entry.kind == TokenType::Batch {
-                return Err(Error::BatchNotRevocable.into());
+                return Err(Error::invalid("batch tokens cannot be revoked")
+                    .with_reason(Reason::BatchTokenNotRevocable));
             }
         } else if let Target::Token(text) | Target::Accessor(text) = target {
             self.tokens.check_unmatched(call, text).await?;
@@ -392,7 +387,9 @@ impl TokenBackend {
     /// Reads the token that a request is about from the store.
     async fn find(&self, call: &Call<'_>, target: Target<'_>) -> Result<Option<TargetToken>> {
         let token = match target {
-            Target::Accessor("") => return Err(Error::AccessorMissing.into()),
+            Target::Accessor("") => {
+                return Err(Error::listed(Code::InvalidRequest, "missing accessor"));
+            }
             Target::Accessor(accessor) => {
                 let found = self.tokens.by_accessor(call.view, accessor, call.now).await?;
                 let token = String::new();
@@ -441,7 +438,7 @@ async fn revoked(
 }
 
 fn caller<'a>(call: &Call<'a>) -> Result<&'a Caller> {
-    call.caller.ok_or_else(logical::Error::no_token)
+    call.caller.ok_or_else(Error::no_token)
 }
 
 fn limits(call: &Call<'_>) -> TtlLimits {
@@ -452,7 +449,7 @@ fn limits(call: &Call<'_>) -> TtlLimits {
 /// token of the caller.
 fn named(target: Target<'_>) -> Result<Target<'_>> {
     match target {
-        Target::Token("") => Err(Error::TokenMissing.into()),
+        Target::Token("") => Err(Error::invalid("missing token ID")),
         Target::Token(_) | Target::Own | Target::Accessor(_) => Ok(target),
     }
 }

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use logical::{Call, Result};
+use logical::{Call, Error, Result};
 
 use crate::{
-    Error, TokenEntry, TokenRenewal, Tokens, TtlLimits,
+    TokenEntry, TokenRenewal, Tokens, TtlLimits, error,
     time::{after, until},
     token::role::ROLES,
     ttl::{Lifetime, TtlRequest},
@@ -32,9 +32,10 @@ impl Tokens {
     ) -> Result<RenewedToken> {
         let (view, now) = (call.view, call.now);
         let mut entry = self.entry_for_update(view, id, now).await?;
-        let (lease_id, lease) = entry.lease(id).ok_or(Error::NotLeased)?;
+        let (lease_id, lease) =
+            entry.lease(id).ok_or_else(|| Error::invalid("invalid lease ID"))?;
         if !entry.renewable {
-            return Err(Error::NotRenewable.into());
+            return Err(error::not_renewable());
         }
         let (limits, default) = match self.renew_login(call, &mut entry, increment).await? {
             Some(terms) => terms,
@@ -56,7 +57,7 @@ impl Tokens {
         self.replace(view, id, &entry)?;
         // The token has all known fields of its lease, but only the stored lease has those of a newer
         // release. The renewal replaces a damaged lease.
-        logical::Error::unless_damaged(view.get(&format!("{}{lease_id}", crate::LEASES)).await)?;
+        Error::unless_damaged(view.get(&format!("{}{lease_id}", crate::LEASES)).await)?;
         self.leases.update(view, &lease_id, &lease, &lease.prolonged(ttl, now))?;
         Ok(RenewedToken { entry, ttl, warnings })
     }
@@ -70,7 +71,7 @@ impl Tokens {
         increment: Duration,
     ) -> Result<Option<(TtlLimits, Duration)>> {
         let Some(internal) = &entry.login else { return Ok(None) };
-        let limits = self.mounts.limits(&entry.path).ok_or(Error::NotRenewable)?;
+        let limits = self.mounts.limits(&entry.path).ok_or_else(error::not_renewable)?;
         let renewal = TokenRenewal {
             path: &entry.path,
             internal,
@@ -111,7 +112,7 @@ fn last_ttl(entry: &TokenEntry) -> Duration {
 async fn times(view: &dyn logical::View, entry: &TokenEntry) -> Result<(Duration, Duration)> {
     let Some(name) = &entry.role else { return Ok((entry.period, entry.explicit_max_ttl)) };
     let role = ROLES.get(view, name).await?.ok_or_else(|| {
-        Error::Role(format!("original token role {name:?} could not be found, not renewing"))
+        Error::invalid(format!("original token role {name:?} could not be found, not renewing"))
     })?;
     Ok(role.rules.times(entry.period, entry.explicit_max_ttl))
 }

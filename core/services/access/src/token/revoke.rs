@@ -30,23 +30,12 @@ pub(super) const TOKEN_WRITES: usize = 5;
 impl Tokens {
     /// Revokes a token and its descendants. Reports whether the token existed.
     pub async fn revoke(&self, view: &dyn View, id: &str, now: Timestamp) -> Result<bool> {
-        self.revoke_within(view, id, now, &mut Budget::full(view)).await
+        self.revoke_within(view, id, Children::Revoke, now, &mut Budget::full(view)).await
     }
 
     /// Revokes a token. Its children become orphan tokens. Reports whether the token existed.
     pub async fn revoke_orphan(&self, view: &dyn View, id: &str, now: Timestamp) -> Result<bool> {
-        self.start(view, id, Children::Orphan, now, &mut Budget::full(view)).await
-    }
-
-    /// Revokes a token and its descendants, within the budget of the transaction.
-    pub(crate) async fn revoke_within(
-        &self,
-        view: &dyn View,
-        id: &str,
-        now: Timestamp,
-        budget: &mut Budget,
-    ) -> Result<bool> {
-        self.start(view, id, Children::Revoke, now, budget).await
+        self.revoke_within(view, id, Children::Orphan, now, &mut Budget::full(view)).await
     }
 
     /// Deletes the remaining records of a revoked token. If the write budget runs out, stores an
@@ -72,7 +61,7 @@ impl Tokens {
 
     /// Revokes a token, and deletes its other records at once unless it has had children or leases.
     /// Reports whether the token existed.
-    async fn start(
+    pub(crate) async fn revoke_within(
         &self,
         view: &dyn View,
         id: &str,

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     TokenEntry, Tokens,
-    intent::Budget,
+    intent::{Budget, Children},
     token::{IDS, paths::TokenBackend, revoke::TOKEN_WRITES},
 };
 
@@ -141,7 +141,8 @@ impl Tokens {
             let found = read_each(ids.to_vec(), |id| self.held_by(call, entity, id)).await?;
             for (id, TokenEntry { accessor, display_name, path, .. }) in found {
                 if !input.dry_run {
-                    self.revoke_within(call.view, &id, call.now, &mut budget).await?;
+                    self.revoke_within(call.view, &id, Children::Revoke, call.now, &mut budget)
+                        .await?;
                 }
 
                 tokens.push(RevokedToken { accessor, display_name, path });

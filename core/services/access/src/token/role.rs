@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use logical::TokenType;
+use logical::{Error, Result, TokenType};
 use sdk::{Cidr, Collection, JsonSchema, PolicyNames, Resource, Seconds, glob};
 use serde::{Deserialize, Serialize};
 
-use crate::{Error, Result, token::names};
+use crate::token::names;
 
 /// The token roles by their names, in which case matters. They are shared data.
 pub(crate) const ROLES: Collection<TokenRole> = Collection::new("sys/token/roles/");
@@ -151,14 +151,14 @@ impl Rules {
         let is_allowed = |name: &String| allowed.contains(name) || any_matches(globs, name);
         if self.has_allowed_policies() && !policies.iter().all(is_allowed) {
             let [policies, allowed, globs] = [&policies, &allowed, globs].map(|it| quoted(it));
-            return Err(Error::Role(format!(
+            return Err(Error::invalid(format!(
                 "token policies ({policies}) must be subset of the role's allowed policies \
                  ({allowed}) or glob policies ({globs})"
             )));
         }
         match policies.iter().find(|name| self.disallows(name)) {
             Some(name) => {
-                Err(Error::Role(format!("token policy {name:?} is disallowed by this role")))
+                Err(Error::invalid(format!("token policy {name:?} is disallowed by this role")))
             }
             None => Ok(policies),
         }

@@ -154,12 +154,6 @@ fn check_sent(sent: &Data) -> Result<()> {
 
 /// Checks the settings of a role before they are stored.
 pub(crate) fn check(rules: &Rules) -> Result<()> {
-    check_limits(rules)?;
-    check_suffix(&rules.path_suffix)?;
-    check_batch(rules)
-}
-
-fn check_limits(rules: &Rules) -> Result<()> {
     let lists: [(&str, &[String]); 5] = [
         ("allowed_entity_aliases", rules.allowed_entity_aliases.as_deref().unwrap_or_default()),
         ("allowed_policies", &rules.allowed_policies.0),
@@ -178,7 +172,9 @@ fn check_limits(rules: &Rules) -> Result<()> {
         let text = format!("token_bound_cidrs can have at most {POLICIES_MAX} networks");
         return Err(Error::invalid(text));
     }
-    Ok(())
+
+    check_suffix(&rules.path_suffix)?;
+    check_batch(rules)
 }
 
 /// Checks that the suffix is a valid part of a lease ID, which becomes a storage key.

@@ -1,8 +1,8 @@
 //! Tokens with a limited number of uses.
 
-use logical::{Result, View};
+use logical::{Error, Result, View};
 
-use crate::{Error, Identity, Tokens};
+use crate::{Identity, Tokens};
 
 /// Result of one use of a token.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -26,7 +26,7 @@ impl Tokens {
         }
         let id = &identity.caller.token_id;
         let entry = self.stored(view, id).await?.filter(|entry| entry.num_uses > 0);
-        let mut entry = entry.ok_or(Error::NoToken)?;
+        let mut entry = entry.ok_or_else(Error::no_token)?;
         let used = match entry.num_uses {
             1 => Use::Last,
             _ => Use::Counted,

@@ -114,7 +114,7 @@ impl Jwts {
 
 /// Writes the signing key, which is PKCS #8 in DER.
 pub(crate) fn store_key(view: &dyn View, pkcs8: &Secret<Vec<u8>>) -> Result<()> {
-    json::put(view, KEY, &Record { pkcs8: STANDARD.encode(pkcs8.expose()) })
+    view.put_record(KEY, &Record { pkcs8: STANDARD.encode(pkcs8.expose()) })
 }
 
 /// Converts a big-endian number to decimal digits.

@@ -202,9 +202,11 @@ async fn list(
         let ids = cx.view.list(ALIAS_IDS, &after, limit.saturating_sub(entries.len())).await?.keys;
         let Some(last) = ids.last() else { break };
         after.clone_from(last);
-        let found = store::read_each(ids, |id| async move {
-            Entity::by_alias_id(&PeekView(cx.view), &id).await
-        });
+        let found =
+            sdk::read_each(
+                ids,
+                |id| async move { Entity::by_alias_id(&PeekView(cx.view), &id).await },
+            );
         for (entity, alias) in found.await? {
             let shown = ShownAlias::of_entity(&backend.identities, &entity.id, alias);
             entries.push((shown.id, shown.summary));

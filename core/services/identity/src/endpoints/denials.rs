@@ -3,7 +3,7 @@
 use logical::PeekView;
 use sdk::{Context, Error, Result};
 
-use crate::{Entity, Group, store};
+use crate::{Entity, Group};
 
 /// Fails if a policy denies an entity by its ID or name.
 pub(super) fn entity(cx: Context<'_>, entity: &Entity) -> Result<()> {
@@ -18,7 +18,7 @@ pub(super) fn group(cx: Context<'_>, group: &Group) -> Result<()> {
 /// Fails if a policy denies one of the entities with these IDs.
 pub(super) async fn entities(cx: Context<'_>, ids: &[String]) -> Result<()> {
     if cx.grant.has_denials() {
-        let checks = store::read_each(ids.to_vec(), |id| async move {
+        let checks = sdk::read_each(ids.to_vec(), |id| async move {
             let found = Entity::by_id(&PeekView(cx.view), &id).await?;
             found.map(|it| entity(cx, &it)).transpose()
         });

@@ -233,10 +233,10 @@ async fn merge(backend: &IdentityBackend, cx: Context<'_>, mut input: Merge) -> 
     }
     denials::entities(cx, &input.from_entity_ids).await?;
     denials::entities(cx, std::slice::from_ref(&input.to_entity_id)).await?;
-    let reply = |warnings: Vec<String>| -> Reply { Reply::none().with_warnings(warnings) };
     let change = Change(Work::Merge(input.clone()));
     if change.is_confirmed(cx.memo) {
-        return Ok(reply(cx.memo.get(&MergeWarnings).unwrap_or_default()));
+        return Ok(Reply::none()
+            .with_warnings(cx.memo.get::<_, Vec<String>>(&MergeWarnings).unwrap_or_default()));
     }
     // The whole merge is checked before its first commit.
     let warnings = input
@@ -245,7 +245,7 @@ async fn merge(backend: &IdentityBackend, cx: Context<'_>, mut input: Merge) -> 
         .warnings(cx.grant.is_root(), &crate::backend::namespace_flag(&cx));
     if input.from_entity_ids.len() <= merges_max(cx.view) {
         backend.identities.merge(cx.view, &input, cx.now).await?;
-        return Ok(reply(warnings));
+        return Ok(Reply::none().with_warnings(warnings));
     }
     cx.memo.insert(MergeWarnings, warnings);
     Err(Error::needs(change))
@@ -257,7 +257,7 @@ async fn list_ids(
     paging: Paging,
 ) -> Result<Reply<Listed<Summary>>> {
     let ids = cx.view.list(ENTITIES, &paging.after, paging.limit()).await?.keys;
-    let summaries = store::read_each(ids, |id| async move {
+    let summaries = sdk::read_each(ids, |id| async move {
         let Some(entity) = Entity::by_id(&PeekView(cx.view), &id).await? else { return Ok(None) };
         let aliases = entity.aliases.into_iter();
         let aliases = aliases.map(|it| ShownAlias::of_entity(&backend.identities, &id, it).into());
@@ -270,7 +270,7 @@ async fn list_ids(
 }
 
 async fn list_names(_: &IdentityBackend, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys>> {
-    let names = store::read_each(store::list(cx.view, ENTITIES).await?, |id| async move {
+    let names = sdk::read_each(store::list(cx.view, ENTITIES).await?, |id| async move {
         Ok(Entity::by_id(&PeekView(cx.view), &id).await?.map(|entity| entity.name))
     });
     Ok(Reply::keys(page(names.await?, &paging)))

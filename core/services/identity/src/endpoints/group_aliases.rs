@@ -8,7 +8,7 @@ use super::{
     ById, Listed, WrittenAlias, checks, given, listed,
     shown::{self, AliasSummary, ShownAlias},
 };
-use crate::{Group, GroupAlias, GroupType, Identities, IdentityBackend, group::ALIAS_IDS, store};
+use crate::{Group, GroupAlias, GroupType, Identities, IdentityBackend, group::ALIAS_IDS};
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -126,7 +126,7 @@ async fn list(
     paging: Paging,
 ) -> Result<Reply<Listed<AliasSummary>>> {
     let ids = cx.view.list(ALIAS_IDS, &paging.after, paging.limit()).await?.keys;
-    let entries = store::read_each(ids, |id| async move {
+    let entries = sdk::read_each(ids, |id| async move {
         Ok(find(&backend.identities, cx, &id).await?.map(|shown| (id, shown.summary)))
     });
     listed(entries.await?)

@@ -191,7 +191,7 @@ async fn set_members(
     if let Some(ids) = entities {
         let ids = BTreeSet::from_iter(checks::ids("member_entity_ids", ids)?);
         let added = ids.difference(&members.entities).cloned().collect();
-        let unknown = store::read_each(added, |id| async move {
+        let unknown = sdk::read_each(added, |id| async move {
             Ok(Entity::by_id(&PeekView(view), &id).await?.is_none().then_some(id))
         });
         if let Some(id) = unknown.await?.first() {
@@ -273,7 +273,7 @@ async fn list_ids(
 ) -> Result<Reply<Listed<Summary>>> {
     let view: &dyn View = &PeekView(cx.view);
     let (ids, graph) = (view.list(GROUPS, &paging.after, paging.limit()).await?, &Graph::default());
-    let summaries = store::read_each(ids.keys, |id| async move {
+    let summaries = sdk::read_each(ids.keys, |id| async move {
         let Some(group) = Group::by_id(view, &id).await? else { return Ok(None) };
         // The count uses the stored IDs, because a check of each member would read all entities.
         let num_member_entities = match group.kind {

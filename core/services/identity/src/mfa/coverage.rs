@@ -9,7 +9,7 @@ use super::{
     keys::Keys,
     rules::{Lineage, Targets},
 };
-use crate::{EntityAlias, IdentityBackend, Profile, entity::ENTITIES, store};
+use crate::{EntityAlias, IdentityBackend, Profile, entity::ENTITIES};
 
 /// Maximum number of the named entities that a check reads, and of the other entities.
 const CHECKED_MAX: usize = 256;
@@ -61,7 +61,7 @@ async fn find(
         enforcements.iter().flat_map(|it| &it.identity_entity_ids).take(CHECKED_MAX).cloned(),
     );
     ids.extend(own.clone());
-    let covered = store::read_each(Vec::from_iter(ids), |id| async move {
+    let covered = sdk::read_each(Vec::from_iter(ids), |id| async move {
         let Some(profile) = backend.profile(view, &id).await? else { return Ok(None) };
         let mut applying = enforcements.to_vec();
         applying.retain(|it| covers(backend, it, &profile));

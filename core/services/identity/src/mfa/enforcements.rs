@@ -94,16 +94,15 @@ async fn write(backend: &IdentityBackend, cx: Context<'_>, input: Write) -> Resu
     }
     check_new_targets(backend, cx, &targets, &before).await?;
     let mounts = &backend.identities.mounts;
-    let mut reply = match targets.auth_method_types.iter().find(|it| !mounts.has_auth_type(it)) {
+    let reply = match targets.auth_method_types.iter().find(|it| !mounts.has_auth_type(it)) {
         Some(kind) => Reply::none().with_warning(format!(
             "No auth method of the type {kind} was found in this namespace. The enforcement also \
              applies to later ones, in child namespaces and on secondaries."
         )),
         None => Reply::none(),
     };
-    if let Some(text) = coverage::warning(backend, cx, &lineage, vec![&targets]).await? {
-        reply = reply.with_warning(text);
-    }
+    let reply =
+        reply.with_warnings(coverage::warning(backend, cx, &lineage, vec![&targets]).await?);
     rules.enforcements.insert(input.name, Enforcement { id, targets });
     rules.store(cx.view).map(|()| reply)
 }

@@ -65,7 +65,7 @@ impl Keys {
     /// Reads the keys. The commit checks only the entity's own record.
     pub(super) async fn of(view: &dyn View, entity: &Entity) -> Result<Self> {
         let own = store::get(view, KEYS, &entity.id).await?.unwrap_or_default();
-        let merged = store::read_each(entity.merged_ids.clone(), |id| async move {
+        let merged = sdk::read_each(entity.merged_ids.clone(), |id| async move {
             Ok(store::get::<Record>(&PeekView(view), KEYS, &id).await?.map(|record| (id, record)))
         });
         Ok(Self([(entity.id.clone(), own)].into_iter().chain(merged.await?).collect()))
@@ -97,7 +97,7 @@ impl Keys {
 /// Reports whether any entity of the namespace has a key for a method. Reads the keys of all entities.
 pub(super) async fn exist_for(view: &dyn View, method: &str) -> Result<bool> {
     let ids = store::list(view, KEYS).await?;
-    let owners = store::read_each(ids, |id| async move {
+    let owners = sdk::read_each(ids, |id| async move {
         let record = store::get::<Record>(&PeekView(view), KEYS, &id).await?;
         Ok(record.is_some_and(|it| it.contains_key(method)).then_some(()))
     });

@@ -24,7 +24,7 @@ const CODES_MAX: usize = 8;
 const CODE_CHARS_MAX: usize = 9;
 
 /// A login whose first factor was accepted.
-#[derive(Clone, Deserialize, Serialize)]
+#[derive(Clone, Default, Deserialize, Serialize)]
 pub struct PendingLogin {
     /// The terms of the token, with its entity.
     pub login: Login,
@@ -76,17 +76,7 @@ impl PendingLogin {
     /// Describes a login at the auth method with this accessor and type.
     pub fn new(login: Login, path: &str, accessor: &str, kind: &str) -> Self {
         let [path, accessor, kind] = [path, accessor, kind].map(str::to_owned);
-        let (enforcements, new_keys) = (Vec::new(), BTreeMap::new());
-        Self {
-            login,
-            path,
-            accessor,
-            kind,
-            enforcements,
-            new_keys,
-            alias: None,
-            other_entities: Vec::new(),
-        }
+        Self { login, path, accessor, kind, ..Self::default() }
     }
 
     /// Names the user in the audit entry of the response, whatever the result of the request is.

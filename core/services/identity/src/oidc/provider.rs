@@ -45,7 +45,7 @@ pub(crate) async fn tidy_codes(call: BackgroundCall<'_>, room: usize) -> Result<
 /// Reads all objects of a kind with their names, except damaged ones. The commit checks none of them.
 async fn all<T: Record>(view: &dyn View, records: Collection<T>) -> Result<Vec<(String, T)>> {
     let names = records.page(view, "", 0).await?.keys;
-    crate::store::read_each(names, |name| async move {
+    sdk::read_each(names, |name| async move {
         let found = Error::unless_damaged(records.get(&PeekView(view), &name).await)?;
         Ok(found.flatten().map(|record| (name, record)))
     })

@@ -84,15 +84,17 @@ impl NamespaceState {
         let mounts = Arc::new(mounts.with_lockout(Arc::clone(&shared.settings.lockout)));
         let hold = Arc::clone(&shared.hold);
         let lookup = Arc::new(NodeMounts { mounts: Arc::downgrade(&mounts), hold });
-        let cipher = NamespaceCipher::new(shared.barrier.clone(), &namespace);
-        let cipher = Arc::new(cipher.with_shared(Arc::clone(&shared.batch_keys)));
+        let keys = Arc::clone(&shared.batch_keys);
+        let cipher = Arc::new(NamespaceCipher::new(shared.barrier.clone(), keys, &namespace));
         let above = parent.as_ref().map(|parent| &parent.access);
-        let access = Access::open_in(&namespace, above, view, lookup, cipher, now).await?;
+        let access = Access::open(&namespace, above, view, lookup, cipher, now).await?;
         if let Some(parent) = &parent {
             access.identities.inherit_mfa(mfa_rules_of(parent, &shared.barrier));
         }
         let (audit, control) = (Arc::clone(&shared.audit), Arc::clone(&shared.control));
-        let services = Services::new(&mounts, &access, audit, shared.barrier.clone(), control);
+        let quotas = Arc::clone(&shared.quotas);
+        let services =
+            Services::new(&mounts, &access, audit, quotas, shared.barrier.clone(), control);
         let ancestors = parent.iter().flat_map(|parent| parent.quotas.lineage.iter());
         let quotas = NamespaceQuotas {
             all: Arc::clone(&shared.quotas),
@@ -100,10 +102,12 @@ impl NamespaceState {
             mounts: Arc::downgrade(&mounts),
         };
         access.leases.observe(Arc::new(quotas.clone()));
-        let sys = sys::backend(services.with_quotas(&shared.quotas), shared.settings.sys);
+        let sys = sys::backend(services, shared.settings.sys);
         let control = Arc::clone(&shared.control);
         let addresses = move || control.nodes().into_iter().map(|it| it.api_address).collect();
-        let identity = access.identity_backend(&shared.settings.identity.api_addr);
+        let identities = Arc::clone(&access.identities);
+        let identity =
+            identity::IdentityBackend::new(identities, &shared.settings.identity.api_addr);
         let identity = sdk::backend(identity.with_node_addresses(addresses));
         let mut others = (shared.settings.backend_types)();
         let external = plugin_host::backend_types(&namespace, shared, is_denied, &mut others);

@@ -20,7 +20,8 @@ async fn imported() -> TestServer {
     store
         .create(&view, Origin { time: server.now(), signing_key: KEY.to_owned(), methods })
         .unwrap();
-    let entry = import::entry("auth/token/root", vec!["root".to_owned()], Timestamp::UNIX_EPOCH);
+    let entry =
+        crate::TokenEntry::new("auth/token/root", vec!["root".to_owned()], Timestamp::UNIX_EPOCH);
     store.put_token(&view, TOKEN, &entry).unwrap();
     commit(view).unwrap();
     server.restarted().await.unwrap()

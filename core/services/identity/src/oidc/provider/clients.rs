@@ -172,7 +172,7 @@ pub(super) async fn keys_of(view: &dyn View, ids: &[String]) -> Result<BTreeSet<
         let all = super::all(view, CLIENTS).await?.into_iter();
         return Ok(all.map(|(_, client)| client.settings.key).collect());
     }
-    let keys = crate::store::read_each(ids.to_vec(), |id| async move {
+    let keys = sdk::read_each(ids.to_vec(), |id| async move {
         let found = Error::unless_damaged(Client::by_id(view, &id).await)?;
         Ok(found.flatten().map(|client| client.settings.key))
     });
