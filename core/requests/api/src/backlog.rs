@@ -9,14 +9,13 @@ use std::{
     sync::Arc,
 };
 
-use bytes::Bytes;
 use logical::{Code, Error, Result};
 
 use crate::{
     connections::network,
     decode::{self, Method, RequestHead},
     log_limiter::LogLimiter,
-    response::HttpResponse,
+    response::{HttpResponse, with_guard},
 };
 
 mod large_reads;
@@ -124,7 +123,7 @@ impl Backlog {
             pool = &self.limits(head).overflow;
         }
         let body = std::mem::take(&mut response.body);
-        response.body = Bytes::from_owner(CountedBody { body, _share: pool.take(client, bytes) });
+        response.body = with_guard(body, pool.take(client, bytes));
     }
 
     fn limits(&self, head: &RequestHead<'_>) -> &AdmissionLimits {
@@ -158,17 +157,5 @@ pub(crate) fn is_urgent(head: &RequestHead<'_>) -> bool {
         }
         Method::Delete => head.path.starts_with("sys/audit/"),
         _ => false,
-    }
-}
-
-/// Body of a response. hyper drops it when it is sent, or when its connection or stream ends.
-struct CountedBody {
-    body: Bytes,
-    _share: Share,
-}
-
-impl AsRef<[u8]> for CountedBody {
-    fn as_ref(&self) -> &[u8] {
-        &self.body
     }
 }

@@ -2,8 +2,7 @@
 
 use std::{io, net::SocketAddr, pin::pin, sync::Arc, time::Instant};
 
-use bytes::Bytes;
-use http_body_util::BodyExt;
+use http_body_util::{BodyExt, Either};
 use hyper::{body::Incoming, server::conn, service::service_fn};
 use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
@@ -19,11 +18,11 @@ use tokio::{
 use tokio_rustls::{TlsAcceptor, server::TlsStream};
 
 use crate::{
-    activity::{Activity, TimeoutMonitor, TrackedStream, UnreadResponse, Verdict},
+    activity::{Activity, TimeoutMonitor, TrackedStream, Verdict},
     disconnect::WatchedStream,
     log_limiter::LogLimiter,
     proxy_protocol,
-    response::{EncodedResponse, ResponseBody},
+    response::{EncodedResponse, with_guard},
     router::Router,
     run::offload,
     stream::Stream,
@@ -226,7 +225,7 @@ async fn http2<S>(
                 body.map_frame(move |frame| {
                     frame.map_data(|bytes| {
                         let unread = unread.take().unwrap_or_else(|| activity.begin_response());
-                        Bytes::from_owner(ResponseBytes { bytes, _unread: unread })
+                        with_guard(bytes, unread)
                     })
                 })
             }))
@@ -246,30 +245,17 @@ async fn http2<S>(
 /// otherwise close the connection during a long download.
 fn track_download(response: EncodedResponse, activity: &Arc<Activity>) -> EncodedResponse {
     response.map(|body| match body {
-        ResponseBody::Large(body) => {
+        Either::Right(body) => {
             let guard = activity.begin_request();
             // The closure owns the guard. Unlike `map_frame`, `map_err` keeps the known length.
             let hold = move |error| {
                 let _guard = &guard;
                 error
             };
-            ResponseBody::Large(body.map_err(hold).boxed_unsync())
+            Either::Right(body.map_err(hold).boxed_unsync())
         }
-        complete @ ResponseBody::Complete(_) => complete,
+        complete @ Either::Left(_) => complete,
     })
-}
-
-/// Body of an HTTP/2 response, or a part of it. hyper drops this buffer when the client has
-/// received it.
-struct ResponseBytes {
-    bytes: Bytes,
-    _unread: UnreadResponse,
-}
-
-impl AsRef<[u8]> for ResponseBytes {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
-    }
 }
 
 /// Drives a connection until it ends. Closes the connection after a timeout or when the server

@@ -40,7 +40,8 @@ impl Router {
         if is_preflight && self.must_forward() {
             // With its real path, a preflight request for the metrics would count as authorized.
             let head = RequestHead { parts, path: "", method: Method::Options, peer: peer.clone() };
-            if let Some(response) = self.forward(&head, ClientBody::Complete("".into())).await {
+            if let Some(response) = self.forward(&head, ClientBody::Complete("".into()), None).await
+            {
                 return Err(response);
             }
         }

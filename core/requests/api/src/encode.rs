@@ -23,17 +23,13 @@ const AFTER_DATA: &[u8] = br#","wrap_info":null,"warnings":null,"auth":null,"mou
 /// Parts of a request that are needed to encode its response.
 #[derive(Clone, Debug)]
 pub(crate) struct RequestInfo {
-    id: String,
+    pub(crate) id: String,
     operation: Operation,
 }
 
 impl RequestInfo {
     pub(crate) fn of(request: &Request) -> Self {
         Self { id: request.id.clone(), operation: request.operation }
-    }
-
-    pub(crate) fn id(&self) -> &str {
-        &self.id
     }
 }
 

@@ -2,15 +2,8 @@
 //! of the standby, its time, its conditions and its profile. The response names the outages of the
 //! active node, and its last request for probes.
 
-use std::collections::BTreeMap;
-
-use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue};
-use jiff::Timestamp;
-use node::{Condition, Fault, HaNode, Profile};
-use serde::{Deserialize, Serialize};
-
-use crate::json_writer::line;
+use node::{Fault, HaNode};
 
 /// Path of heartbeats on the cluster port. The paths of client requests begin with `/v1/`.
 pub(crate) const PATH: &str = "/heartbeat";
@@ -23,78 +16,10 @@ pub(crate) const OUTRANKED: HeaderName = HeaderName::from_static("x-strongroom-o
 /// Header of the response of an active node that cannot write to the storage.
 pub(crate) const TEST_WRITE: HeaderName = HeaderName::from_static("x-strongroom-test-write");
 
-#[derive(Deserialize, Serialize)]
-struct Heartbeat {
-    hostname: String,
-    api_address: String,
-    cluster_address: String,
-    version: String,
-    /// Missing in the heartbeats of older versions, which also ignore it.
-    #[serde(default)]
-    settings: Option<BTreeMap<String, String>>,
-    #[serde(default)]
-    sent_at: Option<Timestamp>,
-    #[serde(default)]
-    data_format: u32,
-    #[serde(default)]
-    conditions: Vec<Condition>,
-    #[serde(default)]
-    profile: Option<Box<Profile>>,
-}
-
-pub(crate) fn encode(node: HaNode) -> Bytes {
-    let HaNode {
-        hostname,
-        api_address,
-        cluster_address,
-        version,
-        settings,
-        profile,
-        sent_at,
-        data_format,
-        conditions,
-        ..
-    } = node;
-    line(&Heartbeat {
-        hostname,
-        api_address,
-        cluster_address,
-        version,
-        settings,
-        profile,
-        sent_at,
-        data_format,
-        conditions,
-    })
-}
-
 pub(crate) fn decode(body: &[u8]) -> Option<HaNode> {
-    let heartbeat = serde_json::from_slice(body).ok()?;
-    let Heartbeat {
-        hostname,
-        api_address,
-        cluster_address,
-        version,
-        settings,
-        profile,
-        sent_at,
-        data_format,
-        conditions,
-    } = heartbeat;
-    let (active, last_echo) = (false, None);
-    Some(HaNode {
-        hostname,
-        api_address,
-        cluster_address,
-        active,
-        last_echo,
-        version,
-        settings,
-        profile: profile.map(|it| Box::new(it.bounded())),
-        sent_at,
-        data_format,
-        conditions,
-    })
+    let mut node: HaNode = serde_json::from_slice(body).ok()?;
+    node.profile = node.profile.map(|it| Box::new(it.bounded()));
+    Some(node)
 }
 
 /// Returns the headers with which the active node reports its outages.

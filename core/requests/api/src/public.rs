@@ -3,18 +3,17 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use config::RequestLimits;
 use http::StatusCode;
 use logical::{Error, Flag, Operation};
-use node::{Node, PublicEndpoint, PublicHandler, UnsealRequest, decode_key, has_flag};
+use node::{PublicEndpoint, PublicHandler, UnsealRequest, decode_key, has_flag};
 
 use crate::{
-    Backlog, BuildInfo,
     decode::{Method, RequestHead},
     error_log::logged,
     health::NodeHealth,
     json_writer::line,
     response::HttpResponse,
+    router::Router,
     run, strict, sys_json,
 };
 
@@ -26,14 +25,7 @@ type HandlerResult = Result<HttpResponse, HttpResponse>;
 
 /// A request to an endpoint that needs no token.
 pub(crate) struct PublicCall<'a> {
-    pub(crate) node: &'a Arc<Node>,
-    pub(crate) backlog: &'a Backlog,
-    pub(crate) limits: &'a RequestLimits,
-    pub(crate) build: &'a BuildInfo,
-    /// This node is a standby and cannot connect to the active node.
-    pub(crate) is_disconnected: bool,
-    /// Whether the node has a connection to the active node.
-    pub(crate) is_connected: bool,
+    pub(crate) router: &'a Router,
     pub(crate) head: &'a RequestHead<'a>,
     pub(crate) body: &'a [u8],
 }
@@ -44,7 +36,7 @@ impl PublicCall<'_> {
         &self,
         work: impl Future<Output = logical::Result<T>> + Send + 'static,
     ) -> logical::Result<T> {
-        run::without_time_limit(work, &|| self.backlog.abandon(self.head)).await
+        run::without_time_limit(work, &|| self.router.shared.backlog.abandon(self.head)).await
     }
 }
 
@@ -55,10 +47,10 @@ pub(crate) async fn handle(handler: PublicHandler, call: PublicCall<'_>) -> Hand
         PublicHandler::Init => Box::pin(init(call)).await,
         PublicHandler::Leader => Box::pin(leader(call)).await,
         PublicHandler::SealBackendStatus => {
-            ok(sys_json::seal_backend_status(&call.node.seal_backends()))
+            ok(sys_json::seal_backend_status(&call.router.node.seal_backends()))
         }
         PublicHandler::SealStatus => {
-            Ok(sys_json::seal_status(&call.node.seal_status(), call.build))
+            Ok(sys_json::seal_status(&call.router.node.seal_status(), &call.router.shared.build))
         }
         PublicHandler::Join => Box::pin(join(call)).await,
         PublicHandler::Unseal => Box::pin(unseal(call)).await,
@@ -85,11 +77,11 @@ fn ok(body: Bytes) -> HandlerResult {
 }
 
 async fn init(call: PublicCall<'_>) -> HandlerResult {
-    let node = Arc::clone(call.node);
+    let node = Arc::clone(&call.router.node);
     if call.head.method == Method::Get {
         return ok(line(&node.init_status()));
     }
-    let request = strict::init(call.body, call.limits)?;
+    let request = strict::init(call.body, &call.router.settings.limits)?;
     let keys = call.run(async move { node.initialize(request).await }).await.map_err(logged)?;
 
     // The body has no member for warnings, so they travel as those of an empty response do.
@@ -102,8 +94,8 @@ async fn init(call: PublicCall<'_>) -> HandlerResult {
 }
 
 async fn unseal(call: PublicCall<'_>) -> HandlerResult {
-    let node = Arc::clone(call.node);
-    let body = strict::unseal(call.body, call.limits)?;
+    let node = Arc::clone(&call.router.node);
+    let body = strict::unseal(call.body, &call.router.settings.limits)?;
     let request = if body.reset {
         UnsealRequest::Reset
     } else if body.key.is_empty() {
@@ -119,35 +111,40 @@ async fn unseal(call: PublicCall<'_>) -> HandlerResult {
         UnsealRequest::Key { key, migrate: body.migrate, seal }
     };
     let status = call.run(async move { node.unseal(request).await }).await.map_err(logged)?;
-    Ok(sys_json::seal_status(&status, call.build))
+    Ok(sys_json::seal_status(&status, &call.router.shared.build))
 }
 
 fn health(call: &PublicCall<'_>) -> HandlerResult {
     let query = call.head.query()?;
     let asks_for_vote = query.flag("voter")?.unwrap_or(false);
-    let is_voter = call.node.is_voter();
+    let forwarder = &call.router.shared.forwarder;
+    let is_voter = call.router.node.is_voter();
     let health = NodeHealth {
         is_clustered: is_voter.is_some(),
         is_voter: is_voter.filter(|_| asks_for_vote),
-        node: &call.node.health(),
-        is_disconnected: call.is_disconnected,
-        is_connected: call.is_connected,
-        answers_reads: call.node.reads_on_standby(),
-        read_problem: call.node.standby_read_problem(),
-        build: call.build,
+        node: &call.router.node.health(),
+        is_disconnected: call.router.must_forward() && forwarder.is_unreachable(),
+        is_connected: forwarder.is_connected(),
+        answers_reads: call.router.node.reads_on_standby(),
+        read_problem: call.router.node.standby_read_problem(),
+        build: &call.router.shared.build,
     };
     health.response(&query, call.head.method)
 }
 
 async fn leader(call: PublicCall<'_>) -> HandlerResult {
-    let leader = call.node.leader().await.map_err(logged)?;
-    ok(sys_json::leader(&leader, call.node.storage_progress(), call.node.reads_on_standby()))
+    let leader = call.router.node.leader().await.map_err(logged)?;
+    ok(sys_json::leader(
+        &leader,
+        call.router.node.storage_progress(),
+        call.router.node.reads_on_standby(),
+    ))
 }
 
 /// Lets this node join a cluster that the request names.
 async fn join(call: PublicCall<'_>) -> HandlerResult {
-    let node = Arc::clone(call.node);
-    let request = strict::join(call.body, call.limits)?;
+    let node = Arc::clone(&call.router.node);
+    let request = strict::join(call.body, &call.router.settings.limits)?;
     let result = call.run(async move { node.join(&request).await }).await;
     ok(sys_json::joined(&result.map_err(logged)?))
 }

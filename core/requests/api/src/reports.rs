@@ -75,7 +75,7 @@ fn last_line(result: Result<Response>, info: &RequestInfo) -> Bytes {
     let response = match result {
         Ok(response) => encode::response(response, info),
         Err(error) => {
-            error_log::log(&error, info.id());
+            error_log::log(&error, &info.id);
             error.into()
         }
     };

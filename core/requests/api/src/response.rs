@@ -1,19 +1,13 @@
 //! HTTP responses before they are sent: status, body and specific headers.
 
-use std::{
-    collections::BTreeMap,
-    io,
-    pin::Pin,
-    task::{Context, Poll},
-};
+use std::{collections::BTreeMap, io};
 
 use bytes::Bytes;
 use http::{
     HeaderName, HeaderValue, Response, StatusCode, Version,
     header::{CACHE_CONTROL, CONNECTION, CONTENT_TYPE, LOCATION, RETRY_AFTER},
 };
-use http_body_util::{Full, combinators::UnsyncBoxBody};
-use hyper::body::{Body, Frame, SizeHint};
+use http_body_util::{Either, Full, combinators::UnsyncBoxBody};
 use logical::{Code, Error, HEADER_SEPARATOR, WARNING_HEADER, WARNINGS_HEADER, Warnings};
 
 use crate::{
@@ -140,8 +134,8 @@ impl HttpResponse {
         default_headers: &DefaultHeaders,
     ) -> EncodedResponse {
         let mut response = Response::new(match self.large_body.take() {
-            Some(body) => ResponseBody::Large(body),
-            None => ResponseBody::Complete(Full::new(std::mem::take(&mut self.body))),
+            Some(body) => Either::Right(body),
+            None => Either::Left(Full::new(std::mem::take(&mut self.body))),
         });
         *response.status_mut() = self.status;
         let headers = response.headers_mut();
@@ -189,44 +183,20 @@ impl From<Error> for HttpResponse {
 }
 
 /// HTTP response as hyper sends it.
-pub(crate) type EncodedResponse = Response<ResponseBody>;
+pub(crate) type EncodedResponse = Response<Either<Full<Bytes>, LargeBody>>;
 
 /// An HTTP response body that is sent in parts.
 pub(crate) type LargeBody = UnsyncBoxBody<Bytes, io::Error>;
 
-/// Body of an HTTP response.
-pub(crate) enum ResponseBody {
-    Complete(Full<Bytes>),
-    Large(LargeBody),
+/// Returns bytes that keep `guard` until they are sent or dropped.
+pub(crate) fn with_guard(bytes: Bytes, guard: impl Send + 'static) -> Bytes {
+    Bytes::from_owner(Guarded(bytes, guard))
 }
 
-impl Body for ResponseBody {
-    type Data = Bytes;
-    type Error = io::Error;
+struct Guarded<G>(Bytes, G);
 
-    fn poll_frame(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
-        match self.get_mut() {
-            Self::Complete(body) => {
-                Pin::new(body).poll_frame(context).map_err(|never| match never {})
-            }
-            Self::Large(body) => Pin::new(body).poll_frame(context),
-        }
-    }
-
-    fn is_end_stream(&self) -> bool {
-        match self {
-            Self::Complete(body) => body.is_end_stream(),
-            Self::Large(body) => body.is_end_stream(),
-        }
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        match self {
-            Self::Complete(body) => body.size_hint(),
-            Self::Large(body) => body.size_hint(),
-        }
+impl<G> AsRef<[u8]> for Guarded<G> {
+    fn as_ref(&self) -> &[u8] {
+        &self.0
     }
 }

@@ -91,7 +91,13 @@ impl Router {
         guard: &mut activity::RequestGuard,
         added: &mut AddedHeaders,
     ) -> Result<HttpResponse, HttpResponse> {
-        check_host(parts)?;
+        if parts.version == Version::HTTP_11 && !parts.headers.contains_key(HOST) {
+            let text = "400 Bad Request: missing required Host header";
+            return Err(
+                HttpResponse::without_default_headers(StatusCode::BAD_REQUEST, text).closing()
+            );
+        }
+
         let method = Method::of(&parts.method);
         let path = self.path(parts, method)?;
         if parts.headers.contains_key(ORIGIN) {
@@ -139,21 +145,9 @@ impl Router {
             let response = self.counted(&head, self.serve(&head, &body, reservation).await)?;
             return self.add_log_stream(&head, response, guard);
         };
-        let handled = Box::pin(public::handle(endpoint.handler, self.public_call(&head, &body)));
+        let call = PublicCall { router: self, head: &head, body: &body };
+        let handled = Box::pin(public::handle(endpoint.handler, call));
         Ok(redact::apply(self.settings.redaction, &path, handled.await?))
-    }
-
-    fn public_call<'a>(&'a self, head: &'a RequestHead<'a>, body: &'a [u8]) -> PublicCall<'a> {
-        PublicCall {
-            node: &self.node,
-            backlog: &self.shared.backlog,
-            limits: &self.settings.limits,
-            build: &self.shared.build,
-            is_disconnected: self.must_forward() && self.shared.forwarder.is_unreachable(),
-            is_connected: self.shared.forwarder.is_connected(),
-            head,
-            body,
-        }
     }
 
     /// Checks the method and the required headers, and determines the client.
@@ -239,7 +233,7 @@ impl Router {
     ) -> Result<HttpResponse, HttpResponse> {
         self.admit(head).map_err(|error| HttpResponse::from(error).closing())?;
         let body = body.map_err(BoxError::from).boxed_unsync();
-        let response = self.forward(head, ClientBody::Streamed(Some(body))).await;
+        let response = self.forward(head, ClientBody::Streamed(Some(body)), None).await;
         self.counted(head, response.ok_or_else(|| self.no_active_node().into()))
     }
 
@@ -294,12 +288,18 @@ impl Router {
                 Box::pin(self.relay(head, body, id.as_deref())).await
             } else if self.must_forward() {
                 let body = ClientBody::Complete(body.clone());
-                Box::pin(self.forward_as(head, body, id.as_deref())).await
+                Box::pin(self.forward(head, body, id.as_deref())).await
             } else {
                 // A second attempt is rare, and its memory is not counted.
                 let mut reservation = std::mem::take(&mut reservation);
                 let mut request = self.decode(head, body, &mut reservation).await?;
-                self.complete(head, &mut request, id.as_deref());
+                if let Some(id) = &id {
+                    id.clone_into(&mut request.id);
+                }
+                if self.demands_token(head) {
+                    request.headers.push((TOKEN_REQUIRED.to_owned(), String::new()));
+                }
+
                 self.handle(head, request, reservation).await?
             };
             match response {
@@ -316,16 +316,6 @@ impl Router {
                 return Err(self.no_active_node().into());
             }
             sleep(TRANSITION_PAUSE).await;
-        }
-    }
-
-    /// Adds to a decoded request what a standby or the listener has decided about it.
-    fn complete(&self, head: &RequestHead<'_>, request: &mut logical::Request, id: Option<&str>) {
-        if let Some(id) = id {
-            id.clone_into(&mut request.id);
-        }
-        if self.demands_token(head) {
-            request.headers.push((TOKEN_REQUIRED.to_owned(), String::new()));
         }
     }
 
@@ -382,7 +372,7 @@ impl Router {
                 Ok(None)
             }
             Err(error) => {
-                error_log::log(&error, info.id());
+                error_log::log(&error, &info.id);
                 Err(error.into())
             }
         }
@@ -403,15 +393,6 @@ fn non_api_response(kind: PathKind<'_>, parts: &Parts, method: Option<Method>) -
         PathKind::Unprintable => HttpResponse::without_default_headers(StatusCode::BAD_REQUEST, ""),
         PathKind::Relative => Error::invalid("relative paths not supported").into(),
     }
-}
-
-/// Refuses an HTTP/1.1 request without a `Host` header, as RFC 9112 requires.
-fn check_host(parts: &Parts) -> Result<(), HttpResponse> {
-    if parts.version == Version::HTTP_11 && !parts.headers.contains_key(HOST) {
-        let text = "400 Bad Request: missing required Host header";
-        return Err(HttpResponse::without_default_headers(StatusCode::BAD_REQUEST, text).closing());
-    }
-    Ok(())
 }
 
 fn is_get_of(head: &RequestHead<'_>, path: &str) -> bool {

@@ -73,16 +73,8 @@ impl Router {
     /// request waits for the next active node. Returns `None` if this node is no longer a standby.
     ///
     /// A request that a node may have acted on is never sent again.
+    /// `id` is the request ID, if this node has already audited the request.
     pub(crate) async fn forward(
-        &self,
-        head: &RequestHead<'_>,
-        body: ClientBody,
-    ) -> Option<HttpResponse> {
-        self.forward_as(head, body, None).await
-    }
-
-    /// Works like [`forward`](Self::forward), for a request that may have an ID already.
-    pub(crate) async fn forward_as(
         &self,
         head: &RequestHead<'_>,
         mut body: ClientBody,
@@ -101,7 +93,9 @@ impl Router {
                 Err(response) => return Some(response),
             };
             let Some(content) = body.take() else { return Some(self.no_active_node().into()) };
-            match link.send(self.onward_request(head, content, id)).await {
+            match crate::forwarder::send(&link.channel, self.onward_request(head, content, id))
+                .await
+            {
                 SendOutcome::Done(response) => return Some(self.for_client(head, response)),
                 SendOutcome::Refused => {}
                 SendOutcome::Unsent(unsent) => body.restore(unsent),

@@ -125,8 +125,8 @@ async fn enable(sys: &Services, cx: Context<'_>, input: Device) -> Result<Reply>
     let is_set = |name: &str| options.get(name).is_some_and(|value| !value.is_empty());
     let has_filter = is_set("filter") || is_set("exclude");
     sys.audit.enable(cx.view, &path, DeviceOptions { kind, description, local, options }).await?;
-    let notice = "The options filter and exclude have no effect. The device logs everything.";
-    Ok(if has_filter { Reply::none().with_warning(notice) } else { Reply::none() })
+    let warning = "The options filter and exclude have no effect. The device logs everything.";
+    Ok(if has_filter { Reply::none().with_warning(warning) } else { Reply::none() })
 }
 
 async fn disable(sys: &Services, cx: Context<'_>, input: DevicePath) -> Result<Reply> {

@@ -4,10 +4,11 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use async_trait::async_trait;
 use jiff::Timestamp;
-use logical::{Data, Error, Namespace, Raw, Result, View};
+use logical::{Data, Namespace, Raw, Result, View};
 use mount::MountTable;
 use plugin_api::{Candidate, NodeIdentity, Storage};
 use seal::Protection;
+use serde::{Deserialize, Serialize};
 
 use crate::{
     Connectivity, InstalledVersion, LogControl, PeerAccess, Replication, Snapshots, StorageCluster,
@@ -20,14 +21,10 @@ pub trait Control: Send + Sync {
     fn nodes(&self) -> Vec<HaNode>;
 
     /// Reports whether the readiness check has failed for a standby other than a non-voter.
-    fn has_unready_standby(&self) -> bool {
-        false
-    }
+    fn has_unready_standby(&self) -> bool;
 
     /// Reports whether the cluster is a performance primary or secondary.
-    fn has_performance_replication(&self) -> bool {
-        false
-    }
+    fn has_performance_replication(&self) -> bool;
 
     /// Tests each known node of the cluster.
     /// With `is_fresh`, all nodes first repeat the probes of the readiness check.
@@ -44,60 +41,38 @@ pub trait Control: Send + Sync {
     async fn admit(&self, node: NodeIdentity, candidate: Candidate, answer: &str) -> Result<()>;
 
     /// Returns the operations with which new nodes are enrolled.
-    fn peers(&self) -> Result<&dyn PeerAccess> {
-        Err(Error::unsupported_path())
-    }
+    fn peers(&self) -> Result<&dyn PeerAccess>;
 
     /// Writes the default mounts, policies and keys of a new namespace into its view.
-    async fn initialize_namespace(&self, namespace: Namespace, view: &dyn View) -> Result<()> {
-        let _ = (namespace, view);
-        Err(Error::unsupported_path())
-    }
+    async fn initialize_namespace(&self, namespace: Namespace, view: &dyn View) -> Result<()>;
 
     /// Returns the mount table of another namespace.
-    async fn mounts_of(&self, namespace: &Namespace) -> Result<Arc<MountTable>> {
-        let _ = namespace;
-        Err(Error::unsupported_path())
-    }
+    async fn mounts_of(&self, namespace: &Namespace) -> Result<Arc<MountTable>>;
 
     /// Returns the number of leases that a lease-count quota applies to.
-    async fn count_leases(&self, _quota: &Arc<quota::Quota>) -> Result<usize> {
-        Err(Error::unsupported_path())
-    }
+    async fn count_leases(&self, quota: &Arc<quota::Quota>) -> Result<usize>;
 
     /// Returns a sentence for each cause why the cluster holds work or links.
-    fn hold_reasons(&self) -> Result<Vec<String>> {
-        Ok(Vec::new())
-    }
+    fn hold_reasons(&self) -> Result<Vec<String>>;
 
     /// Ends the hold on work and links.
-    async fn release_hold(&self) -> Result<()> {
-        Ok(())
-    }
+    async fn release_hold(&self) -> Result<()>;
 
     /// Returns the operations on the replication between clusters.
-    fn replication(&self) -> Option<&dyn Replication> {
-        None
-    }
+    fn replication(&self) -> Option<&dyn Replication>;
 
     /// Checks as many stored entries after a key as one request may, also against any limits.
     async fn verify(
         &self,
-        _after: &str,
-        _limits: Option<barrier::EntryLimits>,
-    ) -> Result<crate::VerifyReport> {
-        Err(Error::unsupported_path())
-    }
+        after: &str,
+        limits: Option<barrier::EntryLimits>,
+    ) -> Result<crate::VerifyReport>;
 
     /// Wraps the root key under the seals' current keys. Returns these seals' names, and warnings.
-    async fn rewrap_seals(&self) -> Result<(Vec<String>, Vec<String>)> {
-        Err(Error::unsupported_path())
-    }
+    async fn rewrap_seals(&self) -> Result<(Vec<String>, Vec<String>)>;
 
     /// Ends the report of a storage rollback. Returns whether there was one.
-    async fn acknowledge_rollback(&self) -> Result<bool> {
-        Ok(false)
-    }
+    async fn acknowledge_rollback(&self) -> Result<bool>;
 
     /// Returns the seal of the node.
     fn seal(&self) -> Result<SealAccess>;
@@ -106,9 +81,7 @@ pub trait Control: Send + Sync {
     fn config_state(&self) -> Data;
 
     /// Returns the external plugins that the node may run.
-    fn programs(&self) -> Option<Arc<dyn logical::Programs>> {
-        None
-    }
+    fn programs(&self) -> Option<Arc<dyn logical::Programs>>;
 
     /// Describes the plugins of this process. Each object contains at least `kind` and `name`.
     fn plugins(&self) -> Vec<Data>;
@@ -142,8 +115,9 @@ pub struct SealAccess {
     pub storage: Arc<dyn Storage>,
 }
 
-/// A node of the cluster, as reported by `sys/ha-status`.
-#[derive(Clone, Debug, Default)]
+/// A node of the cluster, as reported by `sys/ha-status`. Its JSON form is the heartbeat of a
+/// standby, which other releases read and write.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct HaNode {
     /// Host name of the cluster node.
     pub hostname: String,
@@ -152,20 +126,24 @@ pub struct HaNode {
     /// Cluster address at which other nodes reach the node.
     pub cluster_address: String,
     /// Whether the listed cluster node is the active node.
+    #[serde(skip)]
     pub active: bool,
     /// Time of the node's last heartbeat. `None` for the node that handles the request.
+    #[serde(skip)]
     pub last_echo: Option<Timestamp>,
     /// Time on the node's own clock when it sent its last heartbeat. Older versions send none.
     pub sent_at: Option<Timestamp>,
     /// Server version that the cluster node runs.
     pub version: String,
     /// The newest data format that the node supports, or 0 if the node does not announce it.
+    #[serde(default)]
     pub data_format: u32,
     /// The profile of a standby for the readiness check. Older versions send none.
     pub profile: Option<Box<::replication::link::Profile>>,
     /// The settings of a standby that older versions compare, by name.
     pub settings: Option<BTreeMap<String, String>>,
     /// The conditions of the node itself. Older versions send none.
+    #[serde(default)]
     pub conditions: Vec<crate::Condition>,
 }
 

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use logical::Pattern;
 use sdk::{Flag, FlagIndex};
 
-use crate::{Services, public, recovery};
+use crate::{Services, public, recovery_mode};
 
 static SYS: LazyLock<FlagIndex> = LazyLock::new(FlagIndex::of::<Services>);
 static TOKEN: LazyLock<FlagIndex> = LazyLock::new(access::token_endpoint_flags);
@@ -23,7 +23,7 @@ pub fn has_flag(path: &str, flag: Flag) -> bool {
 /// Returns the flags of the endpoint at a path below `sys/`, or `None` for an unknown path.
 pub(crate) fn of_sys(path: &str) -> Option<&'static [Flag]> {
     let public = public::ENDPOINTS.iter().map(|endpoint| (Pattern(endpoint.path), endpoint.flags));
-    let mut unmounted = public.chain([recovery::TOKEN_ENDPOINT]);
+    let mut unmounted = public.chain([recovery_mode::TOKEN_ENDPOINT]);
     let found = unmounted.find(|(pattern, _)| pattern.matches(path, |_, _| ()));
     found.map(|(_, flags)| flags).or_else(|| SYS.get(path))
 }

@@ -150,11 +150,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .flags(&[Flag::InNamespaces])
         .auth(PathAuth::Sudo)
         .read(list_irrevocable);
-    renew_and_revoke_routes(routes);
-}
 
-/// Declares the endpoints that renew and revoke leases. Old clients use them without `leases/`.
-fn renew_and_revoke_routes(routes: &mut Routes<Services>) {
     routes
         .at("leases/renew/:url_lease_id*", "Renews a lease.")
         .formerly_at("renew/:url_lease_id*")
@@ -303,7 +299,7 @@ async fn revoke(sys: &Services, cx: Context<'_>, input: Revocation<Target>) -> R
 
     let warning = survivors::of_lease(sys, cx.view, id).await?;
     sys.leases.revoke(cx.view, id, input.mode(), cx.now).await?;
-    Ok(survivors::warn(revoked(id), warning))
+    Ok(revoked(id).with_warnings(warning))
 }
 
 /// Reports whether a lease ID or a prefix names the leases of tokens.
@@ -366,11 +362,7 @@ async fn revoke_below(
     } else {
         Reply::unmatched("lease")
     };
-    let reply = survivors::warn(reply, warnings);
-    Ok(match warning {
-        Some(text) => reply.with_warning(text),
-        None => reply,
-    })
+    Ok(survivors::warn(reply, warnings).with_warnings(warning))
 }
 
 async fn tidy(_: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {

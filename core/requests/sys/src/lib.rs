@@ -17,7 +17,6 @@ mod conditions;
 mod connectivity;
 mod control;
 mod cors;
-mod coverage;
 mod errors;
 mod events;
 mod explain;
@@ -51,12 +50,13 @@ mod plugin_catalog;
 mod plugin_mounts;
 mod plugins;
 mod policies;
+mod policy_gaps;
 mod public;
 mod quotas;
 mod raw;
 mod readiness;
 mod recover;
-mod recovery;
+mod recovery_mode;
 mod rekey;
 mod remount;
 mod replication;
@@ -107,7 +107,7 @@ pub use crate::{
     public::{PublicEndpoint, PublicHandler, is_public_path},
     readiness::{Difference, Readiness, ReadinessState},
     recover::{Overwrite, Replaced, resume_recovery},
-    recovery::{RecoveryToken, recovery_backend},
+    recovery_mode::{RecoveryToken, recovery_backend},
     replication::{
         FollowCommand, Replication, ReplicationCommand,
         handover::Handover,

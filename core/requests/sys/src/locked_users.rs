@@ -96,9 +96,7 @@ async fn unlock(sys: &Services, cx: Context<'_>, user: User) -> Result<Reply> {
             user_names::check_denial(sys, &cx, &user.alias_identifier, name).await?;
             Lockout::unlock(&view, name)?;
         }
-        if let Some(warning) = warning {
-            reply = reply.with_warning(warning);
-        }
+        reply = reply.with_warnings(warning);
     }
     Ok(reply)
 }

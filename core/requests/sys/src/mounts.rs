@@ -10,10 +10,10 @@ use serde::Deserialize;
 
 use crate::{
     Services,
-    coverage::mount_change::Change,
     mount_info::{self, MountDetails, TuneSettings},
     mount_params::{self, Enable, Tune},
     plugin_mounts,
+    policy_gaps::mount_change::Change,
 };
 
 #[derive(Deserialize, JsonSchema)]

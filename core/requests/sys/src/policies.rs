@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::{
     Services,
-    coverage::denials,
+    policy_gaps::denials,
     values::{Time, sent_text},
 };
 

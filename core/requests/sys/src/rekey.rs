@@ -66,20 +66,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
             .delete(cancel)
             .writes(Writes::Local);
     }
-    key_routes(routes);
-    let help = "Rotates the root key. The unseal keys and recovery keys remain valid.";
-    routes
-        .at("rotate/root", help)
-        .reaches(&["rotate", "rekey/init"])
-        .flags(ROTATE)
-        .auth(PathAuth::Sudo)
-        .write(rotate_root)
-        .writes(Writes::Local);
-    backup::routes(routes);
-}
 
-/// Declares the endpoints at which the key holders enter present keys and new keys.
-fn key_routes(routes: &mut Routes<Services>) {
     for (update_path, verify_path, auth, flags) in [
         ("rekey/update", "rekey/verify", PathAuth::None, REKEY),
         ("rekey-recovery-key/update", "rekey-recovery-key/verify", PathAuth::None, REKEY),
@@ -109,6 +96,16 @@ fn key_routes(routes: &mut Routes<Services>) {
             .delete(restart_verification)
             .writes(Writes::Local);
     }
+
+    let help = "Rotates the root key. The unseal keys and recovery keys remain valid.";
+    routes
+        .at("rotate/root", help)
+        .reaches(&["rotate", "rekey/init"])
+        .flags(ROTATE)
+        .auth(PathAuth::Sudo)
+        .write(rotate_root)
+        .writes(Writes::Local);
+    backup::routes(routes);
 }
 
 /// A rekey endpoint, as selected by the request path.

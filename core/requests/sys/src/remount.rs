@@ -9,7 +9,7 @@ use logical::Operation;
 use sdk::{Context, Error, Flag, Item, JsonSchema, PathAuth, Reply, Result, Routes, View};
 use serde::{Deserialize, Serialize};
 
-use crate::{PathFilters, Services, coverage::mount_change::Change, namespaces, survivors};
+use crate::{PathFilters, Services, namespaces, policy_gaps::mount_change::Change, survivors};
 
 /// The latest moves in a namespace, the newest first. Those of local mounts are local data.
 const MOVES: Item<Vec<Status>> = Item::new("sys/remounts");
@@ -71,7 +71,7 @@ async fn remount(sys: &Services, cx: Context<'_>, input: Move) -> Result<Reply<M
     let to = own_path(sys, &cx, "to", &input.to).await?;
     let mounts = sys.mounts()?;
     let is_local = mounts.at(&from).is_some_and(|mount| mount.record.local);
-    let warnings = mounts.at(&from).map(|mount| survivors::of_move(&mount)).unwrap_or_default();
+    let warnings = mounts.at(&from).map(|it| it.backend.survivors_below("")).unwrap_or_default();
     let impact = Change { from: &from, to: Some(&to) }.impact(sys, &cx).await;
     mounts.remount(cx.view, &from, &to, cx.now.as_microsecond()).await?;
     mounts.check_no_namespace(cx.view, &to).await?;

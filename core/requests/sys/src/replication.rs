@@ -16,7 +16,7 @@ use replication::{
     Kind,
     link::{IssuedToken, TokenRequest},
 };
-use sdk::{Error, Flag, Reply, Result, Routes, Warning};
+use sdk::{Endpoint, Error, Flag, Reply, Result, Routes, Warning, Writes};
 
 use crate::{ReplicationStatus, Services, events::log_on_commit, rotate::transaction};
 
@@ -169,4 +169,18 @@ async fn with_differences(
 fn given(text: &str) -> Option<&str> {
     Some(text.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}'))
         .filter(|text| !text.is_empty())
+}
+
+/// Declares the same command for DR and for performance replication.
+fn command_routes(
+    routes: &mut Routes<Services>,
+    path: &str,
+    help: &'static str,
+    handler: fn(&mut Endpoint<Services>) -> &mut Endpoint<Services>,
+) {
+    for (kind, flags) in [("dr", DR_COMMAND), ("performance", PERFORMANCE_COMMAND)] {
+        // A process builds its routes only once.
+        let pattern = format!("replication/{kind}/{path}").leak();
+        handler(routes.at(pattern, help).distinct().flags(flags)).writes(Writes::Local);
+    }
 }

@@ -106,17 +106,11 @@ impl Default for SnapshotSchedule {
 impl SnapshotSchedule {
     /// Reads all snapshot schedules with their names.
     pub async fn read_all(view: &dyn View) -> Result<BTreeMap<String, Self>> {
-        let (mut all, mut after) = (BTreeMap::new(), String::new());
-        loop {
-            let page = view.list(FOLDER, &after, 0).await?;
-            for name in &page.keys {
-                all.extend(Self::read(view, name).await?.map(|schedule| (name.clone(), schedule)));
-            }
-            match page.keys.last().filter(|_| page.more) {
-                Some(last) => after.clone_from(last),
-                None => return Ok(all),
-            }
+        let mut all = BTreeMap::new();
+        for name in view.list(FOLDER, "", 0).await?.keys {
+            all.extend(Self::read(view, &name).await?.map(|schedule| (name, schedule)));
         }
+        Ok(all)
     }
 
     /// Reads one snapshot schedule.

@@ -5,7 +5,7 @@ use std::{fs::File, sync::Arc};
 use async_trait::async_trait;
 use barrier::Transaction;
 use jiff::Timestamp;
-use logical::{Error, Memo, Namespace, Result};
+use logical::{Memo, Namespace, Result};
 use plugin_api::EntryStream;
 
 use crate::{Overwrite, SavedSnapshot, SnapshotSchedule};
@@ -17,9 +17,7 @@ pub trait Snapshots: Send + Sync {
     async fn create(&self) -> Result<Arc<File>>;
 
     /// Returns the warnings about the entries that `create` leaves out.
-    async fn foreign_entries(&self) -> Vec<String> {
-        Vec::new()
-    }
+    async fn foreign_entries(&self) -> Vec<String>;
 
     /// Returns when `create` has last succeeded since this node became active. The time is not
     /// stored, so that a backup never depends on a write.
@@ -30,20 +28,14 @@ pub trait Snapshots: Send + Sync {
     async fn check(&self, archive: Arc<File>, force: bool) -> Result<()>;
 
     /// Fails if a restore would discard current keys, credentials or leases.
-    async fn reject_losses(&self, _archive: Arc<File>) -> Result<()> {
-        Ok(())
-    }
+    async fn reject_losses(&self, archive: Arc<File>) -> Result<()>;
 
     /// Returns the archive that replaces the data. It is a new one if the restored cluster must hold
     /// its work or its links.
-    async fn prepare(&self, archive: Arc<File>, _is_test_copy: bool) -> Result<Arc<File>> {
-        Ok(archive)
-    }
+    async fn prepare(&self, archive: Arc<File>, is_test_copy: bool) -> Result<Arc<File>>;
 
     /// Returns what a recovery of single objects in this namespace needs of the node.
-    fn recovery_host(&self, _namespace: &Namespace) -> Result<Arc<dyn RecoveryHost>> {
-        Err(Error::unsupported_path())
-    }
+    fn recovery_host(&self, namespace: &Namespace) -> Result<Arc<dyn RecoveryHost>>;
 
     /// Checks that the node can create a client for the bucket of a schedule. Sends no request.
     /// Returns a warning if the storage backend may use the same place.

@@ -100,9 +100,7 @@ async fn write(sys: &Services, cx: Context<'_>, input: ScheduleWrite) -> Result<
     schedule.update(input.changes)?;
     let mut reply = Reply::none();
     if !schedule.is_local() {
-        if let Some(warning) = sys.control.snapshots().check_bucket(&schedule).await? {
-            reply = reply.with_warning(warning);
-        }
+        reply = reply.with_warnings(sys.control.snapshots().check_bucket(&schedule).await?);
     } else if let Err(error) = sys.control.snapshots().check_folder(&schedule).await {
         // A script may create the folder next, so this is no error.
         reply = reply.with_warning(format!("the schedule saves no snapshots: {}", error.public));

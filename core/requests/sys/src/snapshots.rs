@@ -49,10 +49,9 @@ enum Mode {
 async fn save(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
     let archive = sys.control.snapshots().create().await?;
 
-    let mut reply = Reply::none().with_header("content-disposition", "attachment");
-    for warning in sys.control.snapshots().foreign_entries().await {
-        reply = reply.with_warning(warning);
-    }
+    let reply = Reply::none().with_header("content-disposition", "attachment");
+    // The warnings go into the header, because the reply has no body yet.
+    let reply = reply.with_warnings(sys.control.snapshots().foreign_entries().await);
     Ok(reply.edit(|response| response.archive = Some(archive)))
 }
 
@@ -84,7 +83,7 @@ async fn restore(sys: &Services, cx: Context<'_>, input: Restore, mode: Mode) ->
 
     // The original of a test copy still has the later leases.
     let warning = (mode != Mode::TestCopy).then_some(crate::survivors::OF_RESTORE);
-    let reply = crate::survivors::warn(Reply::none(), warning);
+    let reply = Reply::none().with_warnings(warning);
     let action = NodeAction::Restore {
         archive,
         rejects_losses: input.reject_losses,

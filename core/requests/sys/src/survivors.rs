@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use access::{LeaseSubject, RevokeMode};
-use mount::{Mount, MountClass};
+use mount::MountClass;
 use sdk::{Reply, Result, View};
 
 use crate::Services;
@@ -79,9 +79,4 @@ pub(crate) async fn below(
     }
     warnings.extend((mode == RevokeMode::Forced).then_some(OF_FORCE));
     Ok(warnings)
-}
-
-/// Returns the warnings for the move of a mount, which revokes its leases.
-pub(crate) fn of_move(mount: &Mount) -> Vec<&'static str> {
-    mount.backend.survivors_below("")
 }

@@ -47,7 +47,7 @@ impl Engine for Services {
         policies::routes(routes);
         password_policies::routes(routes);
         explain::routes(routes);
-        crate::coverage::mount_change::routes(routes);
+        crate::policy_gaps::mount_change::routes(routes);
         kv::routes(routes);
         tools::routes(routes);
         introspection::routes(routes);

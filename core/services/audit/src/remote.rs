@@ -48,7 +48,7 @@ pub(crate) fn open(
             (device.destination(), Box::new(device))
         }
         "syslog" => {
-            let device = syslog::SyslogDevice::from_options(record)?;
+            let device = syslog::from_options(record)?;
             (device.destination(), Box::new(device))
         }
         "http" => {

@@ -22,7 +22,7 @@ use serde_json::Value;
 
 use self::{
     failures::{UNSUPPORTED_OPERATION, USER_ERROR},
-    responses::{StoredLogin, StoredSecret},
+    responses::{StoredLogin, StoredSecret, from_stored, to_stored},
     running::Running,
 };
 use crate::{
@@ -171,7 +171,7 @@ impl Backend for ExternalBackend {
     }
 
     async fn renew(&self, call: LeaseCall<'_>, increment: Duration) -> Result<LeaseTerms> {
-        let mut stored = StoredSecret::read(call.internal)?;
+        let mut stored: StoredSecret = from_stored(call.internal)?;
         let response = self.ask(requests::of_lease("renew", &call, &stored, increment)?).await?;
         let added = responses::content(&response).map_err(Error::internal)?;
         if let Some(data) = &added.data {
@@ -185,7 +185,7 @@ impl Backend for ExternalBackend {
         // A plugin that returns the TTL which it was sent repeats the last increment.
         stored.ttl = ttl.as_secs();
         let max_ttl = duration(lease.max_ttl);
-        let (internal, response) = (Some(stored.into()), Some(Box::new(added)));
+        let (internal, response) = (Some(to_stored(&stored)), Some(Box::new(added)));
         Ok(LeaseTerms { ttl, max_ttl, renewable: lease.renewable, internal, response })
     }
 
@@ -193,11 +193,11 @@ impl Backend for ExternalBackend {
         if let Some(terms) = call.memo.get(&Renewed) {
             return Ok(terms);
         }
-        let stored = StoredLogin::read(call.internal)?;
+        let stored: StoredLogin = from_stored(call.internal)?;
         let auth = self.ask(requests::of_token(&call, &stored)?).await?.auth;
         let auth = auth.ok_or_else(|| Error::invalid("the auth method has refused the renewal"))?;
         let login = responses::login(auth).map_err(Error::internal)?;
-        let internal = Some(StoredLogin::new(&login, stored.issued).into());
+        let internal = Some(to_stored(&StoredLogin::new(&login, stored.issued)));
         // Most plugins return the groups that they were sent, which a later login may have changed.
         let groups = Some(login.groups).filter(|groups| groups != call.groups);
         let Login { ttl, max_ttl, period, .. } = login;
@@ -207,7 +207,7 @@ impl Backend for ExternalBackend {
     }
 
     async fn revoke(&self, call: LeaseCall<'_>) -> Result<()> {
-        let stored = StoredSecret::read(call.internal)?;
+        let stored: StoredSecret = from_stored(call.internal)?;
         let revoked = self.ask(requests::of_lease("revoke", &call, &stored, Duration::ZERO)?).await;
         revoked.map(drop).map_err(|error| Error { code: Code::Upstream, ..error })
     }

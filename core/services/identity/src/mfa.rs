@@ -9,7 +9,7 @@
 //! Keys are shared data, so all clusters together accept a code once. A login cannot write shared
 //! data, so it has each code checked in a [`Change`](crate::Change).
 
-mod coverage;
+mod blocked_users;
 mod enforcements;
 mod enrolment;
 pub mod import;

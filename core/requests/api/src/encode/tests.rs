@@ -261,14 +261,14 @@ fn a_warning_is_in_the_header_until_the_response_has_a_body() {
 
     let mut warned = Response::none();
     warned.warn_all(["one", "two\n"]);
-    let sent = response(warned.clone(), &info);
+    let sent = super::response(warned.clone(), &info);
     assert_eq!(sent.status, 204);
     assert_eq!(header(&sent, "x-strongroom-warning").unwrap(), "one. two\\n");
 
     warned.warn(Warning::in_body("three").with_reason(Reason::MfaRequired));
     warned.warn("four");
     assert_eq!(warned.warnings.body(), ["three", "four"]);
-    let sent = response(warned, &info);
+    let sent = super::response(warned, &info);
     assert_eq!(sent.status, 200);
     assert_eq!(header(&sent, "x-strongroom-warning").unwrap(), "one. two\\n");
     assert_eq!(header(&sent, "x-strongroom-warning-codes").unwrap(), "mfa_required,other");

@@ -18,6 +18,7 @@ use crate::{
     archive, decode,
     error_log::logged,
     heartbeat,
+    json_writer::line,
     response::{HttpResponse, REPEATABLE},
 };
 
@@ -31,7 +32,7 @@ pub(crate) type RequestBody = UnsyncBoxBody<Bytes, BoxError>;
 /// Connection to the node that was active when the link was created.
 pub(crate) struct Link {
     pub(crate) active: ActiveNode,
-    channel: Channel<RequestBody>,
+    pub(crate) channel: Channel<RequestBody>,
 }
 
 /// Result of sending a request to the active node.
@@ -60,23 +61,10 @@ impl Link {
         Ok(secret.map(|secret| Self { active, channel: Channel::new(address, secret) }))
     }
 
-    /// Forwards the request of a client to the active node.
-    pub(crate) async fn send(&self, request: Request<RequestBody>) -> SendOutcome {
-        send(&self.channel, request).await
-    }
-
-    /// Sends a request. Fails if the connection ends after the request was sent.
-    pub(super) async fn exchange(
-        &self,
-        request: Request<RequestBody>,
-    ) -> Result<SendOutcome, String> {
-        exchange(&self.channel, request).await
-    }
-
     /// Tells the active node that this node is a standby, and returns its outages. The error names
     /// the setting to check.
     pub(crate) async fn send_heartbeat(&self, node: &Node) -> Result<Vec<Fault>, String> {
-        let mut request = Request::new(full_body(heartbeat::encode(node.as_ha_node(false))));
+        let mut request = Request::new(full_body(line(&node.as_ha_node(false))));
         *request.method_mut() = Method::POST;
         *request.uri_mut() = Uri::from_static(heartbeat::PATH);
         let address = self.channel.address();
@@ -123,7 +111,7 @@ pub(crate) async fn send(
     outcome.unwrap_or_else(|cause| SendOutcome::Done(lost_response(cause, reads)))
 }
 
-async fn exchange(
+pub(super) async fn exchange(
     channel: &Channel<RequestBody>,
     request: Request<RequestBody>,
 ) -> Result<SendOutcome, String> {
@@ -159,19 +147,8 @@ async fn receive(response: Response<Incoming>) -> hyper::Result<HttpResponse> {
     let headers = headers.collect();
     // After these errors, the active node has not read the whole body of the request.
     let close = matches!(parts.status, StatusCode::REQUEST_TIMEOUT | StatusCode::PAYLOAD_TOO_LARGE);
-    let status = parts.status;
-    let omit_default_headers = false;
-    Ok(HttpResponse {
-        status,
-        content_type,
-        body,
-        large_body,
-        headers,
-        close,
-        omit_default_headers,
-        is_ui_file: false,
-        is_repeatable,
-    })
+    let plain = HttpResponse::json(parts.status, body);
+    Ok(HttpResponse { content_type, large_body, headers, close, is_repeatable, ..plain })
 }
 
 /// Returns the response to a request whose connection has failed after the request was sent.

@@ -41,7 +41,7 @@ impl ActiveLink for Caller {
         let mut request = Request::new(full_body(message));
         *request.method_mut() = Method::POST;
         *request.uri_mut() = Uri::from_static(PATH);
-        match timeout(CALL_TIME_MAX, link.exchange(request)).await {
+        match timeout(CALL_TIME_MAX, super::link::exchange(&link.channel, request)).await {
             Ok(Ok(SendOutcome::Done(response))) => match response.status {
                 StatusCode::OK => Ok(response.body),
                 StatusCode::BAD_REQUEST => Err(Error::unsupported_path()),

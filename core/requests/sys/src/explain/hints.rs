@@ -6,10 +6,10 @@ use mount::Mount;
 use policy::{Acl, Capability, Spellings};
 
 use crate::{
-    coverage::kv,
     explain::Target,
     help::type_name,
     permissions::{Permissions, Probe},
+    policy_gaps::kv,
 };
 
 /// The first segments of the paths of KV version 2.

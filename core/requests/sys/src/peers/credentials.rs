@@ -233,8 +233,5 @@ async fn revoke(sys: &Services, cx: Context<'_>, input: CredentialId) -> Result<
     }
     record.is_revoked = true;
     CREDENTIALS.put(cx.view, &input.id, &record)?;
-    Ok(match record.spent {
-        Some(_) => Reply::none().with_warning(crate::survivors::OF_NODE),
-        None => Reply::none(),
-    })
+    Ok(Reply::none().with_warnings(record.spent.map(|_| crate::survivors::OF_NODE)))
 }

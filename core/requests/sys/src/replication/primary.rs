@@ -8,8 +8,7 @@ use sdk::{Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, 
 use serde::{Deserialize, Serialize};
 
 use super::{
-    DR_COMMAND, PERFORMANCE_COMMAND, ReplicationCommand, control, given, kind, run,
-    with_differences,
+    DR_COMMAND, ReplicationCommand, command_routes, control, given, kind, run, with_differences,
 };
 use crate::{Services, events::log_on_commit, rotate::transaction};
 
@@ -55,65 +54,23 @@ struct EncryptedToken {
 }
 
 pub(super) fn routes(routes: &mut Routes<Services>) {
-    for (path, flags) in [
-        ("replication/dr/primary/enable", DR_COMMAND),
-        ("replication/performance/primary/enable", PERFORMANCE_COMMAND),
-    ] {
-        routes
-            .at(path, "Enables replication with this cluster as the primary.")
-            .distinct()
-            .flags(flags)
-            .write(enable)
-            .writes(Writes::Local);
-    }
-    for (path, flags) in [
-        ("replication/dr/primary/demote", DR_COMMAND),
-        ("replication/performance/primary/demote", PERFORMANCE_COMMAND),
-    ] {
-        let help = "Demotes this primary to a secondary. It still sends its remaining commits.";
-        routes.at(path, help).distinct().flags(flags).write(demote).writes(Writes::Local);
-    }
-    for (path, flags) in [
-        ("replication/dr/primary/disable", DR_COMMAND),
-        ("replication/performance/primary/disable", PERFORMANCE_COMMAND),
-    ] {
-        let help = "Disables replication on this primary and removes its secondaries.";
-        routes.at(path, help).distinct().flags(flags).write(disable).writes(Writes::Local);
-    }
-    secondary_routes(routes);
-    move_routes(routes);
-}
+    let help = "Enables replication with this cluster as the primary.";
+    command_routes(routes, "primary/enable", help, |it| it.write(enable));
 
-fn secondary_routes(routes: &mut Routes<Services>) {
-    for (path, flags) in [
-        ("replication/dr/primary/secondary-token", DR_COMMAND),
-        ("replication/performance/primary/secondary-token", PERFORMANCE_COMMAND),
-    ] {
-        let help = "Generates a single-use activation token for a secondary.";
-        routes
-            .at(path, help)
-            .distinct()
-            .flags(flags)
-            .auth(PathAuth::Sudo)
-            .write(issue_token)
-            .writes(Writes::Local);
-    }
-    for (path, flags) in [
-        ("replication/dr/primary/revoke-secondary", DR_COMMAND),
-        ("replication/performance/primary/revoke-secondary", PERFORMANCE_COMMAND),
-    ] {
-        let help = "Permanently revokes a secondary's access, or its unused activation token.";
-        routes
-            .at(path, help)
-            .distinct()
-            .flags(flags)
-            .write(revoke)
-            .writes(Writes::Local)
-            .using_reserve();
-    }
-}
+    let help = "Demotes this primary to a secondary. It still sends its remaining commits.";
+    command_routes(routes, "primary/demote", help, |it| it.write(demote));
 
-fn move_routes(routes: &mut Routes<Services>) {
+    let help = "Disables replication on this primary and removes its secondaries.";
+    command_routes(routes, "primary/disable", help, |it| it.write(disable));
+
+    let help = "Generates a single-use activation token for a secondary.";
+    command_routes(routes, "primary/secondary-token", help, |it| {
+        it.auth(PathAuth::Sudo).write(issue_token)
+    });
+
+    let help = "Permanently revokes a secondary's access, or its unused activation token.";
+    command_routes(routes, "primary/revoke-secondary", help, |it| it.write(revoke).using_reserve());
+
     routes
         .at(
             "replication/dr/primary/compare",

@@ -8,7 +8,7 @@ use sdk::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    DR_COMMAND, FollowCommand, PERFORMANCE_COMMAND, ReplicationCommand, control, given, kind, run,
+    DR_COMMAND, FollowCommand, ReplicationCommand, command_routes, control, given, kind, run,
     with_differences,
 };
 use crate::{Services, events::log_on_commit, rotate::transaction};
@@ -78,61 +78,23 @@ struct PublicKey {
 }
 
 pub(super) fn routes(routes: &mut Routes<Services>) {
-    for (path, flags) in [
-        ("replication/dr/secondary/enable", DR_COMMAND),
-        ("replication/performance/secondary/enable", PERFORMANCE_COMMAND),
-    ] {
-        let help = "Makes this cluster a secondary. Its data is replaced by the primary's.";
-        routes
-            .at(path, help)
-            .distinct()
-            .flags(flags)
-            .auth(PathAuth::Sudo)
-            .write(enable)
-            .writes(Writes::Local);
-    }
-    for (path, flags) in [
-        ("replication/dr/secondary/generate-public-key", DR_COMMAND),
-        ("replication/performance/secondary/generate-public-key", PERFORMANCE_COMMAND),
-    ] {
-        let help = "Generates a public key that the primary uses to encrypt an activation token.";
-        routes
-            .at(path, help)
-            .distinct()
-            .flags(flags)
-            .write(generate_public_key)
-            .writes(Writes::Local);
-    }
-    for (path, flags) in [
-        ("replication/dr/secondary/update-primary", DR_COMMAND),
-        ("replication/performance/secondary/update-primary", PERFORMANCE_COMMAND),
-    ] {
-        let help =
-            "Points this secondary to another primary, discarding commits that primary lacks.";
-        routes.at(path, help).distinct().flags(flags).write(update_primary).writes(Writes::Local);
-    }
-    role_routes(routes);
-}
+    let help = "Makes this cluster a secondary. Its data is replaced by the primary's.";
+    command_routes(routes, "secondary/enable", help, |it| it.auth(PathAuth::Sudo).write(enable));
 
-fn role_routes(routes: &mut Routes<Services>) {
-    for (path, flags) in [
-        ("replication/dr/secondary/promote", DR_COMMAND),
-        ("replication/performance/secondary/promote", PERFORMANCE_COMMAND),
-    ] {
-        routes
-            .at(path, "Promotes this secondary to primary.")
-            .distinct()
-            .flags(flags)
-            .write(promote)
-            .writes(Writes::Local);
-    }
-    for (path, flags) in [
-        ("replication/dr/secondary/disable", DR_COMMAND),
-        ("replication/performance/secondary/disable", PERFORMANCE_COMMAND),
-    ] {
-        let help = "Disables replication on this secondary, which keeps its data.";
-        routes.at(path, help).distinct().flags(flags).write(disable).writes(Writes::Local);
-    }
+    let help = "Generates a public key that the primary uses to encrypt an activation token.";
+    command_routes(routes, "secondary/generate-public-key", help, |it| {
+        it.write(generate_public_key)
+    });
+
+    let help = "Points this secondary to another primary, discarding commits that primary lacks.";
+    command_routes(routes, "secondary/update-primary", help, |it| it.write(update_primary));
+
+    let help = "Promotes this secondary to primary.";
+    command_routes(routes, "secondary/promote", help, |it| it.write(promote));
+
+    let help = "Disables replication on this secondary, which keeps its data.";
+    command_routes(routes, "secondary/disable", help, |it| it.write(disable));
+
     for path in ["replication/reindex", "replication/dr/secondary/reindex"] {
         let help = "Compares this secondary's data with the primary's and repairs differences.";
         routes

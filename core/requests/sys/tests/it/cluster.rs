@@ -56,6 +56,22 @@ impl StorageCluster for TestNode {
 
 #[async_trait]
 impl Snapshots for TestNode {
+    async fn foreign_entries(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    async fn reject_losses(&self, _archive: Arc<File>) -> Result<()> {
+        Ok(())
+    }
+
+    async fn prepare(&self, archive: Arc<File>, _is_test_copy: bool) -> Result<Arc<File>> {
+        Ok(archive)
+    }
+
+    fn recovery_host(&self, _namespace: &logical::Namespace) -> Result<Arc<dyn sys::RecoveryHost>> {
+        Err(Error::unsupported_path())
+    }
+
     async fn create(&self) -> Result<Arc<File>> {
         Err(Error::unsupported_operation())
     }

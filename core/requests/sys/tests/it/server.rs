@@ -361,6 +361,64 @@ pub(crate) struct TestNode {
 
 #[async_trait]
 impl Control for TestNode {
+    fn has_unready_standby(&self) -> bool {
+        false
+    }
+
+    fn has_performance_replication(&self) -> bool {
+        false
+    }
+
+    fn peers(&self) -> Result<&dyn sys::PeerAccess> {
+        Err(Error::unsupported_path())
+    }
+
+    async fn initialize_namespace(&self, namespace: Namespace, view: &dyn View) -> Result<()> {
+        let _ = (namespace, view);
+        Err(Error::unsupported_path())
+    }
+
+    async fn mounts_of(&self, namespace: &Namespace) -> Result<Arc<MountTable>> {
+        let _ = namespace;
+        Err(Error::unsupported_path())
+    }
+
+    async fn count_leases(&self, _quota: &Arc<quota::Quota>) -> Result<usize> {
+        Err(Error::unsupported_path())
+    }
+
+    fn hold_reasons(&self) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+
+    async fn release_hold(&self) -> Result<()> {
+        Ok(())
+    }
+
+    fn replication(&self) -> Option<&dyn sys::Replication> {
+        None
+    }
+
+    async fn verify(
+        &self,
+        _after: &str,
+        _limits: Option<barrier::EntryLimits>,
+    ) -> Result<sys::VerifyReport> {
+        Err(Error::unsupported_path())
+    }
+
+    async fn rewrap_seals(&self) -> Result<(Vec<String>, Vec<String>)> {
+        Err(Error::unsupported_path())
+    }
+
+    async fn acknowledge_rollback(&self) -> Result<bool> {
+        Ok(false)
+    }
+
+    fn programs(&self) -> Option<Arc<dyn logical::Programs>> {
+        None
+    }
+
     fn nodes(&self) -> Vec<HaNode> {
         Vec::new()
     }

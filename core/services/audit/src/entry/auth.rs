@@ -26,26 +26,23 @@ impl EntryFormat {
             Some(caller) => {
                 auth.json("client_token", token);
                 auth.json("accessor", accessor);
-                self.caller(&mut auth, info, caller);
+                auth.text("display_name", &caller.display_name);
+                auth.texts("policies", &caller.policies);
+                auth.texts("token_policies", &caller.token_policies);
+                auth.texts("identity_policies", &caller.identity_policies);
+                policy_results(&mut auth, info);
+                auth.pairs("metadata", &caller.metadata);
+                auth.number("remaining_uses", caller.num_uses);
+                auth.text("entity_id", &caller.entity_id);
+                auth.text("token_type", caller.token_type.name());
+                auth.seconds("token_ttl", caller.ttl);
+                let issued =
+                    Timestamp::from_second(caller.issued.as_second()).unwrap_or(caller.issued);
+                auth.text("token_issue_time", &issued.to_string());
             }
         }
         auth.end();
         out
-    }
-
-    fn caller(&self, auth: &mut ObjectWriter<'_>, info: &AuditedRequest<'_>, caller: &Caller) {
-        auth.text("display_name", &caller.display_name);
-        auth.texts("policies", &caller.policies);
-        auth.texts("token_policies", &caller.token_policies);
-        auth.texts("identity_policies", &caller.identity_policies);
-        policy_results(auth, info);
-        auth.pairs("metadata", &caller.metadata);
-        auth.number("remaining_uses", caller.num_uses);
-        auth.text("entity_id", &caller.entity_id);
-        auth.text("token_type", caller.token_type.name());
-        auth.seconds("token_ttl", caller.ttl);
-        let issued = Timestamp::from_second(caller.issued.as_second()).unwrap_or(caller.issued);
-        auth.text("token_issue_time", &issued.to_string());
     }
 
     /// Writes the object `auth` for the token that a response contains.

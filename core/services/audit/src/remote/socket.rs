@@ -34,6 +34,8 @@ pub(super) enum Transport {
 pub(super) struct SocketDevice {
     transport: Transport,
     address: String,
+    /// The text that precedes each entry. Only syslog has one.
+    pub(super) header: String,
     /// `None` during a write. So a write that fails or is cancelled closes its connection, and no
     /// entry follows a part of another one.
     connection: Mutex<Option<Connection>>,
@@ -50,7 +52,8 @@ enum Connection {
 
 impl SocketDevice {
     pub(super) fn new(transport: Transport, address: &str) -> Self {
-        Self { transport, address: address.to_owned(), connection: Mutex::new(None) }
+        let address = address.to_owned();
+        Self { transport, address, header: String::new(), connection: Mutex::new(None) }
     }
 
     pub(super) fn from_options(record: &DeviceRecord) -> Result<Self> {
@@ -117,6 +120,8 @@ impl Device for SocketDevice {
     }
 
     async fn write(&self, entry: &[u8]) -> io::Result<()> {
+        let entry =
+            if self.header.is_empty() { entry } else { &[self.header.as_bytes(), entry].concat() };
         let mut slot = self.connection.lock().await;
         if let Some(mut connection) = slot.take() {
             match connection.send(entry).await {

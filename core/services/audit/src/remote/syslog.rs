@@ -1,12 +1,9 @@
 //! Audit device that writes to the syslog daemon of this machine, in the format of RFC 3164.
 
-use std::io;
-
-use async_trait::async_trait;
 use logical::{Error, Result};
 
 use super::socket::{SocketDevice, Transport};
-use crate::{Device, DeviceRecord};
+use crate::DeviceRecord;
 
 /// Default of the option `socket_path`.
 const SOCKET_PATH: &str = "/dev/log";
@@ -37,52 +34,25 @@ const FACILITIES: [(&str, u8); 20] = [
     ("LOCAL7", 23),
 ];
 
-pub(super) struct SyslogDevice {
-    socket: SocketDevice,
-    /// Text before each entry. It has no time, so the daemon adds its local time.
-    header: String,
-}
-
-impl SyslogDevice {
-    pub(super) fn from_options(record: &DeviceRecord) -> Result<Self> {
-        let option = |name, default| match record.option(name) {
-            "" => default,
-            value => value,
-        };
-        let facility = option("facility", "AUTH");
-        let Some((_, code)) = FACILITIES.iter().find(|it| it.0.eq_ignore_ascii_case(facility))
-        else {
-            return Err(Error::invalid(
-                "facility must be a syslog facility, such as AUTH or LOCAL0",
-            ));
-        };
-        // Other characters could forge a line or the header.
-        let tag = option("tag", "vault");
-        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./".contains(&byte);
-        if tag.len() > TAG_BYTES_MAX || !tag.bytes().all(is_allowed) {
-            return Err(Error::invalid(format!(
-                "tag must have at most {TAG_BYTES_MAX} letters, digits and the characters - _ . /"
-            )));
-        }
-        Ok(Self {
-            socket: SocketDevice::new(Transport::AnyUnix, option("socket_path", SOCKET_PATH)),
-            header: format!("<{}>{tag}[{}]: ", code * 8 + SEVERITY, std::process::id()),
-        })
+pub(super) fn from_options(record: &DeviceRecord) -> Result<SocketDevice> {
+    let option = |name, default| match record.option(name) {
+        "" => default,
+        value => value,
+    };
+    let facility = option("facility", "AUTH");
+    let Some((_, code)) = FACILITIES.iter().find(|it| it.0.eq_ignore_ascii_case(facility)) else {
+        return Err(Error::invalid("facility must be a syslog facility, such as AUTH or LOCAL0"));
+    };
+    // Other characters could forge a line or the header.
+    let tag = option("tag", "vault");
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./".contains(&byte);
+    if tag.len() > TAG_BYTES_MAX || !tag.bytes().all(is_allowed) {
+        return Err(Error::invalid(format!(
+            "tag must have at most {TAG_BYTES_MAX} letters, digits and the characters - _ . /"
+        )));
     }
 
-    /// Returns the destination as `audit_destinations` names it.
-    pub(super) fn destination(&self) -> String {
-        self.socket.destination()
-    }
-}
-
-#[async_trait]
-impl Device for SyslogDevice {
-    async fn reach(&self) -> io::Result<()> {
-        self.socket.reach().await
-    }
-
-    async fn write(&self, entry: &[u8]) -> io::Result<()> {
-        self.socket.write(&[self.header.as_bytes(), entry].concat()).await
-    }
+    let mut device = SocketDevice::new(Transport::AnyUnix, option("socket_path", SOCKET_PATH));
+    device.header = format!("<{}>{tag}[{}]: ", code * 8 + SEVERITY, std::process::id());
+    Ok(device)
 }

@@ -56,34 +56,16 @@ pub(super) struct StoredLogin {
     pub(super) period: u64,
 }
 
-fn read<T: DeserializeOwned>(stored: &Data) -> Result<T> {
+pub(super) fn from_stored<T: DeserializeOwned>(stored: &Data) -> Result<T> {
     serde_json::to_vec(stored)
         .and_then(|text| serde_json::from_slice(&text))
         .map_err(Error::internal)
 }
 
-fn members(stored: &impl Serialize) -> Data {
+pub(super) fn to_stored(stored: &impl Serialize) -> Data {
     match serde_json::to_value(stored) {
         Ok(Value::Object(members)) => members,
         _ => Data::new(),
-    }
-}
-
-impl StoredSecret {
-    pub(super) fn read(stored: &Data) -> Result<Self> {
-        read(stored)
-    }
-}
-
-impl From<StoredSecret> for Data {
-    fn from(stored: StoredSecret) -> Self {
-        members(&stored)
-    }
-}
-
-impl From<StoredLogin> for Data {
-    fn from(stored: StoredLogin) -> Self {
-        members(&stored)
     }
 }
 
@@ -103,20 +85,16 @@ impl StoredLogin {
             period: login.period.as_secs(),
         }
     }
-
-    pub(super) fn read(stored: &Data) -> Result<Self> {
-        read(stored)
-    }
 }
 
 /// Returns what the lease of an imported secret stores. `data` is what its client has received.
 pub fn imported_lease(internal: Data, data: Data) -> Data {
-    StoredSecret { internal: Some(internal), data, ttl: 0, max_ttl: 0, renewable: true }.into()
+    to_stored(&StoredSecret { internal: Some(internal), data, ttl: 0, max_ttl: 0, renewable: true })
 }
 
 /// Returns what the token of an imported login stores.
 pub fn imported_login(login: &Login, issued: Timestamp) -> Data {
-    StoredLogin::new(login, issued).into()
+    to_stored(&StoredLogin::new(login, issued))
 }
 
 /// Parses the JSON text of a message, which is an object or null.
@@ -191,7 +169,7 @@ pub(super) fn for_client(
             return Err("it returns a login at a path that is none".to_owned());
         }
         let login = login(auth)?;
-        let internal = StoredLogin::new(&login, call.now).into();
+        let internal = to_stored(&StoredLogin::new(&login, call.now));
         response.login = Some(Box::new(Login { internal, ..login }));
     }
     if !sent.redirect.is_empty() && !asks_for_wrapping && response.forced_wrap.is_none() {
@@ -232,7 +210,7 @@ fn lease(secret: messages::Secret, data: Data) -> Result<LeaseTerms, String> {
     let internal = object(&secret.internal_data)?;
     let stored =
         StoredSecret { internal, data, ttl: ttl.as_secs(), max_ttl: max_ttl.as_secs(), renewable };
-    Ok(LeaseTerms { ttl, max_ttl, renewable, internal: Some(stored.into()), response: None })
+    Ok(LeaseTerms { ttl, max_ttl, renewable, internal: Some(to_stored(&stored)), response: None })
 }
 
 pub(super) fn login(encoded: Bytes) -> Result<Login, String> {

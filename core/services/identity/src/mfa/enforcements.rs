@@ -5,7 +5,7 @@ use sdk::{Changes, Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Rou
 use serde::{Deserialize, Serialize};
 
 use super::{
-    coverage,
+    blocked_users,
     methods::Owner,
     rules::{Enforcement, Rules, Targets},
 };
@@ -102,7 +102,7 @@ async fn write(backend: &IdentityBackend, cx: Context<'_>, input: Write) -> Resu
         None => Reply::none(),
     };
     let reply =
-        reply.with_warnings(coverage::warning(backend, cx, &lineage, vec![&targets]).await?);
+        reply.with_warnings(blocked_users::warning(backend, cx, &lineage, vec![&targets]).await?);
     rules.enforcements.insert(input.name, Enforcement { id, targets });
     rules.store(cx.view).map(|()| reply)
 }

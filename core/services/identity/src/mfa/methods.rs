@@ -4,7 +4,7 @@ use sdk::{Changes, Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Rou
 use serde::{Deserialize, Serialize};
 
 use super::{
-    coverage, keys,
+    blocked_users, keys,
     rules::{KEY_BYTES_MIN, Method, Rules, Settings},
 };
 use crate::{
@@ -176,14 +176,14 @@ async fn lockout(
     id: &str,
 ) -> Result<Option<String>> {
     let Ok(mut lineage) = backend.identities.lineage(cx.view).await else {
-        return Ok(Some(coverage::UNCHECKED.to_owned()));
+        return Ok(Some(blocked_users::UNCHECKED.to_owned()));
     };
     let Some(own) = lineage.0.first_mut() else { return Ok(None) };
     *own = rules.into();
     let Some(own) = lineage.0.first() else { return Ok(None) };
     let mut using = Vec::from_iter(own.enforcements.values().map(|it| &it.targets));
     using.retain(|it| it.mfa_method_ids.iter().any(|method| method == id));
-    coverage::warning(backend, cx, &lineage, using).await
+    blocked_users::warning(backend, cx, &lineage, using).await
 }
 
 async fn delete(_: &IdentityBackend, cx: Context<'_>, input: ById) -> Result<Reply> {
