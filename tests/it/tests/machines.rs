@@ -81,7 +81,7 @@ impl Mount {
         let request = ApiRequest::post(format!("auth/{}/{path}", self.kind), body);
         let reply = self.root.send(&request).await.unwrap();
         assert_eq!(reply.status, 204, "{reply:?}");
-        reply.notice().unwrap_or_default().to_owned()
+        reply.header_warning().unwrap_or_default().to_owned()
     }
 
     /// Returns the data at a path of the auth method, or null.

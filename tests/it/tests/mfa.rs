@@ -267,7 +267,7 @@ async fn a_write_does_not_restore_a_deleted_method_with_its_keys() {
     let path = format!("{TOTP}/{id}");
     let user = User::create(&root).await;
     let created = root.call(&format!("POST {path}"), json!({"issuer": "a"})).await;
-    assert!(created.notice().unwrap().contains("one was created"));
+    assert!(created.header_warning().unwrap().contains("one was created"));
     key(&root, id, &user.entity).await;
     root.ok(&format!("DELETE {path}"), Value::Null).await;
     let reply = root.call(&format!("POST {path}"), json!({"issuer": "a"})).await;

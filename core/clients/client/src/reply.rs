@@ -87,12 +87,14 @@ impl Reply {
     pub fn explains_unused(&self, name: &str) -> bool {
         match self.header(codes::UNUSED_HEADER) {
             Some(names) => names.split(' ').any(|it| it == name),
-            None => self.notice().is_some_and(|text| codes::legacy_text_calls_unused(text, name)),
+            None => self
+                .header_warning()
+                .is_some_and(|text| codes::legacy_text_calls_unused(text, name)),
         }
     }
 
     /// Returns the warnings of a response without a body.
-    pub fn notice(&self) -> Option<&str> {
+    pub fn header_warning(&self) -> Option<&str> {
         self.header("x-strongroom-warning")
     }
 

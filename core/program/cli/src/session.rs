@@ -267,7 +267,7 @@ impl Session {
     }
 
     /// Sends or prints a request that uploads or downloads a file. Handles errors like `request`.
-    /// The caller prints [`Reply::notice`] after its progress bar, which would erase the text.
+    /// The caller prints [`Reply::header_warning`] after its progress bar, which would erase the text.
     pub(crate) fn transfer(
         &self,
         context: &str,
@@ -295,8 +295,8 @@ impl Session {
 
 /// Prints the warning in the header of a response, and collects those in its body.
 fn report_warnings(reply: &Reply) {
-    if let Some(notice) = reply.notice() {
-        out::warning(&format!("WARNING! {notice}"));
+    if let Some(warning) = reply.header_warning() {
+        out::warning(&format!("WARNING! {warning}"));
     }
 
     warnings::collect(reply);

@@ -55,7 +55,32 @@ pub(crate) fn object_within_budget(
     target: &str,
     reservation: &mut Reservation,
 ) -> Result<Data, Error> {
-    offload::computation(body.len() >= LARGE_BYTES, || parse(body, limits, target, reservation))
+    let parse = || {
+        if body.iter().all(u8::is_ascii_whitespace) {
+            return Ok(Data::new());
+        }
+        reservation.grow(scan::check(body, limits)?)?;
+        let value: Value = serde_json::from_slice(body).map_err(|error| {
+            if error.is_eof() {
+                return undecodable("unexpected EOF");
+            }
+            undecodable(format_args!(
+                "invalid value at line {} column {}",
+                error.line(),
+                error.column()
+            ))
+        })?;
+        match value {
+            Value::Object(data) => Ok(data),
+            Value::Null => Ok(Data::new()),
+            other => Err(undecodable(format_args!(
+                "json: cannot unmarshal {} into Go value of type {target}",
+                type_name(&other)
+            ))),
+        }
+    };
+
+    offload::computation(body.len() >= LARGE_BYTES, parse)
         .map_err(|error| with_likely_cause(error, body))
 }
 
@@ -75,36 +100,6 @@ pub(crate) fn with_likely_cause(error: Error, body: &[u8]) -> Error {
 
     let remedy = "save valid JSON in a UTF-8 file and send that file, as in curl --data \"@FILE\"";
     Error { public: format!("{error}; {cause}; {remedy}").into(), ..error }
-}
-
-fn parse(
-    body: &[u8],
-    limits: &RequestLimits,
-    target: &str,
-    reservation: &mut Reservation,
-) -> Result<Data, Error> {
-    if body.iter().all(u8::is_ascii_whitespace) {
-        return Ok(Data::new());
-    }
-    reservation.grow(scan::check(body, limits)?)?;
-    let value: Value = serde_json::from_slice(body).map_err(|error| {
-        if error.is_eof() {
-            return undecodable("unexpected EOF");
-        }
-        undecodable(format_args!(
-            "invalid value at line {} column {}",
-            error.line(),
-            error.column()
-        ))
-    })?;
-    match value {
-        Value::Object(data) => Ok(data),
-        Value::Null => Ok(Data::new()),
-        other => Err(undecodable(format_args!(
-            "json: cannot unmarshal {} into Go value of type {target}",
-            type_name(&other)
-        ))),
-    }
 }
 
 /// Returns the name of a JSON type for error texts.

@@ -81,13 +81,8 @@ fn normalized(raw: &str) -> Option<String> {
     if !raw.as_bytes().windows(2).any(|pair| matches!(pair, b"//" | b"/.")) {
         return None;
     }
-    let mut segments = inner.split('/').peekable();
-    let mut dirty = false;
-    while let Some(segment) = segments.next() {
-        let is_last = segments.peek().is_none();
-        dirty |= matches!(segment, "." | "..") || segment.is_empty() && !is_last;
-    }
-    if !dirty {
+    // Only the last segment may be empty.
+    if !raw.contains("//") && !inner.split('/').any(|it| matches!(it, "." | "..")) {
         return None;
     }
     let mut kept: Vec<&str> = Vec::new();

@@ -98,26 +98,6 @@ struct Lines {
     timer: Interval,
 }
 
-impl Lines {
-    fn poll_line(&mut self, context: &mut Context<'_>) -> Poll<Option<io::Result<Bytes>>> {
-        let Some(task) = &mut self.task else { return Poll::Ready(None) };
-        let report = match self.first.take() {
-            Some(first) => Poll::Ready(Some(first)),
-            None => self.reports.poll_recv(context),
-        };
-
-        match report {
-            Poll::Ready(Some(report)) => Poll::Ready(Some(Ok(line(&json!(report))))),
-            Poll::Ready(None) => {
-                let last = ready!(Pin::new(task).poll(context));
-                self.task = None;
-                Poll::Ready(Some(last.map_err(io::Error::other)))
-            }
-            Poll::Pending => self.timer.poll_tick(context).map(|_| Some(Ok(Bytes::from("\n")))),
-        }
-    }
-}
-
 impl Body for Lines {
     type Data = Bytes;
     type Error = io::Error;
@@ -126,6 +106,22 @@ impl Body for Lines {
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
-        self.get_mut().poll_line(context).map_ok(Frame::data)
+        let this = self.get_mut();
+        let Some(task) = &mut this.task else { return Poll::Ready(None) };
+        let report = match this.first.take() {
+            Some(first) => Poll::Ready(Some(first)),
+            None => this.reports.poll_recv(context),
+        };
+
+        let polled = match report {
+            Poll::Ready(Some(report)) => Poll::Ready(Some(Ok(line(&json!(report))))),
+            Poll::Ready(None) => {
+                let last = ready!(Pin::new(task).poll(context));
+                this.task = None;
+                Poll::Ready(Some(last.map_err(io::Error::other)))
+            }
+            Poll::Pending => this.timer.poll_tick(context).map(|_| Some(Ok(Bytes::from("\n")))),
+        };
+        polled.map_ok(Frame::data)
     }
 }

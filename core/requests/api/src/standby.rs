@@ -73,7 +73,7 @@ impl Router {
     /// request waits for the next active node. Returns `None` if this node is no longer a standby.
     ///
     /// A request that a node may have acted on is never sent again.
-    /// `id` is the request ID, if this node has already audited the request.
+    /// `id` is the request ID, if the request has one already.
     pub(crate) async fn forward(
         &self,
         head: &RequestHead<'_>,

@@ -74,12 +74,8 @@ impl Members {
     }
 
     fn int(&self, name: &str) -> Result<Option<i64>, Error> {
-        match self.get(name) {
-            None => Ok(None),
-            Some(value) => {
-                value.as_i64().map(Some).ok_or_else(|| self.mistyped(name, value, "int"))
-            }
-        }
+        let Some(value) = self.get(name) else { return Ok(None) };
+        value.as_i64().map(Some).ok_or_else(|| self.mistyped(name, value, "int"))
     }
 
     fn bool(&self, name: &str) -> Result<bool, Error> {

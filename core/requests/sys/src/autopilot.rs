@@ -131,36 +131,29 @@ impl AutopilotConfig {
     /// Applies autopilot settings from a request or from the storage. Zero restores the default.
     fn update(&mut self, changes: &ConfigChanges) {
         let default = Self::default();
-        let duration = |given: Option<SignedSeconds>, current: &mut Duration, default: Duration| {
-            if let Some(given) = given.map(SignedSeconds::or_zero) {
-                *current = if given.is_zero() { default } else { given };
-            }
-        };
-        let number = |given: Option<i64>, current: &mut u64, default: u64| {
-            if let Some(given) = given {
-                *current = u64::try_from(given).ok().filter(|given| *given > 0).unwrap_or(default);
-            }
-        };
+        let duration = |given: SignedSeconds| Some(given.or_zero()).filter(|it| !it.is_zero());
+        let number = |given: i64| u64::try_from(given).ok().filter(|it| *it > 0);
+
         if let Some(given) = changes.cleanup_dead_servers {
             self.cleanup_dead_servers = given;
         }
-        duration(
-            changes.last_contact_threshold,
-            &mut self.last_contact_threshold,
-            default.last_contact_threshold,
-        );
-        duration(
-            changes.dead_server_last_contact_threshold,
-            &mut self.dead_server_last_contact_threshold,
-            default.dead_server_last_contact_threshold,
-        );
-        duration(
-            changes.server_stabilization_time,
-            &mut self.server_stabilization_time,
-            default.server_stabilization_time,
-        );
-        number(changes.max_trailing_logs, &mut self.max_trailing_logs, default.max_trailing_logs);
-        number(changes.min_quorum, &mut self.min_quorum, default.min_quorum);
+        if let Some(given) = changes.last_contact_threshold {
+            self.last_contact_threshold = duration(given).unwrap_or(default.last_contact_threshold);
+        }
+        if let Some(given) = changes.dead_server_last_contact_threshold {
+            self.dead_server_last_contact_threshold =
+                duration(given).unwrap_or(default.dead_server_last_contact_threshold);
+        }
+        if let Some(given) = changes.server_stabilization_time {
+            self.server_stabilization_time =
+                duration(given).unwrap_or(default.server_stabilization_time);
+        }
+        if let Some(given) = changes.max_trailing_logs {
+            self.max_trailing_logs = number(given).unwrap_or(default.max_trailing_logs);
+        }
+        if let Some(given) = changes.min_quorum {
+            self.min_quorum = number(given).unwrap_or(default.min_quorum);
+        }
     }
 
     /// Checks the autopilot settings that a request has changed.

@@ -65,8 +65,8 @@ async fn a_new_key_does_not_outlast_its_static_role() {
         let role = json!({"username": "reports", "rotation_period": "1h"});
         root.write("aws/static-roles/b", role).await;
         let reply = root.0.send(&client::ApiRequest::delete("aws/static-roles/b")).await.unwrap();
-        assert_eq!(reply.notice().is_some(), has_key, "{reply:?}");
-        assert!(before.iter().all(|(id, _)| reply.notice().unwrap().contains(id.as_str())));
+        assert_eq!(reply.header_warning().is_some(), has_key, "{reply:?}");
+        assert!(before.iter().all(|(id, _)| reply.header_warning().unwrap().contains(id.as_str())));
         assert_eq!(moto.keys("reports"), before);
     }
 }

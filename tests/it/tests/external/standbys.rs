@@ -76,7 +76,7 @@ async fn a_standby_starts_the_plugins_of_all_namespaces_and_tries_its_audit_devi
     .await;
     let reply = root.send(&ApiRequest::put("sys/step-down", json!({}))).await.unwrap();
     assert_eq!(reply.status, 204);
-    assert!(reply.notice().unwrap().contains("A standby is not ready"));
+    assert!(reply.header_warning().unwrap().contains("A standby is not ready"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

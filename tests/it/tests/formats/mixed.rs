@@ -157,7 +157,10 @@ async fn only_the_first_use_in_an_upgraded_cluster_warns() {
         for warns in [is_upgraded, false] {
             let reply = root.call(&format!("POST {ROLE}"), role()).await;
             assert_eq!(reply.status, 204, "{}", reply.text);
-            assert_eq!(reply.notice().is_some_and(|it| it.contains("data format to 3")), warns);
+            assert_eq!(
+                reply.header_warning().is_some_and(|it| it.contains("data format to 3")),
+                warns
+            );
         }
     }
 }
@@ -179,7 +182,7 @@ async fn a_store_of_format_3_opens() {
     let moto = crate::aws_engine::Moto::ideal();
     root.write("aws/config/root", moto.config()).await;
     let reply = root.call("DELETE aws/static-roles/reports", Value::Null).await;
-    let warnings = reply.notice().unwrap_or_default();
+    let warnings = reply.header_warning().unwrap_or_default();
     let expected = format!("previous key {} is being deleted", fixture.token("previous_key"));
     assert!(warnings.contains(&expected), "{warnings} {}", reply.text);
 }

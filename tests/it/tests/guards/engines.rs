@@ -11,7 +11,7 @@ async fn warnings(root: &Client, request: ApiRequest, status: u16) -> String {
     let reply = root.send(&request).await.unwrap();
     assert_eq!(reply.status, status, "{}", reply.text);
     let listed = reply.member("warnings").and_then(Value::as_array).into_iter().flatten();
-    listed.filter_map(Value::as_str).chain(reply.notice()).collect()
+    listed.filter_map(Value::as_str).chain(reply.header_warning()).collect()
 }
 
 /// Starts a server with the mounts `pki` and `ssh`, each with an issuer.

@@ -12,7 +12,7 @@ async fn put(client: &Client, path: &str, body: Value) -> Reply {
 
 /// Sends a write that must succeed, and returns the warnings in its header.
 async fn set(client: &Client, path: &str, body: Value) -> String {
-    put(client, path, body).await.check().unwrap().notice().unwrap_or_default().to_owned()
+    put(client, path, body).await.check().unwrap().header_warning().unwrap_or_default().to_owned()
 }
 
 async fn delete(client: &Client, path: &str) -> Reply {
@@ -111,9 +111,9 @@ async fn a_change_of_a_user_counts_the_tokens_that_stay_valid() {
     }
     let restricted = server.client(Some(&operator(&root, "auth/userpass/*").await));
     assert!(set(&restricted, user, password()).await.starts_with("Existing tokens stay valid."));
-    assert!(delete(&root, user).await.notice().unwrap().contains(counted));
+    assert!(delete(&root, user).await.header_warning().unwrap().contains(counted));
     set(&root, "sys/leases/revoke-prefix/auth/userpass/login/ada", json!({})).await;
-    assert!(!delete(&root, user).await.notice().unwrap().contains("lease revoke"));
+    assert!(!delete(&root, user).await.header_warning().unwrap().contains("lease revoke"));
 }
 
 #[tokio::test]
@@ -128,11 +128,11 @@ async fn the_deletion_of_a_role_counts_only_its_own_tokens() {
         set(&root, "team/auth/approle/login", json!({"role_id": name})).await;
     }
     let reply = delete(&root, "team/auth/approle/role/app").await;
-    let notice = reply.notice().unwrap();
+    let notice = reply.header_warning().unwrap();
     assert!(notice.contains("valid: 1.") && notice.contains("-namespace=team/"), "{notice}");
     set(&root, "team/sys/leases/revoke", json!({"lease_id": notice.rsplit(' ').next()})).await;
     let reply = delete(&root, "team/auth/approle/role/app").await;
-    assert!(!reply.notice().unwrap().contains("lease revoke"), "{reply:?}");
+    assert!(!reply.header_warning().unwrap().contains("lease revoke"), "{reply:?}");
 
     let rules = r#"path "team/*" { capabilities = ["delete", "list", "sudo"] }
         path "team/sys/leases/lookup/auth/approle/login/*" { capabilities = ["list"] }"#;
@@ -140,12 +140,18 @@ async fn the_deletion_of_a_role_counts_only_its_own_tokens() {
     set(&root, "auth/token/create", json!({"id": "no-sudo", "policies": ["no-sudo"]})).await;
     let reply = delete(&server.client(Some("no-sudo")), "team/auth/approle/role/other").await;
     assert_eq!(reply.status, 204);
-    assert!(!reply.notice().unwrap_or_default().contains("lease revoke"), "{reply:?}");
-    assert!(reply.notice().unwrap().contains("you may not list their leases"), "{reply:?}");
+    assert!(!reply.header_warning().unwrap_or_default().contains("lease revoke"), "{reply:?}");
+    assert!(reply.header_warning().unwrap().contains("you may not list their leases"), "{reply:?}");
 
     set(&root, "auth/token/roles/jobs", json!({"allowed_policies": "default"})).await;
     set(&root, "auth/token/create/jobs", json!({})).await;
-    assert!(delete(&root, "auth/token/roles/jobs").await.notice().unwrap().contains("valid: 1."));
+    assert!(
+        delete(&root, "auth/token/roles/jobs")
+            .await
+            .header_warning()
+            .unwrap()
+            .contains("valid: 1.")
+    );
 }
 
 #[tokio::test]

@@ -20,7 +20,7 @@ async fn policy(root: &Client, name: &str, patterns: &str) -> String {
     let body = json!({"policy": rules.collect::<Vec<_>>().join("\n")});
     let reply = put(root, &format!("sys/policies/acl/{name}"), body).await;
     assert_eq!(reply.status, 204);
-    reply.notice().unwrap_or_default().to_owned()
+    reply.header_warning().unwrap_or_default().to_owned()
 }
 
 async fn token(root: &Client, policy: &str) -> String {
@@ -102,7 +102,7 @@ async fn a_policy_write_shows_a_grant_of_another_policy_that_outranks_a_deny() {
     let rules = r#"path "kv/+/db" { capabilities = ["deny"] }
         path "kv/shop/*" { capabilities = ["read"] }"#;
     let reply = put(&root, "app/sys/policies/acl/p", json!({"policy": rules})).await;
-    assert_has(reply.notice().unwrap(), &["explain -namespace=app/ -who kv/shop/db"]);
+    assert_has(reply.header_warning().unwrap(), &["explain -namespace=app/ -who kv/shop/db"]);
 }
 
 #[tokio::test]

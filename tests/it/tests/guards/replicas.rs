@@ -77,7 +77,7 @@ async fn a_promotion_after_the_loss_of_the_primary_holds_nothing() {
     let hold = east.client().await.read("sys/hold").await.unwrap().unwrap();
     assert_eq!(hold.data().unwrap()["reasons"], json!([]));
     let reply = east.write("sys/leases/revoke-prefix/ssh", json!({"sync": true})).await;
-    assert!(!reply.notice().is_some_and(|text| text.contains("hold")), "{reply:?}");
+    assert!(!reply.header_warning().is_some_and(|text| text.contains("hold")), "{reply:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -130,7 +130,10 @@ async fn a_promoted_secondary_rejects_rotations_while_its_primary_runs() {
 
     east.write("sys/hold/release", json!({})).await;
     let reply = east.write("db/rotate-root/a", json!({})).await;
-    assert!(reply.notice().unwrap().contains("the cluster west is not connected"), "{reply:?}");
+    assert!(
+        reply.header_warning().unwrap().contains("the cluster west is not connected"),
+        "{reply:?}"
+    );
     assert!(!database.accepts("admin", "first"));
 }
 

@@ -22,7 +22,7 @@ use crate::{
 async fn notice(root: &Client, path: &str, body: Value) -> String {
     let reply = root.send(&ApiRequest::post(path, body)).await.unwrap();
     assert_eq!(reply.status.as_u16(), 204, "{path}: {}", reply.text);
-    reply.notice().unwrap_or_default().to_owned()
+    reply.header_warning().unwrap_or_default().to_owned()
 }
 
 async fn assert_protects_storage(root: &Client, path: &str, body: Value) {

@@ -185,7 +185,7 @@ async fn a_revocation_by_path_covers_all_names_also_without_the_directory() {
     }
     assert!(works(&root, &bob).await);
     let reply = root.call(&format!("{line}/cy"), json!({})).await;
-    assert!(reply.notice().unwrap().contains("other names"), "{reply:?}");
+    assert!(reply.header_warning().unwrap().contains("other names"), "{reply:?}");
 }
 
 #[tokio::test]

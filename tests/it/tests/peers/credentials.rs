@@ -107,7 +107,12 @@ async fn expired_revoked_unknown_and_foreign_credentials_are_refused() {
     cluster.run(&format!("operator peer revoke {}", credential.id())).unwrap();
     let again = ApiRequest::delete(format!("sys/peers/credentials/{}", credential.id()));
     let reply = cluster.root.send(&again).await.unwrap();
-    assert!(reply.notice().unwrap().contains("certificate that the node has received stays valid"));
+    assert!(
+        reply
+            .header_warning()
+            .unwrap()
+            .contains("certificate that the node has received stays valid")
+    );
     let checked = enrollment::check_in(&machine.folder, &enrolled).await;
     refused(checked.map_err(|error| error.to_string()), "is not enrolled");
     refused(cluster.run("operator peer create -ttl=16m"), "not be longer than 15m");

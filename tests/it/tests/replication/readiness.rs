@@ -94,7 +94,7 @@ async fn an_emergency_promotion_warns_by_the_stored_profile_of_the_primary() {
     let reply = east.write("sys/replication/dr/secondary/promote", json!({})).await;
     assert_eq!(reply.status, 204);
     for text in ["default_lease_ttl is 2h", "no emergency seal", "identity/oidc/config"] {
-        assert!(reply.notice().unwrap().contains(text), "{:?}", reply.notice());
+        assert!(reply.header_warning().unwrap().contains(text), "{:?}", reply.header_warning());
     }
     let has_one = |it: &Value| it["warnings"].as_array().is_some_and(|all| all.len() == 1);
     east.until(DR, "miss only the emergency seal", has_one).await;

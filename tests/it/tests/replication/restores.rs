@@ -24,7 +24,7 @@ async fn restore(site: &Site, file: &File) -> String {
     let request = ApiRequest::new(Method::POST, format!("{SNAPSHOT}-force"));
     let reply = site.client().await.transfer(&request, Transfer::Upload(file)).await.unwrap();
     assert_eq!(reply.status.as_u16(), 204, "{}", reply.text);
-    reply.notice().unwrap_or_default().to_owned()
+    reply.header_warning().unwrap_or_default().to_owned()
 }
 
 async fn put(site: &Site, name: &str) {

@@ -115,7 +115,7 @@ async fn the_undo_of_update_primary_brings_unreplicated_writes_back() {
     let reply = west.write("sys/replication/dr/secondary/reindex", json!({})).await;
     assert_eq!(reply.status.as_u16(), 204);
     west.catch_up(DR, &east).await;
-    let text = reply.notice().unwrap().replace(" strongroom ", "\n    strongroom ");
+    let text = reply.header_warning().unwrap().replace(" strongroom ", "\n    strongroom ");
     undo_offline(&shell, &mut west, &text).await;
 
     west.reports(DR, &["not in the history of the primary"]).await;

@@ -118,7 +118,7 @@ impl Way {
             let path = mount_endpoint(credential.mount.as_ref().unwrap());
             sender.write(&path, json!({"type": credential.mount_type})).await;
         }
-        format!("{} {}", reply.text.trim(), reply.notice().unwrap_or_default())
+        format!("{} {}", reply.text.trim(), reply.header_warning().unwrap_or_default())
     }
 }
 

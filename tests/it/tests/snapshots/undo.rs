@@ -85,7 +85,7 @@ async fn only_a_cluster_without_user_data_saves_nothing() {
         let request = ApiRequest::new(Method::POST, "sys/storage/raft/snapshot");
         let reply = root.transfer(&request, Transfer::Upload(&file)).await.unwrap();
         assert_eq!(reply.status, 204);
-        reply.notice().unwrap().contains("before-restore-")
+        reply.header_warning().unwrap().contains("before-restore-")
     };
     assert!(!saves().await);
 

@@ -65,7 +65,7 @@ async fn clients_enable_devices_only_for_the_destinations_of_the_configuration()
     let receiver = UnixListener::bind(&path).unwrap();
     let reply = put(&root, "sys/audit/d", device).await;
     assert_eq!(reply.status, 204);
-    assert!(reply.notice().unwrap().contains("no effect"));
+    assert!(reply.header_warning().unwrap().contains("no effect"));
     assert_eq!(data(&root, "sys/audit").await["d/"]["type"], "socket");
     response_to(&receiver, "sys/audit").await;
 }

@@ -43,7 +43,7 @@ async fn parameters_without_effect_get_a_warning() {
     ] {
         let reply = put(&root, path, body).await.check().unwrap();
         assert!(reply.status == 204 || reply.data().is_some(), "{path}: {reply:?}");
-        let warnings = format!("{:?} {:?}", reply.member("warnings"), reply.notice());
+        let warnings = format!("{:?} {:?}", reply.member("warnings"), reply.header_warning());
         assert!(warnings.contains(name) && warnings.contains("no effect"), "{path}: {warnings}");
     }
     assert_eq!(get(&root, "sys/mounts/a").await.data().unwrap()["seal_wrap"], true);
@@ -65,7 +65,9 @@ async fn a_path_that_matches_no_request_gets_a_warning() {
     let (_server, root) = TestServer::dev().await;
     for path in ["secret//a", "secret/../sys/seal", "secret/a\u{200b}"] {
         let reply = put(&root, "sys/quotas/rate-limit/q", json!({"rate": 1, "path": path})).await;
-        assert!(reply.status == 204 && reply.notice().unwrap().contains("matches no request"));
+        assert!(
+            reply.status == 204 && reply.header_warning().unwrap().contains("matches no request")
+        );
         for tool in ["sys/policies/explain", "sys/policies/who-can"] {
             let reply = put(&root, tool, json!({ "path": path })).await;
             assert!(reply.data().unwrap()["hints"].to_string().contains("matches no request"));

@@ -152,8 +152,8 @@ fn save(args: &Args) -> Outcome {
         snapshot::NamedFile(output.draft()).write_all(&[0]).map_err(unwritten)?;
     }
 
-    if let Some(notice) = reply?.notice() {
-        out::warning(&format!("WARNING! {notice}"));
+    if let Some(warning) = reply?.header_warning() {
+        out::warning(&format!("WARNING! {warning}"));
     }
 
     read(output.draft(), |_, _| ()).map_err(|error| failed(error.to_string()))?;
@@ -196,8 +196,8 @@ fn restore(args: &Args) -> Outcome {
         session.reporting(&progress).transfer(context, &request, Transfer::Upload(&file))?;
     drop(progress);
 
-    if let Some(notice) = reply.notice() {
-        out::warning(&format!("WARNING! {notice}"));
+    if let Some(warning) = reply.header_warning() {
+        out::warning(&format!("WARNING! {warning}"));
     }
     Ok(())
 }

@@ -132,8 +132,8 @@ impl Cluster {
             Failure::request(context, &error)
         })?;
         let secret = Secret::of(&reply);
-        for text in secret.iter().flat_map(Secret::warnings).chain(reply.notice()) {
-            // A notice joins several warnings, each with a full stop.
+        for text in secret.iter().flat_map(Secret::warnings).chain(reply.header_warning()) {
+            // The header joins several warnings, each with a full stop.
             let rest = self.shown.iter().fold(text.to_owned(), |rest, shown| {
                 rest.replace(&format!("{shown}."), "").replace(shown.as_str(), "")
             });
