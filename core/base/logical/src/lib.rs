@@ -42,7 +42,6 @@ mod request;
 mod response;
 mod rotation;
 mod stored;
-#[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod view;
 mod warning;

@@ -30,7 +30,6 @@ mod routes;
 mod slow;
 mod survivors;
 mod template;
-#[cfg(feature = "testing")]
 pub mod testing;
 pub mod tools;
 mod twins;
