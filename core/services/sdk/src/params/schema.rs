@@ -1,7 +1,7 @@
 //! The schemas of inputs and outputs, and the parameters that they declare.
 
 use logical::{Data, Field, FieldType, NullMeaning, ValueFormat};
-use schemars::{JsonSchema, generate::SchemaSettings};
+use schemars::{JsonSchema, Schema, SchemaGenerator, generate::SchemaSettings};
 use serde_json::Value;
 
 /// Keyword of a schema that lists the older names of a parameter.
@@ -21,18 +21,23 @@ const SENSITIVE: &str = "writeOnly";
 
 /// Returns the OpenAPI 3.0 schema of a type as it is deserialized.
 pub(crate) fn of_input<T: JsonSchema>() -> Value {
-    generate::<T>(SchemaSettings::openapi3().for_deserialize())
+    generate(SchemaSettings::for_deserialize, SchemaGenerator::into_root_schema_for::<T>)
 }
 
 /// Returns the OpenAPI 3.0 schema of a type as it is serialized.
 pub(crate) fn of_output<T: JsonSchema>() -> Value {
-    generate::<T>(SchemaSettings::openapi3().for_serialize())
+    generate(SchemaSettings::for_serialize, SchemaGenerator::into_root_schema_for::<T>)
 }
 
-fn generate<T: JsonSchema>(mut settings: SchemaSettings) -> Value {
+fn generate(
+    direction: fn(SchemaSettings) -> SchemaSettings,
+    root: fn(SchemaGenerator) -> Schema,
+) -> Value {
+    let mut settings = direction(SchemaSettings::openapi3());
     settings.inline_subschemas = true;
     settings.meta_schema = None;
-    let mut schema = settings.into_generator().into_root_schema_for::<T>();
+
+    let mut schema = root(settings.into_generator());
     // These two come from the name and the doc comment of the Rust type.
     schema.remove("title");
     schema.remove("description");

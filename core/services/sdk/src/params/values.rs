@@ -73,37 +73,53 @@ impl<'a> Values<'a> {
     }
 }
 
+/// The names and values of a struct's members. With one iterator type, the compiler generates the
+/// deserializer of each struct only once.
+type Members<'m, 'v> = &'m mut dyn Iterator<Item = (&'v str, &'v Value)>;
+
 /// Fills a struct from its members. An error names the parameter, but does not quote its value.
 pub(super) fn parse<'v, T: DeserializeOwned>(
     members: impl Iterator<Item = (&'v str, &'v Value)> + Clone,
 ) -> Result<T> {
-    let attempt = |skipped: Option<&str>| {
-        let kept = members.clone().filter(|(name, _)| Some(*name) != skipped);
-        T::deserialize(MapDeserializer::<_, serde_json::Error>::new(kept))
-            .map_err(|error| error.to_string())
-    };
-    let error = match attempt(None) {
-        Ok(input) => return Ok(input),
-        Err(error) => error,
-    };
-    if let Some(name) = error.strip_prefix("missing field `") {
-        return Err(Error::invalid(format!("missing {}", name.trim_end_matches('`'))));
+    match deserialize(&mut members.clone()) {
+        Ok(input) => Ok(input),
+        Err(error) => {
+            let members: Vec<_> = members.collect();
+            Err(explain(&error.to_string(), &members, |some| deserialize::<T>(some).err()))
+        }
     }
-    // serde does not name the field. It is the one that fails alone, or whose absence changes the
-    // error.
+}
+
+fn deserialize<T: DeserializeOwned>(members: Members<'_, '_>) -> serde_json::Result<T> {
+    T::deserialize(MapDeserializer::new(members))
+}
+
+/// Converts an error of serde, which does not name the wrong member. `attempt` deserializes a part
+/// of the members, and returns the error.
+fn explain<'v>(
+    error: &str,
+    members: &[(&'v str, &'v Value)],
+    attempt: fn(Members<'_, 'v>) -> Option<serde_json::Error>,
+) -> Error {
+    if let Some(name) = error.strip_prefix("missing field `") {
+        return Error::invalid(format!("missing {}", name.trim_end_matches('`')));
+    }
+
+    // The wrong member fails alone, or its absence changes the error.
     let fails_alone = |member: &(&'v str, &'v Value)| {
-        let alone = MapDeserializer::<_, serde_json::Error>::new(std::iter::once(*member));
-        T::deserialize(alone).is_err_and(|own| own.to_string() == error)
+        attempt(&mut std::iter::once(*member)).is_some_and(|own| own.to_string() == error)
     };
-    let changes_error = |(name, _): &(&str, &Value)| match attempt(Some(name)) {
-        Ok(_) => true,
-        Err(other) => other != error && !other.starts_with("missing field `"),
+    let changes_error = |(skipped, _): &(&str, &Value)| {
+        let mut others = members.iter().copied().filter(|(name, _)| name != skipped);
+        let other = attempt(&mut others).map(|other| other.to_string());
+        other.is_none_or(|other| other != error && !other.starts_with("missing field `"))
     };
-    let found = members.clone().find(fails_alone).or_else(|| members.clone().find(changes_error));
-    Err(match found {
-        Some((name, _)) => invalid(name, &expectation(&error)),
-        None => Error::invalid(format!("{VALIDATION_FAILED}{}", expectation(&error))),
-    })
+
+    let alone = members.iter().copied().find(fails_alone);
+    match alone.or_else(|| members.iter().copied().find(changes_error)) {
+        Some((name, _)) => invalid(name, &expectation(error)),
+        None => Error::invalid(format!("{VALIDATION_FAILED}{}", expectation(error))),
+    }
 }
 
 /// Returns what an error of serde expects, without the value that it quotes.

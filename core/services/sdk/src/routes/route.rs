@@ -42,19 +42,31 @@ impl<E> Route<E> {
         + Sync
         + 'static,
     ) -> Self {
-        let reads = operation.lists() || matches!(operation, Operation::Read | Operation::Header);
         let has_output = TypeId::of::<O>() != TypeId::of::<Nothing>();
         let output = has_output.then_some(schema::of_output::<O> as fn() -> Value);
+        let handler = Any::type_id(&handle);
+        Self::erased(operation, handler, Box::new(handle), schema::of_input::<I>, output)
+    }
+
+    /// The part of `new` that is compiled once per engine, instead of once per handler.
+    fn erased(
+        operation: Operation,
+        handler: TypeId,
+        handle: Box<Handle<E>>,
+        input: fn() -> Value,
+        output: Option<fn() -> Value>,
+    ) -> Self {
+        let reads = operation.lists() || matches!(operation, Operation::Read | Operation::Header);
         Self {
             operation,
             writes: if reads { Writes::Nothing } else { Writes::Shared },
-            handler: Any::type_id(&handle),
-            handle: Box::new(handle),
+            handler,
+            handle,
             revokes_nothing: false,
             consequences: Consequences::NONE,
             live_tokens: None,
             renew_login: None,
-            input: schema::of_input::<I>,
+            input,
             output,
             sensitive: output.map(|output| output()).filter(schema::has_sensitive),
         }
