@@ -154,10 +154,7 @@ impl Library {
         let path = format!("/proc/self/fd/{}", file.as_raw_fd());
         let flags = unix::RTLD_NOW | unix::RTLD_LOCAL | RTLD_NODELETE;
         let failed = |error: libloading::Error| {
-            // The error only says "dlopen failed". Its source names the missing symbol or library.
-            let why = std::error::Error::source(&error);
-            let why = why.map_or_else(|| error.to_string(), ToString::to_string);
-            LoadError::Linker(why.replace(&path, &spec.path.to_string_lossy()))
+            LoadError::Linker(error.to_string().replace(&path, &spec.path.to_string_lossy()))
         };
         // SAFETY: this runs the library's constructors. The operator trusts exactly these bytes.
         let linked = unsafe { unix::Library::open(Some(&path), flags) }.map_err(failed)?;

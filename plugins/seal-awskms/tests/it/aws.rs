@@ -6,10 +6,8 @@ use std::{
     time::Duration,
 };
 
-use aws_sdk_kms::{
-    Client,
-    config::{BehaviorVersion, Credentials, Region},
-};
+use aws_sdk_kms::Client;
+use cloud::{Http, Variables};
 use plugin_api::{Op, Provider, Result, Seal, Settings};
 use seal_awskms::AwsKmsProvider;
 use testkit::{emulation::Emulation, log};
@@ -39,19 +37,25 @@ impl Aws {
     }
 
     /// Returns a KMS client with which tests prepare keys in the AWS emulation.
-    pub(crate) fn client(&self) -> Client {
+    pub(crate) async fn client(&self) -> Client {
         let [(_, id), (_, secret)] = KEY;
-        let config = aws_sdk_kms::Config::builder()
-            .behavior_version(BehaviorVersion::latest())
-            .region(Region::new("us-east-1"))
-            .credentials_provider(Credentials::new(id, secret, None, None, "test"))
-            .endpoint_url(self.url());
+        let variables = [
+            ("AWS_ACCESS_KEY_ID", id),
+            ("AWS_SECRET_ACCESS_KEY", secret),
+            ("AWS_REGION", "us-east-1"),
+            ("AWS_EC2_METADATA_DISABLED", "true"),
+        ];
+        let variables = Variables::from(variables.map(|(name, value)| (name.into(), value.into())));
+
+        let http = Http::new(None, &variables).await.unwrap();
+        let shared = cloud::aws::sdk_config(variables, http).await;
+        let config = aws_sdk_kms::config::Builder::from(&shared).endpoint_url(self.url());
         Client::from_conf(config.build())
     }
 
     /// Creates a KMS key and returns its ARN.
     pub(crate) async fn create_key(&self) -> String {
-        let key = self.client().create_key().send().await.unwrap();
+        let key = self.client().await.create_key().send().await.unwrap();
         key.key_metadata.unwrap().arn.unwrap()
     }
 

@@ -63,7 +63,7 @@ impl Factory for KmsFactory {
 
     async fn rotate(&self) -> Result<Option<Arc<dyn Seal>>> {
         let key = AWS.create_key().await;
-        let update = AWS.client().update_alias().alias_name(ALIAS).target_key_id(&key);
+        let update = AWS.client().await.update_alias().alias_name(ALIAS).target_key_id(&key);
         update.send().await.unwrap();
         *self.key.lock() = key;
         self.open().await.map(Some)
@@ -72,9 +72,9 @@ impl Factory for KmsFactory {
     async fn disable(&self, disabled: bool) -> Result<bool> {
         let key = self.key.lock().clone();
         if disabled {
-            AWS.client().disable_key().key_id(key).send().await.unwrap();
+            AWS.client().await.disable_key().key_id(key).send().await.unwrap();
         } else {
-            AWS.client().enable_key().key_id(key).send().await.unwrap();
+            AWS.client().await.enable_key().key_id(key).send().await.unwrap();
         }
         Ok(true)
     }
@@ -113,7 +113,7 @@ impl Environment for KmsFactory {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_seal_conforms() {
     let key = AWS.create_key().await;
-    let alias = AWS.client().create_alias().alias_name(ALIAS).target_key_id(&key);
+    let alias = AWS.client().await.create_alias().alias_name(ALIAS).target_key_id(&key);
     alias.send().await.unwrap();
     let report = all(&KmsFactory { key: Mutex::new(key) }).await;
     println!("{report}");

@@ -38,9 +38,9 @@ async fn the_status_tells_why_a_key_cannot_be_used() {
         status.detail
     };
     assert_eq!(detail().await, "");
-    AWS.client().disable_key().key_id(&key).send().await.unwrap();
+    AWS.client().await.disable_key().key_id(&key).send().await.unwrap();
     assert!(detail().await.ends_with("is disabled; enable it"));
-    AWS.client().schedule_key_deletion().key_id(&key).send().await.unwrap();
+    AWS.client().await.schedule_key_deletion().key_id(&key).send().await.unwrap();
     assert!(detail().await.contains("will be deleted"));
 }
 

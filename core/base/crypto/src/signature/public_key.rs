@@ -7,7 +7,7 @@ use aws_lc_rs::{
     rsa,
     signature::{self, ParsedPublicKey, UnparsedPublicKey, VerificationAlgorithm},
 };
-use der::{Decode, asn1::UintRef};
+use x509_der::{Decode, asn1::UintRef};
 
 use super::{Algorithm, Curve};
 use crate::{Error, Result};
