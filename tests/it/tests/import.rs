@@ -71,6 +71,7 @@ async fn a_snapshot_of_vault_1_21_moves() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn the_folder_of_vault_2_0_moves() {
     check_import("2.0.1", Source::Folder, FILE, areas()).await;
 }

@@ -98,6 +98,7 @@ impl conformance::ha_lock::Factory for Ledger {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn conforms_as_a_storage() {
     let report = conformance::storage::all(&Ledger::new(ProviderKind::Storage)).await;
     println!("{report}");
