@@ -41,6 +41,7 @@ enum Role {
 }
 
 #[async_trait]
+#[outlined]
 impl ClusteredStorage for RaftCluster {
     fn this_node(&self) -> NodeIdentity {
         self.0.identity()

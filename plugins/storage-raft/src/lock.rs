@@ -51,6 +51,7 @@ impl Drop for WaiterGuard<'_> {
 }
 
 #[async_trait]
+#[outlined]
 impl HaLock for RaftLock {
     async fn acquire(
         &self,

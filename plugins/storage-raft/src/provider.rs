@@ -20,6 +20,7 @@ use crate::{
 pub struct RaftProvider;
 
 #[async_trait]
+#[outlined]
 impl Provider for RaftProvider {
     fn name(&self) -> &str {
         "raft"

@@ -42,6 +42,7 @@ const ELECTION_MAX: Duration = Duration::from_secs(30);
 struct PeerAcceptor(OnceLock<Weak<Node>>);
 
 #[async_trait]
+#[outlined]
 impl plugin_api::PeerService for PeerAcceptor {
     async fn serve(&self, connection: plugin_api::Connection) {
         if let Some(node) = self.0.get().and_then(Weak::upgrade) {

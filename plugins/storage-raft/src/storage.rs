@@ -39,6 +39,7 @@ pub(crate) fn capabilities(settings: &RaftSettings) -> Capabilities {
 }
 
 #[async_trait]
+#[outlined]
 impl Storage for RaftStorage {
     fn capabilities(&self) -> Capabilities {
         capabilities(&self.node.settings)

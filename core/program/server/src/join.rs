@@ -130,6 +130,7 @@ impl Contact {
 }
 
 #[async_trait]
+#[outlined]
 impl ClusterContact for Contact {
     async fn nodes(&self) -> Result<Vec<String>> {
         match &self.block.leader {

@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use config::{Config, ListenerStanza};
 use logical::{Error, Result};
 use node::{LinkPort, Node};
+use outlined::outlined;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
@@ -47,6 +48,7 @@ pub(crate) fn install(
 }
 
 #[async_trait]
+#[outlined]
 impl LinkPort for Ports {
     async fn open(&self) -> Result<Vec<SocketAddr>> {
         if !self.of_cluster.is_empty() {

@@ -59,6 +59,7 @@ impl Admission<'_> {
 struct Seals(Protection);
 
 #[async_trait]
+#[outlined]
 impl ChallengeSolver for Seals {
     async fn solve(&self, wrapped: &[u8]) -> Result<SharedKey, Failure> {
         let other_key = "the cluster's seal has another key than the seal of this node";

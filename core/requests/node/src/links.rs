@@ -12,6 +12,7 @@ use bytes::Bytes;
 use cluster::link::{LinkAcceptor, LinkRequest};
 use jiff::Timestamp;
 use logical::Result;
+use outlined::outlined;
 use replication::{
     Kind, Link, Roles,
     link::{self, DATA_FORMAT, Host, Identity, Links, Stopped},
@@ -105,6 +106,7 @@ impl Replication {
 }
 
 #[async_trait]
+#[outlined]
 impl LinkAcceptor for Acceptor {
     async fn accept(&self, request: LinkRequest) {
         let Some(node) = self.node.upgrade() else { return };
@@ -136,6 +138,7 @@ impl LinkAcceptor for Acceptor {
 }
 
 #[async_trait]
+#[outlined]
 impl Host for ActiveHost {
     fn identity(&self) -> Identity {
         let release = self.node.upgrade().map(|node| node.facts.settings.identity.version.clone());

@@ -28,6 +28,7 @@ struct EnrolledCluster {
 }
 
 #[async_trait]
+#[outlined]
 impl ClusterContact for EnrolledCluster {
     async fn nodes(&self) -> Result<Vec<String>> {
         Ok(self.addresses.clone())

@@ -17,6 +17,7 @@ use logical::{
     Program, ProgramKind, Programs, Response, Result, View, Wrap, WrapInfo,
 };
 use mount::{BackendType, MountClass, MountRecord, OpenBackend, TransactionView, programs};
+use outlined::outlined;
 use sdk::PasswordPolicy;
 
 use crate::{
@@ -100,6 +101,7 @@ impl Place {
 }
 
 #[async_trait]
+#[outlined]
 impl ProcessHost for Place {
     fn group(&self) -> &str {
         &self.group
@@ -137,6 +139,7 @@ impl ProcessHost for Place {
 }
 
 #[async_trait]
+#[outlined]
 impl DatabaseHost for Place {
     async fn versions(&self, name: &str) -> Result<Vec<Program>> {
         let (transaction, kind) = (self.active()?.begin(), ProgramKind::Database);
@@ -180,6 +183,7 @@ impl NodeHost {
 }
 
 #[async_trait]
+#[outlined]
 impl ProcessHost for NodeHost {
     fn group(&self) -> &str {
         self.place.group()
@@ -217,6 +221,7 @@ impl ProcessHost for NodeHost {
 }
 
 #[async_trait]
+#[outlined]
 impl PluginHost for NodeHost {
     async fn program(&self) -> Result<Program> {
         let (transaction, record) = (self.active()?.begin(), &self.record);

@@ -117,6 +117,7 @@ fn damage(active: &Active) -> Vec<Condition> {
 pub(crate) struct AuditCheck(pub(crate) Arc<Active>);
 
 #[async_trait]
+#[outlined]
 impl Check for AuditCheck {
     async fn run(&mut self) -> Next {
         self.0.audit.test_failed_devices().await;
@@ -128,6 +129,7 @@ impl Check for AuditCheck {
 pub(crate) struct ChangeSetCheck(pub(crate) Arc<Active>);
 
 #[async_trait]
+#[outlined]
 impl Check for ChangeSetCheck {
     async fn run(&mut self) -> Next {
         let is_applying = self.0.performance.enter().await.is_err();

@@ -15,6 +15,7 @@ const CONDITIONS_MAX: usize = 16;
 pub(crate) struct IssuerCheck(pub(crate) Arc<Active>);
 
 #[async_trait]
+#[outlined]
 impl Check for IssuerCheck {
     async fn run(&mut self) -> Next {
         let found = find(&self.0).await;

@@ -48,6 +48,7 @@ struct RollbackCheck {
 }
 
 #[async_trait]
+#[outlined]
 impl Check for RollbackCheck {
     async fn run(&mut self) -> Next {
         let Some(detector) = self.detector.upgrade() else { return Next::Stop(()) };

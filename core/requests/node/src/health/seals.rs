@@ -43,6 +43,7 @@ struct ProofCheck {
 }
 
 #[async_trait]
+#[outlined]
 impl Check for ProofCheck {
     fn first_pause(&self) -> Duration {
         PERIOD

@@ -69,6 +69,7 @@ struct OutageCheck {
 }
 
 #[async_trait]
+#[outlined]
 impl Check for OutageCheck {
     fn first_pause(&self) -> Duration {
         PERIOD

@@ -9,6 +9,7 @@ use std::sync::{Arc, Weak};
 use async_trait::async_trait;
 use logical::{Code, Data, Error, Namespace, Raw, Result, View};
 use mount::MountTable;
+use outlined::outlined;
 use plugin_api::{Candidate, NodeIdentity, Storage};
 use replication::Mode;
 use serde_json::Value;
@@ -57,6 +58,7 @@ impl NodeControl {
 }
 
 #[async_trait]
+#[outlined]
 impl Control for NodeControl {
     fn nodes(&self) -> Vec<HaNode> {
         self.node.upgrade().map(|node| leader::cluster_nodes(&node.facts)).unwrap_or_default()

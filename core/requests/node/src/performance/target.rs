@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use barrier::{Barrier, CommitLog, Transaction};
 use logical::{Error, Result};
 use mount::{TransactionView, translate};
+use outlined::outlined;
 use parking_lot::Mutex;
 use plugin_api::ErrorKind;
 use replication::{Change, Target};
@@ -64,6 +65,7 @@ pub(crate) fn target(
 }
 
 #[async_trait]
+#[outlined]
 impl Target for Secondary {
     fn barrier(&self) -> &Barrier {
         &self.barrier

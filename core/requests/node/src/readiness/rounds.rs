@@ -234,6 +234,7 @@ struct RoundCheck {
 }
 
 #[async_trait]
+#[outlined]
 impl Check for RoundCheck {
     fn first_pause(&self) -> Duration {
         TICK

@@ -12,6 +12,7 @@ use barrier::Transaction;
 use jiff::Timestamp;
 use logical::{Error, Memo, Result, View};
 use mount::{MountClass, TransactionView};
+use outlined::outlined;
 use replication::{
     Kind, Mode, Phase, Role, Unfinished,
     link::{IssuedToken, Links, TokenRequest, parse_address},
@@ -63,6 +64,7 @@ impl NodeControl {
 }
 
 #[async_trait]
+#[outlined]
 impl Replication for NodeControl {
     async fn status(&self, kind: Kind) -> Result<ReplicationStatus> {
         let (node, active) = self.active()?;

@@ -90,6 +90,7 @@ struct RelayCheck {
 }
 
 #[async_trait]
+#[outlined]
 impl Check for RelayCheck {
     fn first_pause(&self) -> Duration {
         TEST_PERIOD

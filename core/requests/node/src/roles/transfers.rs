@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use barrier::{Barrier, CommitLog, Position, Stream, Transaction};
 use logical::Namespace;
 use mount::keys;
+use outlined::outlined;
 use parking_lot::Mutex;
 use replication::{Error, Kind, Link, Progress, Receiver, Role, Sender, Source, Target, TookOver};
 use storage::Cache;
@@ -168,6 +169,7 @@ pub(super) fn log_of(active: &Active) -> Option<&CommitLog> {
 // === impl ActiveSource ===
 
 #[async_trait]
+#[outlined]
 impl Source for ActiveSource {
     fn barrier(&self) -> &Barrier {
         &self.active.barrier
@@ -200,6 +202,7 @@ impl Source for ActiveSource {
 // === impl DrTarget ===
 
 #[async_trait]
+#[outlined]
 impl Target for DrTarget {
     fn barrier(&self) -> &Barrier {
         &self.barrier

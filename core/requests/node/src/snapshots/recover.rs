@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use barrier::Transaction;
 use bytes::Bytes;
 use logical::{Error, Memo, Result};
+use outlined::outlined;
 use plugin_api::EntryStream;
 use sys::{Overwrite, RecoveryHost};
 
@@ -43,6 +44,7 @@ impl Host {
 }
 
 #[async_trait]
+#[outlined]
 impl RecoveryHost for Host {
     fn check_owns(&self, is_local: bool) -> Result<()> {
         let Active { roles, performance, .. } = &*self.active;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
+use outlined::outlined;
 use plugin_api::{HaLock, Op, Result};
 
 use crate::wasm::{
@@ -12,6 +13,7 @@ use crate::wasm::{
 };
 
 #[async_trait]
+#[outlined]
 impl HaLock for Pool {
     /// Tries to acquire the HA lock. Returns `None` at once if another owner holds it, because a
     /// WASM component must not wait.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use outlined::outlined;
 use plugin_api::{Opened, Provider, Result, Settings};
 
 use crate::{
@@ -43,6 +44,7 @@ impl WasmProvider {
 }
 
 #[async_trait]
+#[outlined]
 impl Provider for WasmProvider {
     fn name(&self) -> &str {
         &self.component.name

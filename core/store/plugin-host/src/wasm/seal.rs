@@ -1,6 +1,7 @@
 //! The seal contract for a component. Every answer of the guest is checked.
 
 use async_trait::async_trait;
+use outlined::outlined;
 use plugin_api::{Blob, Op, Result, Seal, SealStatus, Secret};
 
 use crate::{
@@ -13,6 +14,7 @@ use crate::{
 };
 
 #[async_trait]
+#[outlined]
 impl Seal for Pool {
     async fn status(&self, op: Op) -> Result<SealStatus> {
         let call = guest_call(move |Instance { store, exports, .. }, op| {

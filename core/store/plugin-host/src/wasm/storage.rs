@@ -7,6 +7,7 @@ use std::{
 };
 
 use async_trait::async_trait;
+use outlined::outlined;
 use plugin_api::{
     Capabilities, Changes, Check, Entry, Error, Op, Page, Result, Storage, Version, Write,
 };
@@ -40,6 +41,7 @@ impl WasmStorage {
 }
 
 #[async_trait]
+#[outlined]
 impl Storage for WasmStorage {
     fn capabilities(&self) -> Capabilities {
         self.capabilities

@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use logical::Result;
+use outlined::outlined;
 use peering::{SharedKey, StorageMember};
 use plugin_api::Candidate;
 use sys::{ClusterState, PeerAccess};
@@ -18,6 +19,7 @@ use crate::{
 };
 
 #[async_trait]
+#[outlined]
 impl PeerAccess for NodeControl {
     async fn cluster(&self) -> Result<ClusterState> {
         let node = self.node()?;

@@ -5,12 +5,14 @@ use std::{fs::File, sync::Arc};
 use async_trait::async_trait;
 use jiff::Timestamp;
 use logical::{Error, Namespace, Result};
+use outlined::outlined;
 use sys::{RecoveryHost, ScheduleStatus, SnapshotSchedule, Snapshots};
 
 use crate::node::control::NodeControl;
 use crate::snapshots::{folder, recover::Host, schedules};
 
 #[async_trait]
+#[outlined]
 impl Snapshots for NodeControl {
     async fn create(&self) -> Result<Arc<File>> {
         let (node, active) = self.active()?;

@@ -3,12 +3,14 @@
 use async_trait::async_trait;
 use logical::Result;
 use mount::TransactionView;
+use outlined::outlined;
 use plugin_api::Progress;
 use sys::{AutopilotConfig, MemberChange, MemberState, StorageCluster};
 
 use crate::{cluster::autopilot, node::control::NodeControl};
 
 #[async_trait]
+#[outlined]
 impl StorageCluster for NodeControl {
     fn progress(&self) -> Progress {
         self.node().ok().and_then(|node| node.storage_progress()).unwrap_or_default()
