@@ -131,7 +131,7 @@ fn commands(block: &[&str], mut template: Step) -> Vec<Step> {
 /// the commands that export the README's variables.
 pub(crate) fn home(server: &TestServer) -> (TempDir, String) {
     let home = TempDir::new().unwrap();
-    let bin = home.path().join("target/trial");
+    let bin = home.path().join("target/debug");
     fs::create_dir_all(&bin).unwrap();
     std::os::unix::fs::symlink(binary(), bin.join("strongroom")).unwrap();
     fs::write(home.path().join(".vault-token"), "root").unwrap();

@@ -14,7 +14,7 @@ use crate::{
 /// Runs a command line with the root token in a folder, and returns its output.
 fn run(server: &TestServer, folder: &TempDir, line: &str) -> String {
     let path =
-        format!("{}/target/trial:{}", folder.path().display(), std::env::var("PATH").unwrap());
+        format!("{}/target/debug:{}", folder.path().display(), std::env::var("PATH").unwrap());
     let mut command = Command::new("bash");
     command.args(["-e", "-c", line]).current_dir(folder).stdin(Stdio::null());
     command.env_clear().env("HOME", folder.path()).env("PATH", path).env("VAULT_TOKEN", "root");
