@@ -13,6 +13,7 @@ use openraft::{
     membership::RaftMembershipEdit as _,
     raft::Precondition,
 };
+use outlined::outlined;
 use plugin_api::{
     Candidate, ClusteredStorage, Describe, EntryStream, Error, ErrorKind, Member, Membership,
     NodeIdentity, Op, Probe, Progress, Result, Storage, async_trait,

@@ -12,6 +12,7 @@ use std::{
 };
 
 use openraft::async_runtime::WatchReceiver as _;
+use outlined::outlined;
 use plugin_api::{Error, ErrorKind, HaLock, Op, Result, async_trait};
 use tokio::time::{sleep, timeout};
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use outlined::outlined;
 use plugin_api::{
     Capabilities, Declaration, Error, ErrorKind, Existing, Opened, Provider, Result, Settings,
     Transport, async_trait,

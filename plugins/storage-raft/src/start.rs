@@ -7,6 +7,7 @@ use std::{
 };
 
 use openraft::{Config, SnapshotPolicy, StepDownPolicy, async_runtime::WatchReceiver as _};
+use outlined::outlined;
 use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Op, Result, Secret, Transport, async_trait};
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use openraft::async_runtime::WatchReceiver as _;
+use outlined::outlined;
 use plugin_api::{
     Capabilities, Check, ClusteredStorage, Entry, Error, ErrorKind, Op, Page, Result, Storage,
     Version, Write, async_trait,

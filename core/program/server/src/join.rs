@@ -7,6 +7,7 @@ use config::{Config, JoinAddress, Pem, RetryJoin};
 use discovery::{Search, SearchError};
 use logical::{Code, Data, Error, Result};
 use node::{ClusterContact, JOIN_ANSWER, JoinRequest, JoinSettings, JoinTarget};
+use outlined::outlined;
 use plugin_api::{Candidate, async_trait};
 use serde_json::Value;
 use tokio::time::timeout;

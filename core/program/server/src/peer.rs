@@ -9,6 +9,7 @@ pub(crate) mod renewal;
 use config::Config;
 use enrollment::{ChallengeSolver, Failure, Proof};
 pub use enrollment::{Enrollment, Patience, PeerFolder, Standing, standing};
+use outlined::outlined;
 use peering::SharedKey;
 pub use peering::{Credential, CredentialError, NewNode, Provider, SharedSettings};
 use plugin_api::async_trait;

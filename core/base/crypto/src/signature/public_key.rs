@@ -64,7 +64,8 @@ impl PublicKey {
     pub fn from_der(der: &[u8]) -> Result<Self> {
         let rsa = || {
             let key = rsa::PublicKey::from_der(der).ok()?;
-            let [n, e] = <[UintRef<'_>; 2]>::from_der(key.as_ref()).ok()?;
+            let numbers = Vec::<UintRef<'_>>::from_der(key.as_ref()).ok()?;
+            let [n, e] = numbers.as_slice() else { return None };
             Self::rsa(n.as_bytes(), e.as_bytes())
         };
         // The bytes of the key are the end of its DER form.

@@ -6,6 +6,7 @@ use config::Config;
 use enrollment::PeerFolder;
 use logical::{Code, Error, Result};
 use node::{ClusterContact, JoinTarget};
+use outlined::outlined;
 use peering::Ticket;
 use plugin_api::{Candidate, async_trait};
 use serde_json::Value;

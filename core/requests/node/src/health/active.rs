@@ -9,6 +9,7 @@ use std::{
 };
 
 use health_checks::{Check, Next, async_trait};
+use outlined::outlined;
 use parking_lot::Mutex;
 use quota::Kind;
 use sys::{Condition, Fault};

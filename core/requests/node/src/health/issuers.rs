@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use health_checks::{Check, Next, async_trait};
 use logical::{BackgroundCall, PeekView, budget};
+use outlined::outlined;
 use sys::{Condition, Fault};
 
 use crate::active::Active;

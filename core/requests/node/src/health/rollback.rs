@@ -14,6 +14,7 @@ use health_checks::{Check, Next, async_trait};
 use jiff::Timestamp;
 use logical::Result;
 use mount::translate;
+use outlined::outlined;
 use sys::Fault;
 use tokio::sync::Mutex;
 

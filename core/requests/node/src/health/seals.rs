@@ -11,6 +11,7 @@ use futures_util::future::{join, join_all};
 use health_checks::{Check, Next, async_trait};
 use logical::{Error, Result};
 use mount::translate;
+use outlined::outlined;
 use plugin_api::Storage;
 use seal::{Protection, RESCUE, SealFailure, SealName, StoredKeys};
 use sys::{Condition, Fault};

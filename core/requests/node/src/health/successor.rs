@@ -12,6 +12,7 @@ use std::{
 use audit::DeviceTrial;
 use health_checks::{Check, Next, async_trait};
 use logical::{Result, View};
+use outlined::outlined;
 use plugin_api::Op;
 use sys::{Condition, Fault, HaNode, ReadinessState};
 use tokio::time::Instant;

@@ -13,6 +13,7 @@ use std::{
 use base64::{Engine, engine::general_purpose::STANDARD};
 use health_checks::{Check, Next, async_trait};
 use logical::{Error, PeekView, Result, budget};
+use outlined::outlined;
 use replication::{
     Kind, Phase,
     link::{DifferenceKind, Failure, ProbeRequest, Profile},

@@ -11,6 +11,7 @@ use cluster::Stream;
 use futures_util::future::BoxFuture;
 use health_checks::{Check, Next, async_trait};
 use logical::Result;
+use outlined::outlined;
 use replication::link::RelayPermit;
 use tokio::time::{Instant, timeout};
 
