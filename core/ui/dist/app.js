@@ -426,6 +426,51 @@ function D2(n2, t3) {
   return "function" == typeof t3 ? t3(n2) : t3;
 }
 
+// ../base/codes/src/legacy.json
+var legacy_default = [
+  ["ignored_parameters", "^Endpoint ignored these unrecognized parameters: ["],
+  ["mount_upgrading", "^Upgrading mount"],
+  ["seal_failing", "^the seal does not work"],
+  ["unused_key_parameter", "^key_name "],
+  ["unused_key_parameter", "^key_ref "],
+  ["internal_error", "^internal error"],
+  ["sealed", "^Vault is sealed$"],
+  ["namespace_not_found", "^namespace not found$"],
+  ["mount_not_found", "^no handler for route"],
+  ["mount_not_visible", "^preflight"],
+  ["invalid_policy", "^failed to parse policy: "],
+  ["unauthenticated", "^permission denied$"],
+  ["invalid_token", "* invalid token"],
+  ["denied_by_policy", "* permission denied$"],
+  ["unsupported_path", "unsupported path"],
+  ["invalid_json", "failed to decode JSON input"],
+  ["cas_required", "check-and-set parameter required"],
+  ["cas_mismatch", "check-and-set parameter did not match"],
+  ["cas_mismatch", "check-and-set parameter does not match"],
+  ["cas_mismatch", "^check-and-set parameter set to -1"],
+  ["wrong_mfa_code", "failed to validate TOTP"],
+  ["wrong_mfa_code", "code already used"],
+  ["batch_token_not_revocable", "batch tokens cannot be revoked"],
+  ["revocation_continues", "continues in the background"],
+  ["wrong_unseal_keys", "failed to decrypt keys"],
+  ["dr_secondary", "path disabled in replication DR secondary mode"],
+  ["other_cluster", "^this address belongs to another cluster$"],
+  ["stale_challenge", "^the challenge is no longer valid; request a new one$"],
+  ["extensions_not_allowed", "extensions ["],
+  ["mfa_required", "sys/mfa/validate"],
+  ["zero_path_length", "path length is zero"]
+];
+
+// web/lib/codes.ts
+function isMatch(pattern, text2) {
+  const words = pattern.replace(/^\^|\$$/g, "");
+  if (pattern.startsWith("^")) return pattern.endsWith("$") ? text2 === words : text2.startsWith(words);
+  return pattern.endsWith("$") ? text2.endsWith(words) : text2.includes(words);
+}
+function codeOf(sent, text2) {
+  return sent ?? legacy_default.find(([, pattern = ""]) => isMatch(pattern, text2.trimEnd()))?.[0] ?? "other";
+}
+
 // web/lib/json.ts
 var browserKeepsDigits = typeof JSON.rawJSON === "function";
 function keepDigits(_key, value, context) {
@@ -577,9 +622,10 @@ var serverWarnings = new Store([]);
 function dismissWarnings(matches3 = () => true) {
   if (serverWarnings.value.some(matches3)) serverWarnings.set(serverWarnings.value.filter((it) => !matches3(it)));
 }
-function reportWarnings(path, texts) {
+function reportWarnings(path, texts, codes = []) {
   const added = [...new Set(texts)].filter((text2) => !serverWarnings.value.some((it) => it.text === text2));
-  if (added.length > 0) serverWarnings.set([...serverWarnings.value, ...added.map((text2) => ({ path, text: text2 }))]);
+  const warnings = added.map((text2) => ({ path, text: text2, code: codes[texts.indexOf(text2)] }));
+  if (added.length > 0) serverWarnings.set([...serverWarnings.value, ...warnings]);
 }
 addEventListener("hashchange", ({ newURL }) => newURL === location.href && dismissWarnings());
 session.watch(() => (!session.value || session.value.isExpired) && dismissWarnings());
@@ -594,16 +640,21 @@ var uiUrl = new URL(".", import.meta.url);
 var serverAddress = new URL("..", uiUrl).href.replace(/\/$/, "");
 var TIMEOUT_MS = 6e4;
 var ApiError = class extends Error {
-  constructor(status, message, body = null) {
+  constructor(status, message, body = null, code = "other") {
     super(message);
     this.status = status;
     this.body = body;
+    this.code = code;
   }
   status;
   body;
+  code;
 };
 function hasStatus(error, ...statuses) {
   return error instanceof ApiError && statuses.includes(error.status);
+}
+function hasCode(error, ...codes) {
+  return error instanceof ApiError && codes.includes(error.code);
 }
 function messageOf(error) {
   return error instanceof Error ? error.message : String(error);
@@ -656,7 +707,8 @@ async function errorOf(response) {
   const errors = isObject(body) && Array.isArray(body.errors) ? body.errors.map(String) : [];
   const fallback2 = response.status === 404 ? "Nothing was found at this path." : `The server returned status ${response.status}.`;
   const text2 = errors.map(withoutList).join("\n");
-  return new ApiError(response.status, text2 || fallback2, body);
+  const code = codeOf(response.headers.get("X-Strongroom-Error-Code"), errors.join(""));
+  return new ApiError(response.status, text2 || fallback2, body, code);
 }
 
 // web/lib/status.ts
@@ -789,7 +841,7 @@ function Notice({ tone = "info", title, actions, children }) {
 function ErrorNotice({ error, retry }) {
   if (error === void 0) return null;
   const message = messageOf(error).slice(0, MESSAGE_SHOWN_MAX);
-  const isDenied = hasStatus(error, 403) && message === "permission denied";
+  const isDenied = hasCode(error, "denied_by_policy", "unauthenticated");
   return /* @__PURE__ */ a3(Notice, { tone: "bad", actions: retry && !isDenied && /* @__PURE__ */ a3(Button, { onClick: retry, children: "Try again" }), children: /* @__PURE__ */ a3("span", { class: "message", children: isDenied ? "Permission denied. Your token's policies do not allow this." : message }) });
 }
 function Await({ loaded, children }) {
@@ -1247,9 +1299,9 @@ async function call(method, path, options = {}) {
   const page = route.value;
   const token = options.token ?? session.value?.token;
   const source = [options.namespace ?? page.namespace, path].filter(Boolean).join("/");
-  const settle = (warnings2) => {
+  const settle = (warnings2, codes2) => {
     const isRelevant = method !== "GET" || route.value === page;
-    if (isRelevant && session.value && !options.isQuiet) reportWarnings(source, warnings2);
+    if (isRelevant && session.value && !options.isQuiet) reportWarnings(source, warnings2, codes2);
     if (options.namespace === void 0 && route.value.namespace !== page.namespace)
       throw new Error("The namespace changed during the request.");
   };
@@ -1263,7 +1315,9 @@ async function call(method, path, options = {}) {
   if (lease_id && !path.startsWith("sys/")) addDependent(token, `Credentials from ${source}`);
   const warnings = warningsOf(answer, response.headers);
   if (method !== "GET" && !options.isQuiet) dismissWarnings((it) => it.path === source);
-  settle(warnings);
+  const sent = response.headers.get("X-Strongroom-Warning-Codes")?.split(",");
+  const codes = warningsOf(answer).map((text2, position) => codeOf(sent?.[position], text2));
+  settle(warnings, codes);
   return warnings.length > 0 ? { ...answer, warnings } : answer;
 }
 async function read(path, options) {
@@ -1459,7 +1513,7 @@ async function request({ type, mount, namespace: namespace2, values }, signal) {
     );
     return await sendJson("POST", `auth/${mount}/login${username ? `/${username}` : ""}`, { body, namespace: namespace2 });
   } catch (error) {
-    if (!hasStatus(error, 403) || error.message !== "permission denied") throw error;
+    if (!hasCode(error, "denied_by_policy", "unauthenticated")) throw error;
     throw new Error(
       "Permission denied. Check the path and the namespace. Repeated failed logins also lock a user out temporarily."
     );
@@ -1566,7 +1620,7 @@ function Login() {
   const namespace2 = trimSlashes(typed).replace(/^root$/, "");
   const { mounts, error } = useMounts(namespace2);
   const [isOpen, setOpen] = s2(false);
-  if (hasStatus(error, 400) && error.message.includes("DR secondary")) return /* @__PURE__ */ a3(Secondary, {});
+  if (hasCode(error, "dr_secondary")) return /* @__PURE__ */ a3(Secondary, {});
   if (!mounts) return /* @__PURE__ */ a3(Loading, {});
   const chooser = /* @__PURE__ */ a3("details", { open: isOpen, onToggle: (event) => setOpen(event.currentTarget.open), children: [
     /* @__PURE__ */ a3("summary", { children: [
@@ -2746,7 +2800,7 @@ async function writePolicy(name, text2, base) {
     allow_wildcards_in_identity_templates: base?.allow_wildcards_in_identity_templates
   });
 }
-var isConflict = (error) => hasStatus(error, 400) && error.message.startsWith("check-and-set");
+var isConflict = (error) => hasCode(error, "cas_mismatch", "cas_required");
 async function mayWriteSomePolicy() {
   const acl = await api.read("sys/internal/ui/resultant-acl");
   return Object.entries({ ...acl.glob_paths, ...acl.exact_paths }).some(
@@ -2755,7 +2809,7 @@ async function mayWriteSomePolicy() {
 }
 function locateFault(error, text2) {
   const prefix = /^failed to parse policy: (\d+ errors? occurred:\s*\* )?/;
-  if (!hasStatus(error, 400) || !prefix.test(error.message)) return void 0;
+  if (!hasCode(error, "invalid_policy")) return void 0;
   const message = error.message.replace(prefix, "").replace(/\s*\n\s*\* /g, "; ");
   const lines = text2.split("\n");
   const position = /\b[Aa]t (\d+):\d+|\bon line (\d+)/.exec(message.replace(/"(?:[^"\\]|\\.)*"/g, ""));
@@ -3868,9 +3922,9 @@ function tokensOf(text2) {
     return token;
   });
 }
-var codeOf = (text2) => tokensOf(text2).filter(({ kind }) => kind !== "space" && kind !== "comment");
+var codeOf2 = (text2) => tokensOf(text2).filter(({ kind }) => kind !== "space" && kind !== "comment");
 function findFault(text2) {
-  const code = codeOf(text2);
+  const code = codeOf2(text2);
   if (code[0]?.text === "{" || /<<|\$\{/.test(text2)) return void 0;
   const open2 = [];
   for (const [at, token] of code.entries()) {
@@ -4123,7 +4177,7 @@ var PREFIXES = {
 var FINDINGS_MAX = 5;
 var DENIALS_MAX = 200;
 function rulesOf2(text2) {
-  const [code, rules2] = [codeOf(text2), []];
+  const [code, rules2] = [codeOf2(text2), []];
   let [depth, key, capabilities] = [0, "", []];
   let pathToken;
   for (const [at, token] of code.entries()) {
@@ -4168,7 +4222,7 @@ function lacksPrefix(rest) {
   return !Object.keys(PREFIXES).some((prefix) => matches(rest, prefix) || `${rest}/`.startsWith(prefix));
 }
 function withCapabilities(body, capabilities) {
-  const code = codeOf(body);
+  const code = codeOf2(body);
   let [result, from, depth] = ["", 0, 0];
   for (const [at, { text: text2, offset }] of code.entries()) {
     depth += Number(text2 === "{") - Number(text2 === "}");
@@ -7844,7 +7898,7 @@ function intermediateSteps({ mount, root, name, years, key, address }) {
         const chain = [...new Set([answer.data.certificate, ...answer.data.ca_chain].map((it) => it.trim()))];
         results.signed = chain.join("\n");
         results.root = chain.find((it) => parseCertificate(it).isRoot);
-        dismissWarnings(({ text: text2 }) => text2.includes("path length is zero"));
+        dismissWarnings(({ code }) => code === "zero_path_length");
       }
     },
     {
@@ -9972,7 +10026,7 @@ function waysToWrite({ mount }, { may }, { state }) {
 
 // web/secret/save.ts
 function isCasMismatch(error) {
-  return hasStatus(error, 400) && /check-and-set parameter (did|does) not match/.test(error.message);
+  return hasCode(error, "cas_mismatch");
 }
 function saved({ mount }, version) {
   return { saved: mount.version === 2 ? `Saved version ${version}` : "Saved the secret", version };
