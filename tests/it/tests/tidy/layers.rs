@@ -84,6 +84,7 @@ const FOR_PROVIDERS: &[&str] = &[
     "atomic-file",
     "backoff",
     "dial",
+    "outlined",
     "watched",
     "tls",
     "outbound",
