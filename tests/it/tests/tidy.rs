@@ -11,6 +11,7 @@ mod node;
 mod pins;
 mod provider_names;
 mod providers;
+mod shared_build;
 mod targets;
 mod troubleshooting;
 
