@@ -239,6 +239,8 @@ impl PooledInstance {
 // === impl PoolState ===
 
 impl PoolState {
+    /// Runs a call on an instance. It releases the permit only after the instance is idle again, so
+    /// that the next call finds it.
     async fn run<T>(
         self: Arc<Self>,
         permit: OwnedSemaphorePermit,
