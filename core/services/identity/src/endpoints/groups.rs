@@ -190,7 +190,7 @@ async fn set_members(
     let mut members = Members::stored(view, &group.id).await?;
     if let Some(ids) = entities {
         let ids = BTreeSet::from_iter(checks::ids("member_entity_ids", ids)?);
-        let added = ids.difference(&members.entities).cloned().collect();
+        let added: Vec<String> = ids.difference(&members.entities).cloned().collect();
         let unknown = sdk::read_each(added, |id| async move {
             Ok(Entity::by_id(&PeekView(view), &id).await?.is_none().then_some(id))
         });
