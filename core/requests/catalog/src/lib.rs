@@ -15,13 +15,6 @@ pub fn backend_types() -> Vec<BackendType> {
     vec![
         #[cfg(feature = "engine-aws")]
         plain(MountClass::Secret, "aws", engine_aws::open),
-        #[cfg(feature = "engine-database")]
-        BackendType {
-            open_with_plugins: Some(engine_database::open_with_plugins),
-            features: engine_database::FEATURES,
-            has_external_leases: true,
-            ..plain(MountClass::Secret, "database", engine_database::open)
-        },
         #[cfg(feature = "engine-pki")]
         BackendType {
             expiry_check: Some(|call| Box::pin(engine_pki::expiring_issuers(call))),
@@ -31,6 +24,13 @@ pub fn backend_types() -> Vec<BackendType> {
         BackendType {
             features: engine_ssh::FEATURES,
             ..plain(MountClass::Secret, "ssh", engine_ssh::open)
+        },
+        #[cfg(feature = "engine-database")]
+        BackendType {
+            open_with_plugins: Some(engine_database::open_with_plugins),
+            features: engine_database::FEATURES,
+            has_external_leases: true,
+            ..plain(MountClass::Secret, "database", engine_database::open)
         },
         #[cfg(feature = "engine-totp")]
         plain(MountClass::Secret, "totp", engine_totp::open),

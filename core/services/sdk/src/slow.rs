@@ -20,7 +20,7 @@ use fair::{FairSemaphore, Tenant};
 use logical::{Code, Error, Memo, Result};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use crate::Destinations;
+use super::destinations::Destinations;
 
 /// Maximum number of requests of one mount that do slow work or wait for it.
 const WAITING_MAX: usize = 128;

@@ -135,6 +135,7 @@ async fn import(
     let mut revoked = Vec::new();
     for issuer in records.issuers.iter().skip(first_new) {
         let certificate = Certificate::from_der(&issuer.certificate.0)?;
+        // A commit cannot check a key for each certificate. But a revocation also changes the records.
         if let Some(time) = crl::issuer_revocation_time(&PeekView(cx.view), &certificate).await? {
             revoked.push((issuer.id.clone(), time));
         }
