@@ -23,7 +23,8 @@ mod unit {
     pub(crate) mod error;
     pub(crate) mod key;
     pub(crate) mod mechanism;
+    pub(crate) mod token;
 }
 
 // The modules in `unit` import these names from the root of the crate.
-use unit::{error, key, mechanism};
+use unit::{error, key, mechanism, token};
