@@ -78,7 +78,7 @@ impl From<Failure> for Error {
         let cause = match &error {
             ClientError::Server(error) => return reported(error),
             ClientError::Driver(DriverError::NoClientSslFlagFromServer) => {
-                return Error::config(
+                return Self::config(
                     "the database server offers no TLS; enable TLS in its settings",
                 );
             }
