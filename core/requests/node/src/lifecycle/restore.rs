@@ -12,7 +12,7 @@ use crate::{
     active::{Active, gate::Invalidation},
     background::presence,
     errors::no_longer_active,
-    facts::state::{Activation, State},
+    facts::state::State,
     snapshots::{
         archive::ArchiveEntries,
         kept::Kept,

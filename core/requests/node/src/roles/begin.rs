@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use barrier::{Barrier, Claim, Class, CommitLog, LogOptions, Stream, StreamOptions, Transaction};
+use barrier::{Barrier, Claim, Class, CommitLog, LogOptions, Stream, StreamOptions};
 use logical::{Error, Result, View, Walk};
 use mount::{TransactionView, keys::KeyClasses, translate};
 use replication::{DR_SECONDARY_FOLDER, Kind, Mode, Role, TookOver, Unfinished, link::Links};
