@@ -149,7 +149,7 @@ async fn a_stored_policy_with_a_repeated_key_loads_with_a_warning() -> Result<()
 
     let view = server.store.begin();
     let record = crate::PolicyRecord::first("old", text, server.now());
-    crate::json::put(&view, "sys/policy/old", &record)?;
+    <dyn logical::View>::put_record(&view, "sys/policy/old", &record)?;
     let policies = &server.access.policies;
     let acl = policies.acl_of(&view, &["old".to_owned()], "", server.now()).await?;
     assert_eq!(acl.capabilities("a"), ["list", "read"]);

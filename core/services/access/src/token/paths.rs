@@ -125,15 +125,15 @@ impl Engine for TokenBackend {
     fn routes(routes: &mut Routes<Self>) {
         routes
             .at("create", "Creates a child of the caller's token.")
-            .write(TokenBackend::create::<false>)
+            .write(Self::create::<false>)
             .writes(Writes::Local);
         routes
             .at("create-orphan", "Creates an orphan token.")
-            .write(TokenBackend::create::<true>)
+            .write(Self::create::<true>)
             .writes(Writes::Local);
         routes
             .at("create/:role_name", "Creates a token with the settings of a role.")
-            .write(TokenBackend::create_with_role)
+            .write(Self::create_with_role)
             .writes(Writes::Local);
 
         role_paths::routes(routes);
@@ -141,67 +141,67 @@ impl Engine for TokenBackend {
         routes
             .at("lookup-self", "Looks up the caller's token.")
             .flags(&[Flag::FollowsOwnToken])
-            .read(TokenBackend::lookup::<Own>)
-            .write(TokenBackend::lookup::<Own>)
+            .read(Self::lookup::<Own>)
+            .write(Self::lookup::<Own>)
             .writes(Writes::Nothing);
         routes
             .at("lookup", "Looks up a token.")
             .flags(&[Flag::FollowsNamedToken])
-            .read(TokenBackend::lookup::<ByToken>)
-            .write(TokenBackend::lookup::<ByToken>)
+            .read(Self::lookup::<ByToken>)
+            .write(Self::lookup::<ByToken>)
             .writes(Writes::Nothing);
         routes
             .at("lookup-accessor", "Looks up a token by accessor.")
-            .write(TokenBackend::lookup::<ByAccessor>)
+            .write(Self::lookup::<ByAccessor>)
             .writes(Writes::Nothing);
         routes
             .at("accessors", "Lists the accessors of all tokens.")
             .auth(PathAuth::Sudo)
-            .list(TokenBackend::accessors);
+            .list(Self::accessors);
 
         routes
             .at("renew-self", "Renews the caller's token.")
             .flags(&[Flag::FollowsOwnToken])
-            .write(TokenBackend::renew::<Own>)
+            .write(Self::renew::<Own>)
             .writes(Writes::Local);
         routes
             .at("renew", "Renews a token.")
             .flags(&[Flag::FollowsNamedToken])
-            .write(TokenBackend::renew::<ByToken>)
+            .write(Self::renew::<ByToken>)
             .writes(Writes::Local);
         routes
             .at("renew-accessor", "Renews a token by accessor.")
-            .write(TokenBackend::renew::<ByAccessor>)
+            .write(Self::renew::<ByAccessor>)
             .writes(Writes::Local);
 
         routes
             .at("revoke-self", "Revokes the caller's token and its children.")
             .flags(&[Flag::FollowsOwnToken])
-            .write(TokenBackend::revoke::<Nothing>)
+            .write(Self::revoke::<Nothing>)
             .writes(Writes::Local)
             .using_reserve();
         routes
             .at("revoke", "Revokes a token and its children.")
             .flags(&[Flag::FollowsNamedToken])
-            .write(TokenBackend::revoke::<ByToken>)
+            .write(Self::revoke::<ByToken>)
             .writes(Writes::Local)
             .using_reserve();
         routes
             .at("revoke-accessor", "Revokes a token and its children by accessor.")
-            .write(TokenBackend::revoke::<ByAccessor>)
+            .write(Self::revoke::<ByAccessor>)
             .writes(Writes::Local)
             .using_reserve();
         routes
             .at("revoke-orphan", "Revokes a token. Its children become orphan tokens.")
             .flags(&[Flag::FollowsNamedToken])
-            .write(TokenBackend::revoke_orphan)
+            .write(Self::revoke_orphan)
             .writes(Writes::Local)
             .using_reserve();
         routes
             .at("revoke-entity", "Revokes the tokens of an entity and their children, in pages.")
             .reaches(&["revoke-accessor"])
             .auth(PathAuth::Sudo)
-            .write(TokenBackend::revoke_entity)
+            .write(Self::revoke_entity)
             .writes(Writes::Local)
             .using_reserve();
         routes

@@ -4,7 +4,7 @@ use logical::Namespace;
 
 use super::*;
 use crate::{
-    import::{self, Origin, Store},
+    import::{Origin, Store},
     tests::server::{TestServer, commit},
 };
 
