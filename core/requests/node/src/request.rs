@@ -6,7 +6,7 @@
 //! | Stage | Helpers |
 //! |---|---|
 //! | `locate` | `headers` |
-//! | `execute` | `help`, `listing`, `login_names`, `role`, `wrapping`; warnings: `live_tokens`, `notices`, `rotation` |
+//! | `execute` | `help`, `listing`, `login_names`, `role`, `wrapping`, `warnings`, `live_tokens`, `rotation` |
 //! | `commit` | `effects`, `space` |
 //! | `complete` | `external`, `undelivered`, `revocation`, `forward` |
 //!
@@ -29,7 +29,6 @@ mod listing;
 mod live_tokens;
 pub(crate) mod locate;
 mod login_names;
-mod notices;
 pub(crate) mod pause;
 pub(crate) mod pipeline;
 mod placement;
@@ -44,4 +43,5 @@ mod space;
 pub(crate) mod stages;
 pub(crate) mod standby;
 mod undelivered;
+mod warnings;
 mod wrapping;

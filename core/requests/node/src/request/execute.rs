@@ -19,13 +19,14 @@ use crate::{
     active::{Active, mounts::limits},
     background::dr_wait,
     request::{
-        external, help, listing, live_tokens, login_names, notices,
+        external, help, listing, live_tokens, login_names,
         pipeline::RequestAudit,
         remote,
         replica::Replica,
         rerun::{Plan, Rerun, Stop},
         role,
         stages::{Answer, Authorized, Decided},
+        warnings,
         wrapping::wrap,
     },
 };
@@ -72,7 +73,7 @@ pub(super) async fn execute(
         Box::pin(check_reads(transaction)).await?;
     }
     if request.operation == Operation::Delete {
-        Box::pin(notices::warn_if_absent(request, transaction, &mut response)).await;
+        Box::pin(warnings::warn_if_absent(request, transaction, &mut response)).await;
     }
     Ok(Answer::Response(response))
 }

@@ -14,11 +14,12 @@ use crate::{
     request::{
         dr_secondary,
         forward::{self, Deferred},
-        identity_change, notices,
+        identity_change,
         pipeline::identify_client,
         placement::{self, Placement},
         rerun::{Plan, Rerun, Stop},
         stages::{Authorized, Identified, Impact, Routed},
+        warnings,
     },
 };
 
@@ -134,7 +135,7 @@ impl Replica<'_> {
         impact: Impact,
     ) {
         if self.0.roles.performance != Mode::Disabled {
-            notices::warn_of_other_clusters(request, response);
+            warnings::warn_of_other_clusters(request, response);
             if impact == Impact::Changed {
                 Box::pin(index::add(self.0, response)).await;
             }
