@@ -64,11 +64,20 @@ struct ProviderCheck {
     timing: HealthChecks,
     /// The end of the last test. `None` makes the next test due.
     tested: Option<tokio::time::Instant>,
+    /// Whether `check_now` has ended the pause.
+    is_woken: bool,
 }
 
 #[async_trait]
 impl Check for ProviderCheck {
     async fn run(&mut self) -> Next {
+        // The delay leaves the KMS to the servers that now unseal themselves. In `wake`, the regular
+        // end of the pause would cancel it.
+        if std::mem::take(&mut self.is_woken) {
+            sleep(CHECK_DELAY).await;
+            self.tested = None;
+        }
+
         let Some(seal) = self.seal.upgrade() else { return Next::Stop(()) };
         let HealthChecks { interval, interval_unhealthy, timeout } = self.timing;
         let pause = if seal.health.failure().is_some() { interval_unhealthy } else { interval };
@@ -86,9 +95,7 @@ impl Check for ProviderCheck {
 
     async fn wake(&mut self) {
         self.check_now.notified().await;
-        self.tested = None;
-        // The delay leaves the KMS to the servers that now unseal themselves.
-        sleep(CHECK_DELAY).await;
+        self.is_woken = true;
     }
 }
 
@@ -114,6 +121,7 @@ impl MonitoredSeal {
             check_now: Arc::clone(&self.check_now),
             timing: checks,
             tested: None,
+            is_woken: false,
         };
         tokio::spawn(Scheduler::new(check).run());
     }

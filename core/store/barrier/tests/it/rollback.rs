@@ -1,4 +1,4 @@
-//! Tests of a guarded claim on a storage that returns to an earlier state.
+//! Tests of a protected claim on a storage that returns to an earlier state.
 
 use std::sync::Arc;
 

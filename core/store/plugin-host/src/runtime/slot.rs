@@ -66,7 +66,12 @@ impl Slot {
     pub(super) async fn empty(&self, time_max: Duration) -> Result<(), Elapsed> {
         let Some(old) = self.current.swap(None) else { return Ok(()) };
         let plugin = Arc::clone(&old.plugin);
-        old.wait_for_calls(time_max).await.inspect_err(|_| drop(self.replace(plugin)))
+
+        let waited = old.wait_for_calls(time_max).await;
+        if waited.is_err() {
+            self.replace(plugin);
+        }
+        waited
     }
 }
 
