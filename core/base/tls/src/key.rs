@@ -5,12 +5,12 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, KeyInit, KeyIvInit, block_padding::Pkcs7};
+use cbc::cipher::{BlockCipher, BlockDecryptMut, KeyInit, KeyIvInit, block_padding::Pkcs7};
+use der::Decode;
 use md5::{Digest, Md5};
 use pkcs5::EncryptionScheme;
 use rustls::pki_types::PrivateKeyDer;
 use x509::der::{content, items};
-use x509_der::Decode;
 use zeroize::Zeroizing;
 
 use crate::{
@@ -131,7 +131,7 @@ fn decrypt_traditional(
 /// Derives the key like OpenSSL's `EVP_BytesToKey` with MD5, and decrypts the data.
 fn decrypt_cbc<C>(data: &[u8], iv: &[u8], passphrase: &str) -> Result<Zeroizing<Vec<u8>>>
 where
-    C: BlockCipherDecrypt + KeyInit,
+    C: BlockCipher + BlockDecryptMut + KeyInit,
 {
     let salt = iv.get(..8).ok_or(Error::UnsupportedKey)?;
     let mut key = Zeroizing::new(Vec::new());
@@ -142,6 +142,6 @@ where
     }
     key.truncate(C::key_size());
     let cipher = cbc::Decryptor::<C>::new_from_slices(&key, iv);
-    let plain = cipher.map_err(|_| Error::UnsupportedKey)?.decrypt_padded_vec::<Pkcs7>(data);
+    let plain = cipher.map_err(|_| Error::UnsupportedKey)?.decrypt_padded_vec_mut::<Pkcs7>(data);
     plain.map(Zeroizing::new).map_err(|_| Error::PassphraseWrong)
 }

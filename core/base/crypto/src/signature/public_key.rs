@@ -7,7 +7,7 @@ use aws_lc_rs::{
     rsa,
     signature::{self, ParsedPublicKey, UnparsedPublicKey, VerificationAlgorithm},
 };
-use x509_der::{Decode, asn1::UintRef};
+use der::{Decode, asn1::UintRef};
 
 use super::{Algorithm, Curve};
 use crate::{Error, Result};
@@ -64,8 +64,7 @@ impl PublicKey {
     pub fn from_der(der: &[u8]) -> Result<Self> {
         let rsa = || {
             let key = rsa::PublicKey::from_der(der).ok()?;
-            let numbers = Vec::<UintRef<'_>>::from_der(key.as_ref()).ok()?;
-            let [n, e] = numbers.as_slice() else { return None };
+            let [n, e] = <[UintRef<'_>; 2]>::from_der(key.as_ref()).ok()?;
             Self::rsa(n.as_bytes(), e.as_bytes())
         };
         // The bytes of the key are the end of its DER form.

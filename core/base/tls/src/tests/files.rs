@@ -107,6 +107,19 @@ fn keys_with_a_passphrase_are_decrypted() {
 }
 
 #[test]
+fn a_key_with_a_salt_of_64_bytes_is_decrypted() {
+    let key = b"-----BEGIN ENCRYPTED PRIVATE KEY-----
+MIHUMIGPBgkqhkiG9w0BBQ0wgYEwYAYJKoZIhvcNAQUMMFMEQPWE6iz5ETyYcS4+
+R0zRWUJwPhcplJF31Zwzhh80lTjDU+r5MW7eZob9JBqGqEnTijP7oqRFquxRC4ek
+XUJ9MLQCARAwDAYIKoZIhvcNAgsFADAdBglghkgBZQMEASoEEBxqAYCYnBJnJY0u
+dzSeJuoEQPLNt2NLBMVaR7uNAlNFgao8zxafnBYXqeH3XLpqiGKpwud1r8lZEdsQ
+fcOH+DIx8K2Tk+i5+NXhdDNeIxZcOQY=
+-----END ENCRYPTED PRIVATE KEY-----
+";
+    private_key(key, Some("secret")).unwrap();
+}
+
+#[test]
 fn truncated_or_changed_input_never_panics() {
     let pki = Pki::new();
     let der = certificates(&pki.read("ca.pem")).unwrap().remove(0).to_vec();
