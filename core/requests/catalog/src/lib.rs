@@ -14,7 +14,10 @@ type Open = fn() -> Arc<dyn Backend>;
 pub fn backend_types() -> Vec<BackendType> {
     vec![
         #[cfg(feature = "engine-aws")]
-        plain(MountClass::Secret, "aws", engine_aws::open),
+        BackendType {
+            has_external_leases: true,
+            ..plain(MountClass::Secret, "aws", engine_aws::open)
+        },
         #[cfg(feature = "engine-pki")]
         BackendType {
             expiry_check: Some(|call| Box::pin(engine_pki::expiring_issuers(call))),

@@ -28,7 +28,8 @@ pub struct Mount {
     pub backend: Arc<dyn Backend>,
     /// Health check of a backend that has issuers.
     pub expiry_check: Option<crate::catalog::ExpiryCheck>,
-    /// See [`BackendType::has_external_leases`].
+    /// See [`BackendType::has_external_leases`]. True for a secrets engine that this build lacks,
+    /// because a secondary may have the engine.
     pub has_external_leases: bool,
     closer: Arc<Closer>,
     lockout_defaults: Arc<LockoutDefaults>,
@@ -58,7 +59,8 @@ impl Mount {
             },
             backend,
             expiry_check: kind.filter(|_| !record.is_external).and_then(|kind| kind.expiry_check),
-            has_external_leases: kind.is_some_and(|kind| kind.has_external_leases),
+            has_external_leases: kind
+                .map_or(class == MountClass::Secret, |it| it.has_external_leases),
             lockout_defaults: Arc::default(),
             record,
         }

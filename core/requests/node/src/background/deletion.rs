@@ -65,7 +65,7 @@ pub(super) async fn resume(
     // Leases are checked first, because the revocation of a lease may create a task.
     let has_leases = has_keys(&*view, LEASES).await?;
     let has_tasks = has_tasks(active, &namespace, &*view).await?;
-    if has_leases || (!gives_up && (has_tasks || is_awaited(active, &namespace).await?)) {
+    if has_leases || (!gives_up && (has_tasks || is_awaited(active, &namespace, &*view).await?)) {
         active.intents.retry(open.clone());
         return Ok(());
     }
@@ -135,9 +135,9 @@ async fn has_tasks(active: &Active, namespace: &NamespaceState, view: &dyn View)
     Ok(false)
 }
 
-/// Reports whether a performance secondary still needs the data of one of the mounts.
-async fn is_awaited(active: &Active, namespace: &NamespaceState) -> Result<bool> {
-    for mount in namespace.mounts.list(mount::MountClass::Secret) {
+/// Reports whether a performance secondary still needs the data of an enabled or disabled mount.
+async fn is_awaited(active: &Active, namespace: &NamespaceState, view: &dyn View) -> Result<bool> {
+    for mount in mounts_with_data(namespace, &PeekView(view)).await? {
         if crate::performance::is_awaited(active, &mount).await? {
             return Ok(true);
         }

@@ -27,6 +27,22 @@ async fn data_is_deleted_in_several_transactions() {
 }
 
 #[tokio::test]
+async fn an_engine_that_the_build_lacks_may_have_external_leases() {
+    let (store, table) = new_table().await;
+    for (class, kind, expected) in [
+        (MountClass::Secret, "kv", false),
+        (MountClass::Secret, "database", true),
+        (MountClass::Auth, "ldap", false),
+    ] {
+        let record = MountRecord::new(class, "gone/", kind);
+        start_purge(&store, class, &record.uuid, Some(&record)).unwrap();
+
+        let mount = table.removed(&store, &data_prefix(class, &record.uuid)).await.unwrap();
+        assert_eq!(mount.unwrap().has_external_leases, expected, "{kind}");
+    }
+}
+
+#[tokio::test]
 async fn a_removed_mount_is_known_until_its_data_is_deleted() {
     let (store, table) = new_table().await;
     let kind = crate::EnableRequest { kind: "kv".to_owned(), ..crate::EnableRequest::default() };
