@@ -20,7 +20,8 @@ const MISSING_CONTEXT: &str = "missing 'context' for key derivation; the key was
                                derived key, which means additional, per-request information must \
                                be included in order to perform operations with the key";
 
-/// A key from the cache. Two values are equal only if they come from the same stored record.
+/// A key that requests share until its stored record changes. Equality compares addresses, so a
+/// repeated request never reuses a result from before a change.
 #[derive(Clone)]
 pub(crate) struct Key(pub(crate) Arc<Record>);
 

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     issuers::{Issuers, Signer, Usage},
-    x509::{self},
+    x509,
 };
 
 #[derive(Clone, Copy, Eq, Hash, PartialEq)]

@@ -228,6 +228,7 @@ impl Key {
     }
 
     /// Returns the sequence of `content`, the algorithm and the signature, as in a certificate.
+    /// Blocks the thread if the key is slow.
     pub(crate) fn seal(&self, scheme: Scheme, content: &[u8]) -> Result<Vec<u8>> {
         let signature =
             self.0.sign(scheme.for_key(self.0.kind()), content).map_err(Error::internal)?;
