@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 enum {
-    PAUSE_MICROSECONDS = 10000,
+    PAUSE_NANOSECONDS = 10000000,
     // Orphans get 15 s to end by themselves. For example, gpg-agent ends after its directory is deleted.
     PAUSES_MAX = 1500,
     CANNOT_RUN = 127,
@@ -22,7 +22,7 @@ enum {
 static sigset_t signals;
 static bool is_interrupted;
 
-// Waits for the command, and returns its exit code as a shell does.
+// Waits for the command, and returns its wait status.
 static int wait_for(pid_t command) {
     for (;;) {
         siginfo_t info;
@@ -35,7 +35,7 @@ static int wait_for(pid_t command) {
 
         int status;
         for (pid_t ended; (ended = waitpid(-1, &status, WNOHANG)) > 0;) {
-            if (ended == command) return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+            if (ended == command) return status;
         }
     }
 }
@@ -56,6 +56,12 @@ static const char *describe(pid_t process, const char *name) {
     return text;
 }
 
+// Reports whether this process has such a child, and does not reap it.
+static bool has_child(idtype_t selector, pid_t process) {
+    siginfo_t info;
+    return waitid(selector, process, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
+}
+
 // Reaps the children that have ended. Returns the ID of a remaining one, or 0.
 static pid_t find_orphan(void) {
     while (waitpid(-1, NULL, WNOHANG) > 0) continue;
@@ -68,11 +74,26 @@ static pid_t find_orphan(void) {
 
     pid_t orphan = 0;
     for (pid_t child; !orphan && fscanf(children, "%d", &child) == 1;) {
+        // If /proc belongs to another PID namespace, the number may name an unrelated process.
+        if (!has_child(P_PID, child)) continue;
+
         // A build may start the server of the user's compiler cache, which is meant to stay.
         if (strcmp(describe(child, "comm"), "sccache") != 0) orphan = child;
     }
     fclose(children);
     return orphan;
+}
+
+// Reports whether all orphans end by themselves, in time and before a signal interrupts the wait.
+static bool orphans_end(void) {
+    const struct timespec pause = {.tv_nsec = PAUSE_NANOSECONDS};
+    for (int i = 0; i < PAUSES_MAX; i++) {
+        if (!find_orphan()) return true;
+
+        int number = sigtimedwait(&signals, NULL, &pause);
+        if (number > 0 && number != SIGCHLD) break;
+    }
+    return false;
 }
 
 // Names and kills all orphans. The children of a killed process become orphans in turn.
@@ -93,6 +114,14 @@ int main(int count, char **arguments) {
         return CANNOT_RUN;
     }
 
+    // A shell that replaces itself with this program passes on its own children, which would look like orphans.
+    if (has_child(P_ALL, 0)) {
+        fputs("reaper: this process already has children; start the reaper without exec\n", stderr);
+        return CANNOT_RUN;
+    }
+
+    // If the caller ignores this signal, the kernel does not report the end of the command.
+    signal(SIGCHLD, SIG_DFL);
     sigset_t original;
     sigemptyset(&signals);
     sigaddset(&signals, SIGCHLD);
@@ -112,13 +141,17 @@ int main(int count, char **arguments) {
         return CANNOT_RUN;
     }
 
-    int code = wait_for(command);
+    int status = wait_for(command);
 
     // An interrupted command had no chance to clean up, so its orphans do not change its result.
-    if (code == 0 && !is_interrupted) {
-        for (int i = 0; i < PAUSES_MAX && find_orphan(); i++) usleep(PAUSE_MICROSECONDS);
-        if (find_orphan()) code = 1;
-    }
+    bool has_leaked = status == 0 && !is_interrupted && !orphans_end();
     kill_orphans();
-    return code;
+    if (WIFEXITED(status)) return has_leaked ? 1 : WEXITSTATUS(status);
+
+    // The caller must see the signal: cargo-nextest names it, and a shell ends its script after SIGINT.
+    // A core dump of this program would replace that of the command.
+    prctl(PR_SET_DUMPABLE, 0L);
+    sigprocmask(SIG_SETMASK, &original, NULL);
+    raise(WTERMSIG(status));
+    return 128 + WTERMSIG(status);
 }
