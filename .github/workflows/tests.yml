@@ -56,8 +56,8 @@ jobs:
       - if: matrix.part != 'builds'
         uses: Swatinem/rust-cache@v2
         with:
-          # The script holds options of the build.
-          key: ${{ hashFiles('tests/run') }}
+          # These files hold the options of the build.
+          key: ${{ hashFiles('Cargo.toml', '.cargo/suite.toml', 'tests/run') }}
           save-if: ${{ matrix.part == 'usual' && github.ref == 'refs/heads/main' }}
       - if: matrix.part == 'usual'
         run: tests/run build lints units ui hvac replay compare
