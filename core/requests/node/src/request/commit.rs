@@ -180,7 +180,9 @@ pub(super) async fn count_use(
 /// Revokes a token after its last permitted use.
 async fn end_token(decided: &Decided<'_>, transaction: &Transaction) -> Result<()> {
     let identified = decided.identified();
-    let (Some(caller), home) = (identified.caller(), identified.home()) else { return Ok(()) };
+    let Some(caller) = identified.caller() else { return Ok(()) };
+
+    let home = identified.home();
     let view = home.view(transaction);
     home.access.tokens.revoke(&view, &caller.token_id, identified.now).await.map(drop)
 }

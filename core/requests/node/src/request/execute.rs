@@ -86,7 +86,7 @@ async fn fail(transaction: &Transaction, error: Error) -> Stop {
     {
         return stop;
     }
-    Stop::Failed(error)
+    Stop::from(error)
 }
 
 /// Checks without a commit that the values which a transaction has read are unchanged.
@@ -241,7 +241,9 @@ async fn register(
     let Authorized { identified, target, .. } = authorized;
     let path = identified.routed.request.path.as_str();
     let access = &identified.namespace().access;
-    let (limits, now) = (limits(&target.mount), identified.now);
+    let limits = limits(&target.mount);
+    let now = identified.now;
+
     // The response to a renewal names a lease that exists already.
     if response.lease_id.is_empty()
         && !response.unwrapped

@@ -23,7 +23,8 @@ pub(super) enum Stop {
 pub(super) enum Rerun {
     /// Another request has changed what the attempt has read, or must write it first.
     Conflict,
-    /// The attempt has finished a slow step, such as the staging of a recovery.
+    /// The attempt has finished a slow step: it has staged a recovery, or the primary has stored the
+    /// records of a login.
     Reauthorize,
     /// A part of the handler's writes needs its own commit, such as a large previous KV version.
     WriteEarly(Arc<dyn EarlyWrite>),

@@ -177,6 +177,11 @@ async fn run_with_retries<'r>(
                 return Ok(response);
             }
             Some(Conflict::Attempt) if tried < ATTEMPTS_MAX => {
+                // A waiting request must not keep the values that it has read in memory.
+                drop(response);
+                drop(view);
+                drop(transaction);
+
                 let position = state.catch_up(confirmation.number, began).await;
                 attempt_start = position.ok_or(Forward::Conflict)?;
             }
