@@ -14,7 +14,7 @@ use plugin_api::{Account, Error, Result};
 use tokio_postgres::config::{ChannelBinding, TargetSessionAttrs};
 use watched::Watched;
 
-use crate::{
+use super::{
     encryption::Encryption,
     environment::{self, Environment},
     error::unsupported,

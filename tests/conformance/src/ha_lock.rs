@@ -18,6 +18,7 @@ mod factory;
 mod faults;
 mod holding;
 mod instances;
+mod overlap;
 mod pauses;
 
 /// Timeout of one call to the HA lock under test.

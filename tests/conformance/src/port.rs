@@ -31,14 +31,3 @@ pub fn free_port() -> io::Result<u16> {
     let free = ports.find(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok());
     free.ok_or_else(|| io::Error::other("cannot listen on any port of the loopback address"))
 }
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    #[test]
-    fn no_port_is_returned_twice() {
-        let ports: BTreeSet<u16> = (0..1_000).map(|_| super::free_port().unwrap()).collect();
-        assert_eq!(ports.len(), 1_000);
-    }
-}

@@ -4,7 +4,7 @@
 //! the tables with the doc comments of `plugin-api`, and with the faulty providers in
 //! `tests/canaries`.
 
-use crate::{CaseOutcome, Report, UntestedRule};
+use crate::report::{CaseOutcome, Report, UntestedRule};
 
 mod ha_lock;
 mod seal;

@@ -9,25 +9,18 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::{Context, Grant, PAUSE, Suite, op, renew, try_acquire};
+use super::{
+    Context, Grant, PAUSE, Suite, op,
+    overlap::{HoldingPeriod, check_no_overlap},
+    renew, try_acquire,
+};
 use crate::{
     Random,
     case::{Stop, Verdict, ensure, join_all},
 };
 
-#[cfg(test)]
-mod tests;
-
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("H07", "at most one of many nodes holds the lock at any time", contenders).await;
-}
-
-/// A period in which a node may assume that it holds the HA lock.
-#[derive(Clone, Copy, Debug)]
-struct HoldingPeriod {
-    node: usize,
-    from: Instant,
-    until: Instant,
 }
 
 /// The test state shared by all nodes that compete for the HA lock.
@@ -101,23 +94,4 @@ async fn contend(
 /// guarantees no time still excludes others while its connection works.
 fn held_until(grant: &Grant, ttl: Duration) -> Instant {
     if grant.is_guaranteed { grant.until } else { grant.until + ttl * 3 / 4 }
-}
-
-/// Checks that no two nodes held the HA lock at the same time.
-fn check_no_overlap(mut periods: Vec<HoldingPeriod>) -> Result<(), String> {
-    // A period is empty if the response was slow.
-    periods.retain(|period| period.from < period.until);
-    periods.sort_by_key(|period| period.from);
-    for pair in periods.windows(2) {
-        if let [first, second] = pair
-            && first.until > second.from
-        {
-            let both = first.until - second.from;
-            return Err(format!(
-                "the nodes {} and {} both held the lock for {both:?}",
-                first.node, second.node
-            ));
-        }
-    }
-    Ok(())
 }

@@ -9,12 +9,32 @@ mod http;
 mod lock_clients;
 mod locks;
 mod mistakes;
+mod ports;
 mod remote;
 mod seals;
 mod service;
 mod steps;
 mod store;
 mod wire;
+
+/// Private modules of the library, with their unit tests.
+#[allow(dead_code, unreachable_pub, unused_imports, reason = "the rest of the library is absent")]
+#[path = "../../src"]
+mod unit {
+    mod canary;
+    mod ha_lock {
+        mod overlap;
+    }
+    mod proxy;
+    pub(crate) mod report;
+    pub(crate) mod rules;
+    mod storage {
+        mod linearizability;
+    }
+}
+
+// The modules in `unit` import these names from the root of the crate.
+use unit::{report, rules};
 
 use conformance::{CaseOutcome, Class, Options, Report, ha_lock, seal, storage};
 use plugin_api::Capabilities;

@@ -64,7 +64,7 @@ fn all_tests_are_built_and_no_test_program_is_empty() {
     let mut sources = files(".rs");
     let mut included = Vec::new();
     for file in &sources {
-        if let Some(package) = file.path.strip_suffix("tests/it/main.rs") {
+        if let Some((package, _)) = file.path.rsplit_once("/tests/") {
             let source = Path::new(package).join("src");
             included.extend(included_modules(&file.text).iter().map(|module| source.join(module)));
         }

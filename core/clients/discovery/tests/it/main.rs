@@ -9,3 +9,15 @@ mod azure;
 mod double;
 #[cfg(test)]
 mod syntax;
+
+/// Private modules of the library, with their unit tests.
+#[allow(dead_code, unreachable_pub, reason = "the rest of the library is absent")]
+#[path = "../../src"]
+mod unit {
+    mod k8s;
+    pub(crate) mod keys;
+    pub(crate) mod provider;
+}
+
+// The modules in `unit` import these names from the root of the crate.
+use unit::{keys, provider};
