@@ -119,7 +119,7 @@ pub fn declare(content: Content) {
 /// Works like [`declare`], and fails if standard output cannot take the content. Writes no byte.
 pub fn check(args: &Args, content: Content) -> Outcome {
     // With these flags, the command only prints its request.
-    if args.flags.is("output-curl-string") || args.flags.is("output-policy") {
+    if args.prints_requests() {
         return Ok(());
     }
 

@@ -85,7 +85,7 @@ impl Session {
         }
     }
 
-    /// Returns the hint for the server's message, or `None` if the message names its own cause.
+    /// Returns the hint for the server's error code, or `None` if the message names its own cause.
     fn hint(&self, request: &ApiRequest, reason: Reason) -> Option<Hint> {
         let has_variable = pasted::variable("TOKEN").is_some_and(|token| !token.is_empty());
         if reason == Reason::InvalidToken {

@@ -41,11 +41,8 @@ pub(super) fn complete(attempt: &Attempt<'_>, secret: Secret) -> Outcome<Secret>
     let mut tries = 1;
     loop {
         let body = json!({"mfa_request_id": id, "mfa_payload": ask(&methods)?});
-        match attempt
-            .session
-            .send(&ApiRequest::put("sys/mfa/validate", body))?
-            .and_then(Reply::check)
-        {
+        let request = ApiRequest::put("sys/mfa/validate", body);
+        match attempt.session.send(&request)?.and_then(Reply::check) {
             Err(error) if tries < TRIES_MAX && error.reason() == Reason::WrongMfaCode => {
                 out::warning("A code is wrong, or was used before. Enter the next one.");
                 tries += 1;
