@@ -128,6 +128,16 @@ impl Error {
         self.message.starts_with(MISSING_TABLES)
     }
 
+    /// Appends what the operator can do, unless the message has a remedy already. The C and WIT
+    /// interfaces have no field for a remedy, so it follows the cause after a semicolon.
+    #[must_use]
+    pub fn or_remedy(mut self, remedy: &str) -> Self {
+        if !self.message.contains("; ") {
+            self.message = format!("{}; {remedy}", self.message);
+        }
+        self
+    }
+
     /// Marks the error of a write that may have taken effect, or of a seal whose service responded.
     #[must_use]
     pub fn maybe_applied(mut self) -> Self {

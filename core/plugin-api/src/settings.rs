@@ -179,7 +179,7 @@ impl Settings {
         let invalid = || invalid_setting(name, &format!("must be {expected}, not \"{text}\""));
         match (parse(&text), &self.warn) {
             (None, Some(warn)) if text.is_empty() => {
-                warn(format!("the setting \"{name}\" is empty, so its default applies"));
+                warn(message(name, "is empty, so its default applies"));
                 Ok(None)
             }
             (value, _) => value.map(Some).ok_or_else(invalid),
@@ -214,8 +214,7 @@ impl Settings {
     #[must_use]
     pub fn take_without_effect(&mut self, ignored: &[(&str, &str)]) -> Vec<String> {
         let set = ignored.iter().filter(|(name, _)| self.take(name).is_some());
-        set.map(|(name, reason)| format!("the setting \"{name}\" has no effect: {reason}"))
-            .collect()
+        set.map(|(name, reason)| message(name, &format!("has no effect: {reason}"))).collect()
     }
 
     /// Returns the names and values of the provider's remaining settings.
@@ -256,7 +255,7 @@ impl Settings {
                 Some(meant) => format!("did you mean \"{meant}\"?"),
                 None => "remove it".to_owned(),
             };
-            warn(format!("the setting \"{name}\" is unknown and has no effect; {hint}"));
+            warn(message(name, &format!("is unknown and has no effect; {hint}")));
         }
         Ok(())
     }
@@ -277,5 +276,21 @@ pub fn invalid<T>(name: &str, problem: &str) -> Result<T> {
 }
 
 fn invalid_setting(name: &str, problem: &str) -> Error {
-    Error::new(ErrorKind::ConfigInvalid, format!("the setting \"{name}\" {problem}"))
+    Error::new(ErrorKind::ConfigInvalid, message(name, problem))
+}
+
+/// Returns the text of an error or a warning. `problem` completes "the setting NAME …".
+pub fn message(name: &str, problem: &str) -> String {
+    format!("the setting \"{name}\" {problem}")
+}
+
+/// Reports whether a log line contains a [`message`]. The C and WIT interfaces carry only its text.
+pub fn has_message(line: &str) -> bool {
+    line.contains("the setting \"")
+}
+
+/// Reports whether an error is about this setting. Only the name counts, because plugins in other
+/// languages do not use [`message`].
+pub fn is_about(error: &Error, name: &str) -> bool {
+    error.message.contains(name)
 }

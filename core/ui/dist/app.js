@@ -434,7 +434,6 @@ var legacy_default = [
   ["unused_key_parameter", "^key_name "],
   ["unused_key_parameter", "^key_ref "],
   ["internal_error", "^internal error"],
-  ["sealed", "^Vault is sealed$"],
   ["namespace_not_found", "^namespace not found$"],
   ["mount_not_found", "^no handler for route"],
   ["mount_not_visible", "^preflight"],
@@ -458,7 +457,13 @@ var legacy_default = [
   ["stale_challenge", "^the challenge is no longer valid; request a new one$"],
   ["extensions_not_allowed", "extensions ["],
   ["mfa_required", "sys/mfa/validate"],
-  ["zero_path_length", "path length is zero"]
+  ["zero_path_length", "path length is zero"],
+  ["encryption_key_not_found", "encryption key not found"],
+  ["unknown_key_type", "unknown key type"],
+  ["key_version_too_old", "(too old)"],
+  ["context_required", "missing 'context'"],
+  ["ttl_capped", "TTL value is capped"],
+  ["sealed", "Vault is sealed$"]
 ];
 
 // web/lib/codes.ts

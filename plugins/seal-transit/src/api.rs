@@ -1,6 +1,7 @@
 //! Calls to the HTTP API of the transit server: headers, redirects, deadlines and errors.
 
 use bytes::Bytes;
+use codes::Reason;
 use http::{
     HeaderValue, Method, Request, Response,
     header::{CONTENT_TYPE, LOCATION},
@@ -40,7 +41,7 @@ impl Api {
         action: &str,
         path: &str,
         body: Option<Value>,
-    ) -> Result<Value> {
+    ) -> Result<Response<Value>> {
         let call = async {
             self.pause.wait(op, "the server").await?;
             let token = self.config.token.as_ref().map(|token| (*token.get()).clone());
@@ -48,7 +49,8 @@ impl Api {
             let response = self.send(path, token.as_ref(), body).await?;
             let header = |name| response.headers().get(name)?.to_str().ok();
             self.pause.note(response.status().as_u16(), header);
-            decode(&response, token.as_ref())
+            let body = decode(&response, token.as_ref())?;
+            Ok(response.map(|_| body))
         };
         let late = |_| Err(Error::new(ErrorKind::Timeout, "no response before the deadline"));
         timeout(op.remaining(), call).await.unwrap_or_else(late).map_err(|error| {
@@ -124,33 +126,38 @@ fn decode(response: &Response<Bytes>, token: Option<&HeaderValue>) -> Result<Val
     }
     let errors = body.get("errors").and_then(Value::as_array).into_iter().flatten();
     let mut reason = errors.filter_map(Value::as_str).collect::<Vec<_>>().join(", ");
+    let code = response.headers().get(codes::ERROR_HEADER).and_then(|it| it.to_str().ok());
+    let (kind, remedy) = classify(status, Reason::of_message(code, &reason), token.is_some());
+
     if let Some(token) = token.and_then(|token| token.to_str().ok()) {
         reason = reason.replace(token, "(the token)");
     }
     // Vault formats several errors as a list with a headline.
     let items = reason.split_once(" occurred:\n\t* ").map_or(reason.as_str(), |(_, items)| items);
     let reason = outbound::excerpt(&items.replace("\n\t*", ","));
-    let (kind, remedy) = classify(status, &reason, token.is_some());
     let reason = if reason.is_empty() { "unexpected response" } else { &reason };
     Err(Error::new(kind, format!("{reason} (status {status}){remedy}")).maybe_applied())
 }
 
 /// Returns the kind of an error response, and advice for the operator.
-fn classify(status: u16, reason: &str, has_token: bool) -> (ErrorKind, &'static str) {
+fn classify(status: u16, reason: Reason, has_token: bool) -> (ErrorKind, &'static str) {
     use ErrorKind::{InvalidArgument, PermissionDenied, RateLimited, Unauthenticated, Unavailable};
-    let says = |text| reason.contains(text);
     match status {
         300..400 => (Unavailable, "; the redirects do not end, so check \"api_addr\" of its nodes"),
-        400 if says("key not found") || says("unknown key type") => (
+        400 if matches!(reason, Reason::EncryptionKeyNotFound | Reason::UnknownKeyType) => (
             PermissionDenied,
             "; the key does not exist, so restore it or correct \"key_name\"; a new key with this \
              name does not unseal existing data",
         ),
-        400 if says("too old") => (PermissionDenied, "; lower min_decryption_version of the key"),
-        400 if says("context") => (PermissionDenied, "; use a key without derivation"),
+        400 if reason == Reason::KeyVersionTooOld => {
+            (PermissionDenied, "; lower min_decryption_version of the key")
+        }
+        400 if reason == Reason::ContextRequired => {
+            (PermissionDenied, "; use a key without derivation")
+        }
         400 => (InvalidArgument, ""),
         401 | 403 if !has_token => (Unauthenticated, "; set \"token\""),
-        401 | 403 if says("invalid token") => {
+        401 | 403 if reason == Reason::InvalidToken => {
             (Unauthenticated, "; the token is wrong, expired or revoked, so replace it")
         }
         401 | 403 => {
@@ -158,7 +165,7 @@ fn classify(status: u16, reason: &str, has_token: bool) -> (ErrorKind, &'static 
         }
         404 | 405 => (PermissionDenied, "; check \"address\", \"namespace\" and \"mount_path\""),
         429 => (RateLimited, ""),
-        503 if says("sealed") => (Unavailable, "; unseal this server"),
+        503 if reason == Reason::Sealed => (Unavailable, "; unseal this server"),
         // A standby answers with 412 until it has the newest data.
         408 | 412 | 472 | 473 | 500.. => (Unavailable, ""),
         _ => (ErrorKind::Internal, "; check that \"address\" names Vault or OpenBao"),

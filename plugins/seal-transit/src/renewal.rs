@@ -5,7 +5,8 @@
 use std::{sync::Arc, time::Duration};
 
 use backoff::Backoff;
-use http::HeaderValue;
+use codes::Reason;
+use http::{HeaderValue, Response};
 use plugin_api::{Error, ErrorKind, Op, Result};
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
@@ -100,15 +101,20 @@ impl History {
             Err(refusal) => return look_up(api, refusal).await,
         };
         let granted = seconds(&response, "/auth/lease_duration")?;
-        let warnings = response.get("warnings").and_then(Value::as_array).into_iter().flatten();
-        let is_capped =
-            warnings.filter_map(Value::as_str).any(|it| it.contains("TTL value is capped"));
-        if is_capped || self.granted.is_some_and(|before| granted < before) {
+        if is_capped(&response) || self.granted.is_some_and(|before| granted < before) {
             warn_of_expiry(api, granted, "it has reached its maximum time to live");
         }
         self.granted = Some(granted);
         Ok(granted)
     }
+}
+
+/// Reports whether the maximum TTL of the token has shortened a renewal.
+fn is_capped(response: &Response<Value>) -> bool {
+    let codes = response.headers().get(codes::WARNINGS_HEADER).and_then(|it| it.to_str().ok());
+    let warnings = response.body().get("warnings").and_then(Value::as_array).into_iter().flatten();
+    let mut texts = warnings.filter_map(Value::as_str).enumerate();
+    texts.any(|(position, text)| Reason::of_warning(codes, position, text) == Reason::TtlCapped)
 }
 
 /// Returns the time to live of a token whose renewal was refused, and warns if it expires.
@@ -119,7 +125,7 @@ async fn look_up(api: &Api, refusal: Error) -> Result<Duration> {
         return Err(refusal);
     };
     let remaining = seconds(&response, "/data/ttl")?;
-    if response.pointer("/data/expire_time").is_some_and(Value::is_string) {
+    if response.body().pointer("/data/expire_time").is_some_and(Value::is_string) {
         warn_of_expiry(api, remaining, &refusal.message);
         // In the last second of a token, the time to live is zero.
         return Ok(remaining.max(PAUSE_MIN));
@@ -127,8 +133,8 @@ async fn look_up(api: &Api, refusal: Error) -> Result<Duration> {
     Ok(remaining)
 }
 
-fn seconds(response: &Value, pointer: &str) -> Result<Duration> {
-    let seconds = response.pointer(pointer).and_then(Value::as_u64);
+fn seconds(response: &Response<Value>, pointer: &str) -> Result<Duration> {
+    let seconds = response.body().pointer(pointer).and_then(Value::as_u64);
     let missing = || Error::new(ErrorKind::Internal, "the response has no time to live");
     seconds.map(Duration::from_secs).ok_or_else(missing)
 }

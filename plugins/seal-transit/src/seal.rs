@@ -38,7 +38,7 @@ impl TransitSeal {
         let Config { mount_path, key_name, .. } = &self.api.config;
         let action = format!("{verb} with the transit key \"{key_name}\"");
         let path = format!("{mount_path}/{verb}/{key_name}");
-        let mut response = self.api.call(op, &action, &path, Some(body)).await?;
+        let mut response = self.api.call(op, &action, &path, Some(body)).await?.into_body();
         match response.pointer_mut(&format!("/data/{field}")).map(Value::take) {
             Some(Value::String(text)) => Ok(Secret::new(text)),
             _ => Err(self.invalid_response(field)),

@@ -5,12 +5,22 @@ use std::error::Error as _;
 use plugin_api::{Error, ErrorKind};
 use tokio_postgres::error::{Severity, SqlState};
 
-/// Start of the message about a failed TLS handshake.
-pub(crate) const TLS_FAILED: &str = "the TLS handshake failed";
 /// Error message for a pooler that runs the statements of one connection in several sessions.
 pub(crate) const SHARED_SESSION: &str = "a connection pooler shares database sessions between its \
      clients, so transactions would not be serializable; set pool_mode = session in PgBouncer, or \
      connect to PostgreSQL directly";
+
+/// Marks a failed TLS handshake in a message, because plugin errors have no such kind.
+const TLS_FAILED: &str = "the TLS handshake failed";
+
+fn tls_failure(cause: &str) -> Error {
+    Error::new(ErrorKind::Unavailable, format!("{TLS_FAILED}: {cause}"))
+}
+
+/// Reports whether an error includes the [`tls_failure`] of any host.
+pub(crate) fn has_tls_failure(error: &Error) -> bool {
+    error.message.contains(TLS_FAILED)
+}
 
 /// Returns the error of a connection parameter that asks for a protection which is not available.
 pub(crate) fn unsupported(parameter: &str, remedy: &str) -> Error {
@@ -43,7 +53,7 @@ pub(crate) fn outcome_is_unknown(error: &tokio_postgres::Error) -> bool {
 pub(crate) fn convert(error: &tokio_postgres::Error) -> Error {
     let Some(reported) = error.as_db_error() else {
         if let Some(cause) = tls::explain(error) {
-            return Error::new(ErrorKind::Unavailable, format!("{TLS_FAILED}: {cause}"));
+            return tls_failure(&cause);
         }
         let cause = error.source().map(|cause| format!(": {cause}")).unwrap_or_default();
         return Error::new(ErrorKind::Unavailable, format!("the database failed: {error}{cause}"));

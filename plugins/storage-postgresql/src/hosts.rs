@@ -135,7 +135,7 @@ async fn parse(url: &Secret<String>, environment: &Environment) -> Result<Arc<Ad
 
 /// Reports whether another password or certificate could prevent this error.
 fn is_about_credentials(error: &Error) -> bool {
-    error.kind == ErrorKind::Unauthenticated || error.message.contains(crate::error::TLS_FAILED)
+    error.kind == ErrorKind::Unauthenticated || crate::error::has_tls_failure(error)
 }
 
 /// Returns the IP addresses of a host. A Unix socket has the single address `None`.

@@ -62,6 +62,14 @@ pub enum Reason {
     StaleChallenge,
     /// The SSH role does not allow the requested extensions.
     ExtensionsNotAllowed,
+    /// The transit key for an encryption, a decryption or an HMAC does not exist.
+    EncryptionKeyNotFound,
+    /// The requested type of key is unknown to the transit engine.
+    UnknownKeyType,
+    /// The key version of a ciphertext is below `min_decryption_version`.
+    KeyVersionTooOld,
+    /// The transit key uses derivation, and the request has no context.
+    ContextRequired,
     /// The endpoint does not know the parameters that the warning lists in brackets.
     IgnoredParameters,
     /// The login has no token yet, and waits for a one-time code.
@@ -74,6 +82,8 @@ pub enum Reason {
     UnusedKeyParameter,
     /// The new CA cannot sign other CAs.
     ZeroPathLength,
+    /// The maximum TTL has shortened the TTL of a token or lease.
+    TtlCapped,
 }
 
 /// The code of each reason. Codes are part of the API, and never change.
@@ -101,12 +111,17 @@ pub const NAMES: &[(Reason, &str)] = &[
     (Reason::OtherCluster, "other_cluster"),
     (Reason::StaleChallenge, "stale_challenge"),
     (Reason::ExtensionsNotAllowed, "extensions_not_allowed"),
+    (Reason::EncryptionKeyNotFound, "encryption_key_not_found"),
+    (Reason::UnknownKeyType, "unknown_key_type"),
+    (Reason::KeyVersionTooOld, "key_version_too_old"),
+    (Reason::ContextRequired, "context_required"),
     (Reason::IgnoredParameters, "ignored_parameters"),
     (Reason::MfaRequired, "mfa_required"),
     (Reason::MountUpgrading, "mount_upgrading"),
     (Reason::SealFailing, "seal_failing"),
     (Reason::UnusedKeyParameter, "unused_key_parameter"),
     (Reason::ZeroPathLength, "zero_path_length"),
+    (Reason::TtlCapped, "ttl_capped"),
 ];
 
 /// Codes and patterns for the messages of Vault, its plugins and older releases. The first match

@@ -17,7 +17,7 @@ const CODES_MAX: usize = 64;
 /// A warning for the client. Its text must contain no secret, because proxies may log headers.
 ///
 /// A plain text converts to a warning that never changes the status of its response.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Warning {
     text: String,
     reason: Reason,
@@ -25,7 +25,7 @@ pub struct Warning {
 }
 
 /// The part of an HTTP response that carries a warning.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Place {
     Header,
     Body,
@@ -34,8 +34,8 @@ enum Place {
 impl Warning {
     /// Creates a warning that gives an empty response a body, and thus status 200. Use it only where
     /// clients expect that status.
-    pub fn in_body(text: impl Into<String>) -> Self {
-        Self { place: Place::Body, ..Self::from(text) }
+    pub fn in_body(warning: impl Into<Self>) -> Self {
+        Self { place: Place::Body, ..warning.into() }
     }
 
     /// Sets the stable code by which programs recognize the warning in a body.

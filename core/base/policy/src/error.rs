@@ -1,4 +1,5 @@
 //! Errors in the text of a policy. Clients of Vault and OpenBao know the messages.
+//! `locateFault` in the web UI reads their positions and quoted words to mark the faulty line.
 
 use std::fmt;
 

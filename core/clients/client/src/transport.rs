@@ -164,11 +164,16 @@ pub(crate) fn kind(error: &reqwest::Error) -> TransportKind {
         };
     }
 
-    let is_closed = |cause: &hyper::Error| cause.is_incomplete_message() || cause.is_canceled();
+    // `Closed` can let a node found a cluster, so it must be certain. hyper's cancellation and
+    // tokio-rustls's end of file have several causes, which only the library's text tells apart.
+    let text = causes(error).last().unwrap_or(error).to_string();
+    let is_closed = |cause: &hyper::Error| {
+        cause.is_incomplete_message() || (cause.is_canceled() && text == "connection closed")
+    };
     match cause(error).map(io::Error::kind) {
         Some(ConnectionRefused) => TransportKind::Refused,
         Some(ConnectionReset | BrokenPipe) => TransportKind::Closed,
-        Some(UnexpectedEof) if error.is_connect() => TransportKind::Closed,
+        Some(UnexpectedEof) if text == "tls handshake eof" => TransportKind::Closed,
         None if cause(error).is_some_and(is_closed) => TransportKind::Closed,
         _ => TransportKind::Other,
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use logical::Operation;
-use sdk::{Context, Error, JsonSchema, Reply, Result, Routes, WriteTarget, Writes};
+use sdk::{Context, Error, JsonSchema, Reason, Reply, Result, Routes, WriteTarget, Writes};
 use serde::Deserialize;
 
 use self::items::{Action, Item, ItemResult, Items, Results};
@@ -130,8 +130,8 @@ struct DataKey {
     padding_scheme: Option<String>,
 }
 
-fn not_found() -> Error {
-    Error::invalid("encryption key not found")
+pub(crate) fn not_found() -> Error {
+    Error::invalid("encryption key not found").with_reason(Reason::EncryptionKeyNotFound)
 }
 
 async fn exists(_: &Transit, target: WriteTarget<'_>, input: Name) -> Result<bool> {

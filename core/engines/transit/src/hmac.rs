@@ -63,7 +63,7 @@ pub(crate) async fn verify(
 }
 
 async fn load(cx: Context<'_>, name: &str) -> Result<Key> {
-    Key::load(cx.view, name).await?.ok_or_else(|| Error::invalid("encryption key not found"))
+    Key::load(cx.view, name).await?.ok_or_else(crate::encryption::not_found)
 }
 
 #[derive(PartialEq)]

@@ -4,7 +4,7 @@ use std::{ops::Deref, sync::Arc};
 
 use aws_lc_rs::hkdf;
 use keypair::{PrivateComponents, PrivateKey, PublicKey};
-use sdk::{Error, Result, View};
+use sdk::{Error, Reason, Result, View};
 use zeroize::Zeroizing;
 
 use crate::{
@@ -94,7 +94,7 @@ impl Record {
         }
         if number < self.min_decryption_version {
             let text = "ciphertext or signature version is disallowed by policy (too old)";
-            return Err(Error::invalid(text));
+            return Err(Error::invalid(text).with_reason(Reason::KeyVersionTooOld));
         }
         Ok((number, rest))
     }
@@ -135,7 +135,7 @@ impl Record {
         size: usize,
     ) -> Result<Zeroizing<Vec<u8>>> {
         if context.is_empty() {
-            return Err(Error::invalid(MISSING_CONTEXT));
+            return Err(Error::invalid(MISSING_CONTEXT).with_reason(Reason::ContextRequired));
         }
         if self.counter_kdf {
             // The single round has the counter 0 and ends with the size of the output in bits.

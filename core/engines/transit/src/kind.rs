@@ -3,7 +3,7 @@
 use std::{fmt, ops::RangeInclusive};
 
 use keypair::{Curve, KeyKind};
-use sdk::{Error, Result};
+use sdk::{Error, Reason, Result};
 use serde::{Deserialize, Serialize};
 
 /// Allowed sizes of a key of the type `hmac`, in bytes.
@@ -47,9 +47,10 @@ impl KeyType {
     /// Returns the type with this name. An empty name means the default, `aes256-gcm96`.
     pub(crate) fn parse(name: &str) -> Result<Self> {
         let known = Self::ALL.into_iter().find(|kind| kind.name() == name);
-        known
-            .or(name.is_empty().then_some(Self::Aes256))
-            .ok_or_else(|| Error::invalid(format!("unknown key type {}", shown(name))))
+        known.or(name.is_empty().then_some(Self::Aes256)).ok_or_else(|| {
+            Error::invalid(format!("unknown key type {}", shown(name)))
+                .with_reason(Reason::UnknownKeyType)
+        })
     }
 
     pub(crate) const fn name(self) -> &'static str {

@@ -132,5 +132,5 @@ impl Upload for ArchiveUpload {
 
 fn not_stored(error: io::Error) -> Error {
     let text = format!("the server cannot store the uploaded snapshot: {error}");
-    Error { public: text.into(), ..Error::internal(error) }
+    Error { source: Some(error.into()), ..Error::new(logical::Code::Internal, text) }
 }

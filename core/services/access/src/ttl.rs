@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use logical::{Error, Result};
+use logical::{Error, Reason, Result, Warning};
 
 use crate::time::{after, until, whole_seconds};
 
@@ -36,7 +36,7 @@ pub(crate) struct TtlRequest {
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) struct Lifetime {
     pub ttl: Duration,
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Warning>,
 }
 
 impl TtlLimits {
@@ -70,18 +70,19 @@ impl TtlLimits {
             return Err(Error::invalid("past the max TTL, cannot renew"));
         }
         if ttl > left {
-            warnings.push(capped_warning("TTL", ttl, left));
+            warnings.push(capped_warning("TTL", ttl, left).with_reason(Reason::TtlCapped));
         }
         Ok(Lifetime { ttl: ttl.min(left), warnings })
     }
 }
 
-fn capped_warning(word: &str, requested: Duration, max: Duration) -> String {
+fn capped_warning(word: &str, requested: Duration, max: Duration) -> Warning {
     let (requested, max) = (short_text(requested), short_text(max));
     format!(
         "{word} of \"{requested}\" exceeded the effective max_ttl of \"{max}\"; {word} value is \
          capped accordingly"
     )
+    .into()
 }
 
 /// Formats a duration without zeros at its end, such as `3h` or `1h30m`.

@@ -29,6 +29,7 @@ use crate::{
     messages::{Empty, Text},
     programs::{Launch, Shared},
     restarts::Restarts,
+    start_error::StartError,
 };
 
 /// Maximum length of the name of a new user, which its lease stores.
@@ -63,12 +64,12 @@ struct Connected {
     in_use: Arc<oneshot::Sender<()>>,
 }
 
-/// Starts a program, and returns the version that it reports. The error is the cause.
+/// Starts a program, and returns the version that it reports.
 pub(crate) async fn try_out(
     shared: &Shared,
     launch: Launch,
     host: Arc<dyn ProcessHost>,
-) -> Result<String, String> {
+) -> Result<String, StartError> {
     let link = Link::open(shared, launch, host).await?;
     link.ask::<Text>("dbplugin.v5.Database/Type", &Empty {}).await?;
     Ok(link.version().await)

@@ -7,9 +7,8 @@ use logical::{MountInfo, Program, ProgramKind};
 
 use crate::{
     ExternalPlugins,
-    instance::IS_AUTH_METHOD,
-    process::OTHER_KIND,
     programs::{Launch, Shared},
+    start_error::StartError,
 };
 
 /// A program of the configuration. It is displayed like the head of its stanza.
@@ -54,7 +53,7 @@ impl DeclaredPlugin {
         match self.shared.try_out(self.launch.clone(), MountInfo::default()).await {
             Ok(_) if self.is_confined() => Ok(format!("{self} starts confined")),
             Ok(_) => Ok(format!("{self} starts with full trust")),
-            Err(cause) => Err(format!("{self} does not start: {cause}")),
+            Err(error) => Err(format!("{self} does not start: {}", error.into_cause())),
         }
     }
 }
@@ -83,8 +82,9 @@ pub async fn try_undeclared(path: &Path, sha256: &str) -> Result<&'static str, S
             Program { kind, name, version, command, sha256, args, env, is_declared: true };
         let launch = Launch { program, path: path.to_owned(), rights: rights.clone(), restarts: 0 };
         match shared.try_out(launch, MountInfo::default()).await {
-            Err(cause) if cause.starts_with(OTHER_KIND) || cause.starts_with(IS_AUTH_METHOD) => {}
-            result => return result.map(|_| kind.name()),
+            Err(StartError::OtherKind(_)) => {}
+            Err(StartError::Failed(cause)) => return Err(cause),
+            Ok(_) => return Ok(kind.name()),
         }
     }
     Err("it is a plugin for another product; use one for Vault or OpenBao".to_owned())

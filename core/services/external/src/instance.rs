@@ -16,10 +16,8 @@ use crate::{
     messages::{Empty, Initialized, Number, Paths, Setup, SpecialPaths, Text},
     programs::{Launch, Shared},
     services,
+    start_error::StartError,
 };
-
-/// The cause for an auth method that is declared as a secrets engine.
-pub(crate) const IS_AUTH_METHOD: &str = "it is an auth method; declare it as \"auth\"";
 
 /// The plugin of one mount. After this value is dropped, the plugin cleans up and loses its storage.
 pub(crate) struct Instance {
@@ -30,13 +28,13 @@ pub(crate) struct Instance {
 }
 
 impl Instance {
-    /// Sets a plugin up, after the earlier instance of the mount has ended. The error is the cause.
+    /// Sets a plugin up, after the earlier instance of the mount has ended.
     pub(crate) async fn set_up(
         shared: &Shared,
         launch: Launch,
         mount: &PluginMount,
         host: &Arc<dyn PluginHost>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, StartError> {
         let facts = host.facts().map_err(|error| error.to_string())?;
         launch.check_identity(facts.mount.denies_server_identity)?;
         let only = shared.mounts.lock(&mount.uuid);
@@ -69,11 +67,11 @@ impl Instance {
         let (openapi, paths) = (OnceCell::new(), Arc::default());
         let mut instance = Self { link, openapi, paths, _in_use: in_use };
         let paths = instance.configure(broker_id, mount).await;
-        instance.paths = Arc::new(paths.map_err(|it| instance.link.process.log().explain(it))?);
+        instance.paths = Arc::new(paths.map_err(|it| it.explained(instance.link.process.log()))?);
         Ok(instance)
     }
 
-    async fn configure(&self, broker_id: u32, mount: &PluginMount) -> Result<Paths, String> {
+    async fn configure(&self, broker_id: u32, mount: &PluginMount) -> Result<Paths, StartError> {
         let (program, mut config) = (&self.link.launch.program, mount.options.clone());
         let own = [
             ("plugin_name", &*program.name),
@@ -84,7 +82,7 @@ impl Instance {
         let setup = Setup { broker_id, config, backend_uuid: mount.uuid.clone() };
         let refusal: Text = self.link.ask("pb.Backend/Setup", &setup).await?;
         if !refusal.text.is_empty() {
-            return Err(format!("it refuses the mount: {}", refusal.text));
+            return Err(format!("it refuses the mount: {}", refusal.text).into());
         }
         let kind: Number = self.link.ask("pb.Backend/Type", &Empty {}).await?;
         match (kind.number, program.kind) {
@@ -92,7 +90,8 @@ impl Instance {
                 return Err("it is a secrets engine; declare it as \"secret\"".into());
             }
             (2, ProgramKind::Secret) => {
-                return Err(IS_AUTH_METHOD.into());
+                let cause = "it is an auth method; declare it as \"auth\"";
+                return Err(StartError::OtherKind(cause.to_owned()));
             }
             _ => {}
         }

@@ -38,6 +38,7 @@ mod programs;
 mod restarts;
 mod services;
 mod special_paths;
+mod start_error;
 mod trial;
 
 pub use crate::{

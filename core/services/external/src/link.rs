@@ -14,6 +14,7 @@ use crate::{
     messages::{Empty, Text},
     process::Process,
     programs::{Launch, Shared, SharedProcess},
+    start_error::StartError,
 };
 
 /// Time that a plugin gets to clean up after a mount, a connection or a seal.
@@ -42,12 +43,12 @@ pub(crate) struct Unanswered {
 }
 
 impl Link {
-    /// Joins a process, or starts one. The error is the cause.
+    /// Joins a process, or starts one.
     pub(crate) async fn open(
         shared: &Shared,
         launch: Launch,
         host: Arc<dyn ProcessHost>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, StartError> {
         let (process, entry) = shared.process(&launch, &host).await?;
         let id = process.is_multiplexed.then(|| crypto::random::base62(10));
         Ok(Self { launch, process, started: Instant::now(), id, _entry: entry })

@@ -35,6 +35,7 @@ use crate::{
     messages::{Empty, Flag, Output, Socket},
     mutual_tls::{HOST, Identity},
     programs::Launch,
+    start_error::StartError,
 };
 
 /// Maximum length of the handshake.
@@ -46,8 +47,6 @@ const HEALTH_TIME_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of the calls of a process that continue after their timeout.
 const LATE_CALLS_MAX: usize = 1024;
 
-/// Start of the cause for a program that is another kind of plugin.
-pub(crate) const OTHER_KIND: &str = "it is not of the kind";
 const OLD_SDK: &str = "its SDK is too old for automatic mutual TLS; install a later release, or \
                        build it again with current versions of vault/sdk and vault/api";
 
@@ -98,12 +97,12 @@ impl Protocol {
 }
 
 impl Process {
-    /// Starts a program. The error is a sentence about the cause.
+    /// Starts a program.
     pub(crate) async fn start(
         launch: &Launch,
         host: &Arc<dyn ProcessHost>,
         permit: impl Send + 'static,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, StartError> {
         let identity = Identity::generate().map_err(|error| error.to_string())?;
         let folder = tempfile::Builder::new()
             .prefix("strongroom-")
@@ -132,12 +131,15 @@ impl Process {
             tokio::spawn(async move { log.copy(output).await });
             Self::connect(child, &identity, &socket, certificate, order.folder, (name, granted))
                 .await
+                .map_err(StartError::Failed)
         };
         let connected = timeout(START_TIME_MAX, connecting).await.unwrap_or_else(|_| {
             let seconds = START_TIME_MAX.as_secs();
-            Err(format!("it has not answered within {seconds} s; check that it is a plugin"))
+            Err(format!("it has not answered within {seconds} s; check that it is a plugin").into())
         });
-        connected.map_err(|cause| log.explain(cause)).inspect(|it| it.warn_of_confinement(launch))
+        connected
+            .map_err(|error| error.explained(&log))
+            .inspect(|it| it.warn_of_confinement(launch))
     }
 
     /// Logs where the confinement differs from what the stanza asks for.
@@ -262,17 +264,18 @@ impl Process {
 }
 
 /// Returns the cause why a program has closed its output before the handshake.
-async fn early_end(child: &Child, kind: ProgramKind) -> String {
+async fn early_end(child: &Child, kind: ProgramKind) -> StartError {
     let cause = child.life.ended().await.cause;
     // No secret has reached the program yet, except those of its own stanza.
     match child.log.quote() {
-        text if text.is_empty() => cause,
+        text if text.is_empty() => cause.into(),
         // Such a plugin wants to fetch its certificate from the API, with a wrapping token.
-        text if text.contains("plugin tls init") => OLD_SDK.to_owned(),
-        text if text.starts_with("This binary is a plugin") => {
-            format!("{OTHER_KIND} {:?}; correct the label of its stanza", kind.name())
-        }
-        text => format!("{cause} after the words {text:?}"),
+        text if text.contains("plugin tls init") => OLD_SDK.into(),
+        text if text.starts_with("This binary is a plugin") => StartError::OtherKind(format!(
+            "it is not of the kind {:?}; correct the label of its stanza",
+            kind.name()
+        )),
+        text => format!("{cause} after the words {text:?}").into(),
     }
 }
 

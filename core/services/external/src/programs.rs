@@ -28,6 +28,7 @@ use crate::{
     launcher::{check_digest, check_folders, open_program},
     link::Link,
     process::Process,
+    start_error::StartError,
     trial::TrialHost,
 };
 
@@ -140,7 +141,7 @@ impl Programs for ExternalPlugins {
     async fn try_out(&self, program: &Program, mount: MountInfo) -> Result<String> {
         let launch = self.0.launch(program.clone())?;
         launch.check_links().await?;
-        let tried = self.0.try_out(launch, mount).await;
+        let tried = self.0.try_out(launch, mount).await.map_err(StartError::into_cause);
         let name = &program.name;
         tried.map_err(|cause| Error::invalid(format!("the plugin {name} does not start: {cause}")))
     }
@@ -207,10 +208,14 @@ impl Shared {
         })
     }
 
-    /// Starts a program on an empty storage in memory, and returns the version that it reports. The
-    /// error is the cause. Unlike other starts, this one fails for a granted path that does not exist,
+    /// Starts a program on an empty storage in memory, and returns the version that it reports.
+    /// Unlike other starts, this one fails for a granted path that does not exist,
     /// which may be misspelled.
-    pub(crate) async fn try_out(&self, launch: Launch, mount: MountInfo) -> Result<String, String> {
+    pub(crate) async fn try_out(
+        &self,
+        launch: Launch,
+        mount: MountInfo,
+    ) -> Result<String, StartError> {
         let _running = self.trials.acquire().await;
         if !launch.rights.is_trusted {
             let folders = launch.rights.folders.clone();
@@ -237,7 +242,7 @@ impl Shared {
         &self,
         launch: &Launch,
         host: &Arc<dyn ProcessHost>,
-    ) -> Result<(Arc<Process>, Arc<SharedProcess>), String> {
+    ) -> Result<(Arc<Process>, Arc<SharedProcess>), StartError> {
         let shared = {
             let mut all = self.processes.lock();
             all.retain(|_, process| process.strong_count() > 0);

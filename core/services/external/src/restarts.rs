@@ -13,6 +13,7 @@ use crate::{
     history::History,
     link::Link,
     programs::{Launch, Shared},
+    start_error::StartError,
 };
 
 /// The pauses before further starts. The first start after a crash has none.
@@ -94,7 +95,7 @@ impl Restarts {
         host: Arc<dyn ProcessHost>,
     ) -> Result<Link, String> {
         self.check(&launch).await?;
-        let opened = Link::open(shared, launch.clone(), host).await;
+        let opened = Link::open(shared, launch.clone(), host).await.map_err(StartError::into_cause);
         opened.inspect(|link| self.started(link)).inspect_err(|cause| self.failed(&launch, cause))
     }
 

@@ -30,8 +30,9 @@ pub enum Error {
     },
     /// An entry exceeds a limit of the secondary's storage.
     #[error(
-        "the {part} of the entry {key:?} has {bytes} bytes, but the storage of the secondary takes \
-         at most {limit}; raise that limit, or delete or shorten the entry on the primary"
+        "the {part} of {entry} has {bytes} bytes, but the storage of the secondary takes \
+         at most {limit}; raise that limit, or delete or shorten the entry on the primary",
+        entry = Self::entry(key)
     )]
     TooLarge {
         /// Storage key of the entry, shortened if it is very long.
@@ -102,6 +103,12 @@ impl Error {
             | Self::Protocol(_)
             | Self::Damaged(_) => true,
         }
+    }
+
+    /// Names an entry for [`key_in`](Self::key_in), because the protocol carries errors as text.
+    /// Older releases read this form, and storage errors about corrupt entries have it too.
+    fn entry(key: &str) -> String {
+        format!("the entry {key:?}")
     }
 
     /// Returns the storage key that the text of the other cluster's error names, or its beginning.

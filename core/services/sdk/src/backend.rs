@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use crate::{
     Context, Endpoint, Engine, Routes,
     login::is_unset_automation,
-    params::{VALIDATION_FAILED, Values},
+    params::{InvalidParameter, Values},
     slow::Queue,
 };
 
@@ -135,8 +135,9 @@ impl<E: Engine> Backend for Mounted<E> {
     async fn exists(&self, target: WriteTarget<'_>) -> Result<Option<bool>> {
         let Some((endpoint, pattern)) = self.find(target.path) else { return Ok(None) };
         let Some(exists) = &endpoint.exists else { return Ok(None) };
+        // Clients expect the error of an existence check without the usual prefix.
         let values = Values::convert(&endpoint.info, target.data, pattern, target.path)
-            .map_err(without_validation_prefix)?;
+            .map_err(|InvalidParameter(text)| Error::invalid(text))?;
         exists(&self.engine, target, &values).await.map(Some)
     }
 
@@ -272,12 +273,4 @@ fn check_body(info: &EndpointInfo, call: &Call<'_>) -> Result<()> {
         }
         _ => Ok(()),
     }
-}
-
-/// Shortens the error of a parameter to the text that clients expect from an existence check.
-fn without_validation_prefix(mut error: Error) -> Error {
-    if let Some(text) = error.public.strip_prefix(VALIDATION_FAILED) {
-        error.public = text.to_owned().into();
-    }
-    error
 }

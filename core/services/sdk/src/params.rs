@@ -12,7 +12,7 @@ pub(crate) mod schema;
 mod types;
 mod values;
 
-pub(crate) use self::values::{VALIDATION_FAILED, Values};
+pub(crate) use self::values::{InvalidParameter, Values};
 pub use self::{
     changes::{Change, Changes},
     types::{Base64, Cidr, DurationText, Object, PolicyNames, Seconds, Sensitive, SignedSeconds},

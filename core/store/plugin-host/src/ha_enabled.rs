@@ -3,7 +3,7 @@
 //! Operators write `ha_enabled` to turn the HA lock of a stanza on or off, as in Vault. Some
 //! plugins need the setting. Others refuse it, because they must refuse unknown settings.
 
-use plugin_api::{ErrorKind, Opened, Provider, Result, Settings};
+use plugin_api::{ErrorKind, Opened, Provider, Result, Settings, settings::is_about};
 
 const NAME: &str = "ha_enabled";
 
@@ -29,7 +29,7 @@ pub(crate) async fn open(plugin: &dyn Provider, mut settings: Settings) -> Resul
             }
             Err(refused)
         }
-        Err(error) if refused.message.contains(NAME) => Err(error),
+        Err(error) if is_about(&refused, NAME) => Err(error),
         Err(error) if error.kind == ErrorKind::ConfigInvalid => Err(refused),
         Err(error) => Err(error),
     }

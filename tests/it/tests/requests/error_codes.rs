@@ -26,6 +26,13 @@ async fn errors_have_codes_that_quoted_input_cannot_change() {
         (&root, "PUT /v1/secret/data/a", r#"{"data": {"k": "v"}}"#, "cas_required"),
         (&root, "PUT /v1/sys/policies/acl/a", r#"{"policy": "path {"}"#, "invalid_policy"),
         (&root, "PUT /v1/auth/token/revoke", &revocation, "batch_token_not_revocable"),
+        (&root, "PUT /v1/transit/decrypt/a", r#"{"ciphertext": "a"}"#, "encryption_key_not_found"),
+        (
+            &root,
+            "PUT /v1/transit/encrypt/a",
+            r#"{"plaintext": "", "type": "a"}"#,
+            "unknown_key_type",
+        ),
     ] {
         let head = format!("{line} HTTP/1.1\r\nX-Vault-Token: {token}");
         let reply = raw(&world.server, &head, body).await;

@@ -83,6 +83,7 @@ const FOR_PROVIDERS: &[&str] = &[
     "plugin-api",
     "atomic-file",
     "backoff",
+    "codes",
     "dial",
     "outlined",
     "watched",

@@ -88,6 +88,11 @@ const LEGACY_MESSAGES: &[(&str, &str)] = &[
     ("seal_failing", "the seal does not work"),
     ("unused_key_parameter", "key_ref has no effect, because the path does not end in existing"),
     ("zero_path_length", "the maximum path length is zero, so this CA cannot sign CAs"),
+    ("encryption_key_not_found", "encryption key not found"),
+    ("unknown_key_type", "unknown key type a"),
+    ("key_version_too_old", "ciphertext or signature version is disallowed by policy (too old)"),
+    ("context_required", "missing 'context' for key derivation"),
+    ("ttl_capped", "TTL value is capped accordingly"),
 ];
 
 /// Returns the code that the client finds in an error response.

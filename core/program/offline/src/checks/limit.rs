@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use plugin_api::Op;
+use plugin_api::{Op, settings};
 use tokio::{
     runtime::{Builder, Runtime},
     time::timeout,
@@ -57,7 +57,7 @@ where
         }
         outcome if outcome.is_failure() => {
             // A misspelled setting may be the cause. Other warnings only repeat the failure.
-            logged.retain(|warning| warning.contains("the setting \""));
+            logged.retain(|warning| settings::has_message(warning));
             outcome.with_warnings(&logged)
         }
         outcome => outcome.with_warnings(&logged),

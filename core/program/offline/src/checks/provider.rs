@@ -246,14 +246,13 @@ fn not_opened(error: plugin_host::Error) -> Outcome {
 /// Returns the failure for an error of a provider. Adds a remedy if the error has none.
 fn call_failed(subject: &str, error: &plugin_api::Error) -> Outcome {
     let remedy = match error.kind {
-        _ if error.message.contains("; ") => "",
         ErrorKind::Unavailable | ErrorKind::Timeout => {
-            "; check the address, and that the service runs and can be reached"
+            "check the address, and that the service runs and can be reached"
         }
-        ErrorKind::Unauthenticated => "; check the credentials",
-        ErrorKind::PermissionDenied => "; check the names, and the permissions of this identity",
-        ErrorKind::RateLimited => "; try again later",
-        _ => "",
+        ErrorKind::Unauthenticated => "check the credentials",
+        ErrorKind::PermissionDenied => "check the names, and the permissions of this identity",
+        ErrorKind::RateLimited => "try again later",
+        _ => return Outcome::failure(format!("{subject}: {error}")),
     };
-    Outcome::failure(format!("{subject}: {error}{remedy}"))
+    Outcome::failure(format!("{subject}: {}", error.clone().or_remedy(remedy)))
 }

@@ -9,7 +9,7 @@ use std::{
 use crypto::random;
 use jiff::Timestamp;
 use logical::{
-    Code, Error, LeaseTerms, ReadAhead, Result, TokenType, View, Walk, budget, keys_below,
+    Code, Error, LeaseTerms, ReadAhead, Result, TokenType, View, Walk, Warning, budget, keys_below,
     read_each,
 };
 use parking_lot::Mutex;
@@ -70,7 +70,7 @@ pub struct RegisteredLease {
     /// Effective lease terms for the response.
     pub terms: LeaseTerms,
     /// Warnings for the client about the TTL of the secret.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Warning>,
 }
 
 /// Result of a lease renewal.
@@ -81,7 +81,7 @@ pub struct RenewedLease {
     /// Whether the lease can be renewed again.
     pub renewable: bool,
     /// Warnings for the client about the TTL of the renewed lease.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Warning>,
     /// What the backend adds to the response.
     pub response: Option<Box<logical::Response>>,
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use crypto::Secret;
 use jiff::Timestamp;
-use logical::{Data, Error, Result, TokenType, duration};
+use logical::{Data, Error, Result, TokenType, Warning, duration};
 use sdk::{DurationText, JsonSchema, PolicyNames, Sensitive};
 use serde::Deserialize;
 
@@ -116,7 +116,7 @@ pub(crate) struct NewToken {
     pub custom: Option<Secret<String>>,
     /// Name of the alias whose entity the caller must give to the token, or empty.
     pub entity_alias: String,
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Warning>,
 }
 
 impl CreateRequest {
@@ -228,7 +228,7 @@ impl CreateRequest {
         entry.num_uses = self.num_uses;
         entry.set_ttl(ttl);
         if self.id.is_some() {
-            warnings.push(CUSTOM_ID_WARNING.to_owned());
+            warnings.push(CUSTOM_ID_WARNING.into());
         }
         Ok(NewToken { entry, custom: self.id, entity_alias: self.entity_alias, warnings })
     }
@@ -339,7 +339,7 @@ impl CreateRequest {
         }
         let request = TtlRequest { ttl, period, explicit_max, ..TtlRequest::default() };
         let mut lifetime = parent.limits.lifetime(request, parent.now, parent.now)?;
-        lifetime.warnings.extend(self.overridden_times());
+        lifetime.warnings.extend(self.overridden_times().into_iter().map(Warning::from));
         Ok(lifetime)
     }
 

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use crypto::{Secret, random};
 use jiff::Timestamp;
-use logical::{Auth, Error, Login, Result, TokenType, View};
+use logical::{Auth, Error, Login, Result, TokenType, View, Warning};
 
 use crate::{
     TokenEntry, Tokens, TtlLimits, error,
@@ -86,7 +86,7 @@ impl Tokens {
         view: &dyn View,
         login: &Login,
         at: LoginContext<'_>,
-    ) -> Result<(Auth, Vec<String>)> {
+    ) -> Result<(Auth, Vec<Warning>)> {
         let policies = names::policies(&login.policies, !login.no_default_policy);
         check_login(login, &policies)?;
         let request = TtlRequest {

@@ -278,7 +278,7 @@ impl TokenBackend {
         let view = PeekView(cx.view);
         for name in &issued.entry.policies {
             if !self.policies.exists(&view, name, cx.now).await? {
-                warnings.push(format!("Policy \"{name}\" does not exist"));
+                warnings.push(format!("Policy \"{name}\" does not exist").into());
             }
         }
         Ok(with_token(issued.auth(), warnings))
@@ -454,7 +454,7 @@ fn named(target: Target<'_>) -> Result<Target<'_>> {
     }
 }
 
-fn with_token(auth: Auth, warnings: Vec<String>) -> Reply {
+fn with_token(auth: Auth, warnings: Vec<Warning>) -> Reply {
     Reply::none().edit(|response| response.auth = Some(Box::new(auth))).with_warnings(warnings)
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use logical::{Call, Error, Result};
+use logical::{Call, Error, Result, Warning};
 
 use crate::{
     TokenEntry, TokenRenewal, Tokens, TtlLimits, error,
@@ -17,7 +17,7 @@ pub(crate) struct RenewedToken {
     pub entry: TokenEntry,
     /// TTL of the token, counted from the renewal.
     pub ttl: Duration,
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Warning>,
 }
 
 impl Tokens {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use logical::{Reason, Warning};
 
 use super::{Lifetime, TtlLimits, TtlRequest, short_text};
 use crate::time::after;
@@ -23,9 +24,14 @@ fn check(request: TtlRequest, age: u64, want: Option<(u64, &[&str])>) {
     let issued = Timestamp::UNIX_EPOCH;
     let now = after(issued, Duration::from_secs(age * HOUR));
     let got = limits.lifetime(request, issued, now).ok();
+    let reason =
+        |text: &str| if text.starts_with("TTL") { Reason::TtlCapped } else { Reason::Other };
     let want = want.map(|(hours, warnings)| Lifetime {
         ttl: Duration::from_secs(hours * HOUR),
-        warnings: warnings.iter().map(|&text| text.to_owned()).collect(),
+        warnings: warnings
+            .iter()
+            .map(|&text| Warning::from(text).with_reason(reason(text)))
+            .collect(),
     });
     assert_eq!(got, want, "{request:?} at the age of {age} hours");
 }

@@ -16,6 +16,7 @@ use crate::{
     messages::Paths,
     programs::{Launch, Shared},
     restarts::Restarts,
+    start_error::StartError,
 };
 
 /// The instance of one mount, if it has one.
@@ -124,8 +125,11 @@ impl Running {
         if self.is_closed.load(SeqCst) {
             return Err(closed());
         }
-        let instance =
-            Arc::new(Instance::set_up(&self.shared, launch, &self.mount, &self.host).await?);
+        let instance = Arc::new(
+            Instance::set_up(&self.shared, launch, &self.mount, &self.host)
+                .await
+                .map_err(StartError::into_cause)?,
+        );
         instance.initialize().await?;
         let program = &instance.link.launch.program;
         let (plugin, version, sha256) = (&program.name, &program.version, &program.sha256);

@@ -6,8 +6,14 @@ use logical::{Data, EndpointInfo, Error, Operation, Pattern, Result};
 use serde::de::{DeserializeOwned, value::MapDeserializer};
 use serde_json::Value;
 
-/// Start of the error text for a parameter with a wrong value.
-pub(crate) const VALIDATION_FAILED: &str = "Field validation failed: ";
+/// A parameter with a wrong value. The text says what is wrong.
+pub(crate) struct InvalidParameter(pub(crate) String);
+
+impl From<InvalidParameter> for Error {
+    fn from(InvalidParameter(text): InvalidParameter) -> Self {
+        Self::invalid(format!("Field validation failed: {text}"))
+    }
+}
 
 /// The converted parameters of a request, including the named segments of its path.
 pub(crate) struct Values<'a> {
@@ -22,7 +28,7 @@ impl<'a> Values<'a> {
         given: &'a Data,
         pattern: Pattern,
         path: &str,
-    ) -> Result<Self> {
+    ) -> Result<Self, InvalidParameter> {
         let mut values = Self { known: Vec::new(), unknown: Vec::new() };
         pattern.matches(path, |name, text| values.known.push((name, Cow::Owned(text.into()))));
         let (segments, mut aliased) = (values.known.len(), Vec::new());
@@ -117,8 +123,8 @@ fn explain<'v>(
 
     let alone = members.iter().copied().find(fails_alone);
     match alone.or_else(|| members.iter().copied().find(changes_error)) {
-        Some((name, _)) => invalid(name, &expectation(error)),
-        None => Error::invalid(format!("{VALIDATION_FAILED}{}", expectation(error))),
+        Some((name, _)) => invalid(name, &expectation(error)).into(),
+        None => InvalidParameter(expectation(error)).into(),
     }
 }
 
@@ -134,6 +140,6 @@ fn expectation(error: &str) -> String {
     }
 }
 
-fn invalid(name: &str, why: &str) -> Error {
-    Error::invalid(format!("{VALIDATION_FAILED}error converting input for field \"{name}\": {why}"))
+fn invalid(name: &str, why: &str) -> InvalidParameter {
+    InvalidParameter(format!("error converting input for field \"{name}\": {why}"))
 }

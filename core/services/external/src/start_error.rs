@@ -1,0 +1,32 @@
+//! The error of a program that does not start.
+
+use crate::log::Log;
+
+/// A failed start, with a sentence about its cause.
+pub(crate) enum StartError {
+    /// The program may start as another kind of plugin.
+    OtherKind(String),
+    Failed(String),
+}
+
+impl StartError {
+    /// Adds the remedy for a denial that the program has reported.
+    pub(crate) fn explained(self, log: &Log) -> Self {
+        match self {
+            Self::OtherKind(cause) => Self::OtherKind(log.explain(cause)),
+            Self::Failed(cause) => Self::Failed(log.explain(cause)),
+        }
+    }
+
+    pub(crate) fn into_cause(self) -> String {
+        let (Self::OtherKind(cause) | Self::Failed(cause)) = self;
+        cause
+    }
+}
+
+/// Converts a cause, such as a text or an unanswered call.
+impl<T: Into<String>> From<T> for StartError {
+    fn from(cause: T) -> Self {
+        Self::Failed(cause.into())
+    }
+}
