@@ -19,7 +19,8 @@ use crate::hash;
 /// Work that must wait uses [`acquire`](Self::acquire) or [`lock`](Self::lock). Work that is only
 /// counted or rejected uses [`enter`](Self::enter) or [`try_enter`](Self::try_enter).
 ///
-/// Only a 64-bit hash of each key is stored. Two keys that collide would share one limit.
+/// Only a 64-bit hash of each key is stored. Two keys that collide would share one limit. All
+/// callers must pass types with equal hashes, such as `&str` and `&String`.
 #[derive(Clone, Debug)]
 pub struct KeyedLimiter(Arc<Shared>);
 

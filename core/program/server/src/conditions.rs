@@ -1,6 +1,7 @@
 //! Watches what only the server knows, and reports it to the node: free space and certificates.
 
 use std::{
+    convert::Infallible,
     path::{Path, PathBuf},
     time::{Duration, SystemTime},
 };
@@ -8,17 +9,14 @@ use std::{
 use api::Server;
 use config::{Config, ListenerStanza};
 use enrollment::PeerFolder;
-use health_checks::{Check, Next, async_trait};
+use health_checks::{Next, repeat};
 use jiff::Timestamp;
 use node::{Condition, Fault, Node};
 use plugin_api::Properties;
 use tls::Identity;
 use tokio::task::spawn_blocking;
 
-use crate::{
-    criteria::{FREE_BYTES_MIN, VALIDITY_MIN, advertised_host, authorities, local_folder},
-    error::Error,
-};
+use crate::criteria::{FREE_BYTES_MIN, VALIDITY_MIN, advertised_host, authorities, local_folder};
 
 #[cfg(test)]
 mod tests;
@@ -42,19 +40,15 @@ struct Served {
     is_own: bool,
 }
 
-/// The check of the disk and the certificates.
-pub(crate) struct MachineCheck<'a> {
-    pub(crate) node: &'a Node,
-    pub(crate) config: &'a Config,
-    pub(crate) storage: Properties,
-    /// Begins with the listeners, in the order of the configuration.
-    pub(crate) servers: &'a [Server],
-}
-
-#[async_trait]
-impl Check<Error> for MachineCheck<'_> {
-    async fn run(&mut self) -> Next<Error> {
-        let Self { node, config, storage, servers } = *self;
+/// Checks the disk and the certificates regularly. `servers` begins with the listeners, in the order
+/// of the configuration.
+pub(crate) async fn watch(
+    node: &Node,
+    config: &Config,
+    storage: Properties,
+    servers: &[Server],
+) -> Infallible {
+    repeat(Duration::ZERO, async move || {
         let listeners = config.listeners.iter().zip(servers);
         let served: Vec<Served> =
             listeners.filter_map(|(stanza, server)| Served::new(config, stanza, server)).collect();
@@ -75,7 +69,8 @@ impl Check<Error> for MachineCheck<'_> {
             node.report("machine", found);
         }
         Next::After(PERIOD)
-    }
+    })
+    .await
 }
 
 /// Judges the free space of a storage. A clustered storage reports itself when it is full.

@@ -198,14 +198,13 @@ async fn run_until_stop(
     let (config, servers) = (reload.started_with, reload.servers);
     let properties = setup::properties(reload.plugins, config);
     let check = StartCheck::new(reload.options, config, node, reload.plugins, storage);
-    let mut checks = health_checks::Scheduler::new(storage_health::check(storage.as_ref(), node));
-    checks.add(conditions::MachineCheck { node, config, storage: properties, servers });
 
     let serving = async {
         tokio::select! {
             () = signals.wait_for_stop(reload, &check) => Ok(()),
-            error = checks.run() => Err(error),
+            error = storage_health::wait_for_damage(storage.as_ref(), node) => Err(error),
             error = self_init::run(node, reload.started_with) => Err(error),
+            never = conditions::watch(node, config, properties, servers) => match never {},
             never = crate::peer::renewal::run(node, reload.started_with, reload.servers),
                 if !node.is_in_recovery_mode() => match never {},
         }

@@ -7,7 +7,7 @@
 
 use std::time::{Duration, Instant};
 
-use health_checks::{Check, Next, async_trait};
+use health_checks::{Next, repeat};
 use node::{HEARTBEAT_KEY, Node};
 use plugin_api::{ErrorKind, Op, Placement, Storage};
 
@@ -23,31 +23,15 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 /// Time limit for one health check of the storage.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-struct StorageCheck<'a> {
-    storage: &'a dyn Storage,
-    node: &'a Node,
-    /// The end of the last check, if that has passed.
-    passed: Option<Instant>,
-    /// The end of the last test read, if that has succeeded.
-    last_read: Option<Instant>,
-}
+/// Waits until the storage reports damage or a conflict, and returns the error to stop the server with.
+/// The node gets the result of each check.
+pub(crate) async fn wait_for_damage(storage: &dyn Storage, node: &Node) -> Error {
+    let mut passed = None;
+    let mut last_read: Option<Instant> = None;
 
-/// Returns the check that gives the node each result, and stops the server after damage or a conflict.
-pub(crate) fn check<'a>(storage: &'a dyn Storage, node: &'a Node) -> impl Check<Error> {
-    StorageCheck { storage, node, passed: None, last_read: None }
-}
-
-#[async_trait]
-impl Check<Error> for StorageCheck<'_> {
-    fn first_pause(&self) -> Duration {
-        INTERVAL
-    }
-
-    async fn run(&mut self) -> Next<Error> {
-        let Self { storage, node, .. } = *self;
+    repeat(INTERVAL, async move || {
         let is_shared = node.settings().storage_placement == Placement::Shared;
-        if is_shared && self.passed.is_some_and(|at| node.is_storage_idle_since(at, IDLE_INTERVAL))
-        {
+        if is_shared && passed.is_some_and(|at| node.is_storage_idle_since(at, IDLE_INTERVAL)) {
             return Next::After(INTERVAL);
         }
 
@@ -59,7 +43,7 @@ impl Check<Error> for StorageCheck<'_> {
         // A plugin may have no health check, or pass it while its reads hang.
         let has_failed = result.as_ref().is_err_and(|error| error.kind != ErrorKind::Unsupported);
         let answers_reads = node.is_storage_idle_since(Instant::now(), IDLE_INTERVAL)
-            || self.last_read.is_some_and(|at| at.elapsed() < IDLE_INTERVAL);
+            || last_read.is_some_and(|at| at.elapsed() < IDLE_INTERVAL);
         if is_shared
             && node.has_ha()
             && node.unsealed_period().is_some()
@@ -67,13 +51,14 @@ impl Check<Error> for StorageCheck<'_> {
             && !answers_reads
         {
             result = storage.get(Op::within(TIMEOUT), HEARTBEAT_KEY).await.map(drop);
-            self.last_read = result.is_ok().then(Instant::now);
+            last_read = result.is_ok().then(Instant::now);
         }
 
         node.note_storage_health(&result);
-        self.passed = result.is_ok().then(Instant::now);
+        passed = result.is_ok().then(Instant::now);
         Next::After(INTERVAL)
-    }
+    })
+    .await
 }
 
 /// Logs and returns the reason to stop the server after a failed health check, if there is one.

@@ -2,8 +2,9 @@
 
 use std::{
     future::pending,
+    pin::pin,
     sync::{
-        Arc, Weak,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::{Duration, Instant},
@@ -11,7 +12,8 @@ use std::{
 
 use async_trait::async_trait;
 use crypto::{Secret, random};
-use health_checks::{Check, Next, Scheduler};
+use futures_util::future::{Either, select};
+use health_checks::{Next, repeat};
 use metrics::{counter, histogram};
 use plugin_api::{Blob, Error, ErrorKind, Op, Result, Seal, SealStatus};
 use tokio::{
@@ -57,48 +59,6 @@ pub(crate) struct MonitoredSeal {
     check_now: Arc<Notify>,
 }
 
-/// The regular test of a provider.
-struct ProviderCheck {
-    seal: Weak<MonitoredSeal>,
-    check_now: Arc<Notify>,
-    timing: HealthChecks,
-    /// The end of the last test. `None` makes the next test due.
-    tested: Option<tokio::time::Instant>,
-    /// Whether `check_now` has ended the pause.
-    is_woken: bool,
-}
-
-#[async_trait]
-impl Check for ProviderCheck {
-    async fn run(&mut self) -> Next {
-        // The delay leaves the KMS to the servers that now unseal themselves. In `wake`, the regular
-        // end of the pause would cancel it.
-        if std::mem::take(&mut self.is_woken) {
-            sleep(CHECK_DELAY).await;
-            self.tested = None;
-        }
-
-        let Some(seal) = self.seal.upgrade() else { return Next::Stop(()) };
-        let HealthChecks { interval, interval_unhealthy, timeout } = self.timing;
-        let pause = if seal.health.failure().is_some() { interval_unhealthy } else { interval };
-        if let Some(passed) = self.tested.map(|at| at.elapsed())
-            && passed < pause
-        {
-            return Next::After(pause - passed);
-        }
-
-        seal.test(Op::within(timeout)).await;
-        self.tested = Some(tokio::time::Instant::now());
-        // The proof that follows the test has its result only later, so the next run chooses the pause.
-        Next::After(interval.min(interval_unhealthy))
-    }
-
-    async fn wake(&mut self) {
-        self.check_now.notified().await;
-        self.is_woken = true;
-    }
-}
-
 impl MonitoredSeal {
     pub(crate) fn new(name: &str, provider: Arc<dyn Seal>) -> Self {
         Self {
@@ -116,14 +76,32 @@ impl MonitoredSeal {
 
     /// Checks the seal provider regularly, until it is dropped.
     pub(crate) fn watch(self: &Arc<Self>, checks: HealthChecks) {
-        let check = ProviderCheck {
-            seal: Arc::downgrade(self),
-            check_now: Arc::clone(&self.check_now),
-            timing: checks,
-            tested: None,
-            is_woken: false,
-        };
-        tokio::spawn(Scheduler::new(check).run());
+        let seal = Arc::downgrade(self);
+        let health = Arc::clone(&self.health);
+        let check_now = Arc::clone(&self.check_now);
+
+        tokio::spawn(repeat(Duration::ZERO, async move || {
+            let Some(seal) = seal.upgrade() else { return Next::Stop(()) };
+            seal.test(Op::within(checks.timeout)).await;
+            drop(seal);
+
+            // The check pauses by itself, because `check_now` ends the pause.
+            let pause = async {
+                // The proof that follows the test has its result only later.
+                let first = checks.interval.min(checks.interval_unhealthy);
+                sleep(first).await;
+                let whole = match health.failure() {
+                    None => checks.interval,
+                    Some(_) => checks.interval_unhealthy,
+                };
+                sleep(whole.saturating_sub(first)).await;
+            };
+            match select(pin!(pause), pin!(check_now.notified())).await {
+                Either::Left(_) => Next::After(Duration::ZERO),
+                // The delay leaves the KMS to the servers that now unseal themselves.
+                Either::Right(_) => Next::After(CHECK_DELAY),
+            }
+        }));
     }
 
     /// Wraps a test secret. Also unwraps it, unless a proof with the stored key follows.

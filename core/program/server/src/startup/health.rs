@@ -3,11 +3,14 @@
 use std::{convert::Infallible, future::pending, path::PathBuf, sync::Arc, time::Duration};
 
 use config::Config;
-use health_checks::{Check, Next, Scheduler, async_trait};
+use health_checks::{Next, repeat};
 use node::{Fault, Node};
 use plugin_api::Storage;
 use plugin_host::{Runtime, on_own_thread, quietly};
-use tokio::{sync::oneshot, time::Instant};
+use tokio::{
+    sync::oneshot,
+    time::{Instant, sleep},
+};
 
 use super::{
     files::{self, Stamps},
@@ -83,7 +86,7 @@ impl StartCheck {
             tokio::select! {
                 biased;
                 _ = dropped => {}
-                () = watch(&rehearsal, after, &applied) => {}
+                never = watch(rehearsal, after, applied) => match never {},
             }
         };
 
@@ -93,76 +96,50 @@ impl StartCheck {
     }
 }
 
-async fn watch(rehearsal: &Rehearsal, after: After, applied: &Config) {
-    let inputs = Inputs::read(rehearsal, applied);
-    let period_end = Instant::now() + PERIOD;
-    let mut check =
-        RestartCheck { rehearsal, applied, inputs, changes: 0, period_end, due: period_end };
+async fn watch(rehearsal: Arc<Rehearsal>, after: After, applied: Config) -> Infallible {
+    let mut inputs = Inputs::read(&rehearsal, &applied);
+    let mut changes = 0;
+    let mut period_end = Instant::now() + PERIOD;
 
-    match after {
-        After::Start => report(&rehearsal.node, check.inputs.unreadable.iter()),
-        After::Reload => {
-            check.request_seal_proofs();
-            check.rehearse().await;
-        }
+    let mut found = Vec::new();
+    if after == After::Reload {
+        request_seal_proofs(&rehearsal, &applied);
+        found = quietly(rehearsal.run(&inputs.config, &applied)).await;
     }
-    Scheduler::new(check).run().await;
+
+    repeat(Duration::ZERO, async move || {
+        report(&rehearsal.node, inputs.unreadable.iter().chain(&found));
+
+        // The check pauses by itself, because a changed input ends the pause.
+        let due = if found.is_empty() { period_end } else { Instant::now() + RETRY };
+        while Instant::now() < due && !inputs.has_new_sources(&rehearsal) {
+            sleep(POLL_PERIOD).await;
+            if inputs.is_migrating != rehearsal.node.seal_status().migration {
+                break;
+            }
+            if changes < CHANGES_MAX && inputs.has_new_files() {
+                changes += 1;
+                break;
+            }
+        }
+        if Instant::now() >= period_end {
+            period_end = Instant::now() + PERIOD;
+            changes = 0;
+        }
+
+        if inputs.of_seals != seal_stamps(&inputs.config) {
+            request_seal_proofs(&rehearsal, &applied);
+        }
+        inputs = Inputs::read(&rehearsal, &inputs.config);
+        found = quietly(rehearsal.run(&inputs.config, &applied)).await;
+        Next::After(Duration::ZERO)
+    })
+    .await
 }
 
-/// Looks for changed inputs, and rehearses a start when that is due.
-struct RestartCheck<'a> {
-    rehearsal: &'a Rehearsal,
-    applied: &'a Config,
-    inputs: Inputs,
-    /// Number of rehearsals in this period that count for [`CHANGES_MAX`].
-    changes: u32,
-    period_end: Instant,
-    /// The time of the next rehearsal if nothing changes.
-    due: Instant,
-}
-
-#[async_trait]
-impl Check for RestartCheck<'_> {
-    fn first_pause(&self) -> Duration {
-        POLL_PERIOD
-    }
-
-    async fn run(&mut self) -> Next {
-        let has_new_files = self.changes < CHANGES_MAX && self.inputs.has_new_files();
-        let is_due = has_new_files
-            || Instant::now() >= self.due
-            || self.inputs.has_new_sources(self.rehearsal)
-            || self.inputs.is_migrating != self.rehearsal.node.seal_status().migration;
-        if !is_due {
-            return Next::After(POLL_PERIOD);
-        }
-
-        self.changes += u32::from(has_new_files);
-        if Instant::now() >= self.period_end {
-            self.period_end = Instant::now() + PERIOD;
-            self.changes = 0;
-        }
-
-        if self.inputs.of_seals != seal_stamps(&self.inputs.config) {
-            self.request_seal_proofs();
-        }
-        self.inputs = Inputs::read(self.rehearsal, &self.inputs.config);
-        self.rehearse().await;
-        Next::After(POLL_PERIOD)
-    }
-}
-
-impl RestartCheck<'_> {
-    async fn rehearse(&mut self) {
-        let found = quietly(self.rehearsal.run(&self.inputs.config, self.applied)).await;
-        self.due = if found.is_empty() { self.period_end } else { Instant::now() + RETRY };
-        report(&self.rehearsal.node, self.inputs.unreadable.iter().chain(&found));
-    }
-
-    fn request_seal_proofs(&self) {
-        if self.applied.seals.iter().any(|seal| seals::has_checks(&self.rehearsal.plugins, seal)) {
-            self.rehearsal.node.request_seal_proofs();
-        }
+fn request_seal_proofs(rehearsal: &Rehearsal, applied: &Config) {
+    if applied.seals.iter().any(|seal| seals::has_checks(&rehearsal.plugins, seal)) {
+        rehearsal.node.request_seal_proofs();
     }
 }
 

@@ -2,6 +2,8 @@
 //!
 //! A destination whose calls hang fills only its own queue. Each queue may always run one job. Further
 //! jobs need shared slots, half of which are reserved for queues whose last job has ended quickly.
+//!
+//! `fair::KeyedLimiter` does not fit here, because it needs a future for each waiting job.
 
 use std::{
     collections::{BTreeSet, HashMap, VecDeque},

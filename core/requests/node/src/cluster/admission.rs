@@ -71,7 +71,6 @@ pub(crate) async fn storage_members(facts: &Facts) -> Result<Option<Vec<Member>>
 /// Returns the cached secret for joining nodes, after replacing it if it is outdated.
 async fn current_secret<'c>(
     facts: &Facts,
-
     active: &Active,
     cache: &'c mut SecretCache,
     members: &[Member],
@@ -136,7 +135,6 @@ pub(crate) async fn admit(
 
 async fn issue_secret(
     facts: &Facts,
-
     active: &Active,
     seal_config: SealConfig,
 ) -> Result<IssuedSecret> {

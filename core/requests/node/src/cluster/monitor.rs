@@ -3,8 +3,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use health_checks::{Check, Next, Scheduler, async_trait};
-use plugin_api::{ClusteredStorage, Member};
+use health_checks::{Next, repeat};
+use plugin_api::Member;
 
 use crate::{
     cluster::{metrics, witness},
@@ -25,37 +25,29 @@ pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(5);
 const CHECKS_WITHOUT_MAJORITY: u32 = 10;
 
 /// Watches the members of a clustered storage until this node is removed from its cluster.
-pub(crate) async fn run(facts: &Facts, clustered: &dyn ClusteredStorage) {
-    Scheduler::new(MemberCheck { facts, clustered, failed_checks: 0 }).run().await;
-    facts.members.store(Arc::default());
-}
+pub(crate) async fn run(facts: Arc<Facts>) {
+    let mut failed_checks = 0;
 
-struct MemberCheck<'a> {
-    facts: &'a Facts,
-    clustered: &'a dyn ClusteredStorage,
-    /// Number of checks in a row without a majority.
-    failed_checks: u32,
-}
-
-#[async_trait]
-impl Check for MemberCheck<'_> {
-    async fn run(&mut self) -> Next {
-        if self.facts.is_removed() {
+    repeat(Duration::ZERO, async move || {
+        if facts.is_removed() {
+            facts.members.store(Arc::default());
             return Next::Stop(());
         }
-        let Ok(members) = self.clustered.members(op()).await else { return Next::After(PERIOD) };
+        let Some(clustered) = facts.storage.clustered() else { return Next::After(PERIOD) };
+        let Ok(members) = clustered.members(op()).await else { return Next::After(PERIOD) };
 
         let members = Arc::new(members);
-        let before = self.facts.members.swap(Arc::clone(&members));
+        let before = facts.members.swap(Arc::clone(&members));
         for change in changes(&before, &members) {
             tracing::info!("{change}");
         }
-        metrics::record_check(&before, &members, &self.clustered.this_node().id);
+        metrics::record_check(&before, &members, &clustered.this_node().id);
 
-        self.failed_checks = log_majority(majority_problem(self.facts), self.failed_checks);
-        self.facts.checks.lock().lacks_majority = self.failed_checks > CHECKS_WITHOUT_MAJORITY;
+        failed_checks = log_majority(majority_problem(&facts), failed_checks);
+        facts.checks.lock().lacks_majority = failed_checks > CHECKS_WITHOUT_MAJORITY;
         Next::After(PERIOD)
-    }
+    })
+    .await;
 }
 
 /// Explains that no node can be active because this node does not reach a majority of a

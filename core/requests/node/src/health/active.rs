@@ -1,4 +1,4 @@
-//! The conditions that only the active node knows, and the checks that keep them current.
+//! The conditions that only the active node knows, and the check that keeps them current.
 
 use std::{
     sync::{
@@ -8,8 +8,7 @@ use std::{
     time::Duration,
 };
 
-use health_checks::{Check, Next, async_trait};
-use outlined::outlined;
+use health_checks::{Next, repeat};
 use parking_lot::Mutex;
 use quota::Kind;
 use sys::{Condition, Fault};
@@ -114,27 +113,12 @@ fn damage(active: &Active) -> Vec<Condition> {
     all
 }
 
-/// Tests the audit devices that have failed, because no request may come that would notice a repair.
-pub(crate) struct AuditCheck(pub(crate) Arc<Active>);
-
-#[async_trait]
-#[outlined]
-impl Check for AuditCheck {
-    async fn run(&mut self) -> Next {
-        self.0.audit.test_failed_devices().await;
+/// Tests what has failed, because no request may come that would notice a repair.
+pub(crate) async fn watch(active: Arc<Active>) {
+    repeat::<()>(Duration::ZERO, async move || {
+        active.audit.test_failed_devices().await;
+        active.health.is_applying.store(active.performance.enter().await.is_err(), Relaxed);
         Next::After(PERIOD)
-    }
-}
-
-/// Tests whether a change set blocks the requests to a performance secondary.
-pub(crate) struct ChangeSetCheck(pub(crate) Arc<Active>);
-
-#[async_trait]
-#[outlined]
-impl Check for ChangeSetCheck {
-    async fn run(&mut self) -> Next {
-        let is_applying = self.0.performance.enter().await.is_err();
-        self.0.health.is_applying.store(is_applying, Relaxed);
-        Next::After(PERIOD)
-    }
+    })
+    .await;
 }

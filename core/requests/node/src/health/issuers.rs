@@ -2,9 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use health_checks::{Check, Next, async_trait};
+use health_checks::{Next, repeat};
 use logical::{BackgroundCall, PeekView, budget};
-use outlined::outlined;
 use sys::{Condition, Fault};
 
 use crate::active::Active;
@@ -13,16 +12,14 @@ const PERIOD: Duration = Duration::from_secs(60);
 /// Maximum number of issuers that the conditions name.
 const CONDITIONS_MAX: usize = 16;
 
-pub(crate) struct IssuerCheck(pub(crate) Arc<Active>);
-
-#[async_trait]
-#[outlined]
-impl Check for IssuerCheck {
-    async fn run(&mut self) -> Next {
-        let found = find(&self.0).await;
-        *self.0.health.issuers.lock() = found;
+/// Checks the issuers at once, and then after each period.
+pub(crate) async fn watch(active: Arc<Active>) {
+    repeat::<()>(Duration::ZERO, async move || {
+        let found = find(&active).await;
+        *active.health.issuers.lock() = found;
         Next::After(PERIOD)
-    }
+    })
+    .await;
 }
 
 async fn find(active: &Active) -> Vec<Condition> {

@@ -10,11 +10,10 @@ use std::{
 };
 
 use barrier::{Barrier, Claim, RollbackOptions};
-use health_checks::{Check, Next, async_trait};
+use health_checks::{Next, repeat};
 use jiff::Timestamp;
 use logical::Result;
 use mount::translate;
-use outlined::outlined;
 use sys::Fault;
 use tokio::sync::Mutex;
 
@@ -40,32 +39,23 @@ pub(crate) struct RollbackDetector {
     unstored: Mutex<Option<Timestamp>>,
 }
 
-/// The regular check of the storage of an unsealed node.
-struct RollbackCheck {
-    detector: Weak<RollbackDetector>,
-    barrier: Barrier,
-    marker_read: Option<Instant>,
-    warned: Option<Instant>,
-}
+/// Checks the storage of an unsealed node regularly.
+pub(crate) async fn watch(detector: Weak<RollbackDetector>, barrier: Barrier) {
+    let mut marker_read = None;
+    let mut warned: Option<Instant> = None;
 
-#[async_trait]
-#[outlined]
-impl Check for RollbackCheck {
-    async fn run(&mut self) -> Next {
-        let Some(detector) = self.detector.upgrade() else { return Next::Stop(()) };
-        if let Err(error) = detector.check_for_rollback(&self.barrier, &mut self.marker_read).await
-            && self.warned.is_none_or(|at| at.elapsed() >= WARNING_PERIOD)
+    repeat(Duration::ZERO, async move || {
+        let Some(detector) = detector.upgrade() else { return Next::Stop(()) };
+        if let Err(error) = detector.check_for_rollback(&barrier, &mut marker_read).await
+            && warned.is_none_or(|at| at.elapsed() >= WARNING_PERIOD)
         {
             let error = error.with_cause();
             tracing::warn!(error, "cannot check for a storage rollback, retrying");
-            self.warned = Some(Instant::now());
+            warned = Some(Instant::now());
         }
         Next::After(PERIOD)
-    }
-}
-
-pub(crate) fn check(detector: Weak<RollbackDetector>, barrier: Barrier) -> impl Check {
-    RollbackCheck { detector, barrier, marker_read: None, warned: None }
+    })
+    .await;
 }
 
 impl RollbackDetector {

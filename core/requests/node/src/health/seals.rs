@@ -8,10 +8,9 @@ use std::{
 
 use barrier::Barrier;
 use futures_util::future::{join, join_all};
-use health_checks::{Check, Next, async_trait};
+use health_checks::{Next, repeat};
 use logical::{Error, Result};
 use mount::translate;
-use outlined::outlined;
 use plugin_api::Storage;
 use seal::{Protection, RESCUE, SealFailure, SealName, StoredKeys};
 use sys::{Condition, Fault};
@@ -36,22 +35,11 @@ pub(crate) struct SealProofs {
 }
 
 /// Runs each proof when it is due.
-struct ProofCheck {
-    proofs: Weak<SealProofs>,
-    barrier: Barrier,
-    /// The stored keys at the last proof.
-    proved: StoredKeys,
-}
+pub(crate) async fn watch(proofs: Weak<SealProofs>, barrier: Barrier) {
+    let mut proved = StoredKeys::default();
 
-#[async_trait]
-#[outlined]
-impl Check for ProofCheck {
-    fn first_pause(&self) -> Duration {
-        PERIOD
-    }
-
-    async fn run(&mut self) -> Next {
-        let Some(proofs) = self.proofs.upgrade() else { return Next::Stop(()) };
+    repeat(PERIOD, async move || {
+        let Some(proofs) = proofs.upgrade() else { return Next::Stop(()) };
         let mut due = proofs.protection.take_due();
         let has_failures = !proofs.protection.failures().is_empty();
         if due.is_empty() && !has_failures {
@@ -65,17 +53,14 @@ impl Check for ProofCheck {
         };
 
         let pause = if due.is_empty() { FAILING_PERIOD } else { PERIOD };
-        if has_failures && keys != self.proved {
+        if has_failures && keys != proved {
             due = proofs.protection.names();
         }
-        proofs.prove(&due, &keys, &self.barrier).await;
-        self.proved = keys;
+        proofs.prove(&due, &keys, &barrier).await;
+        proved = keys;
         Next::After(pause)
-    }
-}
-
-pub(crate) fn check(proofs: Weak<SealProofs>, barrier: Barrier) -> impl Check {
-    ProofCheck { proofs, barrier, proved: StoredKeys::default() }
+    })
+    .await;
 }
 
 /// Returns a warning for each seal whose key is not the stored one.

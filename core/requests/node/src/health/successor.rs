@@ -10,9 +10,8 @@ use std::{
 };
 
 use audit::DeviceTrial;
-use health_checks::{Check, Next, async_trait};
+use health_checks::{Next, repeat};
 use logical::{Result, View};
-use outlined::outlined;
 use plugin_api::Op;
 use sys::{Condition, Fault, HaNode, ReadinessState};
 use tokio::time::Instant;
@@ -60,30 +59,20 @@ enum Extent {
 }
 
 /// Makes an active node step down for a lasting outage that a standby does not share.
-struct OutageCheck {
-    facts: Weak<Facts>,
-    known: Option<(Fault, Extent)>,
-    /// The last change of `known`.
-    since: Instant,
-    stepped_down: Option<Instant>,
-    warned: Option<Instant>,
-}
+pub(crate) async fn watch(facts: Weak<Facts>) {
+    let mut known = None;
+    let mut since = Instant::now();
+    let mut stepped_down = None;
+    let mut warned = None;
 
-#[async_trait]
-#[outlined]
-impl Check for OutageCheck {
-    fn first_pause(&self) -> Duration {
-        PERIOD
-    }
-
-    async fn run(&mut self) -> Next {
-        let Some(facts) = self.facts.upgrade() else { return Next::Stop(()) };
+    repeat(PERIOD, async move || {
+        let Some(facts) = facts.upgrade() else { return Next::Stop(()) };
         let found = outage(&facts).map(|fault| (fault, extent(&facts)));
-        if found != self.known {
-            self.known = found;
-            self.since = Instant::now();
+        if found != known {
+            known = found;
+            since = Instant::now();
         }
-        let lasting = self.known.filter(|(fault, _)| self.since.elapsed() >= patience(*fault));
+        let lasting = known.filter(|(fault, _)| since.elapsed() >= patience(*fault));
         let Some((fault, extent)) = lasting else { return Next::After(PERIOD) };
 
         let should_yield = match extent {
@@ -92,19 +81,16 @@ impl Check for OutageCheck {
             Extent::Unknown => fault == Fault::STORAGE_UNREACHABLE && !can_read(&facts).await,
             Extent::Shared => false,
         };
-        if should_yield && is_due(&mut self.stepped_down) {
+        if should_yield && is_due(&mut stepped_down) {
             let untested = (!TESTED.contains(&fault)).then(|| (fault, Instant::now()));
             facts.checks.lock().succession.last_outage = untested;
             facts.step_down(&format!("it {}", describe(fault)));
-        } else if !should_yield && is_due(&mut self.warned) {
+        } else if !should_yield && is_due(&mut warned) {
             tracing::warn!("this node {}, and no standby can take over", describe(fault));
         }
         Next::After(PERIOD)
-    }
-}
-
-pub(crate) fn check(facts: Weak<Facts>) -> impl Check {
-    OutageCheck { facts, known: None, since: Instant::now(), stepped_down: None, warned: None }
+    })
+    .await;
 }
 
 /// Returns the outage of an active node, unless its cause lies in the data or in another cluster.

@@ -131,6 +131,7 @@ impl Node {
         let facts = &Arc::downgrade(&self.facts);
         let archives = &Arc::downgrade(&self.archives);
         let mut workers = roles::workers::start_all(active, node);
+        workers.extend(checks::start_while_active(self, active));
         // A DR secondary must not revoke the leases of its primary, or run its tasks.
         if !active.roles.is_dr_secondary() && active.performance.has_data() {
             workers.extend([
@@ -145,7 +146,6 @@ impl Node {
             start(active, "watching the stream of commits", stream::watch),
             start(active, "deleting old records of the commit log", stream::trim),
             start(active, "the hold on work", with(node, hold::run)),
-            checks::start_while_active(self, active),
             start(active, "finding the data format", crate::data_format::search::run),
             start(active, "keyring maintenance", keyring::run),
             start(active, "updating the seals", with(node, seals::run)),

@@ -59,7 +59,7 @@ impl Node {
     /// Reports a condition while this node is active, and `retry_join` leads to another cluster.
     /// Returns when this node is removed from its cluster.
     pub fn watch_for_second_cluster(&self) -> BoxFuture<'_, ()> {
-        Box::pin(join_targets::watch_for_second_cluster(&self.facts))
+        Box::pin(join_targets::watch_for_second_cluster(Arc::clone(&self.facts)))
     }
 
     /// Adds a standby to the list of nodes after its heartbeat, or updates its entry.
@@ -82,8 +82,10 @@ impl Node {
     /// Returns at once with any other storage.
     pub fn monitor_cluster(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let Some(clustered) = self.facts.storage.clustered() else { return };
-            monitor::run(&self.facts, clustered).await;
+            if self.facts.storage.clustered().is_none() {
+                return;
+            }
+            monitor::run(Arc::clone(&self.facts)).await;
             // A removed node has no use for the keys. The only error is that it is sealed already.
             let _ = self.seal().await;
         })

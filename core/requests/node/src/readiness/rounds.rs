@@ -11,9 +11,8 @@ use std::{
 };
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use health_checks::{Check, Next, async_trait};
+use health_checks::{Next, repeat};
 use logical::{Error, PeekView, Result, budget};
-use outlined::outlined;
 use replication::{
     Kind, Phase,
     link::{DifferenceKind, Failure, ProbeRequest, Profile},
@@ -229,34 +228,22 @@ impl Rounds {
 }
 
 /// Runs each round when it is due.
-struct RoundCheck {
-    rounds: Weak<Rounds>,
-    last_round: Instant,
-}
+pub(crate) async fn watch(rounds: Weak<Rounds>) {
+    let mut last_round = Instant::now();
 
-#[async_trait]
-#[outlined]
-impl Check for RoundCheck {
-    fn first_pause(&self) -> Duration {
-        TICK
-    }
-
-    async fn run(&mut self) -> Next {
-        let Some(rounds) = self.rounds.upgrade() else { return Next::Stop(()) };
-        if !rounds.is_round_due(self.last_round.elapsed() >= PERIOD) {
+    repeat(TICK, async move || {
+        let Some(rounds) = rounds.upgrade() else { return Next::Stop(()) };
+        if !rounds.is_round_due(last_round.elapsed() >= PERIOD) {
             return Next::After(TICK);
         }
 
         let start = Instant::now();
         rounds.run_round(false).await;
-        self.last_round = Instant::now();
+        last_round = Instant::now();
         // A series of new mounts must not keep the node busy with probes.
         Next::After(TICK + (start.elapsed() * 4).min(PERIOD))
-    }
-}
-
-pub(crate) fn check(rounds: Weak<Rounds>) -> impl Check {
-    RoundCheck { rounds, last_round: Instant::now() }
+    })
+    .await;
 }
 
 /// Reports whether the data is complete, which it is not during the copy to a secondary.

@@ -9,9 +9,8 @@ use std::{
 
 use cluster::Stream;
 use futures_util::future::BoxFuture;
-use health_checks::{Check, Next, async_trait};
+use health_checks::{Next, repeat};
 use logical::Result;
-use outlined::outlined;
 use replication::link::RelayPermit;
 use tokio::time::{Instant, timeout};
 
@@ -83,22 +82,11 @@ fn note_outage(active: &Active, outage: Option<&str>) {
 }
 
 /// Tests whether requests can be relayed, so that load balancers learn of a failure.
-struct RelayCheck {
-    node: Weak<Node>,
-    active: Arc<Active>,
-    /// The last time at which a connection has worked.
-    worked: Instant,
-}
+pub(crate) async fn watch(node: Weak<Node>, active: Arc<Active>) {
+    let mut worked = Instant::now();
 
-#[async_trait]
-#[outlined]
-impl Check for RelayCheck {
-    fn first_pause(&self) -> Duration {
-        TEST_PERIOD
-    }
-
-    async fn run(&mut self) -> Next {
-        let Some(node) = self.node.upgrade() else { return Next::Stop(()) };
+    repeat(TEST_PERIOD, async move || {
+        let Some(node) = node.upgrade() else { return Next::Stop(()) };
         let problem = match timeout(OUTAGE_TIME, node.connect_relay()).await {
             Ok(Ok(None)) => return Next::After(TEST_PERIOD),
             Ok(connected) => connected.err(),
@@ -106,10 +94,10 @@ impl Check for RelayCheck {
         };
 
         if problem.is_none() {
-            self.worked = Instant::now();
+            worked = Instant::now();
         }
-        let is_outage = self.worked.elapsed() > OUTAGE_TIME;
-        match (self.active.health.cannot_relay.swap(is_outage, Relaxed), problem) {
+        let is_outage = worked.elapsed() > OUTAGE_TIME;
+        match (active.health.cannot_relay.swap(is_outage, Relaxed), problem) {
             (false, Some(problem)) if is_outage => {
                 tracing::warn!("cannot relay the requests of clients: {problem}");
             }
@@ -117,9 +105,6 @@ impl Check for RelayCheck {
             _ => {}
         }
         Next::After(TEST_PERIOD)
-    }
-}
-
-pub(crate) fn check(node: Weak<Node>, active: Arc<Active>) -> impl Check {
-    RelayCheck { node, active, worked: Instant::now() }
+    })
+    .await;
 }

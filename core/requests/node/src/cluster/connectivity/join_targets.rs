@@ -5,7 +5,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use health_checks::{Check, Next, Scheduler, async_trait};
+use health_checks::{Next, repeat};
 use serde::Deserialize;
 use sys::{Condition, Fault, HaNode, NodeConnection, NodeRole};
 use tokio::time::timeout;
@@ -32,33 +32,26 @@ struct SealStatus {
 }
 
 /// Reports a condition while this node is active, and `retry_join` leads to another cluster.
-pub(crate) async fn watch_for_second_cluster(facts: &Facts) {
-    Scheduler::new(SecondClusterCheck { facts, pause: PAUSE_MIN }).run().await;
-}
+pub(crate) async fn watch_for_second_cluster(facts: Arc<Facts>) {
+    let mut next_pause = PAUSE_MIN;
 
-struct SecondClusterCheck<'a> {
-    facts: &'a Facts,
-    pause: Duration,
-}
-
-#[async_trait]
-impl Check for SecondClusterCheck<'_> {
-    async fn run(&mut self) -> Next {
-        let Self { facts, pause } = *self;
+    repeat(Duration::ZERO, async move || {
         if facts.is_removed() {
             return Next::Stop(());
         }
 
         let own_id = facts.state.load().active().map(|active| active.cluster.id.clone());
         let found = match &own_id {
-            Some(id) => find_other_clusters(facts, id).await,
+            Some(id) => find_other_clusters(&facts, id).await,
             None => Vec::new(),
         };
         facts.observed.replace("second cluster", found);
 
-        self.pause = if own_id.is_some() { PAUSE_MAX.min(pause * 2) } else { PAUSE_MIN };
+        let pause = next_pause;
+        next_pause = if own_id.is_some() { PAUSE_MAX.min(pause * 2) } else { PAUSE_MIN };
         Next::After(pause)
-    }
+    })
+    .await;
 }
 
 /// Returns a condition for each address that leads to an unsealed node of another cluster. The
