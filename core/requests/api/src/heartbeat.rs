@@ -45,4 +45,16 @@ mod tests {
         let body = br#"{"hostname":"h","api_address":"a","cluster_address":"c","version":"v"}"#;
         assert_eq!(super::decode(body).unwrap().settings, None);
     }
+
+    #[test]
+    fn a_heartbeat_keeps_the_members_that_older_versions_read() {
+        let heartbeat = serde_json::json!({
+            "hostname": "h", "api_address": "a", "cluster_address": "c", "version": "v",
+            "settings": {"k": "v"}, "sent_at": "2026-01-01T00:00:00Z", "data_format": 2,
+            "conditions": [], "profile": null,
+        });
+
+        let node = super::decode(heartbeat.to_string().as_bytes()).unwrap();
+        assert_eq!(serde_json::to_value(node).unwrap(), heartbeat);
+    }
 }

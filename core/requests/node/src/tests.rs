@@ -268,6 +268,20 @@ async fn wrapping_tokens_in_both_formats() {
     }
 }
 
+#[tokio::test]
+async fn wrapping_hides_the_warnings_of_the_header_and_the_body() {
+    let server = Server::start().await;
+    let revoke =
+        || TestRequest::new(WRITE, "auth/token/revoke-accessor").with(json!({"accessor": "a"}));
+
+    let plain = server.send(revoke()).await.unwrap();
+    assert!(plain.warnings.header().is_some() && plain.warnings.has_body(), "{plain:?}");
+
+    let wrap = Some(Wrap { ttl: Duration::from_secs(60), format: WrapFormat::Token });
+    let wrapped = server.send(TestRequest { wrap, ..revoke() }).await.unwrap();
+    assert!(wrapped.wrap_info.is_some() && wrapped.warnings.is_empty(), "{wrapped:?}");
+}
+
 /// Checks that an unwrapped response keeps its own TTL, whatever the TTL of the mount `sys/`.
 #[tokio::test]
 async fn unwrapping_keeps_the_ttl() {

@@ -151,6 +151,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .auth(PathAuth::Sudo)
         .read(list_irrevocable);
 
+    // Old clients renew and revoke at paths without `leases/`.
     routes
         .at("leases/renew/:url_lease_id*", "Renews a lease.")
         .formerly_at("renew/:url_lease_id*")

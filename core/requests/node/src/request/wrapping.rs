@@ -43,8 +43,8 @@ pub(super) async fn wrap(
     };
     let info = identified.namespace().access.wrapping.wrap(view, request).await?;
 
+    // The handler's warnings stay hidden, also those for the header, because they describe the result.
     let mut outer = Response::none();
-    outer.warn_all(response.warnings.take_header());
     if response.mfa_requirement.is_some() {
         outer.warn(Warning::in_body(WRAPPED_MFA).with_reason(Reason::MfaRequired));
     }

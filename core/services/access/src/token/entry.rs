@@ -178,7 +178,6 @@ impl TokenEntry {
             renewed: self.renewed,
             ttl: self.ttl,
             max_ttl: self.max_ttl,
-
             renewable: self.renewable,
             ..Lease::default()
         };

@@ -53,6 +53,7 @@ pub(super) fn from_options(record: &DeviceRecord) -> Result<SocketDevice> {
     }
 
     let mut device = SocketDevice::new(Transport::AnyUnix, option("socket_path", SOCKET_PATH));
+    // The header has no time, so the daemon adds its local time.
     device.header = format!("<{}>{tag}[{}]: ", code * 8 + SEVERITY, std::process::id());
     Ok(device)
 }
