@@ -1,4 +1,4 @@
-//! The claim of an activation: a stored random value that every commit of the activation checks.
+//! The claim of an activation: a stored fencing token that every commit of the activation checks.
 //!
 //! Without this check, a late write could change entries that the current activation has in its
 //! caches. Such a write can come from a node that is no longer active. A storage can also carry out
@@ -6,7 +6,7 @@
 //! reads anything, and then all commits of older activations fail.
 //!
 //! The value has a [`Stamp`], a format byte and the [`Lineage`]. The oldest releases write only the
-//! first part.
+//! first part. The stamp has a random owner ID, and a counter that reveals a rollback.
 
 use bytes::Bytes;
 use plugin_api::{Check, Entry, ErrorKind, Version};
@@ -29,8 +29,8 @@ const FORMAT: u8 = 1;
 /// or written by a release that commits without regard to the replication history.
 pub(crate) type Lineage = [u8; 16];
 
-/// The fencing token of the active node: a stored random value that each commit checks. It is valid
-/// until a node that becomes active replaces it.
+/// The fencing token of the active node: a random owner ID with a counter, which each commit checks.
+/// It is valid until a node that becomes active replaces it.
 #[derive(Clone, Debug)]
 pub struct Claim {
     pub(crate) key: String,
@@ -174,9 +174,9 @@ impl Barrier {
     }
 
     async fn write_claim(&self, found: &FoundClaim, owner: [u8; 16]) -> Result<Claim> {
-        let memory = &self.inner.store.rollback;
+        let evidence = &self.inner.store.rollback;
         let key = found.unchanged.key().to_owned();
-        let stamp = memory.successor(found.stamp, owner);
+        let stamp = evidence.successor(found.stamp, owner);
         let lineage = found.lineage.unwrap_or_else(crypto::random::bytes);
 
         let writes = vec![self.encrypt_write(key.clone(), Some(encode(stamp, lineage).into()))?];
@@ -184,8 +184,8 @@ impl Barrier {
         let versions = self.commit_detached(batch).await?;
         let version = *versions.first().ok_or_else(no_version)?;
 
-        memory.note_written(stamp);
-        memory.writer.store(None);
+        evidence.note_written(stamp);
+        evidence.writer.store(None);
         Ok(Claim { key, version, stamp, lineage, stream: None })
     }
 }

@@ -154,8 +154,9 @@ impl FailedCheck {
     }
 }
 
-/// Returns the error of a storage that no longer has the claim. Callers get [`Error::Deposed`].
-pub(crate) fn claim_lost() -> plugin_api::Error {
+/// Returns the error that ends an activation whose commit the storage has lost. It looks like a
+/// failed check of the claim, so callers get [`Error::Deposed`].
+pub(crate) fn deposed() -> plugin_api::Error {
     plugin_api::Error::check_failed(CLAIM_CHECK as usize)
 }
 

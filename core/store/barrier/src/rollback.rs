@@ -9,12 +9,15 @@
 //! 2. The node remembers the versions that its commits have written (`recent.rs`). It regularly
 //!    calls [`Barrier::confirm_claim`], which renews the claim and verifies them (`verify.rs`).
 //! 3. Each read of the claim, on any node, compares it with the last one that the process has seen
-//!    ([`Memory::note_read`], `stamp.rs`).
+//!    ([`Evidence::note_read`], `stamp.rs`).
 //! 4. A node that is no longer active verifies its last commits in [`Barrier::look_for_rollback`].
 //!
 //! A rollback has two effects. Commits fail with [`Error::Deposed`], so the activation ends and
 //! drops its caches. And [`Store::take_rollback`] returns `true`, so the node reports the rollback
-//! (`node/src/health/rollback.rs`). All evidence is in memory: a new process notices no earlier loss.
+//! until an operator acknowledges it (`node/src/health/rollback.rs`). The next activation serves the
+//! earlier state, and restores nothing.
+//!
+//! All evidence is in memory: a new process notices no earlier loss.
 //!
 //! `ha/tests/model/rollback.rs` checks the first two rules.
 
@@ -54,9 +57,9 @@ pub struct RollbackOptions {
     pub is_alone: bool,
 }
 
-/// What a process remembers of its storage. This outlasts activations and sealing.
+/// The claims and commits with which a process detects a rollback. They outlast activations and sealing.
 #[derive(Default)]
-pub(crate) struct Memory {
+pub(crate) struct Evidence {
     seen: Mutex<SeenClaims>,
     /// The writer of the last claim of this process. It stays after the end of its activation, until
     /// this process writes another claim.
@@ -84,7 +87,7 @@ struct Polls {
     last: Instant,
 }
 
-impl Memory {
+impl Evidence {
     /// Records the version that a read of the claim has found.
     pub(crate) fn note_poll(&self, version: &Check) {
         let now = Instant::now();
@@ -106,7 +109,7 @@ impl Memory {
     /// Remembers a claim that was read, and notices a rollback. `before` is the result of
     /// [`last`](Self::last) before the read, because the read may miss a later renewal.
     pub(crate) fn note_read(&self, before: Option<Stamp>, stored: Stamp) {
-        if before.is_some_and(|before| stored.lacks(before)) {
+        if before.is_some_and(|before| stored.proves_loss_of(before)) {
             self.note_rollback();
         }
 
@@ -135,8 +138,9 @@ impl Memory {
 }
 
 impl Store {
-    /// Reports whether the storage responds, and its claim is unchanged since `time`. A renewal
-    /// follows each commit, so a task that polls other entries can skip its read.
+    /// Reports whether the storage responds, and its claim is unchanged since `time`. The active
+    /// node renews the claim at its next periodic check after a commit. So an unchanged claim
+    /// suggests that nothing was committed, and a task that polls other entries can skip its read.
     ///
     /// This is only a hint: it lags by seconds, and misses writes outside the barrier. So the
     /// result is `false` once `time` is older than `age_max`.

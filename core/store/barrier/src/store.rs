@@ -52,7 +52,7 @@ pub struct Store {
     pub(crate) old_values: Arc<tokio::sync::RwLock<Weak<OldValues>>>,
     /// Lock that each [`PointInTime`](crate::PointInTime) holds.
     pub(crate) views: Arc<tokio::sync::Mutex<()>>,
-    pub(crate) rollback: Arc<rollback::Memory>,
+    pub(crate) rollback: Arc<rollback::Evidence>,
 }
 
 /// Pending storage entries by key; `None` for a deleted key.

@@ -68,7 +68,7 @@ impl Stamp {
 
     /// Reports whether a storage with this stamp has lost the stamp `known`. Without a rollback, the
     /// stored stamp continues `known`, or belongs to an activation that began after it.
-    pub(super) fn lacks(self, known: Self) -> bool {
+    pub(super) fn proves_loss_of(self, known: Self) -> bool {
         // The field `first` of an older release is random, so `number` is compared too.
         let is_later = is_lower(known.number, self.first) && is_lower(known.number, self.number);
         self.series == known.series && !self.continues(known) && !is_later

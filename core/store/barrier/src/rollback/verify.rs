@@ -10,10 +10,11 @@ use plugin_api::{Check, ErrorKind, Result};
 use super::{
     ClaimWriter, Stamp,
     recent::{Phase, Tick},
+    writer::Renewal,
 };
 use crate::{
     Barrier, Store,
-    commit::{FailedCheck, claim_lost},
+    commit::{FailedCheck, deposed},
     store::op,
 };
 
@@ -32,22 +33,26 @@ impl ClaimWriter {
         let until = self.recent.now();
 
         let mut forget_until = until;
-        if self.needs_renewal.swap(false, SeqCst)
-            && let Err(error) = self.send_with_renewal(store, &[], &[]).await
-        {
-            self.needs_renewal.store(true, SeqCst);
-            if error.kind != ErrorKind::Full {
+        if self.needs_renewal.swap(false, SeqCst) {
+            let renewal = self.send_with_renewal(store, &[], &[]).await;
+            if !matches!(renewal, Ok(Renewal::Stored(_))) {
+                self.needs_renewal.store(true, SeqCst);
+                // A sealed barrier sends no renewal, and a full storage accepts only deletions. The
+                // last commits are then the only evidence, so later checks verify them again.
+                forget_until = until.saturating_sub(LAST_COMMITS as Tick);
+            }
+            if let Err(error) = renewal
+                && error.kind != ErrorKind::Full
+            {
                 return Err(error);
             }
-            // A full storage accepts deletions but no renewal, so each call verifies them again.
-            forget_until = until.saturating_sub(LAST_COMMITS as Tick);
         }
 
         self.verify(store, until).await?;
         self.recent.forget(forget_until);
 
         match self.recent.phase() {
-            Phase::LostCommit => Err(claim_lost()),
+            Phase::LostCommit => Err(deposed()),
             Phase::Recording | Phase::Closed => Ok(()),
         }
     }
@@ -71,7 +76,7 @@ impl ClaimWriter {
         let is_replaced = !stored.is_some_and(|stored| stored.continues(own));
         if is_replaced {
             // Numbers of different series cannot be compared, so the series has an entry of its own.
-            if stored.is_some_and(|stored| stored.lacks(own))
+            if stored.is_some_and(|stored| stored.proves_loss_of(own))
                 || store.storage.get(op(), &own.series_key()).await?.is_none()
                 || self.finds_replaced_version(store).await?
             {
@@ -132,7 +137,7 @@ impl ClaimWriter {
         Ok(())
     }
 
-    /// Fails with [`claim_lost`] if only a lost commit explains a failed check. `since` is a time
+    /// Fails with [`deposed`] if only a lost commit explains a failed check. `since` is a time
     /// before the check was sent.
     pub(super) async fn fail_if_commit_lost(
         &self,
@@ -154,7 +159,7 @@ impl ClaimWriter {
         }
 
         self.note_lost_commit(store);
-        Err(claim_lost())
+        Err(deposed())
     }
 
     /// Reports a rollback, and makes all further commits under this claim fail.

@@ -23,7 +23,7 @@ use crate::{
     Barrier, Claim, Store,
     barrier::Inner,
     claim::encode,
-    commit::{FailedCheck, claim_lost},
+    commit::{FailedCheck, deposed},
     keyring::{KEYRING, Keyring},
     store::op,
     stream::LOG,
@@ -151,7 +151,7 @@ impl ClaimWriter {
     ) -> Result<Vec<Version>> {
         // The storage may still have the claim, but the caches of this activation are wrong.
         if self.recent.phase() == Phase::LostCommit {
-            return Err(claim_lost());
+            return Err(deposed());
         }
 
         let structural = writes.iter().enumerate().rfind(|(_, write)| self.is_structural(write));
@@ -169,6 +169,7 @@ impl ClaimWriter {
             && let Some(version) = versions.get(index)
         {
             let is_stored = Check::VersionIs(write.key().to_owned(), *version);
+            // `NotSent` here means a sealed barrier, which begins no commit that could depend on the write.
             self.send_with_renewal(store, &[is_stored], &[]).await.map_err(|cause| {
                 let text = format!("cannot confirm that the storage has kept a write: {cause}");
                 Error::new(ErrorKind::Unavailable, text).maybe_applied()
@@ -177,7 +178,9 @@ impl ClaimWriter {
         Ok(versions)
     }
 
-    /// Reports whether later commits depend on a write.
+    /// Reports whether later commits depend on a write. A deletion never counts: later entries need
+    /// their mount or key to exist, and stay readable if a deleted one returns. The periodic
+    /// verification finds a lost deletion.
     fn is_structural(&self, write: &Write) -> bool {
         matches!(write, Write::Put(key, _) if key == KEYRING || (self.options.is_structure)(key))
     }
@@ -195,7 +198,7 @@ impl ClaimWriter {
             let checks = [&[last.check(&self.claim.key)], checks].concat();
 
             let result = store.storage.apply(op(), &checks, writes).await;
-            if !self.was_overtaken(store, last.stamp, &result).await? {
+            if !self.catch_up_with_renewal(store, last.stamp, &result).await? {
                 return result;
             }
 
@@ -230,7 +233,7 @@ impl ClaimWriter {
 
             // Only an earlier renewal whose response was lost can overtake this one.
             let result = store.storage.apply(op(), &checks, &writes).await;
-            if self.was_overtaken(store, last.stamp, &result).await? {
+            if self.catch_up_with_renewal(store, last.stamp, &result).await? {
                 continue;
             }
 
@@ -257,8 +260,9 @@ impl ClaimWriter {
     }
 
     /// Reports whether a batch has failed because this writer has renewed the claim after `checked`.
+    /// Updates `last_renewal` from the storage if necessary, so that the caller can send the batch again.
     /// Any other failure of the claim's check is final: it means a takeover or a rollback.
-    async fn was_overtaken(
+    async fn catch_up_with_renewal(
         &self,
         store: &Store,
         checked: Stamp,

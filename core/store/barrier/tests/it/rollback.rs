@@ -114,6 +114,23 @@ async fn the_loss_of_one_commit_is_noticed_behind_many_later_ones() {
 }
 
 #[tokio::test]
+async fn sealing_before_a_renewal_hides_no_lost_commit() {
+    let node = Node::new().await;
+    let backup = node.storage.copy();
+    node.change("put a").await.unwrap();
+
+    // The second barrier reads the claim, like a check that began just before the sealing.
+    let barrier = Barrier::open(node.store.clone(), &root()).await.unwrap();
+    drop(node.barrier.seal());
+    let node = Node { barrier, ..node };
+    node.confirm().await.unwrap();
+    assert!(!node.finds_rollback().await);
+
+    node.storage.return_to(&backup);
+    assert!(node.finds_rollback().await);
+}
+
+#[tokio::test]
 async fn a_conflict_with_a_lost_write_is_not_retried() {
     let node = Node::new().await;
     let backup = node.storage.copy();
