@@ -1,6 +1,7 @@
 //! Tests of mounts and namespaces that change while two clusters use them.
 
 use logical::{Code, Operation};
+use mount::MountClass;
 use replication::Kind::Performance;
 use serde_json::json;
 
@@ -178,5 +179,41 @@ async fn a_secondary_that_was_away_revokes_with_the_last_settings_of_a_removed_m
     database.wait_for_users(0).await;
     for site in [&west, &south] {
         until_empty(site, &prefix).await;
+    }
+}
+
+#[tokio::test]
+async fn a_deleted_namespace_keeps_its_disabled_mount_for_a_secondary_that_is_away() {
+    let (west, mut south) = pair().await;
+    west.write("sys/namespaces/team", json!({})).await;
+    let database = Database::mount_in(&west, "team/", "db").await;
+    south.catch_up(Performance, &west).await;
+    south.read("team/db/creds/app").await;
+    south.kill().await;
+
+    let records = west.names("core/namespaces/").await;
+    west.delete("team/sys/mounts/db").await;
+    west.delete("sys/namespaces/team").await;
+
+    // The end of a later deletion shows that the worker has had time for the first one.
+    west.write("sys/namespaces/empty", json!({})).await;
+    west.delete("sys/namespaces/empty").await;
+    let has_ended = async || west.names("core/namespace-deletions/").await.len() < 2;
+    until("a deletion has ended", has_ended).await;
+    assert_eq!(west.names("core/namespaces/").await, records);
+
+    south.restart().await;
+    database.wait_for_users(0).await;
+    for site in [&west, &south] {
+        until_empty(site, "namespaces/").await;
+    }
+}
+
+#[test]
+fn the_aws_and_database_engines_declare_external_leases() {
+    let types = catalog::backend_types();
+    for name in ["aws", "database"] {
+        let engine = types.iter().find(|it| it.class == MountClass::Secret && it.name == name);
+        assert!(engine.unwrap().has_external_leases, "{name}");
     }
 }
