@@ -111,7 +111,7 @@ impl History {
 
 /// Reports whether the maximum TTL of the token has shortened a renewal.
 fn is_capped(response: &Response<Value>) -> bool {
-    let codes = response.headers().get(codes::WARNINGS_HEADER).and_then(|it| it.to_str().ok());
+    let codes = response.headers().get(codes::WARNING_CODES_HEADER).and_then(|it| it.to_str().ok());
     let warnings = response.body().get("warnings").and_then(Value::as_array).into_iter().flatten();
     let mut texts = warnings.filter_map(Value::as_str).enumerate();
     texts.any(|(position, text)| Reason::of_warning(codes, position, text) == Reason::TtlCapped)

@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 /// Response header with the code of the error message.
 pub const ERROR_HEADER: &str = "x-strongroom-error-code";
 /// Response header with one code for each warning of the body, in order and separated by commas.
-pub const WARNINGS_HEADER: &str = "x-strongroom-warning-codes";
+pub const WARNING_CODES_HEADER: &str = "x-strongroom-warning-codes";
 /// Header of a response without a body that names the parameters which its warnings call unused.
 pub const UNUSED_HEADER: &str = "x-strongroom-unused-parameters";
 
@@ -146,7 +146,7 @@ impl Reason {
         code.map_or_else(|| Self::of_legacy_text(text), Self::from_name)
     }
 
-    /// Returns the reason of the warning at `position` in a body. `codes` is [`WARNINGS_HEADER`].
+    /// Returns the reason of the warning at `position` in a body. `codes` is [`WARNING_CODES_HEADER`].
     pub fn of_warning(codes: Option<&str>, position: usize, text: &str) -> Self {
         Self::of_message(codes.and_then(|codes| codes.split(',').nth(position)), text)
     }
@@ -164,6 +164,7 @@ pub fn listed_names(warning: &str) -> Option<&str> {
 }
 
 /// Reports whether the warnings of a release without [`UNUSED_HEADER`] call a parameter unused.
+/// The pattern contains the name of the parameter, so it cannot be a row of `legacy.json`.
 pub fn legacy_text_calls_unused(warnings: &str, name: &str) -> bool {
     format!(" {warnings}").contains(&format!(" {name} has no effect"))
 }

@@ -46,7 +46,7 @@ pub mod testing;
 mod view;
 mod warning;
 
-pub use codes::{ERROR_HEADER, Reason, UNUSED_HEADER, WARNINGS_HEADER};
+pub use codes::{ERROR_HEADER, Reason, UNUSED_HEADER, WARNING_CODES_HEADER};
 pub use hcl::{network, units::boolean};
 pub use plugin_api::{
     Account, Page,

@@ -66,7 +66,7 @@ impl Reply {
 
     /// Returns the warnings in the body, each with its code.
     pub fn warnings(&self) -> impl Iterator<Item = (Reason, &str)> {
-        let codes = self.header(codes::WARNINGS_HEADER);
+        let codes = self.header(codes::WARNING_CODES_HEADER);
         let listed = self.member("warnings").and_then(Value::as_array).into_iter().flatten();
         let texts = listed.filter_map(Value::as_str).enumerate();
         texts.map(move |(position, text)| (Reason::of_warning(codes, position, text), text))

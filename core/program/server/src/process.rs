@@ -10,6 +10,9 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use self::system::{forbid_piped_dumps, lock_memory};
 use crate::error::{Error, Result};
 
+/// Log target of the warnings about these settings.
+pub const LOG_TARGET: &str = module_path!();
+
 /// Keeps secrets out of the swap space and of core dumps, unless the configuration allows them
 /// there, and raises the limit of open files. Returns this limit.
 ///

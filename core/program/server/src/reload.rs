@@ -36,7 +36,8 @@ pub(crate) struct Reload<'s> {
     pub(crate) node: &'s Arc<Node>,
     pub(crate) plugins: &'s Arc<Runtime>,
     pub(crate) programs: external::ExternalPlugins,
-    /// Configuration whose seals and KMS plugins are in use. A refused reload does not change it.
+    /// Configuration whose seals and KMS plugins are in use. It changes whenever the seals are
+    /// accepted, even if the reload refuses another part.
     pub(crate) seal_config: Mutex<Config>,
     pub(crate) renewals: Renewals,
     /// Configuration with which the server has started.
@@ -46,11 +47,15 @@ pub(crate) struct Reload<'s> {
 }
 
 /// The outcome of a reload, or of a part of it.
+///
+/// A certificate that cannot be loaded does not count. Its files can be repaired without SIGHUP, so
+/// the periodic `restart` check reports it instead (`startup/health.rs`).
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Outcome {
     /// Nothing was refused, although a change may need a restart.
     Accepted,
-    /// At least one part keeps its previous state. The node reports this until the next reload.
+    /// The configuration, an audit stanza, a plugin or a seal was refused. The node reports this
+    /// until the next reload.
     Refused,
 }
 

@@ -39,7 +39,7 @@ pub(crate) async fn start(plugins: &Arc<Runtime>, config: &Config) -> Result<Vec
     let mut staged = StagedProviders::new(plugins, plugins.catalog());
     let seals = NewSeals::open(&mut staged, config, &[]).await?;
     staged.commit();
-    Ok(seals.with_health_checks(plugins))
+    Ok(seals.start_health_checks(plugins))
 }
 
 /// The seals of a configuration, before the node uses them.
@@ -90,6 +90,9 @@ impl<'c> NewSeals<'c> {
 
     /// Checks that each changed seal works, and unwraps the stored key if the old seal still does.
     /// An unchanged or disabled seal may be down, so that the others can still be changed.
+    ///
+    /// A removal needs no check here: [`seal::Protection::maintain`] keeps the record of a removed
+    /// seal until a remaining seal can unseal.
     pub(crate) async fn check(&self, catalog: &Catalog, node: &Node) -> Result {
         for (seal, SealStanza { stanza, .. }) in self.all.iter().zip(self.stanzas) {
             let name = &seal.name;
@@ -97,7 +100,8 @@ impl<'c> NewSeals<'c> {
             let Some(provider) = seal.provider.as_ref().filter(|_| needs_check) else { continue };
             let refusal = |problem: String| Error::at(&stanza.location, problem);
 
-            // This calls the old seal. It comes first, because a call of the new one may close that.
+            // This check needs the old instance, so it precedes the probe. If a provider allows only one
+            // instance, the first call of the new instance closes the old one.
             let stored_key_check = node.check_seal_replacement(name, provider).await;
 
             // The probe wraps and unwraps a random secret, so it tells an outage from another key.
@@ -115,12 +119,12 @@ impl<'c> NewSeals<'c> {
 
             // If the file of a key is lost, the old seal still unwraps from memory, but is unhealthy.
             // A new key is then the only repair.
-            let has_lost_key = has_key_in_memory(catalog, &stanza.label)
+            let accepts_new_key = has_key_in_memory(catalog, &stanza.label)
                 && node
                     .seal_backends()
                     .iter()
                     .any(|it| it.name == name.as_str() && it.unhealthy_since.is_some());
-            if !has_lost_key && let Err(error) = stored_key_check {
+            if !accepts_new_key && let Err(error) = stored_key_check {
                 return Err(refusal(format!(
                     "the changed seal cannot decrypt the root key: {error}; if its key is new, \
                      restore the settings and add that key as a second seal, and else check the KMS"
@@ -131,7 +135,7 @@ impl<'c> NewSeals<'c> {
     }
 
     /// Starts the health checks of the enabled seals, and returns all seals for the node.
-    pub(crate) fn with_health_checks(mut self, plugins: &Arc<Runtime>) -> Vec<ConfiguredSeal> {
+    pub(crate) fn start_health_checks(mut self, plugins: &Arc<Runtime>) -> Vec<ConfiguredSeal> {
         for (seal, stanza) in self.all.iter_mut().zip(self.stanzas) {
             let Some(provider) = seal.provider.as_mut().filter(|_| !stanza.disabled) else {
                 continue;

@@ -154,7 +154,8 @@ impl<'l> Service<'l> {
     /// Returns the last warning or error at the end of the server's log.
     pub(super) fn last_warning(&self) -> Option<String> {
         // Warnings about the limits of the process, such as locked memory, explain no timeout.
-        let is_warning = |line: &str| line.contains(" WARN ") && !line.contains("server::process:");
+        let target = format!("{}:", server::process::LOG_TARGET);
+        let is_warning = |line: &str| line.contains(" WARN ") && !line.contains(&target);
         self.last_line(|line| is_warning(line) || line.contains(" ERROR "))
     }
 

@@ -8,7 +8,7 @@ use http::{
     header::{CACHE_CONTROL, CONNECTION, CONTENT_TYPE, LOCATION, RETRY_AFTER},
 };
 use http_body_util::{Either, Full, combinators::UnsyncBoxBody};
-use logical::{Code, Error, HEADER_SEPARATOR, WARNING_HEADER, WARNINGS_HEADER, Warnings};
+use logical::{Code, Error, HEADER_SEPARATOR, WARNING_CODES_HEADER, WARNING_HEADER, Warnings};
 
 use crate::{
     headers::DefaultHeaders,
@@ -116,7 +116,7 @@ impl HttpResponse {
     pub(crate) fn add_warning_headers(&mut self, warnings: &Warnings) {
         let mut headers = BTreeMap::new();
         headers.extend(warnings.header().map(|text| (WARNING_HEADER.to_owned(), text)));
-        headers.extend(warnings.codes().map(|codes| (WARNINGS_HEADER.to_owned(), codes)));
+        headers.extend(warnings.codes().map(|codes| (WARNING_CODES_HEADER.to_owned(), codes)));
         self.add_headers(&headers);
     }
 

@@ -186,7 +186,7 @@ impl Active {
         if transaction.has_writes() {
             self.admit_writes(&transaction, None).await?;
         }
-        self.commit_awaiting(transaction, "").await
+        self.commit_awaiting(transaction, None).await
     }
 
     /// Commits a transaction. `awaited` is the key of an intent that the caller carries out itself.
@@ -195,7 +195,7 @@ impl Active {
     pub(crate) async fn commit_awaiting(
         &self,
         transaction: Transaction,
-        awaited: &str,
+        awaited: Option<&str>,
     ) -> Result<()> {
         if !transaction.has_writes() {
             return transaction.commit().await.map_err(translate);
@@ -224,7 +224,7 @@ impl Active {
     /// Returns the result of a request that has committed nothing, or an error if another node may
     /// be active by now. Such a result comes from memory, which may then be outdated. So the caller
     /// must read nothing from memory after this call.
-    pub(crate) async fn confirm<T>(&self, result: Result<T>) -> Result<T> {
+    pub(crate) async fn if_still_active<T>(&self, result: Result<T>) -> Result<T> {
         // The next active node must not repeat a request that may have taken effect, and a sealed
         // node forwards nothing.
         if matches!(&result, Err(Error { code: Code::Unconfirmed | Code::Sealed, .. })) {

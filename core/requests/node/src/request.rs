@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `locate` | `headers` |
 //! | `execute` | `help`, `listing`, `login_names`, `role`, `wrapping`, `warnings`, `live_tokens`, `rotation` |
-//! | `commit` | `effects`, `space` |
+//! | `commit` | `implied`, `space` |
 //! | `complete` | `external`, `undelivered`, `revocation`, `forward` |
 //!
 //! `replica` has all that depends on the role in replication. On a performance secondary,
@@ -18,13 +18,13 @@ mod commit;
 mod complete;
 mod damage;
 mod dr_secondary;
-mod effects;
 mod execute;
 mod external;
 mod forward;
 mod headers;
 mod help;
 mod identity_change;
+mod implied;
 mod listing;
 mod live_tokens;
 pub(crate) mod locate;

@@ -1,7 +1,7 @@
 //! `sys/raw`: reads and writes decrypted entries of the store, for repairs. The configuration must
 //! enable the endpoint, except in recovery mode.
 
-use audit::Effect;
+use audit::ImpliedOperation;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use engine_kv::kv::SecretEntry;
 use logical::Namespace;
@@ -117,14 +117,15 @@ fn key(location: &Location) -> Result<&str> {
 async fn audit<E: RawAccess>(cx: &Context<'_>, location: &Location) -> Result<()> {
     // Recovery mode has no audit devices, and corrupt records must not prevent a repair.
     if !E::IS_RECOVERY
-        && let Some(effect) = Error::unless_damaged(effect_on(cx, key(location)?).await)?.flatten()
+        && let Some(implied) =
+            Error::unless_damaged(implied_operation(cx, key(location)?).await)?.flatten()
     {
-        effect.add_to(cx.memo);
+        implied.add_to(cx.memo);
     }
     Ok(())
 }
 
-async fn effect_on(cx: &Context<'_>, key: &str) -> Result<Option<Effect>> {
+async fn implied_operation(cx: &Context<'_>, key: &str) -> Result<Option<ImpliedOperation>> {
     let (namespace, inner) = Namespace::split_key(key);
     let Some(uuid) = keys::owner(key, None).mount else { return Ok(None) };
     let in_mount = inner.strip_prefix(&data_prefix(MountClass::Secret, uuid));
@@ -138,7 +139,7 @@ async fn effect_on(cx: &Context<'_>, key: &str) -> Result<Option<Effect>> {
         "" => Some(Namespace::root()),
         uuid => NamespaceRecord::by_uuid(cx.view, uuid).await?.map(|it| it.namespace()),
     };
-    Ok(namespace.zip(path).map(|(namespace, path)| Effect {
+    Ok(namespace.zip(path).map(|(namespace, path)| ImpliedOperation {
         namespace,
         operation: cx.operation,
         path,

@@ -10,7 +10,7 @@
 
 use std::sync::Arc;
 
-use audit::Effect;
+use audit::ImpliedOperation;
 use logical::{Memo, Operation, Reauthorization};
 use sdk::{Code, Context, Error, Flag, JsonSchema, PathAuth, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
@@ -159,8 +159,8 @@ impl Recovery<'_> {
     fn audit(&self, whole: String, secrets: &[String]) {
         let paths = if (1..=AUDITED_MAX).contains(&secrets.len()) { secrets } else { &[whole] };
         for path in paths {
-            Effect::record(&self.cx, Operation::Read, path.clone());
-            Effect::record(&self.cx, Operation::Create, path.clone());
+            ImpliedOperation::record(&self.cx, Operation::Read, path.clone());
+            ImpliedOperation::record(&self.cx, Operation::Create, path.clone());
         }
     }
 

@@ -4,7 +4,7 @@
 //! status.
 
 use access::RevokeMode;
-use audit::Effect;
+use audit::ImpliedOperation;
 use logical::Operation;
 use sdk::{Context, Error, Flag, Item, JsonSchema, PathAuth, Reply, Result, Routes, View};
 use serde::{Deserialize, Serialize};
@@ -79,9 +79,9 @@ async fn remount(sys: &Services, cx: Context<'_>, input: Move) -> Result<Reply<M
     sys.leases.revoke_prefix(cx.view, &from, RevokeMode::Queued, cx.now).await?;
 
     // Other policies apply at the new path, so the move can reveal every secret of the mount.
-    Effect::record(&cx, Operation::Read, from.clone());
-    Effect::record(&cx, Operation::Create, to.clone());
-    Effect::record(&cx, Operation::Delete, from.clone());
+    ImpliedOperation::record(&cx, Operation::Read, from.clone());
+    ImpliedOperation::record(&cx, Operation::Create, to.clone());
+    ImpliedOperation::record(&cx, Operation::Delete, from.clone());
 
     let [source_mount, target_mount] = [from, to].map(|it| format!("{}{it}", sys.namespace.path));
     if !is_local {

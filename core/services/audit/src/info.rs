@@ -21,7 +21,7 @@ pub struct AuditedRequest<'a> {
     pub mount: Option<AuditedMount<'a>>,
     /// Result of the authorization of the audited request.
     pub permission: Permission<'a>,
-    /// The client's request, if `request` stands for one of its [effects](crate::Effect).
+    /// The client's request, if `request` stands for an [`ImpliedOperation`](crate::ImpliedOperation).
     pub parent: Option<&'a Request>,
 }
 

@@ -12,11 +12,11 @@ mod confined;
 mod declared;
 mod delivery;
 pub mod device;
-mod effect;
 mod entry;
 pub mod file;
 pub mod headers;
 mod health;
+mod implied;
 pub mod import;
 pub mod info;
 mod json;
@@ -30,8 +30,8 @@ mod trial;
 
 pub use crate::{
     device::Device,
-    effect::Effect,
     health::AuditHealth,
+    implied::ImpliedOperation,
     info::{AuditedMount, AuditedRequest, AuditedResult, FORM_MARKER, Permission},
     record::{DeclaredDevice, DeviceOptions, DeviceRecord},
     restrictions::DeviceRestrictions,

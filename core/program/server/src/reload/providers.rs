@@ -4,7 +4,8 @@
 //!
 //! 1. Each seal whose settings or code have changed gets a new instance, while the node still uses
 //!    the old one ([`NewSeals::open`]).
-//! 2. Each changed seal is tested ([`NewSeals::check`]).
+//! 2. Each changed seal is tested ([`NewSeals::check`]). If its provider allows only one instance,
+//!    the test closes the old one, which opens again if the reload fails.
 //! 3. The HA lock and the storage backend are checked, and the backend is replaced.
 //! 4. The node gets the new seals ([`node::Node::configure_seals`]).
 //!
@@ -51,8 +52,9 @@ impl Reload<'_> {
         }
     }
 
-    /// Replaces the seals, and returns the outcome for the HA lock and the storage backend. After an
-    /// error, all providers stay as they were.
+    /// Replaces the seals, and returns the outcome for the HA lock and the storage backend. So the
+    /// seals are replaced even with `Ok(Refused)`. After an error, all providers keep their settings
+    /// and code, but one that allows only one instance may have to open again.
     async fn try_replace(&self, config: &Config, used: &Config) -> Result<Outcome> {
         let mut staged = StagedProviders::new(self.plugins, self.catalog(config, used)?);
         let fallible_steps = async {
@@ -74,7 +76,7 @@ impl Reload<'_> {
 
         // The stanzas also differ if a seal was only removed, or has another priority.
         if seals.has_changed_seal() || config.seals != used.seals {
-            self.node.configure_seals(seals.with_health_checks(self.plugins));
+            self.node.configure_seals(seals.start_health_checks(self.plugins));
         }
         Ok(backends)
     }
@@ -100,7 +102,8 @@ impl Reload<'_> {
 }
 
 /// Stages the HA lock, and replaces the storage backend. Fails if a new plugin file does not work.
-/// New settings that do not work are only logged, so they do not keep the seals from changing.
+/// New settings that do not work may be meant for a migration, so they do not keep the seals from
+/// changing. They give `Refused` for a plugin, and a request for a restart for a bundled provider.
 async fn replace_backends(staged: &mut StagedProviders<'_>, config: &Config) -> Result<Outcome> {
     let mut outcome = Outcome::Accepted;
     for (key, kind, stanza) in [

@@ -35,8 +35,8 @@ pub(crate) enum Invalidation {
     Outdated,
     /// A commit has changed the role of the cluster in replication.
     NewRole,
-    /// Another server has become active on the same storage.
-    TakenOver,
+    /// The claim is no longer valid: another server has become active, or the storage was rolled back.
+    Deposed,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -74,7 +74,7 @@ impl Gate {
                 self.invalidate(Invalidation::Outdated);
             }
             Err(barrier::Error::StreamEnded) => self.invalidate(Invalidation::Outdated),
-            Err(barrier::Error::Deposed) => self.invalidate(Invalidation::TakenOver),
+            Err(barrier::Error::Deposed) => self.invalidate(Invalidation::Deposed),
             _ => {}
         }
         committed.map_err(|error| match &error {

@@ -76,10 +76,15 @@ impl IntentQueue {
 
     /// Adds the intents that a transaction writes, as soon as the transaction is committed. The
     /// intent with the key `awaited` is due later, because the request carries it out itself.
-    pub(crate) fn add_on_commit(self: &Arc<Self>, transaction: &Transaction, awaited: &str) {
+    pub(crate) fn add_on_commit(
+        self: &Arc<Self>,
+        transaction: &Transaction,
+        awaited: Option<&str>,
+    ) {
         let keys = written_intents(transaction, &FOLDERS);
         if !keys.is_empty() {
-            let (queue, awaited) = (Arc::clone(self), awaited.to_owned());
+            let queue = Arc::clone(self);
+            let awaited = awaited.unwrap_or_default().to_owned();
             transaction.on_commit(Box::new(move || queue.add(keys, &awaited)));
         }
     }

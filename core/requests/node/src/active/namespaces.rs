@@ -15,7 +15,7 @@ use parking_lot::RwLock;
 use sys::{NAMESPACE_RECORDS, NamespaceRecord, namespace_not_found};
 use tokio::sync::{Mutex, OnceCell, Semaphore, mpsc};
 
-pub(crate) use self::state::{NamespaceState, SharedServices};
+pub(crate) use self::state::{NamespaceState, SharedServices, WriteOrigin};
 use crate::active::Active;
 
 /// Maximum number of namespaces that read their leases or intents at the same time. They share the

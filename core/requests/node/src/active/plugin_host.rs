@@ -24,7 +24,7 @@ use crate::{
     active::{
         Active,
         hold::Reasons,
-        namespaces::{NamespaceState, SharedServices},
+        namespaces::{NamespaceState, SharedServices, WriteOrigin},
     },
     errors::no_longer_active,
 };
@@ -177,7 +177,7 @@ impl NodeHost {
             Some(value) => own.put(key, value)?,
             None => own.delete(key)?,
         }
-        namespace.admit(&transaction, false).await?;
+        namespace.admit(&transaction, WriteOrigin::Background).await?;
         active.commit(transaction).await
     }
 }
@@ -256,14 +256,14 @@ impl PluginHost for NodeHost {
     async fn get(&self, key: &str) -> Result<Option<Bytes>> {
         let (active, namespace, transaction) = self.begin()?;
         let view = namespace.view(&transaction);
-        active.confirm(PrefixView::new(&view, self.prefix.as_str()).peek(key).await).await
+        active.if_still_active(PrefixView::new(&view, self.prefix.as_str()).peek(key).await).await
     }
 
     async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Page> {
         let (active, namespace, transaction) = self.begin()?;
         let view = namespace.view(&transaction);
         let page = PrefixView::new(&view, self.prefix.as_str()).list(prefix, after, limit).await;
-        active.confirm(page).await
+        active.if_still_active(page).await
     }
 
     async fn write(&self, key: &str, value: Option<Bytes>) -> Result<()> {
@@ -273,7 +273,8 @@ impl PluginHost for NodeHost {
     async fn entity(&self, id: &str) -> Result<Option<EntityFacts>> {
         let (active, namespace, transaction) = self.begin()?;
         let view = namespace.view(&transaction);
-        let profile = active.confirm(namespace.access.identities.profile(&view, id).await).await?;
+        let profile =
+            active.if_still_active(namespace.access.identities.profile(&view, id).await).await?;
         Ok(profile.map(|profile| entity_facts(&profile, &namespace)))
     }
 
@@ -297,7 +298,7 @@ impl PluginHost for NodeHost {
             now: active.clock.now(),
         };
         let info = namespace.access.wrapping.wrap(&namespace.view(&transaction), request).await?;
-        namespace.admit(&transaction, true).await?;
+        namespace.admit(&transaction, WriteOrigin::Request).await?;
         active.commit(transaction).await.map(|()| info)
     }
 }

@@ -20,7 +20,7 @@ pub(crate) async fn watch(active: Arc<Active>) -> Result<StepResult> {
     match stream.ended().await {
         Ending::Stopped => {}
         Ending::Outdated => active.gate.invalidate(Invalidation::Outdated),
-        Ending::Deposed => active.gate.invalidate(Invalidation::TakenOver),
+        Ending::Deposed => active.gate.invalidate(Invalidation::Deposed),
     }
     Ok(StepResult::Done)
 }

@@ -14,7 +14,7 @@ use crate::{
     active::{
         Active,
         intent_queue::{ATTEMPT_TIME, OpenIntent, written_intents},
-        namespaces::NamespaceState,
+        namespaces::{NamespaceState, WriteOrigin},
     },
     background::{awaited::Awaited, deletion, dr_wait, last_rollback, workers::catch_panic},
 };
@@ -61,7 +61,7 @@ impl Work<'_> {
             if self.may_use_reserve(namespace, &transaction) {
                 transaction.allow_reserve();
             }
-            namespace.admit(&transaction, false).await?;
+            namespace.admit(&transaction, WriteOrigin::Background).await?;
             active.commit(transaction).await
         })
         .await

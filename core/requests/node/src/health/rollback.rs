@@ -46,7 +46,7 @@ pub(crate) async fn watch(detector: Weak<RollbackDetector>, barrier: Barrier) {
 
     repeat(Duration::ZERO, async move || {
         let Some(detector) = detector.upgrade() else { return Next::Stop(()) };
-        if let Err(error) = detector.check_for_rollback(&barrier, &mut marker_read).await
+        if let Err(error) = detector.poll(&barrier, &mut marker_read).await
             && warned.is_none_or(|at| at.elapsed() >= WARNING_PERIOD)
         {
             let error = error.with_cause();
@@ -63,11 +63,8 @@ impl RollbackDetector {
         Self { facts: Arc::clone(facts), unstored: Mutex::default() }
     }
 
-    async fn check_for_rollback(
-        &self,
-        barrier: &Barrier,
-        marker_read: &mut Option<Instant>,
-    ) -> Result<()> {
+    /// Runs one periodic check, on an active node or a standby, and updates the health condition.
+    async fn poll(&self, barrier: &Barrier, marker_read: &mut Option<Instant>) -> Result<()> {
         let active = self.facts.state.load().active().cloned();
         let claim = active.as_ref().and_then(|active| Some((active, active.claim.as_ref()?)));
         let mut confirmed = Ok(());
@@ -76,7 +73,7 @@ impl RollbackDetector {
             Some((active, claim)) => match barrier.confirm_claim(claim).await {
                 Ok(()) => {}
                 // The next activation finds out why.
-                Err(barrier::Error::Deposed) => active.gate.invalidate(Invalidation::TakenOver),
+                Err(barrier::Error::Deposed) => active.gate.invalidate(Invalidation::Deposed),
                 Err(error) => confirmed = Err(translate(error)),
             },
         }

@@ -58,10 +58,10 @@ impl Node {
         match reason {
             Invalidation::Outdated | Invalidation::NewRole => self.reopen(invalid).await,
             // A rollback also replaces the claim. The reload tells the two causes apart.
-            Invalidation::TakenOver if self.facts.watches_for_rollback() => {
+            Invalidation::Deposed if self.facts.watches_for_rollback() => {
                 self.reopen(invalid).await
             }
-            Invalidation::TakenOver => {
+            Invalidation::Deposed => {
                 self.yield_to_other_node(invalid);
                 Ok(())
             }

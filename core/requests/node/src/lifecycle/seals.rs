@@ -62,7 +62,8 @@ impl Node {
         new: &AutoSeal,
     ) -> seal::Result<()> {
         let Some(unsealed) = self.facts.state.load().unsealed().cloned() else { return Ok(()) };
-        // A key that was replaced since the last proof must not count as one that is configured now.
+        // Only a working seal restricts its replacement. Its key may have changed since its last test,
+        // so the seals are tested again first.
         drop(timeout(PROOF_TIME_MAX, self.seal_proofs.prove_seals(&unsealed.barrier)).await);
 
         // The active node may have wrapped the key again since a standby has read the records.

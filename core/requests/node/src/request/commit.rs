@@ -3,18 +3,18 @@
 use std::future::ready;
 
 use access::{REVOKE_INTENTS, Use};
-use audit::Effect;
+use audit::ImpliedOperation;
 use barrier::Transaction;
 use futures_util::future::{BoxFuture, Either};
 use logical::{INTENTS, Result};
 
 use crate::{
-    active::{Active, intent_queue::written_intents},
+    active::{Active, intent_queue::written_intents, namespaces::WriteOrigin},
     background::awaited::Awaited,
     errors::{is_deposed, no_longer_active},
     request::{
-        effects,
-        pipeline::RequestAudit,
+        implied,
+        pipeline::RequestState,
         rerun::{Plan, Rerun, Stop},
         space::{self, Space},
         stages::{Answer, Decided, Identified, Impact},
@@ -22,22 +22,23 @@ use crate::{
 };
 
 /// Commits an attempt. The writes of a failed handler are discarded, but its token use counts.
+/// A rejected commit stores nothing, so it counts no use.
 ///
 /// This is no async function, because the future of each request would contain the transaction twice.
 pub(super) fn commit<'a>(
     active: &'a Active,
-    audited: &'a RequestAudit<'_>,
+    audited: &'a RequestState<'_>,
     mut transaction: Transaction,
     answer: &Result<Answer>,
     used: Use,
-    effects: Vec<Effect>,
+    implied: Vec<ImpliedOperation>,
     plan: &'a Plan,
 ) -> impl Future<Output = Result<Impact, Stop>> {
     let unchanged = || Either::Left(ready(Ok(Impact::Unchanged)));
     let boxed = |commit: BoxFuture<'a, _>| Either::Right(commit);
 
     let awaited = match (&audited.decided, answer) {
-        (Decided::Allowed(_), Err(_)) if used == Use::Unlimited => return unchanged(),
+        (Decided::Allowed(_), Err(_)) if used == Use::NotCounted => return unchanged(),
         (Decided::Allowed(_), Err(_)) => return boxed(Box::pin(commit_use(active, audited, plan))),
         (Decided::Allowed(request), Ok(Answer::Response(response))) => {
             let key = |name| format!("{INTENTS}{}{name}", request.target.mount.data_prefix());
@@ -46,25 +47,25 @@ pub(super) fn commit<'a>(
         (Decided::Allowed(_), Ok(Answer::Deferred(_))) | (Decided::Refused(_), _) => None,
     };
 
-    let has_more_work = used == Use::Last || awaited.is_some() || !effects.is_empty();
+    let has_more_work = used == Use::Last || awaited.is_some() || !implied.is_empty();
     if !has_more_work && transaction.commit_if_read_only() {
         return unchanged();
     }
-    boxed(Box::pin(commit_writes(active, audited, transaction, used, awaited, effects, plan)))
+    boxed(Box::pin(commit_writes(active, audited, transaction, used, awaited, implied, plan)))
 }
 
-/// Commits a transaction between the audit entries of its effects. Then carries out the intent whose
-/// key in the namespace is `awaited`.
+/// Commits a transaction between the audit entries of its implied operations. Then carries out the
+/// intent whose key in the namespace is `awaited`.
 async fn commit_writes(
     active: &Active,
-    audited: &RequestAudit<'_>,
+    audited: &RequestState<'_>,
     transaction: Transaction,
     used: Use,
     awaited: Option<String>,
-    effects: Vec<Effect>,
+    implied: Vec<ImpliedOperation>,
     plan: &Plan,
 ) -> Result<Impact, Stop> {
-    let RequestAudit { decided, memo, .. } = audited;
+    let RequestState { decided, memo, .. } = audited;
     if used == Use::Last {
         Box::pin(end_token(decided, &transaction)).await?;
     }
@@ -72,27 +73,27 @@ async fn commit_writes(
     space::grant_reserve(decided, &transaction);
 
     let mut trails = Vec::new();
-    if !effects.is_empty() {
-        trails = Box::pin(effects::open(active, decided, effects)).await?;
+    if !implied.is_empty() {
+        trails = Box::pin(implied::open(active, decided, implied)).await?;
     }
 
     let namespace = decided.identified().namespace();
     let revokes = awaited.is_none() && !written_intents(&transaction, &[REVOKE_INTENTS]).is_empty();
-    // From here on, each result must reach `effects::close`.
+    // From here on, each result must reach `implied::close`.
     let mut result = async {
         let mut cubbyholes = Vec::new();
         if revokes && plan.space == Space::Full {
             cubbyholes = Box::pin(space::keep_intents_in_memory(active, &transaction)).await?;
         }
-        namespace.admit(&transaction, true).await?;
-        let task = match awaited {
+        namespace.admit(&transaction, WriteOrigin::Request).await?;
+        let intent = match awaited {
             Some(key) => {
                 Some(Box::pin(Awaited::prepare(active, namespace, &transaction, key)).await?)
             }
             None => None,
         };
 
-        let key = task.as_ref().map_or("", |task| &task.open.key);
+        let key = intent.as_ref().map(|intent| intent.open.key.as_str());
         active.commit_awaiting(transaction, key).await.map_err(|error| {
             // Nothing was written, so the request can be sent to the node that is active now.
             let has_successor = is_deposed(&error) && !active.leader_lease.is_unlimited();
@@ -102,15 +103,15 @@ async fn commit_writes(
         for of_token in &cubbyholes {
             Box::pin(space::delete_cubbyholes(active, of_token)).await;
         }
-        match &task {
-            Some(task) => memo.run_task(Box::pin(task.run(active, namespace))).await,
+        match &intent {
+            Some(intent) => memo.run_task(Box::pin(intent.run(active, namespace))).await,
             None => Ok(()),
         }
     }
     .await;
 
     if !trails.is_empty() {
-        result = Box::pin(effects::close(trails, decided, result)).await;
+        result = Box::pin(implied::close(trails, decided, result)).await;
     }
     if revokes && plan.space == Space::Unknown && result.as_ref().is_err_and(space::is_full) {
         return Err(Stop::Rerun(Rerun::StorageFull));
@@ -122,7 +123,7 @@ async fn commit_writes(
 /// Commits only the token use of a failed request, in a new transaction.
 async fn commit_use(
     active: &Active,
-    audited: &RequestAudit<'_>,
+    audited: &RequestState<'_>,
     plan: &Plan,
 ) -> Result<Impact, Stop> {
     let identified = audited.decided.identified();
@@ -132,8 +133,8 @@ async fn commit_use(
     }
 
     admit_writes(active, audited, &transaction, plan).await?;
-    identified.home().admit(&transaction, true).await?;
-    active.commit_awaiting(transaction, "").await?;
+    identified.home().admit(&transaction, WriteOrigin::Request).await?;
+    active.commit_awaiting(transaction, None).await?;
 
     // Another node must not repeat the request, and count the use again.
     Ok(Impact::Changed)
@@ -143,7 +144,7 @@ async fn commit_use(
 /// its turn, or writes to what a recovery replaces.
 async fn admit_writes(
     active: &Active,
-    audited: &RequestAudit<'_>,
+    audited: &RequestState<'_>,
     transaction: &Transaction,
     plan: &Plan,
 ) -> Result<Impact> {
@@ -173,7 +174,7 @@ pub(super) async fn count_use(
             let home = identified.home();
             home.access.tokens.use_once(&home.view(transaction), identity).await
         }
-        Some(_) | None => Ok(Use::Unlimited),
+        Some(_) | None => Ok(Use::NotCounted),
     }
 }
 

@@ -1,4 +1,5 @@
-//! The stage `complete`: the work after the commit, which no conflict repeats.
+//! The stage `complete`: detached calls, forwarding and awaited revocations, which no conflict
+//! repeats. The stage `commit` has already carried out an awaited intent.
 
 use logical::{Error, Response, Result};
 
@@ -6,7 +7,7 @@ use crate::{
     active::Active,
     request::{
         external, forward, headers,
-        pipeline::RequestAudit,
+        pipeline::RequestState,
         replica::Replica,
         revocation,
         stages::{Answer, Authorized, Committed, Completed, Decided, Impact},
@@ -17,7 +18,7 @@ use crate::{
 /// data format at the start of the request.
 pub(super) async fn complete(
     active: &Active,
-    audited: Option<&RequestAudit<'_>>,
+    audited: Option<&RequestState<'_>>,
     committed: Result<Committed>,
     format_before: u32,
 ) -> Result<Completed> {
@@ -25,10 +26,12 @@ pub(super) async fn complete(
     let Committed { answer, mut impact } = committed
         .unwrap_or_else(|error| Committed { answer: Err(error), impact: Impact::Unchanged });
     let answer = match impact {
+        // An error needs no impact: the commit has at most counted a token use, and the client must
+        // not be told that its failed request has taken effect.
         Impact::Changed => answer?,
-        Impact::Unchanged => active.confirm(answer).await?,
+        Impact::Unchanged => active.if_still_active(answer).await?,
     };
-    let Some(RequestAudit { decided: Decided::Allowed(request), memo, .. }) = audited else {
+    let Some(RequestState { decided: Decided::Allowed(request), memo, .. }) = audited else {
         return Err(Error::internal("a request has an answer without an authorization"));
     };
 

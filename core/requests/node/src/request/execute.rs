@@ -20,7 +20,7 @@ use crate::{
     background::dr_wait,
     request::{
         external, help, listing, live_tokens, login_names,
-        pipeline::RequestAudit,
+        pipeline::RequestState,
         remote,
         replica::Replica,
         rerun::{Plan, Rerun, Stop},
@@ -36,7 +36,7 @@ const MFA_HEADER: &str = "x-vault-mfa";
 /// Returns the answer to an audited request. `view` is the namespace's view of the transaction.
 pub(super) async fn execute(
     active: &Active,
-    audited: &RequestAudit<'_>,
+    audited: &RequestState<'_>,
     transaction: &Transaction,
     view: &dyn View,
     plan: &Plan,
@@ -132,7 +132,7 @@ pub(super) async fn handle(
         Box::pin(dr_wait::warn_client(active, &target.mount, view, &mut response)).await?;
     }
     if response.is_pending {
-        // The lease is stored with the task. The detached call adds the data after the task.
+        // The lease is stored with the intent. The detached call adds the data after the intent has run.
         return Ok(Box::pin(register(authorized, view, memo, response)).await?);
     }
 

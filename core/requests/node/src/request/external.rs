@@ -3,14 +3,14 @@
 //! The pipeline authorizes and audits such a request, and commits the use of its token. Then
 //! [`complete`] calls the plugin once. A conflict repeats only the commit of the lease or token.
 //!
-//! A built-in handler can store a task and a lease before its detached call, which then only adds
+//! A built-in handler can store an intent and a lease before its detached call, which then only adds
 //! the data of the response.
 
 use access::RevokeMode;
 use logical::{Code, Error, Memo, Response, Result, Writes};
 
 use crate::{
-    active::Active,
+    active::{Active, namespaces::WriteOrigin},
     request::{
         execute::{call_backend, deliver},
         forward::commit_tokens,
@@ -130,7 +130,7 @@ async fn revoke_stored(
         let (transaction, namespace) = (active.begin(), request.identified.namespace());
         let (view, now) = (namespace.view(&transaction), active.clock.now());
         namespace.access.leases.revoke(&view, lease_id, RevokeMode::Queued, now).await?;
-        namespace.admit(&transaction, false).await?;
+        namespace.admit(&transaction, WriteOrigin::Background).await?;
         active.commit(transaction).await
     };
     if !lease_id.is_empty()
@@ -157,8 +157,8 @@ async fn call(active: &Active, request: &Authorized<'_>, memo: &Memo) -> Result<
         return Err(Error::invalid("the mount was disabled during the request"));
     }
     memo.detach();
-    let unused = request.target.mount.view_for(&view, Writes::Nothing);
-    call_backend(active, request, &view, &unused, memo).await
+    let read_only = request.target.mount.view_for(&view, Writes::Nothing);
+    call_backend(active, request, &view, &read_only, memo).await
 }
 
 /// Filters a plugin's response, and stores its lease, its token or its wrapped form.
@@ -192,7 +192,7 @@ async fn settle(
     match settled {
         Ok(settled) if !settled.lease_id.is_empty() => Ok(settled),
         // The plugin may have answered from a cache.
-        settled => active.confirm(settled).await,
+        settled => active.if_still_active(settled).await,
     }
 }
 

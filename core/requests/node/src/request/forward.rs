@@ -14,7 +14,10 @@ use mount::Retries;
 use replication::link::CallError;
 
 use crate::{
-    active::{Active, namespaces::NamespaceState},
+    active::{
+        Active,
+        namespaces::{NamespaceState, WriteOrigin},
+    },
     performance::{
         index,
         messages::{Origin, PrimaryAnswer, PrimaryCall, SentRequest, decode, encode},
@@ -135,7 +138,7 @@ pub(super) async fn commit_tokens(
             let delivered = deliver(active, request, &view, memo, Box::new(response.clone())).await;
             active.performance.check(mark)?;
             let delivered = delivered?;
-            namespace.admit(&transaction, true).await?;
+            namespace.admit(&transaction, WriteOrigin::Request).await?;
             active.commit(transaction).await.map(|()| delivered)
         };
 

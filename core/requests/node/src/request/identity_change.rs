@@ -3,7 +3,11 @@
 use identity::Change;
 use logical::Result;
 
-use crate::active::{Active, contention::Turn, namespaces::NamespaceState};
+use crate::active::{
+    Active,
+    contention::Turn,
+    namespaces::{NamespaceState, WriteOrigin},
+};
 
 /// Applies a change in as many commits as it needs. This is the only place where a login or a
 /// renewal writes shared data of the identity store.
@@ -21,7 +25,7 @@ pub(super) async fn commit(
             let rest = namespace.access.identities.apply(&view, change, active.clock.now()).await?;
 
             turn.admit(&active.contention, &transaction)?;
-            namespace.admit(&transaction, true).await?;
+            namespace.admit(&transaction, WriteOrigin::Request).await?;
             active.commit(transaction).await.map(|()| rest)
         };
         let in_turn = |tried| async move {

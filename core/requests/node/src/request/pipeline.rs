@@ -10,7 +10,7 @@
 use std::{pin::pin, time::Instant};
 
 use access::{Use, namespace_of_token};
-use audit::{AuditedResult, Effect, Trail};
+use audit::{AuditedResult, ImpliedOperation, Trail};
 use barrier::Transaction;
 use logical::{
     Code, Error, Memo, Operation, Reason, Request, Response, Result, View, WriteTarget, budget,
@@ -40,7 +40,7 @@ use crate::{
 
 /// What the attempts of a request share: its audit trail, the latest authorization decision, and the
 /// results of slow work.
-pub(super) struct RequestAudit<'r> {
+pub(super) struct RequestState<'r> {
     pub(super) trail: Trail,
     pub(super) decided: Decided<'r>,
     pub(super) memo: Memo,
@@ -64,7 +64,7 @@ pub(super) fn serve_from(
     async move {
         let received = match locate(active, &mut request).await {
             Ok(namespace) => Received { remote, ..headers::withhold(namespace, request) },
-            Err(error) => return Box::pin(active.confirm(Err(error))).await,
+            Err(error) => return Box::pin(active.if_still_active(Err(error))).await,
         };
         if received.request.operation.writes() && received.request.path.ends_with('/') {
             return Err(Error::invalid("cannot write to a path ending in '/'"));
@@ -99,11 +99,12 @@ pub(super) fn serve_from(
 async fn attempt<'r>(
     active: &Active,
     received: &'r Received,
-    audited: &mut Option<RequestAudit<'r>>,
+    audited: &mut Option<RequestState<'r>>,
     plan: &Plan,
 ) -> Result<Committed, Stop> {
     let replica = Replica(active);
-    let mark = replica.enter(&received.request).await?;
+    // On a performance secondary, the attempt repeats if the primary's changes interrupt it.
+    let data_version = replica.enter(&received.request).await?;
 
     let mut routed = route(received)?;
     let invalid = check_without_caller(active, &mut routed).await?;
@@ -116,7 +117,7 @@ async fn attempt<'r>(
 
     // A request that the policies deny uses its token too, and is audited and committed as usual.
     let (used, decided) = match early_refusal(active, &identified, invalid) {
-        Some(error) => (Use::Unlimited, Decided::refused_early(identified, error)),
+        Some(error) => (Use::NotCounted, Decided::refused_early(identified, error)),
         None => (count_use(&identified, &transaction).await?, authorize(identified, &view).await?),
     };
     active.metrics.checked_token(start);
@@ -124,17 +125,18 @@ async fn attempt<'r>(
     let audited = write_request_entry(active, audited, decided).await?;
 
     let executed = execute(active, audited, &transaction, &view, plan).await;
-    // Each attempt takes its effects, so that a later attempt does not audit discarded ones.
-    let effects = Effect::take_all(&audited.memo);
-    if let Some(mark) = mark {
-        active.performance.check(mark)?;
+    // Each attempt takes its implied operations, so that a later one does not audit discarded ones.
+    let implied = ImpliedOperation::take_all(&audited.memo);
+    if let Some(version) = data_version {
+        active.performance.check(version)?;
     }
     let answer = match executed {
         Ok(answer) => Ok(answer),
         Err(Stop::Failed(error)) => Err(error),
         Err(Stop::Rerun(reason)) => {
             plan.turn.note(&transaction);
-            // Only an early write needs the locks. An identity change would wait for them.
+            // The turn locks the storage keys on which this request has conflicted. Only an early write
+            // needs these locks. An identity change would wait for them.
             if !matches!(reason, Rerun::WriteEarly(_)) {
                 plan.turn.release();
             }
@@ -142,7 +144,7 @@ async fn attempt<'r>(
         }
     };
 
-    let impact = commit(active, audited, transaction, &answer, used, effects, plan).await?;
+    let impact = commit(active, audited, transaction, &answer, used, implied, plan).await?;
 
     if matches!(&answer, Ok(Answer::Response(response)) if response.auth.is_some()) {
         active.metrics.logged_in(start);
@@ -154,7 +156,7 @@ async fn attempt<'r>(
 async fn rerun<'r>(
     active: &Active,
     received: &'r Received,
-    audited: &mut Option<RequestAudit<'r>>,
+    audited: &mut Option<RequestState<'r>>,
     mut plan: Plan,
     mut reason: Rerun,
 ) -> Result<Committed> {
@@ -163,7 +165,7 @@ async fn rerun<'r>(
         match (reason, &*audited) {
             (Rerun::Forward(deferred), _) => plan.deferred = Some(deferred),
             (Rerun::StorageFull, _) => plan.space = Space::Full,
-            (work, Some(RequestAudit { decided: Decided::Allowed(request), memo, .. })) => {
+            (work, Some(RequestState { decided: Decided::Allowed(request), memo, .. })) => {
                 plan.turn.run(Box::pin(work.prepare(active, request, memo))).await?;
             }
             // No handler has run, so the reason is a conflict.
@@ -323,9 +325,9 @@ pub(super) async fn authorize<'r>(
 /// request fails. Later attempts only replace the recorded authorization decision.
 pub(super) async fn write_request_entry<'a, 'r>(
     active: &Active,
-    audited: &'a mut Option<RequestAudit<'r>>,
+    audited: &'a mut Option<RequestState<'r>>,
     decided: Decided<'r>,
-) -> Result<&'a RequestAudit<'r>> {
+) -> Result<&'a RequestState<'r>> {
     match audited {
         Some(audited) => {
             audited.trail.retried();
@@ -334,7 +336,7 @@ pub(super) async fn write_request_entry<'a, 'r>(
         }
         None => {
             let trail = active.audit.open(&decided.audit_info(), decided.error()).await?;
-            Ok(audited.insert(RequestAudit { trail, decided, memo: Memo::default() }))
+            Ok(audited.insert(RequestState { trail, decided, memo: Memo::default() }))
         }
     }
 }
@@ -390,10 +392,10 @@ async fn check_policies(
 /// Writes the response's audit entry. If no audit device accepts the entry, the client gets an
 /// error instead of the response.
 pub(super) async fn write_response_entry(
-    audited: RequestAudit<'_>,
+    audited: RequestState<'_>,
     completed: Result<Completed>,
 ) -> Result<Box<Response>> {
-    let RequestAudit { trail, decided, memo } = audited;
+    let RequestState { trail, decided, memo } = audited;
     let has_changed = completed.as_ref().is_ok_and(|it| it.impact == Impact::Changed);
     let mut result = completed.map(|completed| completed.response);
     if let Ok(response) = &mut result {
@@ -413,7 +415,7 @@ pub(super) async fn write_response_entry(
             "the request has taken effect, but its response cannot be audited and is withheld",
             error,
         )),
-        // Clients repeat a request after an audit error, although it may have taken effect.
+        // The request may have taken effect, so it keeps its error. Clients would retry an audit error.
         Err(_) if result.as_ref().is_err_and(|error| error.code == Code::Unconfirmed) => result,
         Err(error) => Err(error),
         Ok(()) => result.map_err(|error| with_storage_cause(decided.identified(), error)),

@@ -14,7 +14,7 @@ use replication::Kind;
 use sys::{PathFilters, namespace_not_found};
 
 use crate::{
-    active::Active,
+    active::{Active, namespaces::WriteOrigin},
     background::workers::catch_panic,
     performance::{
         index,
@@ -78,7 +78,7 @@ async fn carry_out(active: &Active, secondary: &str, call: &[u8]) -> Result<Resp
             match store_records(active, secondary, &namespace, &accessor, &records).await {
                 Err(error) if !error.is_conflict() => Err(error),
                 // The secondary repeats the login, whether its records or others have won.
-                _ => active.confirm(Ok(Response::none())).await,
+                _ => active.if_still_active(Ok(Response::none())).await,
             }
         }
     }
@@ -108,7 +108,7 @@ async fn store_records(
     for record in records {
         record.store(&mount.view(&view)).await?;
     }
-    namespace.admit(&transaction, true).await?;
+    namespace.admit(&transaction, WriteOrigin::Request).await?;
     active.commit(transaction).await
 }
 
@@ -122,7 +122,7 @@ async fn link(active: &Active, secondary: &str, uuid: &str, change: Change) -> R
         return Err(not_replicated());
     }
     identity_change::commit(active, &namespace, change).await?;
-    active.confirm(Ok(Response::none())).await
+    active.if_still_active(Ok(Response::none())).await
 }
 
 impl Remote {

@@ -7,7 +7,7 @@ use logical::{EarlyWrite, Error, Memo, Reauthorization, Result};
 use quota::{Quota, Uncounted};
 
 use crate::{
-    active::{Active, contention::Turn},
+    active::{Active, contention::Turn, namespaces::WriteOrigin},
     request::{forward::Deferred, replica::Replica, space::Space, stages::Authorized},
 };
 
@@ -41,12 +41,14 @@ pub(super) enum Rerun {
 /// What earlier attempts have decided for the next attempt.
 #[derive(Default)]
 pub(super) struct Plan {
+    /// The storage keys that the next attempt locks, so that it does not lose each conflict.
     pub(super) turn: Turn,
     pub(super) deferred: Option<Deferred>,
     pub(super) space: Space,
 }
 
-/// Handlers and services return only [`Error`], so `?` finds their prerequisites and conflicts here.
+/// Handlers and services return only [`Error`], so `?` finds the reason for a rerun here. It is a
+/// conflict, or a prerequisite: a value in the error that names work to do before the next attempt.
 impl From<Error> for Stop {
     fn from(error: Error) -> Self {
         Self::Rerun(if error.is_conflict() {
@@ -78,7 +80,7 @@ impl Rerun {
             Self::WriteEarly(early) => {
                 let transaction = active.begin();
                 early.write(&request.target.mount.view(&namespace.view(&transaction))).await?;
-                namespace.admit(&transaction, true).await?;
+                namespace.admit(&transaction, WriteOrigin::Request).await?;
                 active.commit(transaction).await
             }
             Self::ChangeIdentity(change) => {

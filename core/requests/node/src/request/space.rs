@@ -34,7 +34,7 @@ pub(super) async fn keep_intents_in_memory(
     active: &Active,
     transaction: &Transaction,
 ) -> Result<Vec<Cubbyholes>> {
-    active.intents.add_on_commit(transaction, "");
+    active.intents.add_on_commit(transaction, None);
 
     let mut remains = Vec::new();
     for key in written_intents(transaction, &[REVOKE_INTENTS]) {

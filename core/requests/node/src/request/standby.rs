@@ -20,7 +20,7 @@ use crate::{
         execute::handle,
         headers,
         locate::{counted_path, locate},
-        pipeline::{RequestAudit, authorize, route, write_request_entry, write_response_entry},
+        pipeline::{RequestState, authorize, route, write_request_entry, write_response_entry},
         replica::Replica,
         role,
         stages::{Completed, Decided, Impact, Received, Routed},
@@ -113,7 +113,7 @@ async fn run_with_retries<'r>(
     state: &ReadState,
     received: &'r Received,
     request_start: u64,
-    audited: &mut Option<RequestAudit<'r>>,
+    audited: &mut Option<RequestState<'r>>,
 ) -> Result<Box<Response>, Forward> {
     let active = &state.active;
     let began = Instant::now();
@@ -144,7 +144,7 @@ async fn run_with_retries<'r>(
         active.metrics.checked_token(start);
 
         let entry = write_request_entry(active, audited, decided).await;
-        let RequestAudit { decided, memo, .. } = entry.map_err(|_| audit_failure(state))?;
+        let RequestState { decided, memo, .. } = entry.map_err(|_| audit_failure(state))?;
         let Decided::Allowed(allowed) = decided else { return Err(Forward::Refused) };
 
         let handled =

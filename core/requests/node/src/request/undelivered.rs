@@ -17,7 +17,10 @@ use mount::Mount;
 use quota::Uncounted;
 
 use crate::{
-    active::{Active, namespaces::NamespaceState},
+    active::{
+        Active,
+        namespaces::{NamespaceState, WriteOrigin},
+    },
     errors::no_longer_active,
     request::stages::Authorized,
 };
@@ -112,7 +115,7 @@ impl Origin {
             return Err(error);
         }
         // The deletion of a namespace may have finished with its leases already.
-        namespace.admit(&transaction, true).await?;
+        namespace.admit(&transaction, WriteOrigin::Request).await?;
         active.commit(transaction).await
     }
 

@@ -195,7 +195,7 @@ impl Source for ActiveSource {
     }
 
     async fn confirm(&self) -> Result<(), Error> {
-        self.active.confirm(Ok(())).await.map_err(|_| Error::Inactive)
+        self.active.if_still_active(Ok(())).await.map_err(|_| Error::Inactive)
     }
 }
 

@@ -16,7 +16,11 @@ use super::{
     undo::{Purpose, not_saved},
 };
 use crate::{
-    active::{Active, cluster_record::CLUSTER, namespaces::NamespaceState},
+    active::{
+        Active,
+        cluster_record::CLUSTER,
+        namespaces::{NamespaceState, WriteOrigin},
+    },
     snapshots::Archives,
 };
 
@@ -103,9 +107,9 @@ impl RecoveryHost for Host {
     }
 
     async fn commit(&self, transaction: Transaction, memo: Option<&Memo>) -> Result<()> {
-        self.namespace.admit(&transaction, true).await?;
+        self.namespace.admit(&transaction, WriteOrigin::Request).await?;
         self.active.admit_writes(&transaction, memo).await?;
-        self.active.commit_awaiting(transaction, "").await
+        self.active.commit_awaiting(transaction, None).await
     }
 
     async fn save_first(&self, overwrite: Overwrite<'_>, memo: &Memo) -> Result<Vec<String>> {

@@ -66,6 +66,6 @@ pub(crate) async fn answer(facts: &Facts, message: &[u8]) -> Result<Bytes> {
     };
     // The lease must still be valid after the keys were collected. Then no other node has
     // committed anything that they lack.
-    let answer = active.confirm(Ok(Answer { changes, now: active.clock.now() })).await?;
+    let answer = active.if_still_active(Ok(Answer { changes, now: active.clock.now() })).await?;
     Ok(serde_json::to_vec(&answer).map_err(Error::internal)?.into())
 }

@@ -250,7 +250,7 @@ async fn a_deposed_node_neither_writes_nor_answers() {
     cluster.first_lock.service.forget_owners();
     until_active(&cluster.second).await;
     cluster.second.write("kv/a", json!({"k": "new"})).await;
-    assert!(deposed.confirm(Ok(())).await.is_err());
+    assert!(deposed.if_still_active(Ok(())).await.is_err());
     let transaction = deposed.begin();
     transaction.put("local/x", "late");
     assert!(deposed.commit(transaction).await.is_err());

@@ -3,7 +3,7 @@
 //! The caller needs the permissions for the requests that would do the same by hand. Each permission is
 //! checked before an error can reveal what it protects.
 
-use audit::Effect;
+use audit::ImpliedOperation;
 use engine_kv::kv::Secret;
 use jiff::Timestamp;
 use logical::{
@@ -129,10 +129,10 @@ impl Transfer<'_> {
 
     /// Records the transfer of a secret for the audit log.
     pub(super) fn audit(&self, call: &Call<'_>, name: &str) {
-        Effect::record(call, Read, self.source.api("data", name));
-        Effect::record(call, Create, self.destination.api("data", name));
+        ImpliedOperation::record(call, Read, self.source.api("data", name));
+        ImpliedOperation::record(call, Create, self.destination.api("data", name));
         if self.moves {
-            Effect::record(call, Delete, self.source.api("metadata", name));
+            ImpliedOperation::record(call, Delete, self.source.api("metadata", name));
         }
     }
 

@@ -8,8 +8,8 @@ use crate::{Identity, Tokens};
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[must_use]
 pub enum Use {
-    /// The token's number of uses is not limited.
-    Unlimited,
+    /// No use was counted: the token has no limit, or the request does not use the token.
+    NotCounted,
     /// This use of the token was counted, and the token has uses left.
     Counted,
     /// This was the last use of the token. The caller must revoke the token at the end of the
@@ -22,7 +22,7 @@ impl Tokens {
     /// also commit their transactions.
     pub async fn use_once(&self, view: &dyn View, identity: &Identity) -> Result<Use> {
         if identity.entry.num_uses == 0 {
-            return Ok(Use::Unlimited);
+            return Ok(Use::NotCounted);
         }
         let id = &identity.caller.token_id;
         let entry = self.stored(view, id).await?.filter(|entry| entry.num_uses > 0);

@@ -5,7 +5,10 @@ use std::sync::Arc;
 
 use logical::Result;
 
-use crate::active::{Active, namespaces::NamespaceState};
+use crate::active::{
+    Active,
+    namespaces::{NamespaceState, WriteOrigin},
+};
 
 impl Active {
     /// Returns the namespaces and paths of the held mounts that this cluster can release.
@@ -47,7 +50,7 @@ impl Active {
     async fn release_mount(&self, namespace: &NamespaceState, path: &str) -> Result<()> {
         let transaction = self.begin();
         namespace.mounts.release(&namespace.view(&transaction), path).await?;
-        namespace.admit(&transaction, false).await?;
+        namespace.admit(&transaction, WriteOrigin::Background).await?;
         self.commit(transaction).await
     }
 }

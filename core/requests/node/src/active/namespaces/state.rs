@@ -69,6 +69,14 @@ fn mfa_rules_of(namespace: &Arc<NamespaceState>, barrier: &Barrier) -> identity:
     })
 }
 
+/// The source of a transaction's writes.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum WriteOrigin {
+    Request,
+    /// Work that continues during the deletion of a namespace, such as a revocation.
+    Background,
+}
+
 impl NamespaceState {
     /// Loads a namespace from its view, except for its leases. An empty namespace gets the default
     /// mounts and policies. The caller must commit the transaction.
@@ -140,13 +148,13 @@ impl NamespaceState {
     /// Checks that the namespace still takes the writes of a transaction. The commit checks this
     /// again, so nothing is written behind a deletion. A deleted namespace takes only the writes of
     /// background work, until its leases are revoked.
-    pub(crate) async fn admit(&self, transaction: &Transaction, is_request: bool) -> Result<()> {
+    pub(crate) async fn admit(&self, transaction: &Transaction, origin: WriteOrigin) -> Result<()> {
         if self.namespace.is_root() || !transaction.has_writes() {
             return Ok(());
         }
         let root = TransactionView(transaction);
         match Box::pin(NamespaceRecord::by_uuid(&root, &self.namespace.uuid)).await? {
-            Some(record) if record.deleted.is_none() || !is_request => Ok(()),
+            Some(record) if record.deleted.is_none() || origin == WriteOrigin::Background => Ok(()),
             Some(_) | None => Err(sys::namespace_not_found()),
         }
     }

@@ -207,7 +207,7 @@ async fn a_standby_finishes_the_restore_and_late_writes_change_nothing() {
             storage.held().await;
         }
         // Neither a running request nor an earlier release can return the mixture.
-        assert_eq!(active.confirm(Ok(())).await.unwrap_err().code, Code::Unavailable);
+        assert_eq!(active.if_still_active(Ok(())).await.unwrap_err().code, Code::Unavailable);
         let root_key = active.begin().root_key().unwrap();
         assert!(Barrier::open(storage.clone(), &root_key).await.is_err());
         // The standby does not take the mixture for the data of another cluster.

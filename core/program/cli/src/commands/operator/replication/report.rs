@@ -28,22 +28,36 @@ pub(super) fn text(kind: Kind, state: &State) -> String {
         parts.push(format!("There is no secondary. Add one with:\n\n    {command}"));
     }
     parts.extend(problems(state));
-    parts.extend(state.warnings.iter().map(|warning| problem("Warning", warning)));
+    parts.extend(state.warnings.iter().map(|warning| problem("Warning", warning).text));
     let connected = state.secondaries.iter().filter(|peer| peer.is_connected());
     let ids = connected.map(|peer| Some(peer.node_id.as_str()));
     let ids = ids.chain(state.is_connected().then_some(None));
-    parts.extend(ids.filter_map(|id| not_checked(state, id)));
+    parts.extend(ids.filter_map(|id| not_checked(state, id)).map(|line| line.text));
     parts.dedup();
     parts.join("\n\n")
 }
 
+/// A line of a report about a problem or a warning.
+#[derive(PartialEq)]
+pub(super) struct Line {
+    pub(super) text: String,
+    /// The text without its label, as the warnings of the server repeat it.
+    pub(super) message: String,
+}
+
+impl Line {
+    fn new(label: &str, message: &str) -> Self {
+        Self { text: printable(&format!("{label}: {message}")), message: printable(message) }
+    }
+}
+
 /// Returns a line for each reason why the secondary `id`, or else this cluster, may not serve as
 /// its primary does. A move takes the snapshot schedules along, so they do not count for it.
-pub(super) fn differences(state: &State, id: Option<&str>, is_move: bool) -> Vec<String> {
+pub(super) fn differences(state: &State, id: Option<&str>, is_move: bool) -> Vec<Line> {
     let counts = |kind: &str| !is_move || kind != "no-snapshots";
     let listed = state.readiness_of(id).into_iter().flat_map(|it| &it.differences);
     let listed = listed.filter(|it| counts(&it.kind));
-    let mut lines = Vec::from_iter(listed.map(|it| format!("Warning: {}", printable(&it.message))));
+    let mut lines = Vec::from_iter(listed.map(|it| Line::new("Warning", &it.message)));
     // Without a token, or from an older release, the status has only problems and warnings.
     if lines.is_empty() {
         let all = state.problems.iter().filter(|it| it.code == "not-ready").chain(&state.warnings);
@@ -55,11 +69,11 @@ pub(super) fn differences(state: &State, id: Option<&str>, is_move: bool) -> Vec
     lines
 }
 
-fn not_checked(state: &State, id: Option<&str>) -> Option<String> {
+fn not_checked(state: &State, id: Option<&str>) -> Option<Line> {
     let readiness = state.readiness_of(id).filter(|it| !it.is_checked())?;
     let subject = id.map_or("this cluster".to_owned(), |id| format!("{id:?}"));
     let reason = readiness.reason.as_deref().unwrap_or("the reason is shown only with a token");
-    Some(printable(&format!("The readiness of {subject} is not fully checked: {reason}")))
+    Some(Line::new(&format!("The readiness of {subject} is not fully checked"), reason))
 }
 
 fn readiness(readiness: &Readiness) -> String {
@@ -186,13 +200,14 @@ fn ago(time: Option<Timestamp>) -> String {
 
 /// Returns a line for each problem. Without their messages, two problems can look the same.
 fn problems(state: &State) -> Vec<String> {
-    let mut lines: Vec<String> = state.problems.iter().map(|it| problem("Problem", it)).collect();
+    let mut lines: Vec<String> =
+        state.problems.iter().map(|it| problem("Problem", it).text).collect();
     lines.dedup();
     lines
 }
 
 /// Returns the line for a problem or a warning.
-pub(super) fn problem(label: &str, problem: &Problem) -> String {
+pub(super) fn problem(label: &str, problem: &Problem) -> Line {
     let subject = problem.secondary_id.as_ref().map(|id| format!(" with {id:?}"));
     let summary = match problem.code.as_str() {
         "link" => "the link does not work",
@@ -207,5 +222,5 @@ pub(super) fn problem(label: &str, problem: &Problem) -> String {
     let message = problem.message.clone().unwrap_or_else(|| {
         format!("{summary}. For the cause, read the log, or use a token that this cluster accepts.")
     });
-    printable(&format!("{label}{}: {message}", subject.unwrap_or_default()))
+    Line::new(&format!("{label}{}", subject.unwrap_or_default()), &message)
 }

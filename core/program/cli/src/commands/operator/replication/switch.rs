@@ -108,10 +108,9 @@ fn promote(args: &Args) -> Outcome {
 /// Prints what would change for clients, while the operator can still decline.
 fn print_differences(cluster: &mut Cluster, kind: Kind, successor: Option<&str>) {
     for line in report::differences(cluster.before.of(kind), successor, false) {
-        let message = line.split_once(": ").map_or(line.as_str(), |(_, rest)| rest).to_owned();
-        if !cluster.shown.contains(&message) {
-            out::warning(&line);
-            cluster.shown.push(message);
+        if !cluster.shown.contains(&line.message) {
+            out::warning(&line.text);
+            cluster.shown.push(line.message);
         }
     }
 }

@@ -87,7 +87,8 @@ pub(super) fn check_switch(pair: &Pair, id: &str) -> Outcome<Vec<String>> {
     let status = poll(&pair.old.session, pair.patience.min(CHECK_TIME), is_known);
     let status = status.map_err(Failure::Remote)?;
     let state = status.of(Kind::Dr);
-    let mut warnings = report::differences(state, Some(id), true);
+    let lines = report::differences(state, Some(id), true);
+    let mut warnings: Vec<String> = lines.into_iter().map(|line| line.text).collect();
     if state.mode == Mode::Primary && state.readiness_of(Some(id)).is_none() {
         warnings.push("Not checked: the old cluster cannot compare settings. Upgrade it.".into());
     }
@@ -221,6 +222,6 @@ fn look(pair: &Pair, id: &str) -> Result<(Peer, String), String> {
     let peer = state.secondary(id).filter(|peer| !peer.pending);
     let peer = peer.ok_or(format!("The old cluster has no secondary {id:?}."))?;
     let problems = state.problems.iter().filter(|it| it.secondary_id.as_deref() == Some(id));
-    let lines: Vec<String> = problems.map(|it| report::problem("Problem", it)).collect();
+    let lines: Vec<String> = problems.map(|it| report::problem("Problem", it).text).collect();
     Ok((peer.clone(), lines.join("\n")))
 }

@@ -1,11 +1,11 @@
 //! Audits the operations that a handler performs on other paths than its own.
 //!
-//! Each effect gets the two entries of an ordinary request, without data. So a query for a secret's
+//! Each one gets the two entries of an ordinary request, without data. So a query for a secret's
 //! path also finds its copies, and no entry grows with the number of secrets.
 
 use std::sync::Arc;
 
-use audit::{AuditedRequest, AuditedResult, Effect, Permission, Trail};
+use audit::{AuditedRequest, AuditedResult, ImpliedOperation, Permission, Trail};
 use logical::{Code, Data, Error, Request, Response, Result};
 use mount::Mount;
 
@@ -14,22 +14,22 @@ use crate::{
     request::stages::{Decided, mount_info},
 };
 
-/// The request that would have an effect.
+/// The request that a client would send for an implied operation.
 pub(super) struct Equivalent {
     request: Request,
     mount: Option<Arc<Mount>>,
 }
 
-/// Writes the request entries of effects. After an error, the caller must not commit.
+/// Writes the request entries of implied operations. After an error, the caller must not commit.
 pub(super) async fn open(
     active: &Active,
     decided: &Decided<'_>,
-    effects: Vec<Effect>,
+    operations: Vec<ImpliedOperation>,
 ) -> Result<Vec<(Equivalent, Trail)>> {
     let parent = decided.audit_info();
     let mut trails = Vec::new();
-    for effect in effects {
-        let equivalent = Equivalent::new(active, parent.request, effect);
+    for implied in operations {
+        let equivalent = Equivalent::new(active, parent.request, implied);
         match active.audit.open(&equivalent.audit_info(parent), None).await {
             Ok(trail) => trails.push((equivalent, trail)),
             Err(error) => return close(trails, decided, Err(error)).await.map(|()| Vec::new()),
@@ -63,16 +63,16 @@ pub(super) async fn close(
 }
 
 impl Equivalent {
-    fn new(active: &Active, parent: &Request, effect: Effect) -> Self {
-        let namespace = active.namespaces.if_loaded(&effect.namespace.uuid);
+    fn new(active: &Active, parent: &Request, implied: ImpliedOperation) -> Self {
+        let namespace = active.namespaces.if_loaded(&implied.namespace.uuid);
         let mount =
-            namespace.and_then(|it| it.mounts.resolve(&effect.path)).map(|(mount, _)| mount);
+            namespace.and_then(|it| it.mounts.resolve(&implied.path)).map(|(mount, _)| mount);
 
         let request = Request {
             id: crypto::random::request_id(),
-            operation: effect.operation,
-            path: effect.path,
-            namespace: effect.namespace,
+            operation: implied.operation,
+            path: implied.path,
+            namespace: implied.namespace,
             token: parent.token.clone(),
             data: Data::new(),
             headers: Vec::new(),
