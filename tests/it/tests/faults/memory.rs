@@ -34,7 +34,8 @@ fn search_memory<'n>(server: &TestServer, wanted: &[(&'n str, Vec<u8>)]) -> Vec<
             let length = CHUNK.min(usize::try_from(end - at).unwrap());
             text.drain(..text.len().saturating_sub(OVERLAP));
             let kept = text.len();
-            text.resize(kept + length, 0);
+            // Unoptimised, `resize` needs seconds for the memory of a server.
+            text.append(&mut vec![0; length]);
             if !is_used(&pages, at, length) || memory.read_at(&mut text[kept..], at).is_err() {
                 text.clear();
                 continue;
