@@ -36,7 +36,7 @@ const PLUGIN_LINES: [&str; 3] =
     ["plugin_host::native::host", "plugin_host::telemetry", "plugin_host::wasm::host_state"];
 
 /// Modules of recovery mode. No audit device is open, so their lines appear at every log level.
-const RECOVERY: [&str; 2] = ["node::recovery", "sys::recovery"];
+const RECOVERY: [&str; 2] = ["node::recovery", "sys::recovery_mode"];
 
 /// The levels of standard error and of the log file.
 pub(super) struct Levels {
