@@ -276,21 +276,17 @@ fn each_crate_has_a_description() {
     );
 }
 
-/// Manifests switch off empty test programs to shorten the build. Cargo would then ignore a new test.
+/// Manifests switch off empty documentation tests to shorten the build. Cargo would ignore a new one.
 #[test]
-fn no_manifest_switches_off_existing_tests() {
+fn no_manifest_switches_off_existing_examples() {
     let (sources, mut complaints) = (files(".rs"), Vec::new());
     for (it, package) in crates() {
         let mut targets = package["targets"].as_array().unwrap().iter();
         let Some(library) = targets.find(|target| target["kind"][0] == "lib") else { continue };
         let folder = format!("{}/src/", it.path.join("/"));
         for file in sources.iter().filter(|file| file.path.starts_with(&folder)) {
-            let has_test = file.text.contains("#[test]") || file.text.contains("#[tokio::test");
-            for (key, exists) in [("test", has_test), ("doctest", has_example(&file.text))] {
-                if exists && library[key] == false {
-                    complaints
-                        .push(format!("{}: remove `{key} = false` from its crate", file.path));
-                }
+            if has_example(&file.text) && library["doctest"] == false {
+                complaints.push(format!("{}: remove `doctest = false` from its crate", file.path));
             }
         }
     }

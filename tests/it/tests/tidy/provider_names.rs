@@ -22,6 +22,8 @@ const ALLOWED: &[(&str, usize)] = &[
     // Guards that know the settings or the files of particular providers.
     ("program/offline/src/migration/open.rs", 1),
     ("program/server/src/snapshot_buckets/overlap.rs", 4),
+    // The lifetime `'static`.
+    ("base/outlined/", 1),
     // The same words name secrets engines, auth methods, audit devices and other services.
     ("auth/", ANY),
     ("engines/", ANY),

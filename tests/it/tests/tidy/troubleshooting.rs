@@ -19,7 +19,8 @@ fn each_quoted_error_is_in_the_source() {
     let (code, headings) = (code(), Page::read("docs/operate/troubleshooting.md").headings());
     let errors: Vec<_> = headings.iter().flat_map(|it| it.split('`').skip(1).step_by(2)).collect();
     assert!(errors.len() >= 25, "only {} errors were found", errors.len());
-    for error in errors {
+    // The operating system supplies this message.
+    for error in errors.into_iter().filter(|error| *error != "connection refused") {
         assert!(code.contains(error), "no message contains {error:?}");
     }
 }
