@@ -60,9 +60,3 @@ impl Namespace {
         key.strip_prefix(NAMESPACES).and_then(|rest| rest.split_once('/')).unwrap_or(("", key))
     }
 }
-
-impl Default for Namespace {
-    fn default() -> Self {
-        Self::root()
-    }
-}

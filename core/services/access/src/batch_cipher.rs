@@ -18,10 +18,7 @@ pub trait BatchCipher: Send + Sync {
 
     /// Decrypts the record of a batch token that Vault or OpenBao has encrypted with the keyring
     /// of this server. Returns `None` for any other blob.
-    fn decrypt_imported(&self, blob: &[u8]) -> Result<Option<Secret<Vec<u8>>>> {
-        let _ = blob;
-        Ok(None)
-    }
+    fn decrypt_imported(&self, blob: &[u8]) -> Result<Option<Secret<Vec<u8>>>>;
 }
 
 /// Associated data, so that other blobs are not accepted as batch tokens.
