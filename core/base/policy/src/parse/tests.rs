@@ -136,3 +136,10 @@ fn deprecated_policy_key_sets_capabilities() {
         assert_eq!(Capability::parse(capability.name()), Some(capability));
     }
 }
+
+#[test]
+fn parameter_constraints_must_be_objects() {
+    let text = r#"path "a" { capabilities = ["read"] denied_parameters = "x" }"#;
+    let error = Policy::parse("p", text).unwrap_err().to_string();
+    assert!(error.contains("expected an object of lists"), "{error}");
+}

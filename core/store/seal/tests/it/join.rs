@@ -62,3 +62,10 @@ fn invalid_configurations_are_rejected() {
     assert!(matches!(protection.adopt(config("shamir", 3)), Err(Error::Corrupt { .. })));
     assert_eq!(protection.config(), None);
 }
+
+#[tokio::test]
+async fn an_oversized_challenge_is_rejected() {
+    let wrapped = vec![0; (64 << 10) + 1];
+    let error = Protection::shamir().unwrap(None, &wrapped).await.unwrap_err();
+    assert!(error.to_string().ends_with("exceeds the size limit"), "{error}");
+}

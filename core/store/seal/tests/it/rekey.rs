@@ -77,6 +77,9 @@ async fn present_keys_create_new_ones() {
     assert!(!rekey.is_over(protection), "the new keys can be requested again");
     assert!(!other.is_running(protection) && other.is_over(protection));
 
+    assert!(rekey.pending_shares().is_empty() && other.pending_shares().is_empty());
+    assert_eq!(opened.enter(&mut rekey, "", &old[3]).await.err(), Some(Error::WrongNonce));
+
     // The response was lost.
     let again = opened.enter(&mut rekey, &nonce, &old[3]).await.unwrap();
     let again = again.unwrap();

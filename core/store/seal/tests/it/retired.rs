@@ -220,3 +220,16 @@ async fn a_stored_list_is_read_and_a_corrupt_one_is_replaced() {
 
     assert_eq!(follow(&store, keys(&[B, A]).await).await, [retired("b")]);
 }
+
+#[tokio::test]
+async fn a_list_that_cannot_be_decrypted_is_replaced() {
+    let store = start(keys(&[A]).await).await;
+    assert_eq!(follow(&store, keys(&[B, A]).await).await, []);
+    let mut damaged = store.storage.raw(LIST).unwrap().to_vec();
+    *damaged.last_mut().unwrap() ^= 1;
+    store.storage.set(LIST, bytes::Bytes::from(damaged));
+
+    let store = store.restart(Protection::new(keys(&[B, A]).await)).await.unwrap();
+    assert_eq!(follow(&store, keys(&[A, B]).await).await, []);
+    assert_eq!(follow(&store, keys(&[B, A]).await).await, [retired("b")]);
+}

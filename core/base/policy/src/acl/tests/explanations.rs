@@ -129,3 +129,50 @@ fn an_endpoint_for_any_token_can_be_denied_and_restricted() {
     let restricted = Some(Refusal::DeniedParameter("x".into()));
     assert_eq!(["a", "b", "c", "d"].map(refusal), [Some(Refusal::Denied), None, restricted, None]);
 }
+
+#[test]
+fn explanations_name_page_limits_and_overruled_rules() {
+    let request = AccessRequest {
+        path: "a/",
+        capability: Capability::List,
+        auth: PathAuth::Token,
+        parameters: &object(json!({"limit": "11"})),
+        endpoint: &Verbatim,
+        wrap_ttl: None,
+    };
+    let text = r#"path "a/*" { capabilities = ["list"] pagination_limit = 10 }"#;
+    let limited = acl(&[text]);
+    let told = limited.explain(&request, &Spellings::default(), Timestamp::now());
+    assert_eq!(told.refusal.unwrap().name(), "page_limit");
+
+    let denied = acl(&[text, r#"path "a/*" { capabilities = ["deny"] }"#]);
+    let told = denied.explain(&request, &Spellings::default(), Timestamp::now());
+    let effects = Vec::from_iter(told.rules.iter().map(|rule| (rule.policy, rule.effect.name())));
+    assert_eq!(effects, [("p1", "denies"), ("p0", "overruled")]);
+}
+
+#[test]
+fn a_denied_parameter_value_is_also_denied_as_a_path_segment() {
+    let acl = acl(&[
+        r#"path "m/hash/*" { capabilities = ["update"] denied_parameters = { algorithm = ["sha1"] } }"#,
+    ]);
+    let denied = Refusal::DeniedParameter("algorithm".to_owned());
+    for (algorithm, want) in [("sha1", Some(denied)), ("sha2", None)] {
+        let twin = crate::Twin {
+            path: "m/hash".to_owned(),
+            exempting_segment: Some(2),
+            parameters: vec![("algorithm", algorithm.to_owned())],
+            ..Default::default()
+        };
+        let spellings = Spellings { twins: vec![twin], ..Spellings::default() };
+        let request = AccessRequest {
+            path: &format!("m/hash/{algorithm}"),
+            capability: Capability::Update,
+            auth: PathAuth::Token,
+            parameters: &object(json!({})),
+            endpoint: &Verbatim,
+            wrap_ttl: None,
+        };
+        assert_eq!(acl.explain(&request, &spellings, Timestamp::now()).refusal, want);
+    }
+}

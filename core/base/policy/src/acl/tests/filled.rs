@@ -54,3 +54,17 @@ fn a_template_expires_although_the_shared_layer_does_not() {
     assert_eq!((before.capabilities("a/b"), before.expires()), (vec!["read"], Some(time(2))));
     assert_eq!(shared.with_filled(&filled, time(2)).unwrap().capabilities("a/b"), ["deny"]);
 }
+
+#[test]
+fn only_the_policies_of_the_shared_list_become_a_layer() {
+    let text = r#"path "a/{{identity.entity.name}}" { capabilities = ["read"] }"#;
+    let policies = |text: &str| [Arc::new(Policy::parse("p0", text).unwrap())];
+    let now = Timestamp::now();
+    let shared = acl(&[text]);
+    assert!(shared.with_filled(&[], now).is_none());
+    assert!(shared.with_filled(&policies(""), now).is_none());
+
+    let filled = policies(r#"path "a/b" { capabilities = ["read"] }"#);
+    let layered = shared.with_filled(&filled, now).unwrap();
+    assert!(layered.with_filled(&filled, now).is_none());
+}

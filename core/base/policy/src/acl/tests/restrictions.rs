@@ -100,6 +100,7 @@ fn page_limits() {
     check("ten", json!({"limit": "x"}), None);
     check("must", json!({}), None);
     check("must", json!({"limit": "5"}), Some(None));
+    assert_eq!(acl.resultant()["exact_paths"]["ten"]["pagination_limit"], 10);
 }
 
 #[test]
@@ -119,6 +120,8 @@ fn filtered_lists() {
         .filter(|key| acl.shows(filter, "s/metadata/", key))
         .collect();
     assert_eq!(shown, ["a", "c/"]);
+    let root = Acl::new(&[Arc::new(Policy::parse("root", "").unwrap())]);
+    assert!(root.shows(filter, "s/metadata/", "b"));
     let request = AccessRequest {
         path: "s/metadata/",
         capability: Capability::List,
@@ -131,4 +134,24 @@ fn filtered_lists() {
         acl.would_allow(&request, &crate::Spellings::default()).unwrap().as_ref(),
         Some(filter)
     );
+}
+
+#[test]
+fn an_empty_list_filter_is_ignored() {
+    let acl =
+        acl(&[r#"path "a" { capabilities = ["list"] list_scan_response_keys_filter_path = "" }"#]);
+    let grant = decide(&acl, "list", "a", json!({}), None).granted().unwrap();
+    assert!(grant.list_filter().is_none());
+}
+
+#[test]
+fn parameter_values_can_be_objects_and_hexadecimal_numbers() {
+    let acl = acl(&[r#"path "a" {
+        capabilities = ["update"]
+        allowed_parameters = { n = [0x1F, 0X10, 0x10000000000000000], o = [{ k = "v" }] }
+    }"#]);
+    let want = json!({"n": [31, 16, "0x10000000000000000"], "o": [{"k": "v"}]});
+    assert_eq!(acl.resultant()["exact_paths"]["a"]["allowed_parameters"], want);
+    check_parameters(&acl, "update", "a", json!({"n": 31}), true);
+    check_parameters(&acl, "update", "a", json!({"n": 10}), false);
 }
