@@ -209,3 +209,84 @@ async fn a_renewal_never_shortens_the_lock() {
     renewer.renew().await.unwrap();
     assert!(lease.remaining() > Some(TTL / 2));
 }
+
+#[tokio::test]
+async fn a_failed_release_is_repeated_until_the_service_answers() {
+    let service = Service::granting(TTL);
+    let held = acquire(&service).await;
+    service.is_down.store(true, SeqCst);
+    held.release().await;
+    held.release().await;
+    assert_eq!(held.lock.unreleased.lock().len(), 1);
+
+    let recover = async { service.is_down.store(false, SeqCst) };
+    tokio::join!(biased; held.lock.finish_releases(), recover);
+    assert_eq!(*service.owner.lock(), None);
+}
+
+#[tokio::test]
+async fn a_renewal_times_out_if_the_provider_ignores_its_deadline() {
+    let short = Duration::from_millis(10);
+    let service = Service::granting(short);
+    *service.delay.lock() = TTL;
+    let lock = Lock::new(service, TTL);
+    *lock.call_timeout.lock() = AdaptiveTimeout::new(short, short);
+
+    let (renewer, _) = renewer(&lock, short);
+    let loss = timeout(TEST_TIMEOUT, renewer.renew()).await.unwrap().unwrap_err();
+    assert!(matches!(&loss, LockLoss::Expired(it) if it.kind == ErrorKind::Timeout), "{loss:?}");
+}
+
+#[tokio::test]
+async fn an_overtaken_renewal_does_not_move_the_deadline() {
+    let earlier = CallStart::now();
+    sleep(Duration::from_millis(1)).await;
+
+    let lease = LeaderLease::new(Reads::Linearizable);
+    lease.extend(CallStart::now(), TTL);
+    lease.extend(earlier, 10 * TTL);
+    assert!(lease.remaining().unwrap() < TTL);
+}
+
+/// A lock service whose grant has expired when it arrives. It rejects all releases.
+struct LateService {
+    renewal: Result<Option<Duration>>,
+}
+
+#[async_trait]
+impl HaLock for LateService {
+    async fn acquire(&self, _: Op, _: &str, _: &str, _: Duration) -> Result<Option<Duration>> {
+        let granted = Duration::from_millis(1);
+        sleep(2 * granted).await;
+        Ok(Some(granted))
+    }
+
+    async fn renew(&self, _: Op, _: &str, _: &str, _: Duration) -> Result<Option<Duration>> {
+        self.renewal.clone()
+    }
+
+    async fn release(&self, _: Op, _: &str, _: &str) -> Result<()> {
+        Err(Error::new(ErrorKind::InvalidArgument, "the release is rejected"))
+    }
+}
+
+#[tokio::test]
+async fn the_first_renewal_decides_about_a_grant_that_arrives_too_late() {
+    let down = Error::new(ErrorKind::Unavailable, "the service is down");
+    for (renewal, is_held) in
+        [(Ok(Some(TTL)), Ok(true)), (Ok(None), Ok(false)), (Err(down.clone()), Err(down))]
+    {
+        let lock = Lock::new(Arc::new(LateService { renewal }), TTL);
+        let acquired = timeout(TEST_TIMEOUT, lock.acquire(TEST_TIMEOUT)).await.unwrap();
+        assert_eq!(acquired.map(|held| held.is_some()), is_held);
+    }
+}
+
+#[tokio::test]
+async fn a_rejected_release_does_not_block_the_next_acquisition() {
+    let lock = Lock::new(Arc::new(LateService { renewal: Ok(Some(TTL)) }), TTL);
+    let held = lock.acquire(TEST_TIMEOUT).await.unwrap().unwrap();
+
+    held.release().await;
+    assert!(lock.acquire(TEST_TIMEOUT).await.unwrap().is_some());
+}

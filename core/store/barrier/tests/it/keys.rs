@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
-use barrier::{Barrier, Error, RotationChange, RotationConfig, RotationReason, Store};
+use barrier::{
+    Barrier, Error, ExportedKeys, RotationChange, RotationConfig, RotationReason, Store,
+};
 use plugin_api::{Check, Version, Write};
 use testkit::flaky::{FlakyStorage, KINDS, Kind};
 
@@ -217,4 +219,48 @@ async fn rotations_at_once() {
             assert!(reopened.get(&format!("{name}{number}")).await.unwrap().is_some());
         }
     }
+}
+
+#[tokio::test]
+async fn the_slower_of_two_initializations_replaces_no_keyring() {
+    let storage = FlakyStorage::new(Kind::Checked);
+    storage.hold_next();
+    let slower = async { Barrier::initialize(storage.clone(), &other_root(), now()).await };
+    let faster = async {
+        storage.held().await;
+        Barrier::initialize(storage.clone(), &root(), now()).await.unwrap();
+        storage.release();
+        storage.entries()
+    };
+
+    let (result, entries) = tokio::join!(slower, faster);
+    assert_eq!(result.err(), Some(Error::AlreadyInitialized));
+    assert_eq!(storage.entries(), entries);
+}
+
+#[tokio::test]
+async fn a_wrong_root_key_does_not_drop_an_interrupted_root_key_change() {
+    for kind in KINDS {
+        let (storage, _) = fresh(kind).await;
+        storage.set("core/keyring-next", storage.raw("core/keyring").unwrap());
+        let before = storage.entries();
+
+        let opened = Barrier::open(storage.clone(), &other_root()).await;
+        assert_eq!(opened.err(), Some(Error::WrongRootKey), "{kind:?}");
+        assert_eq!(storage.entries(), before, "{kind:?}");
+    }
+}
+
+#[tokio::test]
+async fn exported_keys_decrypt_only_entries_of_their_terms_at_the_same_path() {
+    let (storage, barrier) = fresh(Kind::Checked).await;
+    barrier.put("old", "one").await.unwrap();
+    rotate(&barrier, now()).await.unwrap();
+    barrier.put("new", "two").await.unwrap();
+
+    let keys = ExportedKeys::parse(barrier.export_keys(1).unwrap().expose()).unwrap();
+    let stored = storage.raw("new").unwrap();
+    assert_eq!(keys.decrypt_entry("new", &stored).unwrap(), b"two");
+    assert_eq!(keys.decrypt_entry("moved", &stored), None);
+    assert_eq!(keys.decrypt_entry("old", &storage.raw("old").unwrap()), None);
 }

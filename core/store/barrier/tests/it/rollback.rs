@@ -231,3 +231,44 @@ async fn damage_a_lost_answer_and_an_older_release_are_no_rollback() {
     node.storage.return_to(&backup);
     assert!(upgraded.finds_rollback().await);
 }
+
+#[tokio::test]
+async fn a_renewal_of_the_claim_does_not_prevent_a_takeover() {
+    let node = Node::new().await;
+    let standby = Barrier::open(node.storage.clone(), &root()).await.unwrap();
+    let found = standby.find_claim(CLAIM).await.unwrap();
+    node.change("put mounts/a").await.unwrap();
+
+    let claim = standby.claim(found).await.unwrap();
+    assert!(standby.has_claim(&claim).await.unwrap());
+    assert_eq!(node.change("put a").await, Err(Error::Deposed));
+}
+
+#[tokio::test]
+async fn a_sealed_barrier_does_not_treat_the_claim_as_damaged() {
+    let node = Node::new().await;
+    node.barrier.seal();
+    assert_eq!(node.barrier.find_claim(CLAIM).await.err(), Some(Error::Sealed));
+}
+
+#[tokio::test]
+async fn a_full_batch_whose_separate_renewal_fails_may_be_applied() {
+    let node = Node::new().await;
+    node.storage.power(Power::CutAfter(1));
+
+    let result = node.change("fill mounts/").await;
+    assert!(matches!(&result, Err(Error::Storage(error)) if error.maybe_applied), "{result:?}");
+    assert!(node.storage.raw("mounts/63").is_some());
+}
+
+#[tokio::test]
+async fn a_renewal_succeeds_after_one_whose_response_was_lost() {
+    let node = Node::new().await;
+    node.storage.power(Power::LostAfter(0));
+    node.change("put mounts/a").await.unwrap_err();
+    node.storage.power(Power::On);
+
+    node.change("put mounts/b").await.unwrap();
+    assert!(node.storage.raw("mounts/b").is_some());
+    assert!(!node.finds_rollback().await);
+}
