@@ -168,7 +168,9 @@ impl User {
                     .map_err(|error| Error::config(format!("client-certificate: {error}")))?,
             ),
             _ => {
-                return Err(Error::config("set both client-certificate and client-key, or neither"));
+                return Err(Error::config(
+                    "set both client-certificate and client-key, or neither",
+                ));
             }
         };
         let given = |text: Option<String>| text.filter(|text| !text.is_empty());
