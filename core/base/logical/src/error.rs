@@ -1,6 +1,6 @@
 //! Errors of requests, with a code that determines the HTTP status.
 
-use std::{any::Any, borrow::Cow, collections::BTreeMap, fmt};
+use std::{any::Any, borrow::Cow, collections::BTreeMap, fmt, num::NonZeroU32};
 
 use codes::Reason;
 use serde::{Deserialize, Serialize};
@@ -55,6 +55,8 @@ pub struct Error {
     pub code: Code,
     /// Meaning of the text, for programs that react to this error.
     pub reason: Reason,
+    /// Faulty line of a text in the request, such as a policy.
+    pub line: Option<NonZeroU32>,
     /// Error text for the client. It may be empty if the code is sufficient.
     pub public: Cow<'static, str>,
     /// Cause of the error, for the server log. Clients never see it.
@@ -93,7 +95,7 @@ impl fmt::Debug for ErrorDetails {
 impl Error {
     /// Creates an error with this text for the client.
     pub fn new(code: Code, public: impl Into<Cow<'static, str>>) -> Self {
-        Self { code, reason: Reason::Other, public: public.into(), source: None }
+        Self { code, reason: Reason::Other, line: None, public: public.into(), source: None }
     }
 
     /// Sets the reason, which clients get as a stable code.
@@ -105,7 +107,7 @@ impl Error {
     /// Returns a copy of this error without its cause.
     #[must_use]
     pub fn without_cause(&self) -> Self {
-        Self::new(self.code, self.public.clone()).with_reason(self.reason)
+        Self { public: self.public.clone(), source: None, ..*self }
     }
 
     /// Creates the error for a node that is sealed or not initialized.
@@ -157,6 +159,7 @@ impl Error {
         Self {
             code: Code::Internal,
             reason: Reason::InternalError,
+            line: None,
             public: "internal error".into(),
             source: Some(source.into()),
         }

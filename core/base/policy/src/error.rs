@@ -1,5 +1,4 @@
 //! Errors in the text of a policy. Clients of Vault and OpenBao know the messages.
-//! `locateFault` in the web UI reads their positions and quoted words to mark the faulty line.
 
 use std::fmt;
 
@@ -12,16 +11,36 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// Error in the text of a policy.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-#[non_exhaustive]
-pub enum Error {
+#[error("failed to parse policy: {cause}")]
+pub struct Error {
+    /// Line of the faulty rule or key, starting at 1. `None` if the error concerns the whole text.
+    pub line: Option<u32>,
+    cause: Cause,
+}
+
+impl From<hcl::Error> for Error {
+    fn from(error: hcl::Error) -> Self {
+        Self { line: Some(error.at.line), cause: Cause::Syntax(error) }
+    }
+}
+
+impl From<Flaw> for Error {
+    fn from(flaw: Flaw) -> Self {
+        Self { line: flaw.line(), cause: Cause::Flaw(flaw) }
+    }
+}
+
+/// Kinds of errors in the text of a policy.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+pub(crate) enum Cause {
     /// The policy text is neither valid HCL nor valid JSON.
-    #[error("failed to parse policy: {0}")]
-    Syntax(#[from] hcl::Error),
+    #[error("{0}")]
+    Syntax(hcl::Error),
     /// A new policy does not mean what it says.
-    #[error("failed to parse policy: {0}")]
-    Flaw(#[from] Flaw),
+    #[error("{0}")]
+    Flaw(Flaw),
     /// The policy contains unknown keys.
-    #[error("failed to parse policy: {}", Keys(path.as_deref(), keys))]
+    #[error("{}", Keys(path.as_deref(), keys))]
     UnknownKeys {
         /// Path of the policy rule with the unknown keys. `None` for keys outside a rule.
         path: Option<String>,
@@ -30,7 +49,7 @@ pub enum Error {
         keys: Vec<(String, u32)>,
     },
     /// A value in the policy has the wrong type.
-    #[error("failed to parse policy: path {path:?}: At {at}: expected {wanted}, got {found}")]
+    #[error("path {path:?}: At {at}: expected {wanted}, got {found}")]
     WrongType {
         /// Path of the policy rule that has a value of the wrong type.
         path: String,
@@ -42,15 +61,13 @@ pub enum Error {
         found: &'static str,
     },
     /// The path of a policy rule contains the forbidden wildcard combination `+*`.
-    #[error("failed to parse policy: path {0:?}: invalid use of wildcards ('+*' is forbidden)")]
+    #[error("path {0:?}: invalid use of wildcards ('+*' is forbidden)")]
     Wildcards(String),
     /// A path contains `{{` without `}}`, or `}}` without `{{`.
-    #[error(
-        "failed to parse policy: failed to validate policy templating: unbalanced templating characters"
-    )]
+    #[error("failed to validate policy templating: unbalanced templating characters")]
     Template,
     /// A policy rule names an unknown capability.
-    #[error("failed to parse policy: path {path:?}: invalid capability {name:?}")]
+    #[error("path {path:?}: invalid capability {name:?}")]
     Capability {
         /// Path of the policy rule with the unknown capability.
         path: String,
@@ -58,7 +75,7 @@ pub enum Error {
         name: String,
     },
     /// The deprecated key `policy` of a path rule has an unknown value.
-    #[error("failed to parse policy: path {path:?}: invalid policy {value:?}")]
+    #[error("path {path:?}: invalid policy {value:?}")]
     DeprecatedPolicy {
         /// Path of the rule whose deprecated `policy` key has an unknown value.
         path: String,
@@ -66,7 +83,7 @@ pub enum Error {
         value: String,
     },
     /// `min_wrapping_ttl` or `max_wrapping_ttl` is not a valid duration.
-    #[error("failed to parse policy: error parsing {key}: {cause}")]
+    #[error("error parsing {key}: {cause}")]
     WrappingTtl {
         /// Policy key with the invalid duration: `min_wrapping_ttl` or `max_wrapping_ttl`.
         key: &'static str,
@@ -74,11 +91,11 @@ pub enum Error {
         cause: UnitError,
     },
     /// `max_wrapping_ttl` is less than `min_wrapping_ttl`.
-    #[error("failed to parse policy: max_wrapping_ttl cannot be less than min_wrapping_ttl")]
+    #[error("max_wrapping_ttl cannot be less than min_wrapping_ttl")]
     WrappingOrder,
     /// The `expiration` of a policy rule is not a valid time.
     #[error(
-        "failed to parse policy: path {path:?}: invalid expiration time: {text:?} is neither an RFC 3339 time nor seconds since 1970"
+        "path {path:?}: invalid expiration time: {text:?} is neither an RFC 3339 time nor seconds since 1970"
     )]
     Expiration {
         /// Path of the policy rule with the invalid `expiration`.
@@ -88,19 +105,24 @@ pub enum Error {
     },
     /// A rule has a list filter, but not the capability `list`.
     #[error(
-        "failed to parse policy: list_scan_response_keys_filter_path needs to be used on a path with the list capability"
+        "list_scan_response_keys_filter_path needs to be used on a path with the list capability"
     )]
     FilterWithoutList,
     /// A policy rule's list filter contains an unknown template.
     #[error(
-        "failed to parse policy: unable to compile template for list_scan_response_keys_filter_path: only {{{{ .path }}}} and {{{{ .key }}}} may stand in braces"
+        "unable to compile template for list_scan_response_keys_filter_path: only {{{{ .path }}}} and {{{{ .key }}}} may stand in braces"
     )]
     FilterTemplate,
     /// A policy rule's list filter does not contain `{{ .key }}`.
-    #[error(
-        "failed to parse policy: list_scan_response_keys_filter_path resulted in same path for two different keys"
-    )]
+    #[error("list_scan_response_keys_filter_path resulted in same path for two different keys")]
     FilterWithoutKey,
+}
+
+impl Cause {
+    /// Returns the error for this cause at a position in the text.
+    pub(crate) fn at(self, position: Pos) -> Error {
+        Error { line: Some(position.line), cause: self }
+    }
 }
 
 /// Formats the error about unknown keys in a policy as OpenBao does.

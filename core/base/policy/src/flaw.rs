@@ -28,9 +28,14 @@ pub enum Flaw {
     HiddenLines,
     /// A rule requires a second factor, which this server cannot check.
     #[error(
-        "path {0:?}: this server cannot enforce mfa_methods, so the rule grants access without a second factor; remove the key or the rule"
+        "path {path:?}: this server cannot enforce mfa_methods, so the rule grants access without a second factor; remove the key or the rule"
     )]
-    Mfa(String),
+    Mfa {
+        /// Path of the rule.
+        path: String,
+        /// Position of the key `mfa_methods` in the policy text.
+        at: Pos,
+    },
 }
 
 impl Policy {
@@ -60,6 +65,13 @@ impl Flaw {
         rules.iter().find_map(|rule| Self::in_rule(rule.labels.first()?, rule.body))
     }
 
+    pub(crate) fn line(&self) -> Option<u32> {
+        match self {
+            Self::RepeatedKey { at, .. } | Self::Mfa { at, .. } => Some(at.line),
+            Self::HiddenLines => None,
+        }
+    }
+
     fn in_rule(path: &str, rule: &Body) -> Option<Self> {
         // Several blocks, such as `denied_parameters { … }`, complement each other.
         if let Some((item, _)) = rule.repeated().find(|(item, _)| item.assigned) {
@@ -69,7 +81,7 @@ impl Flaw {
         for item in &rule.items {
             match &item.value {
                 Value::List(methods) if item.key == "mfa_methods" && !methods.is_empty() => {
-                    return Some(Self::Mfa(path.to_owned()));
+                    return Some(Self::Mfa { path: path.to_owned(), at: item.at });
                 }
                 Value::Object(parameters) => {
                     // The case of a parameter's name does not count.

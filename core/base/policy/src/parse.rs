@@ -2,13 +2,13 @@
 
 use std::{str::FromStr, sync::Arc, time::Duration};
 
-use hcl::{Block, Body, Item, Value, units};
+use hcl::{Block, Body, Item, Pos, Value, units};
 use jiff::Timestamp;
 use serde_json::{Number, Value as Json};
 
 use crate::{
     Capability, CapabilitySet, Error, ListFilter, Parameters, Policy, Restrictions, Result, Rule,
-    template,
+    error::Cause, template,
 };
 
 /// Valid top-level keys of a policy. `name` is ignored, because the request path contains the name.
@@ -45,9 +45,9 @@ impl Policy {
 
 fn rule(block: &Block<'_>) -> Result<Rule> {
     let name = block.labels.first().copied().unwrap_or_default();
-    let source = RuleBlock { path: name, body: block.body };
+    let source = RuleBlock { path: name, body: block.body, at: block.at };
     if !template::is_balanced(name) {
-        return Err(Error::Template);
+        return Err(Cause::Template.at(block.at));
     }
     check_keys(Some(name), block.body, RULE_KEYS)?;
     source.strings("mfa_methods")?;
@@ -57,7 +57,7 @@ fn rule(block: &Block<'_>) -> Result<Rule> {
     let expiration = source.expiration()?;
     let path = name.strip_prefix('/').unwrap_or(name).to_owned();
     if path.contains("+*") {
-        return Err(Error::Wildcards(path));
+        return Err(Cause::Wildcards(path).at(block.at));
     }
     let (capabilities, line) = (source.capabilities(&capability_names)?, block.at.line);
     if capabilities.denies() {
@@ -71,28 +71,31 @@ fn rule(block: &Block<'_>) -> Result<Rule> {
 
 /// Returns an error that lists all unknown keys of a policy or rule.
 fn check_keys(path: Option<&str>, body: &Body, known: &[&str]) -> Result<()> {
-    let keys: Vec<_> = body
-        .items
-        .iter()
-        .filter(|item| !known.contains(&item.key.as_str()))
-        .map(|item| (item.key.clone(), if item.assigned { item.at.line } else { 0 }))
-        .collect();
-    if keys.is_empty() {
-        return Ok(());
-    }
-    Err(Error::UnknownKeys { path: path.map(str::to_owned), keys })
+    let mut unknown =
+        body.items.iter().filter(|item| !known.contains(&item.key.as_str())).peekable();
+    let Some(first) = unknown.peek().map(|item| item.at) else { return Ok(()) };
+
+    let keys = unknown.map(|item| (item.key.clone(), if item.assigned { item.at.line } else { 0 }));
+    Err(Cause::UnknownKeys { path: path.map(str::to_owned), keys: keys.collect() }.at(first))
 }
 
 /// The block of a rule in the policy text. The path is used in errors.
 struct RuleBlock<'a> {
     path: &'a str,
     body: &'a Body,
+    at: Pos,
 }
 
 impl RuleBlock<'_> {
+    /// Returns the position of a key, or that of the rule if it lacks the key.
+    fn position(&self, key: &str) -> Pos {
+        self.body.last(key).map_or(self.at, |item| item.at)
+    }
+
     fn type_error(&self, item: &Item, wanted: &'static str) -> Error {
         let path = self.path.to_owned();
-        Error::WrongType { path, at: item.value_at, wanted, found: item.value.kind() }
+        Cause::WrongType { path, at: item.value_at, wanted, found: item.value.kind() }
+            .at(item.value_at)
     }
 
     fn items(&self, key: &str) -> impl Iterator<Item = &Item> {
@@ -163,8 +166,10 @@ impl RuleBlock<'_> {
             Ok(seconds) => Timestamp::from_second(seconds),
             Err(_) => Timestamp::from_str(text),
         };
-        time.map(Some)
-            .map_err(|_| Error::Expiration { path: self.path.to_owned(), text: text.to_owned() })
+        time.map(Some).map_err(|_| {
+            Cause::Expiration { path: self.path.to_owned(), text: text.to_owned() }
+                .at(self.position("expiration"))
+        })
     }
 
     fn capabilities(&self, names: &[String]) -> Result<CapabilitySet> {
@@ -176,7 +181,7 @@ impl RuleBlock<'_> {
                 Some(capability) => set.insert(capability),
                 None => {
                     let (path, name) = (self.path.to_owned(), name.clone());
-                    return Err(Error::Capability { path, name });
+                    return Err(Cause::Capability { path, name }.at(self.position("capabilities")));
                 }
             }
         }
@@ -194,7 +199,7 @@ impl RuleBlock<'_> {
             Some("sudo") => &[Create, Read, Update, Delete, List, Sudo],
             Some(value) => {
                 let (path, value) = (self.path.to_owned(), value.to_owned());
-                return Err(Error::DeprecatedPolicy { path, value });
+                return Err(Cause::DeprecatedPolicy { path, value }.at(self.position("policy")));
             }
         };
         Ok(capabilities.iter().copied().collect())
@@ -204,7 +209,7 @@ impl RuleBlock<'_> {
         let min = self.wrapping_ttl("min_wrapping_ttl")?;
         let max = self.wrapping_ttl("max_wrapping_ttl")?;
         if min.zip(max).is_some_and(|(min, max)| max < min) {
-            return Err(Error::WrappingOrder);
+            return Err(Cause::WrappingOrder.at(self.position("max_wrapping_ttl")));
         }
         Ok(Restrictions { min_wrapping_ttl: min, max_wrapping_ttl: max, ..restrictions })
     }
@@ -212,7 +217,7 @@ impl RuleBlock<'_> {
     fn wrapping_ttl(&self, key: &'static str) -> Result<Option<Duration>> {
         let Some(item) = self.body.last(key) else { return Ok(None) };
         let ttl = units::duration_of(&item.value);
-        let ttl = ttl.map_err(|cause| Error::WrappingTtl { key, cause })?;
+        let ttl = ttl.map_err(|cause| Cause::WrappingTtl { key, cause }.at(item.at))?;
         Ok(Some(ttl).filter(|ttl| !ttl.is_zero()))
     }
 
@@ -221,18 +226,21 @@ impl RuleBlock<'_> {
         restrictions: Restrictions,
         capabilities: CapabilitySet,
     ) -> Result<Restrictions> {
-        let Some(text) = self.scalar("list_scan_response_keys_filter_path")? else {
+        let key = "list_scan_response_keys_filter_path";
+        let Some(text) = self.scalar(key)? else {
             return Ok(restrictions);
         };
         if text.is_empty() {
             return Ok(restrictions);
         }
+
+        let position = self.position(key);
         if !capabilities.contains(Capability::List) {
-            return Err(Error::FilterWithoutList);
+            return Err(Cause::FilterWithoutList.at(position));
         }
-        let filter = ListFilter::parse(text).ok_or(Error::FilterTemplate)?;
+        let filter = ListFilter::parse(text).ok_or(Cause::FilterTemplate.at(position))?;
         if !filter.has_key() {
-            return Err(Error::FilterWithoutKey);
+            return Err(Cause::FilterWithoutKey.at(position));
         }
         Ok(Restrictions { list_filter: Some(Arc::new(filter)), ..restrictions })
     }

@@ -19,6 +19,7 @@ use crate::{
 /// Header that carries [`HttpResponse::is_repeatable`] to the node that has forwarded the request.
 pub(crate) const REPEATABLE: HeaderName = HeaderName::from_static("x-strongroom-repeatable");
 const ERROR_CODE: HeaderName = HeaderName::from_static(logical::ERROR_HEADER);
+const ERROR_LINE: HeaderName = HeaderName::from_static("x-strongroom-error-line");
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 const HTML: HeaderValue = HeaderValue::from_static("text/html; charset=utf-8");
@@ -165,6 +166,9 @@ impl From<Error> for HttpResponse {
         // The code `other` is sent too, because clients match the text of an error without a code.
         if !error.public.is_empty() {
             response.headers.push((ERROR_CODE, HeaderValue::from_static(error.reason.name())));
+        }
+        if let Some(line) = error.line {
+            response.headers.push((ERROR_LINE, HeaderValue::from(line.get())));
         }
         if is_retryable(error.code) {
             response.headers.push((RETRY_AFTER, HeaderValue::from_static("1")));

@@ -1,6 +1,6 @@
 //! The policy store, with a cache of compiled policies.
 
-use std::sync::Arc;
+use std::{num::NonZeroU32, sync::Arc};
 
 use identity::{Identities, Profile};
 use jiff::Timestamp;
@@ -365,7 +365,8 @@ fn check_version(
 }
 
 fn invalid_policy(error: policy::Error) -> Error {
-    Error::invalid(error.to_string()).with_reason(Reason::InvalidPolicy)
+    let line = error.line.and_then(NonZeroU32::new);
+    Error { reason: Reason::InvalidPolicy, line, ..Error::invalid(error.to_string()) }
 }
 
 /// Decodes the text of a policy if it is in base64.

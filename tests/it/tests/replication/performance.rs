@@ -41,15 +41,16 @@ fn index_of(reply: &RawReply) -> &str {
     reply.text.lines().find_map(|line| line.strip_prefix("x-vault-index: ")).unwrap()
 }
 
-/// Checks the codes of errors that only the active node of the primary can find.
+/// Checks the codes and lines of errors that only the active node of the primary can find.
 async fn check_error_codes(site: &Site, number: usize) {
-    for (path, body, code) in [
-        ("kv/data/a", r#"{"data": {"k": "v"}, "options": {"cas": 99}}"#, "cas_mismatch"),
-        ("sys/mounts/a", r#"{"type": "unsupported path"}"#, "other"),
+    for (path, body, header) in [
+        ("kv/data/a", r#"{"data": {"k": "v"}, "options": {"cas": 99}}"#, "code: cas_mismatch"),
+        ("sys/mounts/a", r#"{"type": "unsupported path"}"#, "code: other"),
+        ("sys/policies/acl/a", r#"{"policy": "\n\nunknown = 1"}"#, "line: 3"),
     ] {
         let head = format!("PUT /v1/{path} HTTP/1.1\r\nX-Vault-Token: {}", site.token);
         let reply = raw(&site[number].server, &head, body).await;
-        let header = format!("x-strongroom-error-code: {code}\r\n");
+        let header = format!("x-strongroom-error-{header}\r\n");
         assert_eq!(reply.text.matches(&header).count(), 1, "{} {number}: {reply:?}", site.name);
     }
 }

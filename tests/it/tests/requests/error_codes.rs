@@ -45,3 +45,32 @@ async fn errors_have_codes_that_quoted_input_cannot_change() {
     assert_eq!(Reason::of_legacy_text(&error.summary()), Reason::UnsupportedPath);
     assert_eq!(error.reason(), Reason::Other);
 }
+
+#[tokio::test]
+async fn an_invalid_policy_has_its_faulty_line_in_a_header() {
+    let world = World::with(&[]).await;
+    let root = create_token(&world.root, json!({})).await;
+    let head = format!("PUT /v1/sys/policies/acl/a HTTP/1.1\r\nX-Vault-Token: {root}");
+
+    for (path, setting, line) in [
+        ("{{a", "", 2),
+        ("a/+*", "", 2),
+        ("a", "capabilities = ?", 4),
+        ("a", "capabilities = 1", 4),
+        ("a", r#"capabilities = ["on line 1"]"#, 4),
+        ("a", "unknown {}", 4),
+        ("a", r#"comment = "again""#, 4),
+        ("a", r#"policy = "all""#, 4),
+        ("a", r#"expiration = "soon""#, 4),
+        ("a", r#"min_wrapping_ttl = "long""#, 4),
+        ("a", "min_wrapping_ttl = 2\nmax_wrapping_ttl = 1", 5),
+        ("a", r#"mfa_methods = ["totp"]"#, 4),
+        ("a", r#"list_scan_response_keys_filter_path = "a""#, 4),
+    ] {
+        let policy = format!("path \"a\" {{}}\npath {path:?} {{\ncomment = \"\"\n{setting}\n}}");
+        let reply = raw(&world.server, &head, &json!({ "policy": policy }).to_string()).await;
+
+        let header = format!("x-strongroom-error-line: {line}\r\n");
+        assert!(reply.text.contains(&header), "{policy}: {reply:?}");
+    }
+}

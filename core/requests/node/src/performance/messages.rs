@@ -2,7 +2,7 @@
 //!
 //! A message is a version byte, followed by JSON. No message contains a token.
 
-use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, num::NonZeroU32, time::Duration};
 
 use access::RemoteCaller;
 use bytes::Bytes;
@@ -63,6 +63,9 @@ pub(crate) struct PrimaryAnswer {
     /// Code of the error's reason. Releases up to 0.3.0 neither send nor read this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) reason: Option<String>,
+    /// Faulty line of a text in the request. Older releases ignore it, like `reason`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) line: Option<NonZeroU32>,
 }
 
 /// The members of a [`Response`] that the handler of a shared write may set.

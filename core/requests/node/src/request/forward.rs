@@ -244,7 +244,7 @@ async fn call(active: &Active, message: &PrimaryCall) -> Result<(Response, bool)
         }
         Err((code, text)) => {
             let reason = Reason::of_message(answer.reason.as_deref(), &text);
-            Err(Error::new(code, text).with_reason(reason))
+            Err(Error { reason, line: answer.line, ..Error::new(code, text) })
         }
     }
 }

@@ -49,6 +49,7 @@ pub(crate) async fn answer(
     let result = catch_panic(work).await;
 
     let reason = result.as_ref().err().map(|error| error.reason.name().to_owned());
+    let line = result.as_ref().err().and_then(|error| error.line);
     let result = result.map_err(|error| {
         if error.code == Code::Internal {
             let error = error.with_cause();
@@ -60,6 +61,7 @@ pub(crate) async fn answer(
         number: index::replicated(&active),
         result: result.map(Into::into),
         reason,
+        line,
     };
     // The secondary answers its client only when it has the commit with this number.
     active.replication.hurry(Kind::Performance, secondary);
