@@ -285,6 +285,7 @@ slow_programs() {
   from_conda traefik 3.7.1
   from_conda mysqld 9.6.0 mysql-server
   keycloak_program
+  kubernetes_programs
   cloud_programs
   vault_for_import 1.19.0
   vault_for_import 1.21.4
@@ -295,6 +296,20 @@ slow_programs() {
   etcd_from_source
   release 7ac64174
   release_programs
+}
+
+# Installs the programs of a Kubernetes node, and its controllers.
+kubernetes_programs() {
+  local name
+  from_conda kubelet 1.34.3 kubernetes-server
+  rm -f "$TOOLS"/kubelet-*/bin/kube{adm,-aggregator,-apiserver}
+  from_conda kubectl 1.34.3 kubernetes-client
+  from_conda coredns 1.8.4
+  # Installed, these packages would start services or change the machine's firewall programs.
+  service runc runc
+  service nft nftables
+  for name in containerd containerd-shim-runc-v2 ctr; do service "$name" containerd; done
+  for name in ptp host-local loopback; do service "$name" containernetworking-plugins; done
 }
 
 # Installs Keycloak from Maven Central.

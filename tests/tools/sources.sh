@@ -124,7 +124,7 @@ service() {
   local folder
   ! has "$1" || return 0
   if unpack "$2"; then
-    for folder in usr/bin usr/sbin bin sbin; do
+    for folder in usr/bin usr/sbin bin sbin usr/lib/cni; do
       if [ -f "$DEBIAN/$folder/$1" ]; then wrap "$1" "$folder/$1" && return; fi
     done
   fi
