@@ -21,6 +21,13 @@ const ESCAPES = new Map([
   ["`", "`"],
   ["\n", ""],
 ]);
+/** Warnings for an unquoted value, which still has the blanks around it. */
+const DOUBTS: [RegExp, string][] = [
+  [/[ \t;]\w+=/, "takes the rest of the line as its value; write one variable per line, or quote the value"],
+  [/[;\\]\s*$/, "ends in a semicolon or backslash, which is stored as part of the value"],
+  [/^\s*=/, "begins with a second equals sign, which is stored as part of the value"],
+  [/^\s*[“„‘]/, "begins with a typographic quote, which is stored as part of the value"],
+];
 
 export interface Variables {
   data: Map<string, Json>;
@@ -72,7 +79,10 @@ function readEntry({ data, warnings }: Variables, text: string, line: number): s
   if (hasExpansion(written.slice(0, written.length - found.comment.length))) {
     warn("is stored as it is written; variables and commands are not expanded");
   }
-  if (/[“„‘]/.test(opening)) warn("begins with a typographic quote, which is stored as part of the value");
+  if (!QUOTES.includes(opening)) {
+    const bare = first.slice(equals + 1).split(/[ \t]#/)[0] ?? "";
+    for (const [pattern, note] of DOUBTS) if (pattern.test(bare)) warn(note);
+  }
   const value = found.comment === JSON_COMMENT ? asJson(name, found.text) : found.text;
   const earlier = data.get(name);
   if (earlier !== undefined && JSON.stringify(earlier) !== JSON.stringify(value)) {
@@ -153,7 +163,7 @@ function quoted(text: string): Value {
   const [line, rest] = firstLine(text.slice(at));
   const comment = trim(line);
   if (comment !== "" && comment !== ";" && !comment.startsWith("#")) {
-    throw new Error("text follows the closing quote; put the value in the other kind of quotes");
+    throw new Error("text follows the closing quote; write one variable per line, or use the other kind of quotes");
   }
   return { text: value, comment, rest };
 }
