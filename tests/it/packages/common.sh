@@ -1,10 +1,10 @@
 # shellcheck shell=bash
-# Functions of the scripts "service" and "image". Each of them defines how "strongroom" runs.
+# Functions of the scripts in this folder. A script that initializes a server defines how "strongroom" runs.
 export STRONGROOM_ADDR=http://127.0.0.1:8200
 
-# Repeats a command until it succeeds, for at most two minutes.
+# Repeats a command until it succeeds, for at most PATIENCE seconds or two minutes.
 eventually() {
-  local end=$((SECONDS + 120))
+  local end=$((SECONDS + ${PATIENCE:-120}))
   until "$@"; do
     [ $SECONDS -lt $end ] || { echo "timeout: $*" && return 1; }
     sleep 0.2

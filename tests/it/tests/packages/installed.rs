@@ -54,6 +54,19 @@ fn the_image_works_with_a_read_only_root() {
     assert!(log.contains("all checks have passed"), "{log}");
 }
 
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn the_chart_works_in_real_pods() {
+    if !can_become_root() {
+        return;
+    }
+    let folder = TempDir::new().unwrap();
+    run(build(folder.path()).args(["--without-manual", "image"]));
+
+    let log = run(Command::new(script("kubernetes/pods")).arg(folder.path()));
+    assert!(log.contains("all checks have passed"), "{log}");
+}
+
 /// `STRONGROOM_CHARTS` can name folders with the charts of Vault and OpenBao, separated by colons.
 #[test]
 #[ignore = "slow: tests/run full runs it"]
