@@ -184,8 +184,4 @@ impl Seal for MonitoredSeal {
     async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
         with_retries(op, || self.measure("decrypt", self.provider.unwrap(op, blob, aad))).await
     }
-
-    async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
-        with_retries(op, || self.provider.random(op, length)).await
-    }
 }

@@ -20,6 +20,8 @@ enum Fault {
     EmptyPage,
     /// Another node applies the journal record directly after this node has read it.
     Recovery,
+    /// The first check fails in this number of writes.
+    Conflicts(usize),
 }
 
 /// A test storage that has one fault, in the next call to which the fault applies.
@@ -53,6 +55,11 @@ impl Storage for FaultyStorage {
     }
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
+        if let Some(Fault::Conflicts(left @ 1..)) = &mut *self.fault.lock() {
+            *left -= 1;
+            return Err(plugin_api::Error::check_failed(0));
+        }
+
         let versions = self.inner.apply(op, checks, writes).await?;
         let fault = self.fault.lock().take();
         match fault {
@@ -142,4 +149,16 @@ async fn a_journal_record_that_another_node_applies_first_is_no_corruption() {
     let barrier = Barrier::open(storage, &root()).await.unwrap();
     assert_eq!(barrier.get("a").await.unwrap().unwrap(), "newer");
     assert_eq!(barrier.get("b").await.unwrap().unwrap(), "1");
+}
+
+#[tokio::test]
+async fn the_completion_of_an_interrupted_change_has_three_attempts() {
+    for (conflicts, error) in [(2, None), (3, Some(Error::Conflict))] {
+        let (inner, _) = fresh(Kind::Checked).await;
+        inner.set("core/keyring-next", inner.raw("core/keyring").unwrap());
+        let fault = Mutex::new(Some(Fault::Conflicts(conflicts)));
+
+        let opened = Barrier::open(Arc::new(FaultyStorage { inner, fault }), &root()).await;
+        assert_eq!(opened.err(), error);
+    }
 }

@@ -264,3 +264,24 @@ async fn exported_keys_decrypt_only_entries_of_their_terms_at_the_same_path() {
     assert_eq!(keys.decrypt_entry("moved", &stored), None);
     assert_eq!(keys.decrypt_entry("old", &storage.raw("old").unwrap()), None);
 }
+
+#[tokio::test]
+async fn a_rotation_that_ends_after_the_sealing_is_stored_but_does_not_unseal() {
+    let (storage, barrier) = fresh(Kind::Checked).await;
+    let old_term = barrier.key_info().unwrap().term;
+    let t = barrier.begin();
+    t.rotate(now());
+
+    storage.hold_next();
+    let seal = async {
+        storage.held().await;
+        barrier.seal();
+        storage.release();
+    };
+    let (rotated, ()) = tokio::join!(t.commit(), seal);
+    assert_eq!(rotated, Ok(()));
+    assert_eq!(barrier.key_info().err(), Some(Error::Sealed));
+
+    let reopened = Barrier::open(storage, &root()).await.unwrap();
+    assert!(reopened.key_info().unwrap().term > old_term);
+}

@@ -272,3 +272,37 @@ async fn a_renewal_succeeds_after_one_whose_response_was_lost() {
     assert!(node.storage.raw("mounts/b").is_some());
     assert!(!node.finds_rollback().await);
 }
+
+#[tokio::test]
+async fn a_commit_that_overtakes_the_verification_of_its_key_is_no_rollback() {
+    let node = Node::new().await;
+    node.change("put a").await.unwrap();
+
+    node.storage.hold_next();
+    let overtake = async {
+        // The first call renews the claim, and the second one verifies the key.
+        node.storage.held().await;
+        node.storage.hold_next();
+        node.storage.release();
+        node.storage.held().await;
+
+        node.change("put a").await.unwrap();
+        node.storage.release();
+    };
+    let (confirmed, ()) = tokio::join!(node.confirm(), overtake);
+    assert_eq!(confirmed, Ok(()));
+    assert!(!node.finds_rollback().await);
+}
+
+#[tokio::test]
+async fn at_most_100_000_keys_are_remembered_between_two_renewals() {
+    let node = Node::new().await;
+    for folder in 0..=100_000 / 64 {
+        node.change(&format!("fill {folder}/")).await.unwrap();
+    }
+    node.lose("put a").await;
+    assert_eq!(node.confirm().await, Ok(()));
+
+    node.lose("put a").await;
+    assert_eq!(node.confirm().await, Err(Error::Deposed));
+}

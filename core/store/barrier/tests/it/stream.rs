@@ -100,6 +100,9 @@ impl Storage for Probe {
     }
 
     async fn get(&self, op: Op, key: &str) -> plugin_api::Result<Option<Entry>> {
+        if key.len() > self.limits.max_key_bytes {
+            return Err(plugin_api::Error::new(ErrorKind::TooLarge, "the key is too long"));
+        }
         self.inner.get(op, key).await
     }
 
@@ -282,6 +285,22 @@ fn apply(data: &mut Data, changes: Vec<Change>) {
 fn records(storage: &FlakyStorage) -> Vec<(String, usize)> {
     let records = storage.entries().into_iter().filter(|(key, _)| key.starts_with("core/log/0"));
     records.map(|(key, value)| (key.clone(), key.len() + value.len())).collect()
+}
+
+/// Encrypts and stores an entry that no transaction may write. It uses the entry format 1, which has
+/// no associated data.
+fn set_reserved(storage: &FlakyStorage, path: &str, value: &[u8]) {
+    let keyring = storage.raw("core/keyring").unwrap();
+    let nonce = keyring[5..17].try_into().unwrap();
+    let keyring = root().aead().unwrap().open(nonce, b"core/keyring", &keyring[17..]).unwrap();
+    let keyring: serde_json::Value = serde_json::from_slice(&keyring).unwrap();
+    let text = keyring["Keys"][0]["Value"].as_str().unwrap();
+    let key = base64::Engine::decode(&base64::prelude::BASE64_STANDARD, text).unwrap();
+    let aead = crypto::RootKey::new(crypto::Secret::new(key)).unwrap().aead().unwrap();
+
+    let mut entry = [&[0, 0, 0, 1, 1][..], &nonce].concat();
+    aead.seal_onto(nonce, &[], value, &mut entry).unwrap();
+    storage.set(path, entry);
 }
 
 #[tokio::test]

@@ -1,16 +1,17 @@
 //! Tests with faulty providers, and with seal records that are damaged or outdated.
 
-use std::{future::pending, sync::Arc};
+use std::{future::pending, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use crypto::Secret;
 use plugin_api::{Blob, ErrorKind, Op, Result, Seal, SealStatus};
 use seal::{
-    AutoSeal, ConfiguredSeal, Error, InitParams, KeyChange, Protection, RekeyTarget, SealName,
-    StoredKeys, WrapMode,
+    AutoSeal, ConfiguredSeal, Error, HealthChecks, InitParams, KeyChange, Protection, RekeyTarget,
+    SealName, StoredKeys, WrapMode,
 };
 use serde_json::{Value, json};
-use testkit::flaky::Kind;
+use testkit::{flaky::Kind, poll};
+use tokio::time::sleep;
 
 use crate::{
     kms::Kms,
@@ -18,11 +19,15 @@ use crate::{
     support::{KEY_A, enter_keys, key, recovery, secret},
 };
 
+/// Longer than the time after which a slow seal no longer delays the others.
+const DELAY: Duration = Duration::from_millis(2200);
+
 #[derive(PartialEq)]
 enum Fault {
     WrongPlaintext,
     UnwrapHangs,
     Unhealthy,
+    Slow,
 }
 
 struct FaultyKms {
@@ -37,6 +42,9 @@ impl Seal for FaultyKms {
     }
 
     async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, aad: &[u8]) -> Result<Blob> {
+        if self.fault == Fault::Slow {
+            sleep(DELAY).await;
+        }
         self.kms.wrap(op, plaintext, aad).await
     }
 
@@ -44,6 +52,10 @@ impl Seal for FaultyKms {
         match self.fault {
             Fault::WrongPlaintext => Ok(key(KEY_A)),
             Fault::UnwrapHangs => pending().await,
+            Fault::Slow => {
+                sleep(DELAY).await;
+                self.kms.unwrap(op, blob, aad).await
+            }
             Fault::Unhealthy => self.kms.unwrap(op, blob, aad).await,
         }
     }
@@ -53,15 +65,15 @@ fn faulty(kms: &Arc<Kms>, fault: Fault) -> Arc<FaultyKms> {
     Arc::new(FaultyKms { kms: kms.clone(), fault })
 }
 
-fn direct(provider: Arc<dyn Seal>) -> AutoSeal {
+pub(crate) fn direct(provider: Arc<dyn Seal>) -> AutoSeal {
     AutoSeal::new("kms", provider, WrapMode::Direct)
 }
 
-fn name(name: &str) -> SealName {
+pub(crate) fn name(name: &str) -> SealName {
     SealName::new(name).unwrap()
 }
 
-async fn start(
+pub(crate) async fn start(
     seals: Vec<ConfiguredSeal>,
     params: &InitParams,
 ) -> (OpenStore, Vec<Secret<Vec<u8>>>) {
@@ -70,7 +82,7 @@ async fn start(
     (store, made.recovery_keys)
 }
 
-async fn stored_keys(store: &OpenStore) -> StoredKeys {
+pub(crate) async fn stored_keys(store: &OpenStore) -> StoredKeys {
     StoredKeys::read(store.storage()).await.unwrap()
 }
 
@@ -215,4 +227,56 @@ async fn recovery_keys_without_a_verifier_are_compared_by_their_nonce() {
     let changes = changes_by(&store, &saved).await;
     assert_eq!(changes.len(), 1);
     assert!(changes[0].starts_with("The recovery keys have changed"), "{changes:?}");
+}
+
+#[tokio::test]
+async fn a_slow_seal_is_awaited_if_no_other_one_exists() {
+    let kms = Kms::new();
+    let (store, _) = start(vec![configured("a", &kms)], &recovery(1, 1)).await;
+    let slow = Protection::new(vec![configured("a", &faulty(&kms, Fault::Slow))]);
+    slow.load(store.storage()).await.unwrap();
+
+    let challenge = key(KEY_A);
+    let (unsealed, wrapped) =
+        tokio::join!(slow.auto_unseal(store.storage()), slow.wrap(None, &challenge));
+    assert_eq!(unsealed.unwrap().root_key, store.root_key());
+    assert_eq!(store.protection.unwrap(None, &wrapped.unwrap()).await, Ok(challenge));
+}
+
+#[tokio::test]
+async fn an_outage_is_not_mistaken_for_a_replaced_key() {
+    let kms = Kms::new();
+    let (store, _) = start(vec![ConfiguredSeal::auto(direct(kms.clone()))], &recovery(1, 1)).await;
+    kms.set_down(true);
+
+    let error = store.change(KeyChange::RootKey).await.unwrap_err();
+    assert!(matches!(&error, Error::Seal(cause) if cause.retryable), "{error}");
+}
+
+#[tokio::test]
+async fn a_throttled_unwrap_causes_no_later_rewrap() {
+    let kms = Kms::new();
+    let seals = vec![configured("a", &Kms::new()), configured("b", &kms)];
+    let (store, _) = start(seals.clone(), &recovery(1, 1)).await;
+    let store = store.restart(Protection::new(seals)).await.unwrap();
+    let before = store.storage.entries();
+
+    kms.set_throttled(true);
+    assert_eq!(store.settle(None).await.unwrap(), [name("b")]);
+
+    kms.set_throttled(false);
+    assert_eq!(store.settle(None).await.unwrap(), []);
+    assert_eq!(store.storage.entries(), before);
+}
+
+#[tokio::test]
+async fn a_health_check_finds_a_provider_that_unwraps_to_another_value() {
+    let wrong = direct(faulty(&Kms::new(), Fault::WrongPlaintext));
+    let protection = Protection::auto(wrong.clone());
+
+    let hour = Duration::from_hours(1);
+    wrong.watch(HealthChecks { interval: hour, interval_unhealthy: hour, timeout: hour });
+    let failure = || protection.failures().pop();
+    poll::until("the check fails", async || failure().is_some()).await;
+    assert_eq!(failure().unwrap().cause, "the provider unwrapped a test secret to another value");
 }

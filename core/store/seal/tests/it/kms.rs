@@ -14,6 +14,7 @@ pub(crate) struct Kms {
     version: AtomicUsize,
     is_down: AtomicBool,
     is_disabled: AtomicBool,
+    is_throttled: AtomicBool,
     unwraps: AtomicUsize,
     wraps_left: AtomicUsize,
 }
@@ -26,6 +27,7 @@ impl Kms {
             version: AtomicUsize::new(1),
             is_down: AtomicBool::default(),
             is_disabled: AtomicBool::default(),
+            is_throttled: AtomicBool::default(),
             unwraps: AtomicUsize::default(),
             wraps_left: AtomicUsize::new(usize::MAX),
         })
@@ -38,6 +40,11 @@ impl Kms {
     /// Disables the key of the test KMS. The KMS still reports its status, but unwraps nothing.
     pub(crate) fn set_disabled(&self, is_disabled: bool) {
         self.is_disabled.store(is_disabled, SeqCst);
+    }
+
+    /// Makes each unwrap request to the test KMS fail with a temporary error.
+    pub(crate) fn set_throttled(&self, is_throttled: bool) {
+        self.is_throttled.store(is_throttled, SeqCst);
     }
 
     /// Returns and resets the number of unwrap requests to the test KMS.
@@ -82,6 +89,9 @@ impl Seal for Kms {
     async fn unwrap(&self, _: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
         self.unwraps.fetch_add(1, SeqCst);
         self.check()?;
+        if self.is_throttled.load(SeqCst) {
+            return Err(Error::new(ErrorKind::Unavailable, "the KMS has too many requests"));
+        }
         if self.is_disabled.load(SeqCst) {
             return Err(Error::new(ErrorKind::PermissionDenied, "the key is disabled"));
         }

@@ -13,6 +13,8 @@ mod join;
 #[cfg(test)]
 mod kms;
 #[cfg(test)]
+mod lost_keys;
+#[cfg(test)]
 mod migration;
 #[cfg(test)]
 mod opened;
@@ -29,5 +31,7 @@ mod rekey;
 mod retired;
 #[cfg(test)]
 mod several;
+#[cfg(test)]
+mod stored_keys;
 #[cfg(test)]
 mod support;

@@ -89,3 +89,27 @@ async fn a_secondary_writes_received_data_only_from_the_stream() {
         }
     }
 }
+
+#[tokio::test]
+async fn the_cache_of_owners_has_a_limit() {
+    let (_, node) = Node::primary(Kind::Checked).await;
+    let class_of_write = async || {
+        let before = node.log().position().number;
+        node.put("owned/m/x", "1").await;
+        node.logged(before).await.unwrap()[0].1
+    };
+    assert_eq!(class_of_write().await, Local);
+
+    // The stream misses a write without the claim, so the class shows whether the owner is cached.
+    node.barrier.put("owner/m", "shared").await.unwrap();
+    assert_eq!(class_of_write().await, Local);
+
+    for commit in 0..1024 {
+        let transaction = node.begin();
+        for write in 0..32 {
+            transaction.delete(&format!("owned/{commit}-{write}/x"));
+        }
+        transaction.commit().await.unwrap();
+    }
+    assert_eq!(class_of_write().await, Shared);
+}

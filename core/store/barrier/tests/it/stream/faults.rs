@@ -1,9 +1,9 @@
 //! Tests of the log at crashes, unknown outcomes, and losses in the storage.
 
-use std::sync::atomic::Ordering::SeqCst;
+use std::{sync::atomic::Ordering::SeqCst, time::Duration};
 
 use barrier::{Barrier, Ending, Error, Result, StreamOptions};
-use plugin_api::Storage;
+use plugin_api::{ErrorKind, Storage};
 use testkit::flaky::{KINDS, Kind, Power};
 
 use super::{Follower, Node, Probe, initialized, primary};
@@ -151,4 +151,51 @@ async fn a_storage_that_loses_commits_ends_the_stream() {
         next.put("b", "2").await;
         assert!(next.log().contains(behind) && !next.log().contains(ahead));
     }
+}
+
+#[tokio::test]
+async fn a_deposed_node_deletes_no_record() {
+    let (storage, old) = Node::primary(Kind::Checked).await;
+    old.put("a", "1").await;
+    old.put("a", "2").await;
+    Node::start(storage.clone(), Some(primary())).await;
+
+    old.log().keep_after(2);
+    assert_eq!(old.stream().trim_log().await, Err(Error::Deposed));
+    assert_eq!(old.stream().check(), Err(Error::StreamEnded));
+    assert_eq!(super::records(&storage).len(), 2);
+}
+
+#[tokio::test]
+async fn a_folder_whose_name_leaves_no_room_for_a_keyring_has_none() {
+    let storage = initialized(Kind::Checked).await;
+    let limits = storage.capabilities();
+    let node = Node::start(Probe::new(&storage, limits), Some(primary())).await;
+
+    let folder = format!("{}/", "a".repeat(limits.max_key_bytes - 2));
+    assert_eq!(node.log().has_unknown_keyring_at(&folder).await, Ok(false));
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_commit_that_has_waited_for_30_seconds_is_not_sent() {
+    let (storage, node) = Node::primary(Kind::Checked).await;
+    storage.hold_next();
+    let late = async {
+        storage.held().await;
+        let transaction = node.begin();
+        transaction.put("late", "1");
+        let commit = node.spawn(transaction).await;
+
+        tokio::time::sleep(Duration::from_secs(31)).await;
+        storage.release();
+        commit.await.unwrap()
+    };
+
+    let ((), result) = tokio::join!(node.put("first", "1"), late);
+    let Err(Error::Storage(error)) = result else { panic!("{result:?}") };
+    assert_eq!((error.kind, error.maybe_applied), (ErrorKind::Timeout, false));
+
+    node.put("next", "1").await;
+    assert_eq!(Vec::from_iter(node.data().await.into_keys()), ["first", "next"]);
 }

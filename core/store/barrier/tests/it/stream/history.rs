@@ -3,7 +3,7 @@
 use barrier::{Barrier, Corruption, Error, Position};
 use testkit::flaky::{FlakyStorage, KINDS, Kind};
 
-use super::{Follower, Node, initialized, primary, records};
+use super::{Follower, Node, initialized, primary, records, set_reserved};
 use crate::support::{now, root, rotate};
 
 #[tokio::test]
@@ -104,18 +104,27 @@ async fn a_damaged_history_starts_again_and_a_newer_one_is_refused() {
     assert!(!next.log().contains(node.log().position()));
     assert!(matches!(next.write(&[("core/history", "1")]).await, Err(Error::Reserved(_))));
 
-    // The entry format 1 has no associated data, so a test can encrypt a history itself.
-    let keyring = storage.raw("core/keyring").unwrap();
-    let nonce = keyring[5..17].try_into().unwrap();
-    let keyring = root().aead().unwrap().open(nonce, b"core/keyring", &keyring[17..]).unwrap();
-    let keyring: serde_json::Value = serde_json::from_slice(&keyring).unwrap();
-    let text = keyring["Keys"][0]["Value"].as_str().unwrap();
-    let key = base64::Engine::decode(&base64::prelude::BASE64_STANDARD, text).unwrap();
-    let aead = crypto::RootKey::new(crypto::Secret::new(key)).unwrap().aead().unwrap();
-    let mut newer = [&[0, 0, 0, 1, 1][..], &nonce].concat();
-    aead.seal_onto(nonce, &[], &[2], &mut newer).unwrap();
-    storage.set("core/history", newer);
+    set_reserved(&storage, "core/history", &[2]);
     let options = barrier::StreamOptions { has_standbys: false, replication: Some(primary()) };
     let error = next.barrier.start_stream(next.claim, options).await.unwrap_err();
     assert!(matches!(error, Error::Corrupt { reason: Corruption::Version(2), .. }), "{error}");
+}
+
+#[tokio::test]
+async fn the_history_starts_again_if_the_log_has_lost_its_newest_record() {
+    let (storage, first) = Node::primary(Kind::Checked).await;
+    first.put("a", "1").await;
+    first.put("a", "2").await;
+    Node::start(storage.clone(), Some(primary())).await;
+
+    let (newest, _) = records(&storage).pop().unwrap();
+    let damaged = FlakyStorage::new(Kind::Checked);
+    for (key, value) in storage.entries().into_iter().filter(|(key, _)| *key != newest) {
+        damaged.set(&key, value);
+    }
+
+    let next = Node::start(damaged, Some(primary())).await;
+    next.put("a", "3").await;
+    assert_eq!(next.log().position().number, first.log().position().number);
+    assert!(!next.log().contains(first.log().position()));
 }

@@ -3,7 +3,7 @@
 use barrier::{Class, LogOptions};
 use testkit::flaky::{KINDS, Kind, Power};
 
-use super::{Follower, Node, initialized, primary, records};
+use super::{Follower, Node, initialized, primary, records, set_reserved};
 
 #[tokio::test]
 async fn a_secondary_behind_the_buffer_catches_up_from_the_log() {
@@ -117,4 +117,17 @@ async fn a_scan_includes_a_commit_that_waits_in_the_journal() {
     assert!(storage.raw("a").is_none());
     assert_eq!(node.logged(0).await, Some(vec![("a".to_owned(), Class::Shared)]));
     assert_eq!(node.data().await.into_keys().collect::<Vec<_>>(), ["a"]);
+}
+
+#[tokio::test]
+async fn a_record_with_an_unknown_class_forces_a_full_copy() {
+    let (storage, node) = Node::primary(Kind::Checked).await;
+    node.put("a", "1").await;
+
+    for (class, keys) in [(b'l', Some(vec![("b".to_owned(), Class::Local)])), (b'x', None)] {
+        // A record has its version, the number of its first commit, and each key after its class.
+        let record = [&[1][..], &1_u64.to_be_bytes(), &[class], b"b\0"].concat();
+        set_reserved(&storage, &records(&storage)[0].0, &record);
+        assert_eq!(node.logged(0).await, keys);
+    }
 }

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use barrier::{ChangedKeys, Cursor, Error, KeyList, ReadSet};
+use barrier::{ChangedKeys, Cursor, Error, KeyList, ReadSet, StreamOptions};
 use parking_lot::Mutex;
 use testkit::flaky::{Kind, Power};
 
 use super::{Node, initialized, primary};
-use crate::support::now;
+use crate::support::{claim, fresh, now};
 
 fn keys(lists: &[KeyList]) -> Vec<String> {
     lists.iter().map(|list| list.iter().collect::<Vec<_>>().join(" ")).collect()
@@ -101,4 +101,16 @@ async fn each_kind_of_read_is_recorded() {
     transaction.put("found", "2");
     assert_eq!(transaction.commit().await, Err(Error::ReadOnly));
     assert_eq!(node.barrier.get("found").await.unwrap().unwrap(), "1");
+}
+
+#[tokio::test]
+async fn a_stream_without_standbys_never_reports_that_nothing_has_changed() {
+    let (_, barrier) = fresh(Kind::Checked).await;
+    let options = StreamOptions { has_standbys: false, replication: None };
+    let claim = barrier.start_stream(claim(&barrier).await, options).await.unwrap();
+    let node = Node { barrier, claim };
+    let start = node.stream().changed_keys(None).unwrap().cursor;
+
+    node.put("a", "1").await;
+    assert_eq!(node.stream().changed_keys(Some(start)).unwrap().finished, None);
 }
