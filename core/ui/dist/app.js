@@ -122,7 +122,7 @@ function T(t3) {
   };
 }
 function N(t3, r3, i3, f4, u3, o4, e3, l3, c3, a4) {
-  var s3, p3, v3, w2, d3, k2, b2, m3, M, C3, j3, H2, I2, q, A3, O3, P3, T2, N2 = r3.type;
+  var s3, p3, v3, w2, d3, k2, b2, m3, M, C3, j3, H2, I2, q, A3, O3, P3, T3, N2 = r3.type;
   if (r3.constructor !== h) return null;
   128 & i3.__u && (c3 = 32 & i3.__u, s3 = i3.__c.__z) && (r3.__u |= c3, p3 = o4 = [], 8 == s3.nodeType ? l3 = V(s3, o4) : o4.push(s3), l3 = o4[0] || l3), (s3 = n.__b) && s3(r3);
   n: if ("function" == typeof N2) {
@@ -149,12 +149,12 @@ function N(t3, r3, i3, f4, u3, o4, e3, l3, c3, a4) {
     } catch (t4) {
       if (e3.length = v3, r3.__v = null, c3 || o4) if (t4 && t4.then) {
         if (r3.__u |= 128 | c3, o4) {
-          for (~(P3 = o4.indexOf(l3 || void 0)) || (P3 = o4.length); (T2 = o4[P3 - 1]) && 8 == T2.nodeType; ) P3--;
-          for (; P3 < o4.length; P3++) if (T2 = o4[P3]) if (o4[P3] = null, A3) {
-            if (T2 == O3) break;
+          for (~(P3 = o4.indexOf(l3 || void 0)) || (P3 = o4.length); (T3 = o4[P3 - 1]) && 8 == T3.nodeType; ) P3--;
+          for (; P3 < o4.length; P3++) if (T3 = o4[P3]) if (o4[P3] = null, A3) {
+            if (T3 == O3) break;
           } else {
-            if (8 != T2.nodeType) break;
-            T2.data.startsWith("$s") && (O3 = V(A3 = T2));
+            if (8 != T3.nodeType) break;
+            T3.data.startsWith("$s") && (O3 = V(A3 = T3));
           }
         }
         if (!A3) {
@@ -242,6 +242,33 @@ function J(t3, r3) {
   var i3, f4, u3, o4;
   n.__ && n.__(t3, r3), 9 == r3.nodeType && (r3 = r3.documentElement), f4 = (i3 = t3 && 32 & t3.__u) ? null : r3.__k, r3.__k = m($, { children: [t3] }), u3 = [], o4 = [], N(r3, r3.__k, f4 || p, p, r3.namespaceURI, f4 ? null : r3.firstChild ? d.call(r3.childNodes) : null, u3, f4 ? f4.__e : r3.firstChild, i3, o4), B(u3, r3.__k, o4), r3.__k.props.children = null;
 }
+function Q(n2) {
+  function t3(n3) {
+    var r3, i3;
+    return this.getChildContext || (r3 = /* @__PURE__ */ new Set(), (i3 = {})[t3.__c] = this, this.getChildContext = function() {
+      return i3;
+    }, this.shouldComponentUpdate = function(n4) {
+      this.props.value != n4.value && r3.forEach(function(n5) {
+        n5.__g |= 4, C(n5);
+      });
+    }, this.sub = function(n4) {
+      r3.add(n4);
+      var t4 = n4.componentWillUnmount;
+      n4.componentWillUnmount = function() {
+        r3.delete(n4), t4 && t4.call(n4);
+      };
+    }), n3.children;
+  }
+  return t3.__c = "__cC" + s++, t3.__ = n2, t3.Provider = (t3.Consumer = function(n3, t4) {
+    return n3.children(t4);
+  }).contextType = t3, t3;
+}
+function R(n2) {
+  return n2.children;
+}
+function U(n2, t3) {
+  return m(R, { __P: t3, children: n2 });
+}
 n = { __e: function(n2, t3, r3, i3) {
   for (var f4, o4, e3; t3 = t3.__; ) if ((f4 = t3.__c) && (t3 = f4.__v) && !(1 & f4.__g)) {
     f4.__g |= 4;
@@ -319,6 +346,10 @@ function _2(n2) {
 function A2(n2, t3) {
   var r3 = m2(7);
   return C2(r3.__H, t3) && (r3.__ = n2(), r3.__H = t3), r3.__;
+}
+function T2(n2) {
+  var t3 = r2.context[n2.__c], u3 = m2(9);
+  return u3.c = n2, t3 ? (null == u3.__ && (u3.__ = true, t3.sub(r2)), t3.props.value) : n2.__;
 }
 function b(n2) {
   var t3 = m2(10), u3 = s2();
@@ -495,6 +526,12 @@ function toNumber(value) {
 function toText(value) {
   return typeof value === "string" ? value : JSON.stringify(value, null, 2);
 }
+function typeOf(value) {
+  if (value === null) return "null";
+  if (JSON.isRawJSON(value)) return "number";
+  if (Array.isArray(value)) return "array";
+  return typeof value;
+}
 
 // web/lib/store.ts
 var Store = class {
@@ -557,6 +594,7 @@ function link(path, query = {}) {
 }
 var shownHash = location.hash;
 var unsaved = /* @__PURE__ */ new Set();
+var edited = /* @__PURE__ */ new Set();
 function mayLeave() {
   return unsaved.size === 0 || confirm("You have unsaved changes. Leave this page anyway?");
 }
@@ -569,12 +607,21 @@ function go(target, options = {}) {
   else history.pushState(null, "", target);
   show();
 }
-function useUnsaved(isUnsaved) {
+function useMembership(forms, isMember) {
   d2(() => {
     const form = {};
-    if (isUnsaved) unsaved.add(form);
-    return () => void unsaved.delete(form);
-  }, [isUnsaved]);
+    if (isMember) forms.add(form);
+    return () => void forms.delete(form);
+  }, [forms, isMember]);
+}
+function useUnsaved(isUnsaved) {
+  useMembership(unsaved, isUnsaved);
+}
+function useKeptInput(isEdited) {
+  useMembership(edited, isEdited);
+}
+function hasInput() {
+  return unsaved.size + edited.size > 0;
 }
 addEventListener("hashchange", () => {
   if (location.hash === shownHash) return;
@@ -606,7 +653,8 @@ session.watch(() => {
 });
 function expire(token) {
   const current = session.value;
-  if (current?.token === token && !current.isExpired) session.set({ ...current, isExpired: true });
+  if (current?.token === token && !current.isExpired)
+    session.set({ ...current, isExpired: true, keepsPage: hasInput() });
 }
 function countDependent(user, source) {
   session.set({ ...user, dependents: { ...user.dependents, [source]: (user.dependents?.[source] ?? 0) + 1 } });
@@ -645,21 +693,26 @@ var uiUrl = new URL(".", import.meta.url);
 var serverAddress = new URL("..", uiUrl).href.replace(/\/$/, "");
 var TIMEOUT_MS = 6e4;
 var ApiError = class extends Error {
-  constructor(status, message, body = null, code = "other") {
+  constructor(status, message, body = null, code = "other", line) {
     super(message);
     this.status = status;
     this.body = body;
     this.code = code;
+    this.line = line;
   }
   status;
   body;
   code;
+  line;
 };
 function hasStatus(error, ...statuses) {
   return error instanceof ApiError && statuses.includes(error.status);
 }
 function hasCode(error, ...codes) {
   return error instanceof ApiError && codes.includes(error.code);
+}
+function isForbidden(error) {
+  return hasCode(error, "denied_by_policy", "unauthenticated");
 }
 function messageOf(error) {
   return error instanceof Error ? error.message : String(error);
@@ -713,7 +766,8 @@ async function errorOf(response) {
   const fallback2 = response.status === 404 ? "Nothing was found at this path." : `The server returned status ${response.status}.`;
   const text2 = errors.map(withoutList).join("\n");
   const code = codeOf(response.headers.get("X-Strongroom-Error-Code"), errors.join(""));
-  return new ApiError(response.status, text2 || fallback2, body, code);
+  const line = Number(response.headers.get("X-Strongroom-Error-Line")) || void 0;
+  return new ApiError(response.status, text2 || fallback2, body, code, line);
 }
 
 // web/lib/status.ts
@@ -846,7 +900,7 @@ function Notice({ tone = "info", title, actions, children }) {
 function ErrorNotice({ error, retry }) {
   if (error === void 0) return null;
   const message = messageOf(error).slice(0, MESSAGE_SHOWN_MAX);
-  const isDenied = hasCode(error, "denied_by_policy", "unauthenticated");
+  const isDenied = isForbidden(error);
   return /* @__PURE__ */ a3(Notice, { tone: "bad", actions: retry && !isDenied && /* @__PURE__ */ a3(Button, { onClick: retry, children: "Try again" }), children: /* @__PURE__ */ a3("span", { class: "message", children: isDenied ? "Permission denied. Your token's policies do not allow this." : message }) });
 }
 function Await({ loaded, children }) {
@@ -883,6 +937,30 @@ function Toasts() {
   return /* @__PURE__ */ a3("div", { class: "toasts", role: "status", children: text2 && /* @__PURE__ */ a3("bdi", { class: "toast", children: text2.slice(0, 300) }) });
 }
 
+// web/lib/characters.ts
+var INVISIBLE = /(?![ \t\n]|(?<=[^\p{ASCII}\p{sc=Latin}])(?:\u200c|\u200d|\ufe0f))[\p{Cc}\p{Z}\p{DI}]/u;
+var AT_END = String.raw`(?<!\s)\s+$`;
+var IN_NAME = new RegExp(String.raw`(?<=^|/) +|(?<! ) +(?=$|/)|[\t\n]|${INVISIBLE.source}`, "gu");
+var SYMBOLS = { " ": "␣", "	": "⇥", "\n": "↵", "\r": "␍" };
+var NAME_SHOWN_MAX = 300;
+var HIDDEN_IN_VALUE = new RegExp(String.raw`(^\s+|${AT_END}|${INVISIBLE.source})`, "u");
+var HIDDEN_IN_LINE = new RegExp(`(${AT_END}|${INVISIBLE.source})`, "u");
+function symbolsOf(hidden) {
+  return hidden.replace(/./gs, (it) => SYMBOLS[it] ?? `\\u${it.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}
+function visible(name) {
+  const shown = name.length > NAME_SHOWN_MAX ? `${name.slice(0, NAME_SHOWN_MAX)}…` : name;
+  return shown.replace(IN_NAME, symbolsOf);
+}
+function describeHidden(text2) {
+  const lines = text2.replaceAll("\r\n", "\n");
+  const content = lines.trim().includes("\n") ? lines.replace(/\n$/, "") : lines;
+  if (content.endsWith("\n")) return "ends with a line break";
+  if (content !== content.trimEnd()) return "ends with whitespace";
+  if (content !== content.trimStart()) return "starts with whitespace";
+  return INVISIBLE.test(content) ? "has an invisible character" : void 0;
+}
+
 // web/lib/format.ts
 function count(number, singular, plural = `${singular}s`) {
   return `${number.toLocaleString("en", { maximumFractionDigits: 20 })} ${number === 1 ? singular : plural}`;
@@ -912,46 +990,137 @@ function size(bytes) {
   return power ? `${(bytes / 1024 ** power).toLocaleString("en")} ${"KMG"[power - 1]}iB` : count(bytes, "byte");
 }
 
-// web/parts/text.tsx
-var NAME_SHOWN_MAX = 300;
-var VALUE_SHOWN_MAX = 4e3;
-var INVISIBLE = /[\p{Cc}\u200b\u202a-\u202e\u2066-\u2069\ufeff]/gu;
-function visible(name) {
-  const shown = name.length > NAME_SHOWN_MAX ? `${name.slice(0, NAME_SHOWN_MAX)}…` : name;
-  return shown.replace(INVISIBLE, (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`);
+// web/lib/page-root.ts
+var pageRoot = document.body.appendChild(document.createElement("div"));
+var pageIsHidden = new Store(false);
+var outdatedLoads = new Store(0);
+function update() {
+  const mustHide = session.value?.isExpired === true || pageIsHidden.value && outdatedLoads.value > 0;
+  if (mustHide) pageRoot.remove();
+  else if (!pageRoot.isConnected) document.body.prepend(pageRoot);
+  pageIsHidden.set(mustHide);
 }
+session.watch(update);
+outdatedLoads.watch(update);
+function useOutdated(isOutdated) {
+  d2(() => {
+    if (!isOutdated) return;
+    outdatedLoads.set(outdatedLoads.value + 1);
+    return () => outdatedLoads.set(outdatedLoads.value - 1);
+  }, [isOutdated]);
+}
+
+// web/lib/load.ts
+function useLoad(load, key, everyMs) {
+  const id = JSON.stringify(key);
+  const [state, setState] = s2({ id });
+  const [attempt, setAttempt] = s2(0);
+  const { token, isExpired = false } = useStore(session) ?? {};
+  useOutdated(state.data !== void 0 && (isExpired || state.token !== token));
+  const { seal, isReachable } = useStore(nodeStatus);
+  const isUp = isReachable && !seal?.sealed;
+  y2(() => {
+    const control = new AbortController();
+    let timer2;
+    const repeat = () => {
+      if (everyMs && !control.signal.aborted)
+        timer2 = setTimeout(() => document.hidden || session.value?.isExpired ? repeat() : run(), everyMs);
+    };
+    const run = async () => {
+      try {
+        const data = await load(control.signal);
+        if (!control.signal.aborted) setState({ id, token, data, loadedAt: Date.now() });
+      } catch (error) {
+        const mayKeep = (last) => last.id === id && last.token === token;
+        if (!control.signal.aborted) setState((last) => mayKeep(last) ? { ...last, error } : { id, error });
+      }
+      repeat();
+    };
+    void run();
+    return () => {
+      control.abort();
+      clearTimeout(timer2);
+    };
+  }, [id, attempt, token, isUp, everyMs]);
+  return { ...state.id === id ? state : {}, reload: () => setAttempt((last) => last + 1) };
+}
+function useResult(key) {
+  const user = useStore(session);
+  const token = user?.isExpired ? void 0 : user?.token;
+  const [result, setResult] = useKeyed([token, key]);
+  d2(() => {
+    if (user?.isExpired) setResult(void 0);
+  }, [user?.isExpired]);
+  return [result, setResult];
+}
+function useKeyed(key) {
+  const id = JSON.stringify(key);
+  const [state, setState] = s2({ id });
+  return [state.id === id ? state.result : void 0, (result) => setState({ id, result })];
+}
+function useAction(act, key = []) {
+  const [isBusy, setBusy] = s2(false);
+  const [error, setError] = useKeyed(key);
+  const isRunning = _2(false);
+  const run = async (...values) => {
+    if (isRunning.current) return;
+    isRunning.current = true;
+    setBusy(true);
+    setError(void 0);
+    try {
+      await act(...values);
+    } catch (error2) {
+      setError(error2);
+    }
+    setBusy(false);
+    isRunning.current = false;
+  };
+  return { isBusy, error, run };
+}
+
+// web/parts/text.tsx
+var VALUE_SHOWN_MAX = 4e3;
 function Name({ children }) {
   return /* @__PURE__ */ a3("bdi", { class: "name", children: visible(children) });
 }
-function Value({ children }) {
+function marked(text2, hidden) {
+  const mark = (part) => /* @__PURE__ */ a3("span", { class: "hidden-character", "data-symbol": symbolsOf(part), children: /* @__PURE__ */ a3("span", { children: part }) });
+  return text2.split(hidden).map((part, index) => index % 2 ? mark(part) : part);
+}
+function Text({ text: text2, hidden = HIDDEN_IN_VALUE }) {
   const [isWhole, setWhole] = s2(false);
-  const isShortened = !isWhole && children.length > VALUE_SHOWN_MAX;
-  const mayScroll = children.length > 300 || children.split("\n", 13).length > 12;
+  const isShortened = !isWhole && text2.length > VALUE_SHOWN_MAX;
+  const mayScroll = text2.length > 300 || text2.split("\n", 13).length > 12;
   return /* @__PURE__ */ a3("span", { class: "value", children: [
-    /* @__PURE__ */ a3("bdi", { tabIndex: mayScroll ? 0 : void 0, children: isShortened ? `${children.slice(0, VALUE_SHOWN_MAX)}…` : children }),
+    /* @__PURE__ */ a3("bdi", { tabIndex: mayScroll ? 0 : void 0, children: marked(isShortened ? `${text2.slice(0, VALUE_SHOWN_MAX)}…` : text2, hidden) }),
     isShortened && /* @__PURE__ */ a3(Button, { onClick: () => setWhole(true), children: [
       "Show all ",
-      count(children.length, "character")
+      count(text2.length, "character")
     ] })
   ] });
 }
+function Remark({ value }) {
+  if (typeof value !== "string") return /* @__PURE__ */ a3(Badge, { children: typeOf(value) });
+  if (value === "") return /* @__PURE__ */ a3(Badge, { children: "empty" });
+  const hidden = describeHidden(value);
+  return hidden ? /* @__PURE__ */ a3(Badge, { tone: "warning", children: hidden }) : null;
+}
+function Value({ children }) {
+  return /* @__PURE__ */ a3("span", { class: "remarked", children: [
+    /* @__PURE__ */ a3(Text, { text: toText(children) }),
+    /* @__PURE__ */ a3(Remark, { value: children })
+  ] });
+}
 function Masked({ value, what }) {
-  const token = useStore(session)?.token;
-  const [shownTo, setShownTo] = s2();
-  const isShown = shownTo !== void 0 && shownTo.token === token;
+  const [isShown, setShown] = useResult([]);
   const label = `${isShown ? "Hide" : "Show"} ${visible(what)}`;
   return /* @__PURE__ */ a3("span", { class: "masked", children: [
-    isShown ? /* @__PURE__ */ a3(Value, { children: value }) : /* @__PURE__ */ a3("span", { class: "dots", role: "img", "aria-label": "hidden", children: "••••••••••••" }),
-    /* @__PURE__ */ a3(
-      Button,
-      {
-        kind: "quiet",
-        icon: isShown ? "eyeOff" : "eye",
-        label,
-        onClick: () => setShownTo(isShown ? void 0 : { token })
-      }
-    ),
-    /* @__PURE__ */ a3(CopyButton, { text: value, what: visible(what) })
+    isShown ? /* @__PURE__ */ a3(Value, { children: value }) : /* @__PURE__ */ a3("span", { class: "remarked", children: [
+      /* @__PURE__ */ a3("span", { class: "dots", role: "img", "aria-label": "hidden", children: "••••••••••••" }),
+      /* @__PURE__ */ a3(Remark, { value })
+    ] }),
+    /* @__PURE__ */ a3(Button, { kind: "quiet", icon: isShown ? "eyeOff" : "eye", label, onClick: () => setShown(!isShown) }),
+    /* @__PURE__ */ a3(CopyButton, { text: toText(value), what: visible(what) })
   ] });
 }
 function Copyable({ value, what }) {
@@ -1071,73 +1240,18 @@ function Facts({ facts }) {
   ) });
 }
 
-// web/lib/load.ts
-function useLoad(load, key, everyMs) {
-  const id = JSON.stringify(key);
-  const [state, setState] = s2({ id });
-  const [attempt, setAttempt] = s2(0);
-  const token = useStore(session)?.token;
-  const { seal, isReachable } = useStore(nodeStatus);
-  const isUp = isReachable && !seal?.sealed;
-  y2(() => {
-    const control = new AbortController();
-    let timer2;
-    const repeat = () => {
-      if (everyMs && !control.signal.aborted) timer2 = setTimeout(() => document.hidden ? repeat() : run(), everyMs);
-    };
-    const run = async () => {
-      try {
-        const data = await load(control.signal);
-        if (!control.signal.aborted) setState({ id, token, data, loadedAt: Date.now() });
-      } catch (error) {
-        const isDenied = hasStatus(error, 403) && !session.value?.isExpired;
-        const mayKeep = (last) => last.id === id && (last.token === token || !isDenied);
-        if (!control.signal.aborted) setState((last) => mayKeep(last) ? { ...last, error } : { id, error });
-      }
-      repeat();
-    };
-    void run();
-    return () => {
-      control.abort();
-      clearTimeout(timer2);
-    };
-  }, [id, attempt, token, isUp, everyMs]);
-  return { ...state.id === id ? state : {}, reload: () => setAttempt((last) => last + 1) };
-}
-function useResult(key) {
-  const id = JSON.stringify(key);
-  const [state, setState] = s2({ id });
-  return [state.id === id ? state.result : void 0, (result) => setState({ id, result })];
-}
-function useAction(act, key = []) {
-  const [isBusy, setBusy] = s2(false);
-  const [error, setError] = useResult(key);
-  const isRunning = _2(false);
-  const run = async (...values) => {
-    if (isRunning.current) return;
-    isRunning.current = true;
-    setBusy(true);
-    setError(void 0);
-    try {
-      await act(...values);
-    } catch (error2) {
-      setError(error2);
-    }
-    setBusy(false);
-    isRunning.current = false;
-  };
-  return { isBusy, error, run };
-}
-
 // web/parts/form.tsx
 var PRIVATE_INPUT = { autocomplete: "off", autocapitalize: "off", spellcheck: false };
 function Form({ action, submit, danger, disabled, actions, children }) {
+  const [isEdited, setEdited] = s2(false);
+  useKeptInput(isEdited || action.isBusy || action.error !== void 0);
   const send5 = (event) => {
     event.preventDefault();
     event.stopPropagation();
+    setEdited(false);
     void action.run();
   };
-  return /* @__PURE__ */ a3("form", { class: "stack", onSubmit: send5, children: [
+  return /* @__PURE__ */ a3("form", { class: "stack", onSubmit: send5, onInput: () => setEdited(true), children: [
     children,
     /* @__PURE__ */ a3(ErrorNotice, { error: action.error }),
     /* @__PURE__ */ a3("div", { class: "row", children: [
@@ -1146,21 +1260,39 @@ function Form({ action, submit, danger, disabled, actions, children }) {
     ] })
   ] });
 }
-function Field({ label, help, error, children }) {
+function Field({
+  label,
+  help,
+  error,
+  remark,
+  children
+}) {
   const id = j2();
   return /* @__PURE__ */ a3("div", { class: "field", children: [
-    /* @__PURE__ */ a3("label", { for: id, children: label }),
-    children({ id, "aria-describedby": `${id}-note`, "aria-invalid": Boolean(error) }),
+    /* @__PURE__ */ a3("div", { class: "field-head", children: [
+      /* @__PURE__ */ a3("label", { for: id, children: label }),
+      /* @__PURE__ */ a3("span", { id: `${id}-remark`, class: "field-remark", children: remark })
+    ] }),
+    children({ id, "aria-describedby": `${id}-remark ${id}-note`, "aria-invalid": Boolean(error) }),
     /* @__PURE__ */ a3("div", { id: `${id}-note`, class: "field-note", children: [
       error && /* @__PURE__ */ a3("div", { class: "field-error", role: "alert", children: error }),
       help
     ] })
   ] });
 }
+function PairRemark({ pair: [key = "", value = ""] }) {
+  const inKey = describeHidden(key);
+  const inValue = describeHidden(value);
+  if (!inKey && !inValue) return null;
+  return /* @__PURE__ */ a3("div", { class: "field-remark", children: [
+    inKey && `The key ${inKey}. `,
+    inValue && `The value ${inValue}.`
+  ] });
+}
 function TextField({ label, help, error, onChange, type = "text", rows, ...rest }) {
   const input = (event) => onChange(event.currentTarget.value);
   const common = { ...PRIVATE_INPUT, ...rest, onInput: input };
-  return /* @__PURE__ */ a3(Field, { label, help, error, children: (control) => rows ? /* @__PURE__ */ a3("textarea", { ...common, ...control, rows }) : /* @__PURE__ */ a3("input", { ...common, ...control, type }) });
+  return /* @__PURE__ */ a3(Field, { label, help, error, remark: describeHidden(rest.value), children: (control) => rows ? /* @__PURE__ */ a3("textarea", { ...common, ...control, rows }) : /* @__PURE__ */ a3("input", { ...common, ...control, type }) });
 }
 function SuggestField({ suggestions, ...props }) {
   const id = j2();
@@ -1170,7 +1302,7 @@ function SuggestField({ suggestions, ...props }) {
   ] });
 }
 function SelectField({ value, onChange, options, ...labelled }) {
-  const pairs = options.map((option2) => typeof option2 === "string" ? [option2, option2] : option2);
+  const pairs = options.map((option2) => typeof option2 === "string" ? [option2, visible(option2)] : option2);
   return /* @__PURE__ */ a3(Field, { ...labelled, children: (control) => /* @__PURE__ */ a3("select", { ...control, value, onChange: (event) => onChange(event.currentTarget.value), children: pairs.map(([option2, text2]) => /* @__PURE__ */ a3("option", { value: option2, children: text2 }, option2)) }) });
 }
 function CheckField(props) {
@@ -1274,10 +1406,19 @@ function Choice({ label, options, value, onChange }) {
 }
 
 // web/lib/api.ts
+var TOKEN_CHECK_TIMEOUT_MS = 1e4;
 async function checkToken({ token, namespace: namespace2 }) {
-  await send("GET", "sys/internal/ui/mounts", { token, namespace: namespace2 }).catch((error) => {
-    if (hasStatus(error, 403)) expire(token);
-  });
+  try {
+    await send("GET", "sys/internal/ui/mounts", {
+      token,
+      namespace: namespace2,
+      signal: AbortSignal.timeout(TOKEN_CHECK_TIMEOUT_MS)
+    });
+    return true;
+  } catch (error) {
+    if (hasStatus(error, 403) || hasCode(error, "namespace_not_found")) expire(token);
+    return false;
+  }
 }
 async function raw(method, path, options = {}) {
   const current = session.value;
@@ -1504,7 +1645,7 @@ async function logInWithToken(token, namespace2) {
   const described = await describe(token, namespace2);
   if (!described) {
     await sendJson("GET", "sys/internal/ui/mounts", { token, namespace: namespace2 }).catch((error) => {
-      throw hasStatus(error, 403) ? invalid : error;
+      throw isForbidden(error) || hasCode(error, "invalid_token") ? invalid : error;
     });
   }
   return { token, name: "token", namespace: namespace2, ...described, isOwn: false };
@@ -1518,7 +1659,7 @@ async function request({ type, mount, namespace: namespace2, values }, signal) {
     );
     return await sendJson("POST", `auth/${mount}/login${username ? `/${username}` : ""}`, { body, namespace: namespace2 });
   } catch (error) {
-    if (!hasCode(error, "denied_by_policy", "unauthenticated")) throw error;
+    if (!isForbidden(error)) throw error;
     throw new Error(
       "Permission denied. Check the path and the namespace. Repeated failed logins also lock a user out temporarily."
     );
@@ -1540,8 +1681,12 @@ async function userOf({ auth, warnings }, { mount, namespace: namespace2 }) {
 
 // web/start/token.ts
 var RETRY_MS = 3e3;
+var TICK_MS = 1e3;
+var CHECK_MS = 6e4;
+var EXPIRY_MARGIN_MS = 1500;
 var PAUSE_MAX_MS = 864e5;
 var pause = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds));
+var isInUse = (token) => session.value?.token === token && !session.value.isExpired;
 function nextActivity() {
   const control = new AbortController();
   return new Promise((resolve) => {
@@ -1551,7 +1696,7 @@ function nextActivity() {
   }).finally(() => control.abort());
 }
 async function leaseOf({ token, namespace: namespace2 }, method, path) {
-  while (session.value?.token === token && !session.value.isExpired) {
+  while (isInUse(token)) {
     try {
       const answer = await sendJson(method, path, { token, namespace: namespace2 });
       return answer.auth ?? answer.data;
@@ -1562,21 +1707,39 @@ async function leaseOf({ token, namespace: namespace2 }, method, path) {
   }
   return void 0;
 }
-async function keepAlive(user) {
+async function keepAlive(user, expiry) {
   let activity = nextActivity();
   let lease = await leaseOf(user, "GET", "auth/token/lookup-self");
-  while (lease?.renewable) {
+  while (lease) {
     const seconds = toNumber(lease.ttl ?? lease.lease_duration);
-    if (!(seconds > 1)) return;
+    if (seconds > 0) expiry.at = Date.now() + seconds * 1e3 + EXPIRY_MARGIN_MS;
+    if (!lease.renewable || !(seconds > 1)) return;
     await Promise.all([activity, pause(Math.min(seconds * 500, PAUSE_MAX_MS))]);
     activity = nextActivity();
     lease = await leaseOf(user, "POST", "auth/token/renew-self");
   }
 }
+async function watchEnd(user, expiry) {
+  let checkedAt = Date.now();
+  while (isInUse(user.token)) {
+    if (expiry.at !== void 0 && Date.now() >= expiry.at) {
+      expiry.at = void 0;
+      if (!await checkToken(user)) expire(user.token);
+    } else if (!document.hidden && Date.now() >= checkedAt + CHECK_MS) {
+      checkedAt = Date.now();
+      await checkToken(user);
+    }
+    await pause(TICK_MS);
+  }
+}
 var watched;
 function watchToken() {
   const user = session.value?.isExpired ? void 0 : session.value;
-  if (user && user.token !== watched) void keepAlive(user);
+  if (user && user.token !== watched) {
+    const expiry = {};
+    void keepAlive(user, expiry);
+    void watchEnd(user, expiry);
+  }
   watched = user?.token;
 }
 session.watch(watchToken);
@@ -1675,7 +1838,7 @@ function LoginForm({ namespace: namespace2, mounts, children }) {
     Panel,
     {
       title: isAgain ? "Log in again" : "Log in",
-      intro: isAgain && "Your token has expired or was revoked. Your unsaved input is still on the page.",
+      intro: isAgain && `Your token has expired or was revoked.${session.value?.keepsPage ? " Your unsaved input returns after the login." : ""}`,
       command: commandOf(attempt),
       children: [
         children,
@@ -1922,16 +2085,18 @@ function ParentNotice({ subject }) {
 // web/parts/dialog.tsx
 function Dialog({ title, onClose, wide, children }) {
   const element = _2(null);
+  const isPageHidden = useStore(pageIsHidden);
   d2(() => {
     const dialog = element.current;
+    if (!dialog?.isConnected) return;
     const opener = document.activeElement;
-    dialog?.showModal();
-    dialog?.querySelector("[autofocus], input, textarea, select")?.focus();
+    dialog.showModal();
+    dialog.querySelector("[autofocus], input, textarea, select")?.focus();
     return () => {
-      dialog?.close();
+      dialog.close();
       if (opener instanceof HTMLElement) opener.focus();
     };
-  }, []);
+  }, [isPageHidden]);
   const cancel = (event) => {
     if (event.target !== element.current) return;
     event.preventDefault();
@@ -1967,9 +2132,9 @@ function ConfirmButton({ verb, label, icon, kind, ...question }) {
 }
 function ConfirmDialog(props) {
   const [typed, setTyped] = s2("");
-  const bare2 = (text2) => visible(text2).replace(/[/…]$/, "").trim();
+  const bare2 = (text2) => visible(text2).replace(/[/…]$/, "");
   const { name } = props;
-  const isConfirmed = name === void 0 || bare2(typed) === bare2(name);
+  const isConfirmed = name === void 0 || [typed, typed.trim()].some((it) => bare2(it) === bare2(name));
   const action = useAction(async () => {
     if (!isConfirmed) return;
     await props.onConfirm();
@@ -2067,7 +2232,7 @@ async function loadChildren(parent, signal) {
   const [usable, listed] = await Promise.all([
     api.read("sys/internal/ui/namespaces", { signal }),
     api.list("sys/namespaces", { signal }).catch((error) => {
-      if (hasStatus(error, 403)) return void 0;
+      if (isForbidden(error)) return void 0;
       throw error;
     })
   ]);
@@ -2470,6 +2635,99 @@ function Removed() {
   ] });
 }
 
+// web/parts/list.tsx
+var OFFERS_MAX = 12;
+var ENTRY = /\s*"((?:[^"]|"")*)"\s*(?=,|$)|[^,]+/g;
+function entriesOf(text2) {
+  return [...text2.matchAll(ENTRY)].flatMap(([plain, quoted2]) => quoted2?.replaceAll('""', '"') ?? (plain.trim() || []));
+}
+function wordsOf(text2) {
+  return text2.split(/[\s,]+/).filter(Boolean);
+}
+function Entry({ text: text2 }) {
+  return /* @__PURE__ */ a3(Name, { children: /^$|^"|,/.test(text2) ? `"${text2.replaceAll('"', '""')}"` : text2 });
+}
+function Entries({ entries }) {
+  if (entries.length === 0) return /* @__PURE__ */ a3("span", { class: "muted", children: "None" });
+  const box = (entry, at) => [
+    at > 0 && ", ",
+    /* @__PURE__ */ a3("span", { class: "entry", children: typeof entry === "string" ? /* @__PURE__ */ a3(Entry, { text: entry }) : entry }, at)
+  ];
+  return /* @__PURE__ */ a3("span", { class: "entries", children: entries.map(box) });
+}
+function ListField(props) {
+  const { value, onChange, offers = [], placeholder, required, split = entriesOf, ...labelled } = props;
+  const element = _2(null);
+  const [edit, setEdit] = s2({ settled: value, typed: "" });
+  const joined = (first, added2) => [
+    ...first,
+    ...new Set(added2.filter((it) => !first.includes(it)))
+  ];
+  const isCurrent = JSON.stringify(joined(edit.settled, split(edit.typed))) === JSON.stringify(value);
+  const { settled, typed } = isCurrent ? edit : { settled: value, typed: "" };
+  const change = (entries, text2 = "") => {
+    setEdit({ settled: entries, typed: text2 });
+    onChange(joined(entries, split(text2)));
+    element.current?.focus();
+  };
+  const press = (event) => {
+    if (event.key !== "Enter" || event.isComposing || !typed) return;
+    event.preventDefault();
+    change(value);
+  };
+  const paste = (event) => {
+    const lines = event.clipboardData?.getData("text/plain").split(/[\r\n]+/) ?? [];
+    if (lines.length < 2) return;
+    event.preventDefault();
+    document.execCommand("insertText", false, lines.join(", "));
+  };
+  const added = split(typed);
+  const hasSpace = added.some((it) => it.includes(" ") && !typed.includes(`"${it}"`));
+  const filter = typed.trimEnd().endsWith(",") ? "" : (added.pop() ?? "").toLowerCase();
+  const offered = offers.filter((name) => !value.includes(name) && name.toLowerCase().includes(filter));
+  return /* @__PURE__ */ a3(Field, { ...labelled, remark: hasSpace ? "only commas separate entries" : void 0, children: (control) => /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(
+      "input",
+      {
+        ...PRIVATE_INPUT,
+        ...control,
+        ref: element,
+        required: required && value.length === 0,
+        placeholder: value.length === 0 && placeholder || "Add entries, separated by commas",
+        value: typed,
+        onInput: (event) => change(settled, event.currentTarget.value),
+        onKeyDown: press,
+        onPaste: paste
+      }
+    ),
+    /* @__PURE__ */ a3("div", { class: "list-entries", children: [
+      value.map((text2, at) => /* @__PURE__ */ a3("span", { class: "entry", children: [
+        /* @__PURE__ */ a3(Entry, { text: text2 }),
+        /* @__PURE__ */ a3(
+          Button,
+          {
+            kind: "quiet",
+            icon: "close",
+            label: `Remove ${visible(text2)}`,
+            onClick: () => change(value.toSpliced(at, 1))
+          }
+        )
+      ] }, at)),
+      /* @__PURE__ */ a3(Offers, { names: offered, onPick: (name) => change(joined(settled, [...added, name])) })
+    ] })
+  ] }) });
+}
+function Offers({ names: names2, onPick }) {
+  return /* @__PURE__ */ a3($, { children: [
+    names2.slice(0, OFFERS_MAX).map((name) => /* @__PURE__ */ a3(Button, { icon: "plus", label: `Pick ${visible(name)}`, onClick: () => onPick(name), children: /* @__PURE__ */ a3(Name, { children: name }) }, name)),
+    names2.length > OFFERS_MAX && /* @__PURE__ */ a3("span", { class: "muted", children: [
+      "and ",
+      names2.length - OFFERS_MAX,
+      " more"
+    ] })
+  ] });
+}
+
 // web/kv/mount.ts
 function apiPath(mount, endpoint2, path) {
   return mount.version === 2 ? `${mount.path}${endpoint2}/${path}` : mount.path + path;
@@ -2558,7 +2816,7 @@ function mayCreateSome({ mount, rules: rules2 = [] }, folder) {
 
 // web/secrets/reach.ts
 function unlessDenied(error) {
-  if (!hasStatus(error, 403)) throw error;
+  if (!isForbidden(error)) throw error;
   return void 0;
 }
 async function tokenNamespace() {
@@ -2638,7 +2896,7 @@ async function listIdentities(kind) {
   return named.sort((one, other) => compare(one.name, other.name)).map(({ identity }) => identity);
 }
 function listIfAllowed(kind) {
-  return listIdentities(kind).catch((error) => hasStatus(error, 403) ? [] : Promise.reject(error));
+  return listIdentities(kind).catch((error) => isForbidden(error) ? [] : Promise.reject(error));
 }
 async function findByName(kind, name) {
   const listed = (await listIfAllowed(kind)).find((other) => isSameName(other.name, name));
@@ -2779,9 +3037,6 @@ function NameLink({ name, href }) {
   const text2 = /* @__PURE__ */ a3(Name, { children: name });
   return href ? /* @__PURE__ */ a3("a", { href, children: text2 }) : text2;
 }
-function commas(items) {
-  return items.length > 0 ? items.flatMap((item, at) => at ? [", ", item] : [item]) : /* @__PURE__ */ a3("span", { class: "muted", children: "None" });
-}
 
 // web/access/policy-api.ts
 var policyPath = (name) => `sys/policies/acl/${name}`;
@@ -2813,25 +3068,8 @@ async function mayWriteSomePolicy() {
   );
 }
 function locateFault(error, text2) {
-  const prefix = /^failed to parse policy: (\d+ errors? occurred:\s*\* )?/;
-  if (!hasCode(error, "invalid_policy")) return void 0;
-  const message = error.message.replace(prefix, "").replace(/\s*\n\s*\* /g, "; ");
-  const lines = text2.split("\n");
-  const position = /\b[Aa]t (\d+):\d+|\bon line (\d+)/.exec(message.replace(/"(?:[^"\\]|\\.)*"/g, ""));
-  const line = position ? Number(position[1] ?? position[2]) : searchFault(message, lines);
-  return line > 0 ? { line: Math.min(line, lines.length), message: message.replace(/^At \d+:\d+: /, "") } : void 0;
-}
-function searchFault(message, lines) {
-  const code = lines.map((line) => /^\s*(#|\/\/)/.test(line) ? "" : line);
-  if (message.includes("unbalanced templating")) {
-    return code.findIndex((line) => /"[^"]*\{\{(?:(?!\}\})[^"])*"/.test(line)) + 1;
-  }
-  const [path, word] = message.match(/"(?:[^"\\]|\\.)*"/g) ?? [];
-  if (!path || !message.startsWith("path ")) return 0;
-  const rule = code.findIndex((line) => line.includes(path));
-  if (rule < 0) return 0;
-  const exact = word ? code.findIndex((line, at) => at >= rule && line.includes(word)) : -1;
-  return Math.max(rule, exact) + 1;
+  if (!hasCode(error, "invalid_policy") || !error.line) return void 0;
+  return { line: Math.min(error.line, text2.split("\n").length), message: error.message };
 }
 
 // web/access/facts.tsx
@@ -2845,7 +3083,7 @@ function PolicyLinks({
   const all = names2 ?? [];
   const can = useCan(all.map(policyPath), ns);
   const item = (name) => /* @__PURE__ */ a3(NameLink, { name, href: can(policyPath(name), "read") && link(`policies/acl/${name}`, { ns }) });
-  return /* @__PURE__ */ a3($, { children: commas(all.map(item)) });
+  return /* @__PURE__ */ a3(Entries, { entries: all.map(item) });
 }
 function MetadataCard({ metadata }) {
   const pairs = Object.entries(metadata ?? {});
@@ -2877,7 +3115,7 @@ var AUTH_METHODS = {
   loss: "This deletes all its users, roles and settings, and revokes the tokens that it has issued."
 };
 async function loadMounts({ member, table }) {
-  const mounts = (await loadCapabilities([table]))(table, "read") ? await api.read(table).catch((error) => hasStatus(error, 403) ? void 0 : Promise.reject(error)) : void 0;
+  const mounts = (await loadCapabilities([table]))(table, "read") ? await api.read(table).catch(unlessDenied) : void 0;
   return Object.entries(mounts ?? (await api.read("sys/internal/ui/mounts"))[member] ?? {}).map(([name, mount]) => ({ ...mount, name })).filter(({ type }) => !/^(ns_)?(system|identity)$/.test(type));
 }
 function entryPath(kind, { name }) {
@@ -2909,9 +3147,97 @@ async function authMethods() {
   return new Map(mounts.flatMap(({ name, accessor }) => name === "token/" ? [] : [[accessor, name]]));
 }
 
+// web/forms/openapi.ts
+function endpointsOf(document2) {
+  const endpoints = /* @__PURE__ */ new Map();
+  for (const [path, item] of Object.entries(document2.paths)) {
+    const template = path.replace(/^\/|\/$/g, "");
+    const endpoint2 = endpoints.get(template) ?? {
+      template,
+      description: item.description ?? "",
+      parameters: (item.parameters ?? []).map(fromParameter),
+      needsSudo: item["x-vault-sudo"] === true,
+      needsNoToken: item["x-vault-unauthenticated"] === true,
+      distinguishesCreate: item["x-vault-createSupported"] === true
+    };
+    const verbs = [
+      [path.endsWith("/") ? "list" : "read", item.get],
+      ["write", item.post],
+      ["patch", item.patch],
+      ["delete", item.delete]
+    ];
+    for (const [verb, object] of verbs) {
+      if (object) endpoint2[verb] = operationOf(document2, object);
+    }
+    endpoints.set(template, endpoint2);
+  }
+  return [...endpoints.values()];
+}
+function operationOf(document2, object) {
+  const query = (object.parameters ?? []).filter(({ name }) => name !== "list" && name !== "scan");
+  return {
+    input: propertiesOf(document2, object.requestBody) ?? query.map(fromParameter),
+    output: propertiesOf(document2, object.responses?.["200"])
+  };
+}
+function propertiesOf(document2, body) {
+  const reference = Object.values(body?.content ?? {})[0]?.schema;
+  const name = reference?.$ref?.split("/").pop();
+  const object = name === void 0 ? reference : document2.components?.schemas?.[name];
+  if (!object) return void 0;
+  return Object.entries(object.properties ?? {}).map(([name2, schema]) => ({
+    name: name2,
+    schema: schema["x-vault-displayAttrs"]?.sensitive ? { ...schema, writeOnly: true } : schema,
+    isRequired: object.required?.includes(name2) ?? false
+  }));
+}
+function fromParameter({ name, description = "", required = false, schema }) {
+  return { name, schema: { ...schema, description }, isRequired: required };
+}
+function isParameter(segment) {
+  return segment.startsWith("{");
+}
+function fill(template, value) {
+  return template.replace(/\{(\w+)\}/g, (_3, name) => value(name));
+}
+
+// web/forms/references.ts
+var CurrentPlace = Q(void 0);
+var REFERRING_FIELDS = /* @__PURE__ */ new Map([
+  ["config", ["db_name"]],
+  ["groups", ["groups"]],
+  ["issuers", ["issuer_ref", "manual_chain", "allowed_issuers"]],
+  ["keys", ["key_ref"]],
+  ["role", ["role", "default_role"]],
+  ["roles", ["role", "roles", "allowed_roles"]],
+  ["static-roles", ["allowed_roles"]]
+]);
+async function loadKnown(list2, folder = `${list2}/`) {
+  const listed = await api.list(`${list2}/`, { isQuiet: true }).catch(unlessDenied);
+  const nameOf5 = (key) => listed?.key_info?.[key]?.issuer_name || listed?.key_info?.[key]?.key_name || key;
+  if (listed) return { names: listed.keys.map(nameOf5), isComplete: true };
+  const { rules: rules2 = [] } = await loadRules(folder);
+  const exact = rules2.filter(({ parts, isGlob }) => parts[0] !== "+" && (!isGlob || parts.length > 1));
+  return { names: exact.flatMap(({ parts }) => parts[0] || []), isComplete: false };
+}
+async function loadReferences({ name, loadNames: loadNames3 }, place) {
+  if (loadNames3) return loadNames3();
+  if (name === "password_policy") return (await loadKnown("sys/policies/password")).names;
+  if (!place) return [];
+  const sources = place.model.collections.filter(({ list: list2 }) => REFERRING_FIELDS.get(list2.template)?.includes(name));
+  const known = await Promise.all(
+    sources.map(({ list: list2, item }) => loadKnown(place.path + list2.template, place.path + fill(item.template, () => "")))
+  );
+  return known.flatMap(({ names: names2 }) => names2);
+}
+function useReferences(property) {
+  const place = T2(CurrentPlace);
+  const names2 = useLoad(async () => property && loadReferences(property, place), [property?.name, place?.path]).data;
+  return names2?.length ? [...new Set(names2)] : void 0;
+}
+
 // web/access/fields.tsx
 var SUGGESTIONS_MAX = 50;
-var OFFERS_MAX = 12;
 function Suggestions({ id, names: names2, typed }) {
   const part = typed.toLowerCase();
   const shown = names2.filter((name) => name.toLowerCase().includes(part)).slice(0, SUGGESTIONS_MAX);
@@ -2926,68 +3252,31 @@ function NameField(props) {
     /* @__PURE__ */ a3(Suggestions, { id, names: names2, typed: value })
   ] }) });
 }
+async function loadPolicies() {
+  const known = await loadKnown("sys/policies/acl");
+  if (known.isComplete) return known;
+  const token = await readOwnToken().catch(unlessDenied);
+  const names2 = /* @__PURE__ */ new Set([...known.names, ...token?.policies ?? [], ...token?.identity_policies ?? []]);
+  return { ...known, names: [...names2].sort() };
+}
 function PoliciesField({
-  value,
-  onChange,
   help,
-  label = "Policies"
+  label = "Policies",
+  ...field2
 }) {
-  const [typed, setTyped] = s2("");
-  const element = _2(null);
-  const known = useLoad(() => api.list("sys/policies/acl/"), []).data?.keys;
-  const part = typed.trim().toLowerCase();
-  const offered = (known ?? []).filter((name) => name !== "root" && !value.includes(name) && name.includes(part));
-  d2(() => element.current?.setCustomValidity(part && "Add this policy, or clear the field."));
-  const add = (text2) => {
-    const names2 = known?.includes(text2) ? [text2] : text2.split(",").flatMap((it) => it.trim() || []);
-    onChange([.../* @__PURE__ */ new Set([...value, ...names2])]);
-    setTyped("");
-    element.current?.focus();
-  };
-  const press = (event) => {
-    if (event.key !== "Enter" || event.isComposing || !typed) return;
-    event.preventDefault();
-    add(part);
-  };
-  const input = (event) => setTyped(event.currentTarget.value);
-  const missing = known ? value.filter((name) => !known.includes(name)) : [];
+  const known = useLoad(loadPolicies, []).data;
+  const missing = known?.isComplete ? field2.value.filter((name) => !known.names.includes(name)) : [];
   const note = missing.length > 0 ? `These policies do not exist yet: ${missing.map(visible).join(", ")}.` : help;
-  return /* @__PURE__ */ a3(Field, { label, help: note, children: (control) => /* @__PURE__ */ a3($, { children: [
-    /* @__PURE__ */ a3(Chips, { names: value, onChange }),
-    /* @__PURE__ */ a3("div", { class: "access-entry", children: [
-      /* @__PURE__ */ a3(
-        "input",
-        {
-          ...PRIVATE_INPUT,
-          ...control,
-          ref: element,
-          placeholder: known ? "Pick below, or type to search" : "Policy name",
-          value: typed,
-          onInput: input,
-          onKeyDown: press
-        }
-      ),
-      /* @__PURE__ */ a3(Button, { label: "Add policy", onClick: () => add(part), children: "Add" })
-    ] }),
-    /* @__PURE__ */ a3(Offers, { names: offered, onPick: add })
-  ] }) });
-}
-function Offers({ names: names2, onPick }) {
-  return /* @__PURE__ */ a3("div", { class: "row access-offers", children: [
-    names2.slice(0, OFFERS_MAX).map((name) => /* @__PURE__ */ a3(Button, { icon: "plus", label: `Pick ${visible(name)}`, onClick: () => onPick(name), children: /* @__PURE__ */ a3(Name, { children: name }) }, name)),
-    names2.length > OFFERS_MAX && /* @__PURE__ */ a3("span", { class: "muted", children: [
-      "and ",
-      names2.length - OFFERS_MAX,
-      " more"
-    ] })
-  ] });
-}
-function Chips({ names: names2, onChange }) {
-  const remove2 = (name) => () => onChange(names2.filter((other) => other !== name));
-  return /* @__PURE__ */ a3("div", { class: "row", children: names2.map((name) => /* @__PURE__ */ a3("span", { class: "access-chip", children: [
-    /* @__PURE__ */ a3(Name, { children: name }),
-    /* @__PURE__ */ a3(Button, { kind: "quiet", icon: "close", label: `Remove ${visible(name)}`, onClick: remove2(name) })
-  ] }, name)) });
+  return /* @__PURE__ */ a3(
+    ListField,
+    {
+      ...field2,
+      label,
+      help: note,
+      offers: known?.names.filter((name) => name !== "root"),
+      split: (text2) => entriesOf(text2.toLowerCase())
+    }
+  );
 }
 function toMetadata(pairs) {
   const filled = pairs.filter(([key, value]) => key || value);
@@ -3028,7 +3317,12 @@ function MetadataField({ value, onChange }) {
   );
   return /* @__PURE__ */ a3("fieldset", { children: [
     /* @__PURE__ */ a3("legend", { class: "access-legend", children: "Metadata" }),
-    /* @__PURE__ */ a3("div", { class: "access-pairs", children: rows.map((pair, at) => [cell(pair, at, 0), cell(pair, at, 1), remove2(at)]) })
+    /* @__PURE__ */ a3("div", { class: "access-pairs", children: rows.map((pair, at) => [
+      cell(pair, at, 0),
+      cell(pair, at, 1),
+      remove2(at),
+      /* @__PURE__ */ a3(PairRemark, { pair }, at)
+    ]) })
   ] });
 }
 
@@ -3200,8 +3494,11 @@ function IdentityPage({ kind, id }) {
 function IdentityFacts({ kind, identity }) {
   const direct = identity.direct_group_ids ?? identity.parent_group_ids ?? [];
   const names2 = useNames("group", [...direct, ...identity.inherited_group_ids ?? []]);
-  const groups = (ids) => commas(
-    (ids ?? []).map((id) => /* @__PURE__ */ a3(NameLink, { name: names2.get(id) ?? id, href: names2.has(id) && identityLink("group", id) }, id))
+  const groups = (ids) => /* @__PURE__ */ a3(
+    Entries,
+    {
+      entries: (ids ?? []).map((id) => /* @__PURE__ */ a3(NameLink, { name: names2.get(id) ?? id, href: names2.has(id) && identityLink("group", id) }, id))
+    }
   );
   return /* @__PURE__ */ a3(
     Facts,
@@ -3696,7 +3993,7 @@ function origins({ origins: origins2 = [] }) {
   const texts = origins2.map(
     ({ type, name }) => name && !(type === "entity" && isGenerated(name)) ? `${type} ${name}` : type
   );
-  return texts.length > 0 && commas(texts.map((text2) => /* @__PURE__ */ a3(Name, { children: text2 }, text2)));
+  return texts.length > 0 && /* @__PURE__ */ a3(Entries, { entries: texts });
 }
 function effect(rule) {
   const [text2, tone] = EFFECTS[rule.effect] ?? [rule.effect];
@@ -3968,12 +4265,12 @@ var ROWS_MIN = 16;
 var SPARE_ROWS = 4;
 var COLOURED_MAX = 5e4;
 var countLines = (text2) => text2.split("\n").length;
-function Lines({ count: count2, marked: marked2, tone, children }) {
+function Lines({ count: count2, marked: marked3, tone, children }) {
   const numbers = A2(() => Array.from({ length: count2 }, (_3, at) => at + 1).join("\n"), [count2]);
   const mark = _2(null);
-  y2(() => mark.current?.scrollIntoView({ block: "nearest" }), [marked2]);
-  return /* @__PURE__ */ a3("div", { class: "policy-box", dir: "ltr", children: /* @__PURE__ */ a3("div", { class: "policy-lines", style: { "--line-number": String(marked2 ?? 0) }, children: [
-    marked2 !== void 0 && /* @__PURE__ */ a3("div", { ref: mark, class: `policy-mark ${tone}`, "data-line": marked2 }),
+  y2(() => mark.current?.scrollIntoView({ block: "nearest" }), [marked3]);
+  return /* @__PURE__ */ a3("div", { class: "policy-box", dir: "ltr", children: /* @__PURE__ */ a3("div", { class: "policy-lines", style: { "--line-number": String(marked3 ?? 0) }, children: [
+    marked3 !== void 0 && /* @__PURE__ */ a3("div", { ref: mark, class: `policy-mark ${tone}`, "data-line": marked3 }),
     /* @__PURE__ */ a3("pre", { class: "policy-numbers", "aria-hidden": "true", children: numbers }),
     children
   ] }) });
@@ -4095,11 +4392,11 @@ function MissingPolicy() {
 
 // web/lib/diff.ts
 var CELLS_MAX = 4e6;
-function marked(kind, lines) {
+function marked2(kind, lines) {
   return lines.map((text2) => ({ kind, text: text2 }));
 }
 function align(before, after) {
-  if (before.length * after.length > CELLS_MAX) return [...marked("removed", before), ...marked("added", after)];
+  if (before.length * after.length > CELLS_MAX) return [...marked2("removed", before), ...marked2("added", after)];
   const width = after.length + 1;
   const table = new Uint16Array((before.length + 1) * width);
   const common = (i4, j4) => table[i4 * width + j4] ?? 0;
@@ -4116,7 +4413,7 @@ function align(before, after) {
     if (kind !== "added") i3++;
     if (kind !== "removed") j3++;
   }
-  return [...lines, ...marked("removed", before.slice(i3)), ...marked("added", after.slice(j3))];
+  return [...lines, ...marked2("removed", before.slice(i3)), ...marked2("added", after.slice(j3))];
 }
 function diffLines(beforeText, afterText) {
   const before = beforeText === "" ? [] : beforeText.split("\n");
@@ -4126,9 +4423,9 @@ function diffLines(beforeText, afterText) {
   while (head < shorter && before[head] === after[head]) head++;
   while (head + tail < shorter && before.at(-1 - tail) === after.at(-1 - tail)) tail++;
   return [
-    ...marked("same", before.slice(0, head)),
+    ...marked2("same", before.slice(0, head)),
     ...align(before.slice(head, before.length - tail), after.slice(head, after.length - tail)),
-    ...marked("same", before.slice(before.length - tail))
+    ...marked2("same", before.slice(before.length - tail))
   ];
 }
 
@@ -4154,7 +4451,7 @@ function Line({ kind, text: text2 }) {
       kind,
       ": "
     ] }),
-    /* @__PURE__ */ a3(Value, { children: kind === "same" ? text2 : text2.replaceAll("\r", "␍") })
+    /* @__PURE__ */ a3(Text, { text: text2, hidden: HIDDEN_IN_LINE })
   ] });
 }
 function Diff({ before, after }) {
@@ -4586,7 +4883,7 @@ async function loadNames2() {
   try {
     return { names: (await api.list(policyPath(""))).keys, isOwn: false };
   } catch (error) {
-    if (!hasStatus(error, 403)) throw error;
+    if (!isForbidden(error)) throw error;
     const token = await readOwnToken();
     return { names: [.../* @__PURE__ */ new Set([...token.policies ?? [], ...token.identity_policies ?? []])].sort(), isOwn: true };
   }
@@ -4650,7 +4947,7 @@ function TokenFacts({ token }) {
         !!token.period && ["Period", duration(token.period)],
         token.explicit_max_ttl > 0 && ["Explicit max TTL", duration(token.explicit_max_ttl)],
         token.num_uses > 0 && ["Uses left", String(token.num_uses)],
-        !!token.bound_cidrs?.length && ["Bound CIDRs", token.bound_cidrs.join(", ")],
+        !!token.bound_cidrs?.length && ["Bound CIDRs", /* @__PURE__ */ a3(Entries, { entries: token.bound_cidrs }, "cidrs")],
         ["Created", /* @__PURE__ */ a3(Time, { at: token.creation_time }, "start")],
         ["Creation path", /* @__PURE__ */ a3(Name, { children: token.path }, "path")],
         ["Type", kind.filter(Boolean).join(", ")],
@@ -4785,7 +5082,7 @@ function create(settings, can) {
 }
 function NewToken() {
   const [chosen, setChosen] = s2(EMPTY);
-  const [answer, setAnswer] = s2();
+  const [answer, setAnswer] = useResult([]);
   const { can, roles, patterns, needsRole } = useTokenCreation();
   const role = chosen.role || needsRole && patterns.length === 0 && roles[0] || "";
   const offersOrphan = !role && (can(CREATE_ORPHAN, "update") || can(CREATE, "update", "sudo"));
@@ -4872,7 +5169,7 @@ function Result2({ answer }) {
             /* @__PURE__ */ a3("span", { class: "access-fit", children: /* @__PURE__ */ a3(Masked, { value: token.client_token, what: "token" }) }, "token")
           ],
           !!token.accessor && ["Accessor", /* @__PURE__ */ a3(Identifier, { value: token.accessor, what: "accessor" }, "accessor")],
-          ["Policies", /* @__PURE__ */ a3(Name, { children: token.policies.join(", ") }, "policies")],
+          ["Policies", /* @__PURE__ */ a3(Entries, { entries: token.policies }, "policies")],
           ["Lifetime", token.lease_duration ? duration(token.lease_duration) : "Unlimited"],
           ["Type", `${token.token_type}, ${token.orphan ? "orphan" : "child of your token"}`],
           token.num_uses > 0 && ["Number of uses", String(token.num_uses)]
@@ -4966,7 +5263,7 @@ ${titles.data?.get(accessor) ?? ""}`;
   const columns = [
     detail("Name", (token) => /* @__PURE__ */ a3(Name, { children: tokenTitle(token) })),
     { title: "Accessor", cell: first },
-    detail("Policies", (token) => /* @__PURE__ */ a3(Name, { children: (token.policies ?? []).join(", ") }), "optional"),
+    detail("Policies", (token) => /* @__PURE__ */ a3(Entries, { entries: token.policies ?? [] }), "optional"),
     detail("Expires", (token) => /* @__PURE__ */ a3(Expiry2, { token }), "optional")
   ];
   const empty = /* @__PURE__ */ a3(Empty, { icon: "token", title: "No tokens in this namespace", children: 'A login or "New token" creates one. Batch tokens are not listed.' });
@@ -5118,22 +5415,22 @@ function useCluster() {
 // web/cluster/peer.tsx
 var CREDENTIALS2 = "sys/peers/credentials";
 function PeerDialog(props) {
-  const [typed, setTyped] = s2("");
-  const [credential, setCredential] = s2();
-  const addresses = typed.split(/[\s,]+/).filter(Boolean);
+  const [addresses, setAddresses] = s2([]);
+  const [credential, setCredential] = useResult([]);
   const create2 = useAction(
     async () => setCredential((await api.write(CREDENTIALS2, { addresses }, ROOT)).data)
   );
   return /* @__PURE__ */ a3(Dialog, { title: "Add a node", onClose: props.onClose, children: credential ? /* @__PURE__ */ a3(Created, { credential, ...props }) : /* @__PURE__ */ a3(Form, { action: create2, submit: "Create join token", actions: /* @__PURE__ */ a3(Button, { onClick: props.onClose, children: "Cancel" }), children: [
     /* @__PURE__ */ a3("p", { children: "A join token lets one node join this cluster. It expires after 15 minutes." }),
     /* @__PURE__ */ a3(
-      TextField,
+      ListField,
       {
         label: "Join address (optional)",
         help: "Set this if the new node connects through a load balancer. Defaults to the nodes' addresses.",
         placeholder: "https://strongroom.example.com:8200",
-        value: typed,
-        onChange: setTyped
+        split: wordsOf,
+        value: addresses,
+        onChange: setAddresses
       }
     ),
     /* @__PURE__ */ a3(Command, { text: rootCommand("operator peer create", addresses.length > 0 && `-join-address=${addresses}`) })
@@ -5153,7 +5450,7 @@ function Created({ credential, mayRevoke, onClose }) {
         facts: [
           ["Join token", /* @__PURE__ */ a3(Masked, { value: credential.peer_credential, what: "join token" }, "value")],
           ["Expires", /* @__PURE__ */ a3(Time, { at: credential.expire_time }, "time")],
-          ["Addresses", credential.addresses.join(", ")]
+          ["Addresses", /* @__PURE__ */ a3(Entries, { entries: credential.addresses }, "addresses")]
         ]
       }
     ),
@@ -5460,7 +5757,17 @@ function Age({ reading }) {
     " ago"
   ] });
 }
-function Denied({ what, path, sudo }) {
+function Failure({
+  what,
+  reading: { path, error },
+  sudo
+}) {
+  if (!isForbidden(error)) {
+    return /* @__PURE__ */ a3("p", { class: "cluster-remark", children: [
+      /* @__PURE__ */ a3(Icon, { name: "alert" }),
+      /* @__PURE__ */ a3("span", { class: "message", children: messageOf(error).slice(0, 2e3) })
+    ] });
+  }
   return /* @__PURE__ */ a3("p", { class: "cluster-remark", children: [
     /* @__PURE__ */ a3(Icon, { name: "lock" }),
     /* @__PURE__ */ a3("span", { children: [
@@ -5479,16 +5786,12 @@ function Sentence({ children }) {
   return /* @__PURE__ */ a3($, { children: parts.map((part, index) => index % 2 === 1 ? /* @__PURE__ */ a3("code", { children: part }, part) : part) });
 }
 function Section2({ title, what, sudo, hint, reading, children }) {
-  const { data, error, isDenied, isOld, path } = reading;
+  const { data, error, isOld } = reading;
   const aside = isOld ? /* @__PURE__ */ a3(Age, { reading }) : data && hint && /* @__PURE__ */ a3("span", { class: "cluster-small", children: hint });
   return /* @__PURE__ */ a3(Card, { title, actions: aside, flush: true, children: [
     data !== void 0 && children(data),
-    isDenied && /* @__PURE__ */ a3(Denied, { what, path, sudo }),
     data === void 0 && error === void 0 && /* @__PURE__ */ a3(Loading, {}),
-    data === void 0 && error !== void 0 && !isDenied && /* @__PURE__ */ a3("p", { class: "cluster-remark", children: [
-      /* @__PURE__ */ a3(Icon, { name: "alert" }),
-      /* @__PURE__ */ a3("span", { class: "message", children: messageOf(error).slice(0, 2e3) })
-    ] })
+    data === void 0 && error !== void 0 && /* @__PURE__ */ a3(Failure, { ...{ what, reading, sudo } })
   ] });
 }
 
@@ -5522,7 +5825,7 @@ function SealsCard({ cluster: { sealHealth, seals } }) {
   };
   return /* @__PURE__ */ a3(Section2, { title: "Seals", what: "the seals", hint: "Reported by this node", reading: sealHealth, children: ({ backends }) => /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3("ul", { class: "cluster-items", "aria-label": "Seals", children: [.../* @__PURE__ */ new Set([...backends.map(({ name }) => name), ...stored.keys()])].map((name) => /* @__PURE__ */ a3(Item2, { name, detail: describe3(name), children: /* @__PURE__ */ a3(SealState, { health: backends.find((backend) => backend.name === name) }) }, name)) }),
-    seals.isDenied && /* @__PURE__ */ a3(Denied, { what: "the seal types", path: seals.path, sudo: true })
+    seals.isDenied && /* @__PURE__ */ a3(Failure, { what: "the seal types", reading: seals, sudo: true })
   ] }) });
 }
 var NEW_SCHEDULE = rootCommand(
@@ -5661,14 +5964,14 @@ function Overview3({ cluster }) {
         " Live"
       ] })
     ] }),
-    report.isDenied && /* @__PURE__ */ a3(Denied, { what: "the nodes", path: report.path }),
+    report.isDenied && /* @__PURE__ */ a3(Failure, { what: "the nodes", reading: report }),
     report.data && leader.data && /* @__PURE__ */ a3(Picture, { nodes: report.data.nodes, isOld: report.isOld, isSingle }),
     report.data && /* @__PURE__ */ a3(Figures, { report: report.data, cluster }),
     findings.length > 0 && /* @__PURE__ */ a3("ul", { class: "cluster-findings", "aria-label": "Problems and notes", children: findings.map((finding) => /* @__PURE__ */ a3(FindingItem, { ...finding }, `${finding.subject} ${finding.text}`)) })
   ] });
 }
 function FindingItem({ tone, subject, text: text2 }) {
-  const [problem = "", ...rest] = text2.split(/; |: (?=check )/);
+  const [problem = "", ...rest] = text2.split("; ");
   const remedy = capitalized(rest.join("; "));
   const title = /* @__PURE__ */ a3($, { children: [
     subject && [/* @__PURE__ */ a3(Name, { children: subject }, "subject"), ": "],
@@ -5815,172 +6118,45 @@ function ClusterPage() {
   );
 }
 
-// web/forms/draft.ts
-var UNITS = [
-  ["d", 86400],
-  ["h", 3600],
-  ["m", 60]
-];
-function kindOf({ name, schema }, value) {
-  const text2 = schema.description ?? "";
-  if (schema.format === "duration") return "duration";
-  switch (schema.type) {
-    case "boolean":
-      return "flag";
-    case "integer":
-    case "number":
-      return "number";
-    case "array":
-      if (schema.items?.type === "object") return "json";
-      return /PEM|statements/.test(name + text2) ? "blocks" : "list";
-    case "object":
-      return isTextMap(schema, value) ? "map" : "json";
-    case "string":
-      if (/^(plaintext|input|context|associated_data)$/.test(name) && text2.includes("base64")) return "data";
-      if (/_ldif$|_pem$|^(certificate|client_tls_(cert|key))$|_ca_cert$/.test(name)) return "pem";
-      return /\b(in|as) PEM/.test(text2) || typeof value === "string" && value.includes("\n") ? "pem" : "text";
-    default:
-      return "json";
-  }
-}
-function isTextMap({ additionalProperties: values }, value) {
-  const isDeclared = typeof values === "object" && values.type === "string";
-  return isDeclared && Object.values(isObject(value) ? value : {}).every((it) => typeof it === "string");
-}
-function choicesOf2(schema) {
-  return (schema.enum ?? schema.oneOf?.flatMap((it) => it.enum ?? []) ?? []).filter((it) => it !== null).map(String);
-}
-function suggestionsOf({ description = "" }) {
-  const words = [...description.matchAll(/"([\w-]+)"|`([a-z\d-]+)`/g)].map((match) => match[1] ?? match[2] ?? "");
-  return words.length > 1 ? [...new Set(words)] : [];
-}
-function durationText(value) {
-  const seconds = Number(toText(value));
-  if (!Number.isSafeInteger(seconds) || seconds <= 0) return toText(value);
-  const [unit, size2] = UNITS.find(([, size3]) => seconds % size3 === 0) ?? ["s", 1];
-  return `${seconds / size2}${unit}`;
-}
-function isEmpty(value) {
-  if (Array.isArray(value)) return value.length === 0;
-  return isObject(value) ? Object.keys(value).length === 0 : (value ?? "") === "";
-}
-function isDefault(schema, value) {
-  if (value === void 0 || value === null) return true;
-  if (schema?.default === void 0) return isEmpty(value) || value === 0 || value === false;
-  return toText(schema.default) === toText(value);
-}
-function draftOf(kind, value) {
-  if (kind === "map") return Object.entries(isObject(value) ? value : {}).map(([key, it]) => [key, toText(it)]);
-  if (kind === "blocks") return [value ?? []].flat().map((it) => [toText(it)]);
-  if (value === void 0 || isEmpty(value)) return "";
-  if (kind === "duration") return durationText(value);
-  if (kind !== "list") return toText(value);
-  return (Array.isArray(value) ? value.map(toText) : toText(value).split(",")).join("\n");
-}
-function valueOfDraft(kind, schema, draft) {
-  if (typeof draft !== "string") return kind === "map" ? mapOf(draft) : draft.flat().filter((it) => it.trim());
-  const text2 = draft.trim();
-  switch (kind) {
-    case "flag":
-      return text2 === "true";
-    case "list":
-      return text2.split("\n").flatMap((line) => line.trim() || []);
-    case "data":
-      return btoa(Array.from(new TextEncoder().encode(draft), (byte) => String.fromCharCode(byte)).join(""));
-    case "duration":
-      if (/^(|system|-?\d+|-?(\d+(\.\d+)?(ns|us|ms|s|m|h|d))+)$/.test(text2)) return text2 || fallback(schema, "0");
-      throw new Error("Enter a duration such as 90s, 15m, 12h or 30d.");
-    case "number":
-      if (/^(|-?(0|[1-9]\d*)(\.\d+)?)$/.test(text2)) return text2 ? parseJson(text2) : fallback(schema, 0);
-      throw new Error("Enter a number.");
-    case "json":
-      return text2 ? jsonOf2(text2) : schema.type === "array" ? [] : {};
-    default:
-      return draft;
-  }
-}
-function fallback(schema, otherwise) {
-  return schema.default ?? otherwise;
-}
-function mapOf(rows) {
-  const pairs = rows.filter((row) => row.some(Boolean)).map(([key = "", value = ""]) => [key, value]);
-  if (pairs.some(([key]) => key === "")) throw new Error("Give each value a key.");
-  if (new Map(pairs).size < pairs.length) throw new Error("Use each key only once.");
-  return Object.fromEntries(pairs);
-}
-function jsonOf2(text2) {
-  try {
-    return parseJson(text2);
-  } catch {
-    throw new Error("Enter valid JSON.");
-  }
-}
-function decodedText(base642) {
-  try {
-    const bytes = Uint8Array.from(atob(base642), (character) => character.charCodeAt(0));
-    const text2 = new TextDecoder("utf-8", { fatal: true }).decode(bytes);
-    return /[^\P{Cc}\t\r\n]/u.test(text2) ? void 0 : text2;
-  } catch {
-    return void 0;
-  }
-}
-
-// web/forms/openapi.ts
-function endpointsOf(document2) {
-  const endpoints = /* @__PURE__ */ new Map();
-  for (const [path, item] of Object.entries(document2.paths)) {
-    const template = path.replace(/^\/|\/$/g, "");
-    const endpoint2 = endpoints.get(template) ?? {
-      template,
-      description: item.description ?? "",
-      parameters: (item.parameters ?? []).map(fromParameter),
-      needsSudo: item["x-vault-sudo"] === true,
-      needsNoToken: item["x-vault-unauthenticated"] === true,
-      distinguishesCreate: item["x-vault-createSupported"] === true
-    };
-    const verbs = [
-      [path.endsWith("/") ? "list" : "read", item.get],
-      ["write", item.post],
-      ["patch", item.patch],
-      ["delete", item.delete]
-    ];
-    for (const [verb, object] of verbs) {
-      if (object) endpoint2[verb] = operationOf(document2, object);
-    }
-    endpoints.set(template, endpoint2);
-  }
-  return [...endpoints.values()];
-}
-function operationOf(document2, object) {
-  const query = (object.parameters ?? []).filter(({ name }) => name !== "list" && name !== "scan");
-  return {
-    input: propertiesOf(document2, object.requestBody) ?? query.map(fromParameter),
-    output: propertiesOf(document2, object.responses?.["200"])
-  };
-}
-function propertiesOf(document2, body) {
-  const reference = Object.values(body?.content ?? {})[0]?.schema;
-  const name = reference?.$ref?.split("/").pop();
-  const object = name === void 0 ? reference : document2.components?.schemas?.[name];
-  if (!object) return void 0;
-  return Object.entries(object.properties ?? {}).map(([name2, schema]) => ({
-    name: name2,
-    schema: schema["x-vault-displayAttrs"]?.sensitive ? { ...schema, writeOnly: true } : schema,
-    isRequired: object.required?.includes(name2) ?? false
-  }));
-}
-function fromParameter({ name, description = "", required = false, schema }) {
-  return { name, schema: { ...schema, description }, isRequired: required };
-}
-function isParameter(segment) {
-  return segment.startsWith("{");
-}
-function fill(template, value) {
-  return template.replace(/\{(\w+)\}/g, (_3, name) => value(name));
-}
+// web/forms/labels.ts
+var FIELD_LABELS = /* @__PURE__ */ new Map([
+  ["allow_token_displayname", "Allow token display name"],
+  ["alt_names", "Subject alternative names"],
+  ["binddn", "Bind DN"],
+  ["bindpass", "Bind password"],
+  ["client_flag", "For TLS clients"],
+  ["code_signing_flag", "For code signing"],
+  ["db_name", "Database connection"],
+  ["discoverdn", "Discover DN"],
+  ["email_protection_flag", "For email protection"],
+  ["enable_samaccountname_login", "Enable sAMAccountName login"],
+  ["ext_key_usage", "Extended key usage"],
+  ["ext_key_usage_oids", "Extended key usage OIDs"],
+  ["groupattr", "Group attribute"],
+  ["groupdn", "Group DN"],
+  ["groupfilter", "Group filter"],
+  ["issuer_ref", "Issuer"],
+  ["jwt_supported_algs", "JWT signing algorithms"],
+  ["jwt_validation_pubkeys", "JWT validation public keys"],
+  ["key_ref", "Existing key"],
+  ["meta", "Metadata"],
+  ["no_store", "Do not store certificates"],
+  ["num_uses", "Number of uses"],
+  ["ou", "Organizational units"],
+  ["secret_id_num_uses", "Uses per secret ID"],
+  ["server_flag", "For TLS servers"],
+  ["skid", "Subject key ID"],
+  ["starttls", "Use StartTLS"],
+  ["token_no_default_policy", "Omit the default policy"],
+  ["token_num_uses", "Uses per token"],
+  ["upndomain", "UPN domain"],
+  ["userattr", "User attribute"],
+  ["userdn", "User DN"],
+  ["userfilter", "User filter"]
+]);
 
 // web/forms/words.ts
-var ACRONYMS = /\b(acme|aia|ami|api|arn|aws|byok|ca|cidr|cn|crl|json|kms|csr|dn|dns|eab|ec2|hmac|iam|id|ip|jwks|jwt|ldap|ocsp|oid|oidc|otp|ou|pem|pss|qr|rsa|s3|gcs|san|sts|tls|ttl|upn|uri|url)(s?)\b/g;
+var ACRONYMS = /\b(acme|aia|ami|api|arn|aws|byok|ca|cidr|cmac|cn|crl|json|kms|csr|dn|dns|drbg|eab|ec2|hmac|http|iam|id|ip|jwks|jwt|ldap|ocsp|oid|oidc|otp|ou|pem|pss|qr|rsa|s3|gcs|san|sts|tls|ttl|upn|uri|url|vm|vmss|vpc)(s?)\b/g;
 var COMMON = `common_name alt_names type key_type plugin_name role_type db_name issuer_name key_name
   plaintext ciphertext input signature hmac csr pem_bundle serial_number certificate public_key
   connection_url url kubernetes_host oidc_discovery_url oidc_client_id oidc_client_secret default_role
@@ -5998,7 +6174,7 @@ function titleOf2(name) {
   const segments = name.split("/").filter((segment) => !isParameter(segment));
   const words = segments.join(" ").replace(/[-_]/g, " ");
   const text2 = words.replace(ACRONYMS, (_3, word, end) => word.toUpperCase() + end);
-  return text2.charAt(0).toUpperCase() + text2.slice(1);
+  return FIELD_LABELS.get(name) ?? text2.charAt(0).toUpperCase() + text2.slice(1);
 }
 function lowered(title) {
   return /^.[A-Z]/.test(title) ? title : title.charAt(0).toLowerCase() + title.slice(1);
@@ -6047,6 +6223,128 @@ function byRank(items, rank) {
   return items.toSorted((a4, b2) => position(a4) - position(b2));
 }
 
+// web/forms/draft.ts
+var UNITS = [
+  ["d", 86400],
+  ["h", 3600],
+  ["m", 60]
+];
+var COMMA_LIST = /^(alt_names|valid_principals|(exclude_)?cidr_list|allowed_(users|domains|extensions|critical_options))$/;
+function isList(name, { type }) {
+  return type === "array" || type === "string" && COMMA_LIST.test(name);
+}
+function kindOf({ name, schema }, value) {
+  const text2 = schema.description ?? "";
+  if (schema.format === "duration") return "duration";
+  switch (schema.type) {
+    case "boolean":
+      return "flag";
+    case "integer":
+    case "number":
+      return "number";
+    case "array":
+      if (schema.writeOnly || isSecret(name)) return "json";
+      if (Array.isArray(value) && value.some((it) => typeof it !== "string")) return "json";
+      if (schema.items?.type === "object") return "json";
+      return /PEM|statements/.test(name + text2) ? "blocks" : "list";
+    case "object":
+      return isTextMap(schema, value) ? "map" : "json";
+    case "string":
+      if (isList(name, schema)) return "list";
+      if (/^(plaintext|input|context|associated_data)$/.test(name) && text2.includes("base64")) return "data";
+      if (/_ldif$|_pem$|^(certificate|client_tls_(cert|key))$|_ca_cert$/.test(name)) return "pem";
+      return /\b(in|as) PEM/.test(text2) || typeof value === "string" && value.includes("\n") ? "pem" : "text";
+    default:
+      return "json";
+  }
+}
+function isTextMap({ additionalProperties: values }, value) {
+  const isDeclared = typeof values === "object" && values.type === "string";
+  const isLine = (it) => typeof it === "string" && !/[\r\n]/.test(it);
+  return isDeclared && Object.values(isObject(value) ? value : {}).every(isLine);
+}
+function choicesOf2(schema) {
+  return (schema.enum ?? schema.oneOf?.flatMap((it) => it.enum ?? []) ?? []).filter((it) => it !== null).map(String);
+}
+function suggestionsOf({ description = "" }) {
+  const words = [...description.matchAll(/"([\w-]+)"|`([a-z\d-]+)`/g)].map((match) => match[1] ?? match[2] ?? "");
+  return words.length > 1 ? [...new Set(words)] : [];
+}
+function durationText(value) {
+  const seconds = Number(toText(value));
+  if (!Number.isSafeInteger(seconds) || seconds <= 0) return toText(value);
+  const [unit, size2] = UNITS.find(([, size3]) => seconds % size3 === 0) ?? ["s", 1];
+  return `${seconds / size2}${unit}`;
+}
+function isEmpty(value) {
+  if (Array.isArray(value)) return value.length === 0;
+  return isObject(value) ? Object.keys(value).length === 0 : (value ?? "") === "";
+}
+function isDefault(schema, value) {
+  if (value === void 0 || value === null) return true;
+  if (schema?.default === void 0) return isEmpty(value) || value === 0 || value === false;
+  return toText(schema.default) === toText(value);
+}
+function draftOf(kind, value) {
+  if (kind === "map") return Object.entries(isObject(value) ? value : {}).map(([key, it]) => [key, toText(it)]);
+  if (kind === "list" && typeof value === "string") return value ? value.split(",").map((it) => [it]) : [];
+  if (kind === "list" || kind === "blocks") return [value ?? []].flat().map((it) => [toText(it)]);
+  if (value === void 0 || isEmpty(value)) return "";
+  if (kind === "json") return JSON.stringify(value, null, 2);
+  return kind === "duration" ? durationText(value) : toText(value);
+}
+function valueOfDraft(kind, schema, draft) {
+  if (kind === "list") return listOf(schema, [draft].flat(2));
+  if (typeof draft !== "string") return kind === "map" ? mapOf(draft) : draft.flat().filter((it) => it.trim());
+  const text2 = draft.trim();
+  switch (kind) {
+    case "flag":
+      return text2 === "true";
+    case "data":
+      return btoa(Array.from(new TextEncoder().encode(draft), (byte) => String.fromCharCode(byte)).join(""));
+    case "duration":
+      if (/^(|system|-?\d+|-?(\d+(\.\d+)?(ns|us|ms|s|m|h|d))+)$/.test(text2)) return text2 || fallback(schema, "0");
+      throw new Error("Enter a duration such as 90s, 15m, 12h or 30d.");
+    case "number":
+      if (/^(|-?(0|[1-9]\d*)(\.\d+)?)$/.test(text2)) return text2 ? parseJson(text2) : fallback(schema, 0);
+      throw new Error("Enter a number.");
+    case "json":
+      return text2 ? jsonOf2(text2) : schema.type === "array" ? [] : {};
+    default:
+      return draft;
+  }
+}
+function fallback(schema, otherwise) {
+  return schema.default ?? otherwise;
+}
+function listOf(schema, entries) {
+  if (schema.type !== "string") return entries;
+  if (entries.some((it) => it.includes(","))) throw new Error("An entry of this list cannot contain a comma.");
+  return entries.join();
+}
+function mapOf(rows) {
+  const pairs = rows.filter((row) => row.some(Boolean)).map(([key = "", value = ""]) => [key, value]);
+  if (pairs.some(([key]) => key === "")) throw new Error("Give each value a key.");
+  if (new Map(pairs).size < pairs.length) throw new Error("Use each key only once.");
+  return Object.fromEntries(pairs);
+}
+function jsonOf2(text2) {
+  try {
+    return parseJson(text2);
+  } catch {
+    throw new Error("Enter valid JSON.");
+  }
+}
+function decodedText(base642) {
+  try {
+    const bytes = Uint8Array.from(atob(base642), (character) => character.charCodeAt(0));
+    const text2 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+    return /[^\P{Cc}\t\r\n]/u.test(text2) ? void 0 : text2;
+  } catch {
+    return void 0;
+  }
+}
+
 // web/forms/commands.ts
 var VALUE_SHOWN_MAX2 = 200;
 function holdsSecret(name, value) {
@@ -6089,33 +6387,38 @@ function requestCommand(verb, path, body = {}, input = []) {
 }
 
 // web/forms/inputs.tsx
-var NOTES2 = { list: "One per line.", json: "In JSON format." };
+var POLICIES = /^(token_|(dis)?allowed_)?policies$/;
 function Description({ text: text2 = "" }) {
   return /* @__PURE__ */ a3($, { children: text2.split("`").map((part, index) => index % 2 ? /* @__PURE__ */ a3("code", { children: part }, part) : part) });
 }
 function Input(props) {
   const { property, kind, draft, error, onChange } = props;
   const label = property.schema.title ?? titleOf2(property.name);
-  const help = /* @__PURE__ */ a3(Description, { text: `${property.schema.description ?? ""} ${NOTES2[kind] ?? ""}`.trim() });
+  const help = /* @__PURE__ */ a3(Description, { text: `${property.schema.description ?? ""} ${kind === "json" ? "In JSON format." : ""}`.trim() });
   const labelled = { label, help, error };
+  const references = useReferences(props.suggestions ? void 0 : property);
+  if (kind === "list") {
+    const List3 = POLICIES.test(property.name) ? PoliciesField : ListField;
+    return /* @__PURE__ */ a3(
+      List3,
+      {
+        ...labelled,
+        value: [draft].flat(2),
+        offers: references ?? choicesOf2(property.schema.items ?? {}),
+        required: property.isRequired,
+        placeholder: placeholderOf(props),
+        onChange: (entries) => onChange(entries.map((it) => [it]))
+      }
+    );
+  }
   if (typeof draft !== "string") return /* @__PURE__ */ a3(Rows, { ...labelled, rows: draft, isMap: kind === "map", onChange });
   if (kind === "flag" && draft !== "") {
     return /* @__PURE__ */ a3(CheckField, { label, help, value: draft === "true", onChange: (on) => onChange(String(on)) });
   }
-  if (kind === "list" && /^(token_|(dis)?allowed_)?policies$/.test(property.name)) {
-    const pick = (names2) => onChange(names2.join("\n"));
-    return /* @__PURE__ */ a3(
-      PoliciesField,
-      {
-        label,
-        help: property.schema.description,
-        value: draft ? draft.split("\n") : [],
-        onChange: pick
-      }
-    );
-  }
   const choices = choicesOf2(property.schema);
-  if (choices.length === 0) return /* @__PURE__ */ a3(Field, { ...labelled, children: (control) => /* @__PURE__ */ a3(Text, { ...props, control }) });
+  if (choices.length === 0) {
+    return /* @__PURE__ */ a3(Field, { ...labelled, remark: describeHidden(draft), children: (control) => /* @__PURE__ */ a3(Text2, { suggestions: references, ...props, control }) });
+  }
   const options = [.../* @__PURE__ */ new Set([draft, ...choices])].sort().map((it) => [it, it || "Default"]);
   return /* @__PURE__ */ a3(SelectField, { ...labelled, value: draft, options, onChange });
 }
@@ -6136,7 +6439,7 @@ function placeholderOf({ property: { schema }, kind, isUnknown }) {
   if (isEmpty(value) || kind === "json") return void 0;
   return `Default: ${kind === "duration" ? durationText(value) : [value].flat().map(toText).join(", ")}`;
 }
-function Text(props) {
+function Text2(props) {
   const { property, kind, control, onChange } = props;
   const [isShown, setShown] = s2(false);
   const draft = String(props.draft);
@@ -6151,10 +6454,10 @@ function Text(props) {
     placeholder: placeholderOf(props),
     onInput: (event) => onChange(event.currentTarget.value)
   };
-  const rows = Math.min(10, Math.max(kind === "list" ? 2 : 3, draft.split("\n", 10).length));
+  const rows = Math.min(10, Math.max(3, draft.split("\n", 10).length));
   const toggle = `${isShown ? "Hide" : "Show"} ${lowered(titleOf2(property.name))}`;
   return /* @__PURE__ */ a3("div", { class: "input-row", children: [
-    ["pem", "data", "list", "json"].includes(kind) ? /* @__PURE__ */ a3("textarea", { ...common, rows, class: hides && draft ? "concealed" : void 0 }) : hides ? /* @__PURE__ */ a3("input", { ...common, type: "password", autocomplete: "new-password" }) : /* @__PURE__ */ a3("input", { ...common, type: "text", list: suggestions.length > 0 ? `${control.id}-list` : void 0 }),
+    ["pem", "data", "json"].includes(kind) ? /* @__PURE__ */ a3("textarea", { ...common, rows, class: hides && draft ? "concealed" : void 0 }) : hides ? /* @__PURE__ */ a3("input", { ...common, type: "password", autocomplete: "new-password" }) : /* @__PURE__ */ a3("input", { ...common, type: "text", list: suggestions.length > 0 ? `${control.id}-list` : void 0 }),
     suggestions.length > 0 && /* @__PURE__ */ a3("datalist", { id: `${control.id}-list`, children: suggestions.map((it) => /* @__PURE__ */ a3("option", { value: it }, it)) }),
     isMasked && /* @__PURE__ */ a3(Button, { icon: isShown ? "eyeOff" : "eye", label: toggle, onClick: () => setShown(!isShown) })
   ] });
@@ -6184,6 +6487,7 @@ function Rows({ label, help, error, rows: given, isMap, onChange }) {
       ),
       index === rows.length - 1 && /* @__PURE__ */ a3(Button, { icon: "plus", label: `${label}: add`, onClick: () => onChange([...rows, blank]) })
     ] }, index)),
+    isMap && rows.map((row, index) => /* @__PURE__ */ a3(PairRemark, { pair: row }, index)),
     /* @__PURE__ */ a3("div", { class: "field-note", children: [
       error && /* @__PURE__ */ a3("div", { class: "field-error", role: "alert", children: error }),
       help
@@ -6446,7 +6750,7 @@ async function allowed({ path }, names2, uses) {
   return found;
 }
 async function loadUsable(place, list2, uses) {
-  const listed = await api.list(place.path + list2).catch((error) => hasStatus(error, 403) ? void 0 : Promise.reject(error));
+  const listed = await api.list(place.path + list2).catch(unlessDenied);
   const isEmpty2 = listed?.keys.length === 0;
   if (!uses) return { names: listed?.keys ?? [], isPartial: !listed, isEmpty: isEmpty2 };
   if (listed) return { names: await allowed(place, listed.keys, uses), isPartial: false, isEmpty: isEmpty2 };
@@ -6458,8 +6762,9 @@ async function loadUsable(place, list2, uses) {
 // web/forms/values.tsx
 var SHORT_RECORD = 10;
 var PNG_IN_BASE64 = "iVBORw0KGgo";
-function Shown({ name, value, schema, isResult }) {
+function Shown({ name, value, schema, isResult, isUntyped }) {
   const what = lowered(titleOf2(name));
+  if (isUntyped && (isEmpty(value) || typeof value === "boolean")) return /* @__PURE__ */ a3(Value, { children: value });
   if (isEmpty(value)) return /* @__PURE__ */ a3("span", { class: "muted", children: "–" });
   if (typeof value === "boolean") return /* @__PURE__ */ a3($, { children: value ? "Yes" : "No" });
   if (typeof value === "string" && value.startsWith(PNG_IN_BASE64)) {
@@ -6471,31 +6776,35 @@ function Shown({ name, value, schema, isResult }) {
       /* @__PURE__ */ a3("img", { class: "result-image", src: `data:image/png;base64,${value}`, alt: what })
     ] });
   }
-  if (isResult ? isSecretResult(name, value) : isSecret(name, value))
-    return /* @__PURE__ */ a3(Masked, { value: toText(value), what });
+  if (isResult ? isSecretResult(name, value) : isSecret(name, value)) return /* @__PURE__ */ a3(Masked, { value, what });
   if (isObject(value)) return /* @__PURE__ */ a3(Facts, { facts: factsOf2(Object.entries(value), schema, isResult) });
   if (Array.isArray(value)) return /* @__PURE__ */ a3(List2, { ...{ name, value, isResult } });
+  if (schema && isList(name, schema)) return /* @__PURE__ */ a3(Entries, { entries: toText(value).split(",") });
   if (schema?.format === "duration") return /* @__PURE__ */ a3($, { children: durationText(value) });
-  const isSeconds = typeof value === "number" && value > 1e9 && /^(\d+|expiration|not_before|.*_time)$/.test(name);
-  if (isSeconds || typeof value === "string" && /^2\d{3}-\d\d-\d\dT[\d:.]+Z$/.test(value))
-    return /* @__PURE__ */ a3(Moment, { at: value });
+  const hasTimeName = /^(\d+|expiration|not_before|.*_time)$/.test(name);
+  const isSeconds = typeof value === "number" && value > 1e9 && value < 1e12 && hasTimeName;
+  const isDate = typeof value === "string" && /^2\d{3}-\d\d-\d\dT[\d:.]+Z$/.test(value);
+  if (isSeconds || isDate && (hasTimeName || !isUntyped)) return /* @__PURE__ */ a3(Moment, { at: value });
+  if (isUntyped && typeof value !== "string") return /* @__PURE__ */ a3(Value, { children: value });
   const text2 = toText(value);
   const isLong = text2.length > 60 || text2.includes("\n");
   return isLong || isResult && typeof value === "string" ? /* @__PURE__ */ a3(Copyable, { value: text2, what }) : /* @__PURE__ */ a3(Name, { children: text2 });
 }
 function List2({ name, value, isResult }) {
   const texts = value.map(toText);
-  const isShort = texts.length <= 20 && texts.every((it) => it.length < 40 && !it.includes("\n"));
-  if (isShort) return /* @__PURE__ */ a3(Value, { children: texts.join(", ") });
+  const isShort = texts.length <= 100 && texts.every((it) => it.length < 200 && !it.includes("\n"));
+  const entry = (it) => typeof it === "string" ? it : /* @__PURE__ */ a3(Value, { children: it });
+  if (isShort) return /* @__PURE__ */ a3(Entries, { entries: value.map(entry) });
   const holdsSecret2 = value.some((it) => isObject(it) && Object.entries(it).some(([key, it2]) => isSecret(key, it2)));
-  const Text2 = isResult && holdsSecret2 ? Masked : Copyable;
-  return /* @__PURE__ */ a3(Text2, { value: texts.join("\n"), what: lowered(titleOf2(name)) });
+  const Text3 = isResult && holdsSecret2 ? Masked : Copyable;
+  return /* @__PURE__ */ a3(Text3, { value: texts.join("\n"), what: lowered(titleOf2(name)) });
 }
 function factsOf2(entries, parent, isResult) {
   return entries.map(([name, value]) => {
     const isDeclared = Object.hasOwn(parent?.properties ?? {}, name);
     const schema = isDeclared ? parent?.properties?.[name] : void 0;
-    return [isDeclared ? titleOf2(name) : name, /* @__PURE__ */ a3(Shown, { ...{ name, value, schema, isResult } }, name)];
+    const isUntyped = !parent?.properties;
+    return [isDeclared ? titleOf2(name) : name, /* @__PURE__ */ a3(Shown, { ...{ name, value, schema, isResult, isUntyped } }, name)];
   });
 }
 function schemaOf(properties) {
@@ -6682,7 +6991,7 @@ function PathInput({ place, endpoint: endpoint2, property, names: names2, setNam
       property: { ...property, schema: { ...property.schema, title } },
       kind: "text",
       draft: names2[property.name] ?? "",
-      suggestions: items.data?.names.slice(0, SUGGESTIONS_MAX2),
+      suggestions: items.data?.names.slice(0, SUGGESTIONS_MAX2) ?? [],
       onChange: (draft) => setNames({ ...names2, [property.name]: String(draft) })
     }
   );
@@ -6746,19 +7055,21 @@ function methodOf(editor, mayPatch) {
   if (editor.patch && mayPatch) return "patch";
   return editor.distinguishesCreate || !editor.read ? "merge" : "resend";
 }
-async function readRecord(path, options) {
+async function findRecord(path, options) {
   try {
-    return await api.read(path, options) ?? null;
+    return { record: await api.read(path, options) ?? null };
   } catch (error) {
-    if (hasStatus(error, 400, 404)) return null;
-    throw error;
+    if (!hasStatus(error, 400, 404)) throw error;
+    return { record: null, reason: error.status === 400 ? error.message : void 0 };
   }
 }
+async function readRecord(path, options) {
+  return (await findRecord(path, options)).record;
+}
 async function exists(path, list2, name) {
-  const unlessDenied2 = (error) => hasStatus(error, 403) ? void 0 : Promise.reject(error);
-  const record = await readRecord(path, { isQuiet: true }).catch(unlessDenied2);
+  const record = await readRecord(path, { isQuiet: true }).catch(unlessDenied);
   if (record !== void 0) return record !== null;
-  const listed = await api.list(list2).catch(unlessDenied2);
+  const listed = await api.list(list2).catch(unlessDenied);
   return listed?.keys.some((key) => key === name || key === name.toLowerCase()) || void 0;
 }
 function storedValues(input, record) {
@@ -6798,7 +7109,7 @@ function sendRecord(method, path, body) {
 // web/forms/editor.tsx
 function useEnding(endpoint2, message, typed) {
   const finish = useFinish(typed);
-  const [ending, setEnding] = s2();
+  const [ending, setEnding] = useResult([]);
   const end = (answer, next) => {
     const later = endpoint2.read?.output ?? endpoint2.write?.output ?? [];
     const once = Object.entries(answer.data ?? {}).filter(([name]) => !later.some((it) => it.name === name));
@@ -6924,8 +7235,8 @@ function Details2(props) {
   const editor = collection?.editor ?? endpoint2;
   const [path = "", target = ""] = [endpoint2, editor].map((it) => place.path + fill(it.template, () => name));
   const can = useCan([path, target]);
-  const loaded = useLoad(async () => endpoint2.read ? readRecord(path) : {}, [path]);
-  const record = loaded.data;
+  const loaded = useLoad(async () => endpoint2.read ? findRecord(path) : { record: {}, reason: void 0 }, [path]);
+  const record = loaded.data?.record;
   const method = methodOf(editor, can(target, "patch"));
   const verb = !record ? "Configure" : isReplacedWhole(editor) ? "Replace" : "Edit";
   const mayWrite = method === "patch" || can(target, record || !editor.distinguishesCreate ? "update" : "create");
@@ -6953,14 +7264,19 @@ function Details2(props) {
   const line = command(endpoint2.read ? "read" : "delete", path);
   return /* @__PURE__ */ a3(Page, { title: name, trail: trail.slice(0, -1), intro, actions: buttons, command: line, children: [
     record && props.card,
-    /* @__PURE__ */ a3(Await, { loaded, children: (data) => {
+    /* @__PURE__ */ a3(Await, { loaded, children: ({ record: data, reason }) => {
       if (!endpoint2.read) return /* @__PURE__ */ a3(Notice, { children: "The server returns no details for this entry." });
       if (data) return /* @__PURE__ */ a3(Stored, { data, properties });
+      const cause = reason && /* @__PURE__ */ a3("span", { class: "message", children: reason });
       return collection ? /* @__PURE__ */ a3(Empty, { icon: "search", title: `This ${collection.noun} does not exist`, children: [
+        cause,
         "Choose another one from ",
         /* @__PURE__ */ a3("a", { href: parent.href, children: "the list" }),
         "."
-      ] }) : /* @__PURE__ */ a3(Empty, { icon: "engine", title: "Not configured yet", actions: edit, children: mayEdit ? "Configure it to begin." : "Ask an administrator to configure it." });
+      ] }) : /* @__PURE__ */ a3(Empty, { icon: "engine", title: "Not configured yet", actions: edit, children: [
+        cause,
+        mayEdit ? "Configure it to begin." : "Ask an administrator to configure it."
+      ] });
     } }),
     collection && record !== null && /* @__PURE__ */ a3(ItemActions, { ...{ place, path, name }, actions: collection.itemActions })
   ] });
@@ -6984,6 +7300,9 @@ function ItemActions(props) {
 
 // web/forms/index.tsx
 function MountPages(props) {
+  return /* @__PURE__ */ a3(CurrentPlace.Provider, { value: props.place, children: /* @__PURE__ */ a3(MountPage, { ...props }) });
+}
+function MountPage(props) {
   const { place, rest, tasks } = props;
   const { query } = useRoute();
   const Task = tasks.pages?.get(query.get("task") ?? "");
@@ -7219,7 +7538,7 @@ async function revokedSerials(mount, signal) {
   try {
     return new Set((await api.list(`${mount}certs/revoked`, { signal })).keys);
   } catch (error) {
-    if (hasStatus(error, 403)) return void 0;
+    if (isForbidden(error)) return void 0;
     throw error;
   }
 }
@@ -7272,7 +7591,7 @@ function matching(certificates, filter, state) {
 function certificateFacts(facts) {
   return [
     !!facts.subject && ["Subject", /* @__PURE__ */ a3(Name, { children: facts.subject }, "subject")],
-    facts.sans.length > 0 && ["SANs", /* @__PURE__ */ a3(Value, { children: facts.sans.join(", ") }, "sans")],
+    facts.sans.length > 0 && ["SANs", /* @__PURE__ */ a3(Entries, { entries: facts.sans }, "sans")],
     ["Signed by", /* @__PURE__ */ a3(Name, { children: facts.issuer }, "issuer")],
     ["Valid from", /* @__PURE__ */ a3(Moment, { at: facts.notBefore / 1e3 }, "start")],
     ["Valid until", /* @__PURE__ */ a3(Moment, { at: facts.notAfter / 1e3 }, "end")],
@@ -7324,11 +7643,17 @@ function DownloadButton({ file, text: text2, children }) {
 // web/pki/x509.ts
 var NAMES = {
   "550403": "CN",
+  "550405": "serialNumber",
   "550406": "C",
   "550407": "L",
   "550408": "ST",
+  "550409": "street",
   "55040a": "O",
   "55040b": "OU",
+  "550411": "postalCode",
+  "0992268993f22c640101": "UID",
+  "0992268993f22c640119": "DC",
+  "2a864886f70d010901": "emailAddress",
   "2a864886f70d010101": "RSA",
   "2a8648ce3d030107": "ECDSA P-256",
   "2b81040022": "ECDSA P-384",
@@ -7353,7 +7678,7 @@ function childrenOf(parent) {
 }
 function attributesOf(name) {
   const pairs = childrenOf(name).flatMap(childrenOf).map(childrenOf);
-  return pairs.flatMap(([type, value]) => NAMES[hex(type)] ? `${NAMES[hex(type)]}=${textOf(value)}` : []).reverse();
+  return pairs.map(([type, value]) => `${NAMES[hex(type)] ?? "(other)"}=${textOf(value)}`).reverse();
 }
 function timeOf(element) {
   const text2 = textOf(element);
@@ -7451,7 +7776,7 @@ function IssuerList({ place }) {
 }
 async function loadIssuer(mount, reference) {
   const path = `${mount}issuer/${reference}`;
-  const read2 = api.read(path).catch((error) => hasStatus(error, 403) ? api.read(`${path}/json`) : Promise.reject(error));
+  const read2 = api.read(path).catch((error) => isForbidden(error) ? api.read(`${path}/json`) : Promise.reject(error));
   const [issuer, all] = await Promise.all([read2, listIssuers(mount)]);
   return {
     issuer,
@@ -7550,7 +7875,7 @@ function CertificateList({ place }) {
   const loaded = useLoad((signal) => loadCertificates(place.path, signal, setPartial), [place.path]);
   const hasIssuer = useLoad(() => listIssuers(place.path), [place.path]).data?.some((it) => it.key_id);
   const issue = mayIssue(place) && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "plus", href: pageLink(place.path, { task: "issue" }), children: "Issue" });
-  if (issue && hasStatus(loaded.error, 403)) {
+  if (issue && isForbidden(loaded.error)) {
     return /* @__PURE__ */ a3(Empty, { icon: "policy", title: "Issue a certificate", actions: issue, children: "You do not have permission to list existing certificates." });
   }
   return /* @__PURE__ */ a3(Await, { loaded: { ...loaded, data: loaded.data ?? partial }, children: ({ all, denied }) => all.length + denied === 0 ? /* @__PURE__ */ a3(
@@ -7663,8 +7988,8 @@ function allowedNames(role) {
 var USES = { "issue/{role}": ["write"], "sign/{role}": ["write"] };
 function IssuePage({ place }) {
   const role = useChoice(place, "roles", USES, useRoute().query.get("role") ?? void 0);
-  const { values, bind } = useValues({ name: "", others: "", ttl: "", csr: "" });
-  const [issued, setIssued] = s2();
+  const { values, bind } = useValues({ name: "", others: [], ttl: "", csr: "" });
+  const [issued, setIssued] = useResult([]);
   const [isExpanded, setExpanded] = s2(false);
   const rules2 = useLoad(
     async () => role.names?.includes(role.name) ? api.read(`${place.path}roles/${role.name}`, { isQuiet: true }) : void 0,
@@ -7677,7 +8002,7 @@ function IssuePage({ place }) {
   const path = pathOf(hasCsr ? "sign" : "issue");
   const given = {
     common_name: values.name,
-    alt_names: values.others.trim().split(/[\s,]+/).join(),
+    alt_names: values.others.join(),
     ttl: values.ttl,
     csr: values.csr
   };
@@ -7699,16 +8024,18 @@ function IssuePage({ place }) {
           TextField,
           {
             label: "Common name",
-            required: !hasCsr && !values.others.trim(),
+            required: !hasCsr && values.others.length === 0,
             help: hasCsr ? "Optional. By default, a role uses the names in the CSR and ignores those entered here." : domains && `This role allows ${domains}.`,
             ...bind("name")
           }
         ),
         /* @__PURE__ */ a3(
-          TextField,
+          ListField,
           {
             label: "SANs",
-            help: "Subject alternative names: additional DNS names, separated by commas.",
+            split: wordsOf,
+            placeholder: "e.g. a.example.com, b.example.com",
+            help: "Subject alternative names: additional DNS names.",
             ...bind("others")
           }
         ),
@@ -7943,8 +8270,8 @@ function roleStep({ mount, role, domain, key }) {
   };
 }
 async function checkSigner({ root, years }) {
-  const { certificate } = await api.read(`${root}issuer/default/json`).catch(() => {
-    throw new Error(`${root} has no default issuer. Choose another root.`);
+  const { certificate } = await api.read(`${root}issuer/default/json`).catch((error) => {
+    throw new Error(`Cannot read the default issuer of ${root}: ${messageOf(error)}`);
   });
   if (parseCertificate(certificate).notAfter < Date.now() + Number(years) * YEAR * 1e3) {
     throw new Error(`The issuer in ${root} expires within ${years} years. Choose a shorter validity or a new root.`);
@@ -8394,7 +8721,7 @@ function Trust({ mount }) {
   ] }) : /* @__PURE__ */ a3("p", { class: "muted", children: "The mount has no CA yet. A new signing role creates it." }) }) });
 }
 function Sign({ mount, role, actions }) {
-  const { values, bind } = useValues({ key: "", user: "" });
+  const { values, bind } = useValues({ key: "", users: [] });
   const [signed, setSigned] = useResult([role.name, values]);
   const rules2 = useLoad(
     async () => role.names?.includes(role.name) ? readRecord(`${mount}roles/${role.name}`, { isQuiet: true }) : null,
@@ -8404,7 +8731,7 @@ function Sign({ mount, role, actions }) {
   const path = `${mount}sign/${role.name || "ROLE"}`;
   const [type = ""] = values.key.trim().split(" ");
   const file = `id_${/rsa|ecdsa/.exec(type)?.[0] ?? "ed25519"}${type.startsWith("sk-") ? "_sk" : ""}`;
-  const user = values.user.trim();
+  const user = values.users.join();
   const sign = useAction(async () => {
     setSigned(void 0);
     if (values.key.includes("PRIVATE KEY"))
@@ -8420,12 +8747,12 @@ function Sign({ mount, role, actions }) {
       /* @__PURE__ */ a3("div", { class: "field-pair", children: [
         /* @__PURE__ */ a3(ChoiceField, { label: "Role", choice: role }),
         /* @__PURE__ */ a3(
-          TextField,
+          ListField,
           {
             label: "Principals",
-            help: "Usernames on the host, separated by commas.",
+            help: "Usernames on the host.",
             placeholder: usual || "The role's default user",
-            ...bind("user")
+            ...bind("users")
           }
         )
       ] }),
@@ -8463,10 +8790,10 @@ function Certificate({ signed: { data, warnings }, file }) {
       Facts,
       {
         facts: [
-          ["Principals", principals.length > 0 ? /* @__PURE__ */ a3(Value, { children: principals.join(", ") }, "users") : "Any"],
+          ["Principals", principals.length > 0 ? /* @__PURE__ */ a3(Entries, { entries: principals }, "users") : "Any"],
           ["Valid until", /* @__PURE__ */ a3(Moment, { at: validBefore }, "end")],
           ["Key ID", /* @__PURE__ */ a3(Value, { children: keyId }, "id")],
-          ["Extensions", extensions.join(", ") || "None"],
+          ["Extensions", /* @__PURE__ */ a3(Entries, { entries: extensions }, "extensions")],
           criticalOptions.length > 0 && ["Critical options", /* @__PURE__ */ a3(Value, { children: criticalOptions.join("\n") }, "options")]
         ]
       }
@@ -8484,9 +8811,9 @@ function Certificate({ signed: { data, warnings }, file }) {
   ] });
 }
 function NewRole({ mount, actions, onDone }) {
-  const { values, bind } = useValues({ users: "", name: "", ttl: "30m" });
+  const { values, bind } = useValues({ users: [], name: "", ttl: "30m" });
   const authority = useLoad(() => readAuthority(mount), [mount]);
-  const users = values.users.split(/[\s,]+/).filter(Boolean);
+  const { users } = values;
   const name = values.name || users[0] || "NAME";
   const [ca, path] = [`${mount}config/ca`, `${mount}roles/${name}`];
   const rules2 = { key_type: "ca", allow_user_certificates: true, allowed_users: users.join(), default_user: users[0] };
@@ -8510,9 +8837,10 @@ function NewRole({ mount, actions, onDone }) {
   };
   return /* @__PURE__ */ a3(Await, { loaded: authority, children: () => /* @__PURE__ */ a3(Flow, { ...{ steps, check: check4, actions }, submit: "Create role", onDone: () => onDone(name), children: [
     /* @__PURE__ */ a3(
-      TextField,
+      ListField,
       {
         label: "Allowed users",
+        split: wordsOf,
         required: true,
         placeholder: "e.g. deploy, ubuntu",
         help: "The usernames that certificates can be issued for. The first one is the default.",
@@ -8871,10 +9199,10 @@ var EnginesPage = () => /* @__PURE__ */ a3(Section3, { kind: ENGINES });
 var AuthPage = () => /* @__PURE__ */ a3(Section3, { kind: AUTH_METHODS });
 function Section3({ kind }) {
   const { path, query, namespace: namespace2 } = useRoute();
-  if (path) return /* @__PURE__ */ a3(MountPage, { kind, path }, `${namespace2} ${path.split("/")[0]}`);
+  if (path) return /* @__PURE__ */ a3(MountPage2, { kind, path }, `${namespace2} ${path.split("/")[0]}`);
   return query.has("new") ? /* @__PURE__ */ a3(EnablePage, { kind }, namespace2) : /* @__PURE__ */ a3(MountList, { kind }, namespace2);
 }
-function MountPage({ kind, path }) {
+function MountPage2({ kind, path }) {
   const { query } = useRoute();
   const loaded = useLoad(() => loadMounts(kind), []);
   const mount = loaded.data?.find((it) => `${path}/`.startsWith(it.name));
@@ -8989,7 +9317,7 @@ async function createKey(method_id, entity_id) {
 }
 function UserKey({ method, deletes, onClose }) {
   const [entity, setEntity] = s2("");
-  const [key, setKey] = s2();
+  const [key, setKey] = useResult([]);
   const action = useAction(async () => {
     const found = await resolveIdentity("entity", entity);
     const owner = displayName(found);
@@ -9022,7 +9350,7 @@ function MfaPage() {
   return view === "enrol" && id ? /* @__PURE__ */ a3(OwnKey, { method: id }, id) : /* @__PURE__ */ a3(Overview5, {});
 }
 function OwnKey({ method }) {
-  const [key, setKey] = s2();
+  const [key, setKey] = useResult([]);
   const action = useAction(async () => setKey(await createKey(method)));
   return /* @__PURE__ */ a3(Page, { title: "Set up MFA", command: command("write", `${METHODS}/generate`, `method_id=${method}`), children: /* @__PURE__ */ a3(Card, { children: key ? /* @__PURE__ */ a3(KeyCard, { value: key }) : /* @__PURE__ */ a3(Form, { action, submit: "Create my key", children: /* @__PURE__ */ a3("p", { children: "Have your authenticator app ready. The key is shown only once." }) }) }) });
 }
@@ -9270,7 +9598,7 @@ function Records({ kind, onChange }) {
   const { title, noun, list: list2, needs } = kind;
   const loaded = useLoad(() => loadEntries(list2), [list2]);
   const can = useCan([`${list2}/-`]);
-  const [edited, setEdited] = s2();
+  const [edited2, setEdited] = s2();
   const mayWrite = can(`${list2}/-`, "update", ...needs);
   const changed = (message) => {
     toast(message);
@@ -9312,11 +9640,11 @@ function Records({ kind, onChange }) {
       ] }),
       children: [
         /* @__PURE__ */ a3(Await, { loaded, children: (rows) => rows.length > 0 ? /* @__PURE__ */ a3(Table, { label: title, rows, rowKey: (it) => it.name, columns }) : /* @__PURE__ */ a3(Empty, { icon: "layers", title: `No ${title.toLowerCase()} yet`, children: kind.purpose }) }),
-        edited && /* @__PURE__ */ a3(
+        edited2 && /* @__PURE__ */ a3(
           Editor2,
           {
             kind,
-            entry: edited === "new" ? void 0 : edited,
+            entry: edited2 === "new" ? void 0 : edited2,
             onSaved: changed,
             onClose: () => setEdited(void 0)
           }
@@ -9345,14 +9673,23 @@ function Editor2({ kind, entry, onSaved, onClose }) {
     onSaved(`Saved the ${noun} ${name}`);
     onClose();
   });
-  return /* @__PURE__ */ a3(Dialog, { wide: true, title: entry ? `Edit the ${noun} ${name}` : `New ${noun}`, onClose, children: /* @__PURE__ */ a3(Form, { action: save3, submit: "Save", disabled: !loaded.data, actions: /* @__PURE__ */ a3(Button, { onClick: onClose, children: "Cancel" }), children: [
-    /* @__PURE__ */ a3("fieldset", { class: "stack", disabled: save3.isBusy, children: [
-      !entry && /* @__PURE__ */ a3(TextField, { label: "Name", required: true, value: name, onChange: setName }),
-      /* @__PURE__ */ a3(Await, { loaded, children: () => fields.view })
-    ] }),
-    kind.note && /* @__PURE__ */ a3("p", { class: "muted", children: kind.note }),
-    /* @__PURE__ */ a3(Command, { text: requestCommand("write", `${list2}/${name || "NAME"}`, body, all) })
-  ] }) });
+  return /* @__PURE__ */ a3(Dialog, { wide: true, title: entry ? `Edit the ${noun} ${name}` : `New ${noun}`, onClose, children: /* @__PURE__ */ a3(
+    Form,
+    {
+      action: save3,
+      submit: "Save",
+      disabled: !loaded.data || entry && !fields.isChanged,
+      actions: /* @__PURE__ */ a3(Button, { onClick: onClose, children: "Cancel" }),
+      children: [
+        /* @__PURE__ */ a3("fieldset", { class: "stack", disabled: save3.isBusy, children: [
+          !entry && /* @__PURE__ */ a3(TextField, { label: "Name", required: true, value: name, onChange: setName }),
+          /* @__PURE__ */ a3(Await, { loaded, children: () => fields.view })
+        ] }),
+        kind.note && /* @__PURE__ */ a3("p", { class: "muted", children: kind.note }),
+        /* @__PURE__ */ a3(Command, { text: requestCommand("write", `${list2}/${name || "NAME"}`, body, all) })
+      ]
+    }
+  ) });
 }
 
 // web/operate/backups.tsx
@@ -9435,10 +9772,18 @@ function BackupsPage() {
 
 // web/operate/quotas.tsx
 var MAIN2 = ["rate", "interval", "max_leases", "path"];
+async function loadMountPaths() {
+  const [engines, methods] = await Promise.all([loadMounts(ENGINES), loadMounts(AUTH_METHODS)]);
+  return [...engines.map(({ name }) => name), ...methods.map(({ name }) => AUTH_METHODS.prefix + name)];
+}
 var COMMON2 = {
   needs: [],
   method: "resend",
-  fields: (all) => all.filter(({ name }) => !/^(type|name|secondary_rate)$/.test(name)).sort((a4, b2) => MAIN2.indexOf(a4.name) - MAIN2.indexOf(b2.name)).map((it) => ({ ...it, isMain: MAIN2.includes(it.name) }))
+  fields: (all) => all.filter(({ name }) => !/^(type|name|secondary_rate)$/.test(name)).sort((a4, b2) => MAIN2.indexOf(a4.name) - MAIN2.indexOf(b2.name)).map((it) => ({
+    ...it,
+    isMain: MAIN2.includes(it.name),
+    loadNames: it.name === "path" ? loadMountPaths : void 0
+  }))
 };
 var SCOPE = {
   title: "Applies to",
@@ -9516,47 +9861,6 @@ function crumbsOf(mount, path) {
     href: secretLink(mount, `${names2.slice(0, at + 1).join("/")}/`)
   }));
   return [home, { label: mount.path.slice(0, -1), href: secretLink(mount, "") }, ...folders];
-}
-
-// web/secret/values.tsx
-var FILTER_ABOVE = 12;
-function matches2(key, filter) {
-  return key.toLowerCase().includes(filter.toLowerCase());
-}
-function typeOf(value) {
-  if (value === null) return "null";
-  if (JSON.isRawJSON(value)) return "number";
-  if (Array.isArray(value)) return "array";
-  return typeof value;
-}
-function Key({ name, value }) {
-  return /* @__PURE__ */ a3($, { children: [
-    /* @__PURE__ */ a3(Name, { children: name }),
-    " ",
-    typeof value !== "string" && /* @__PURE__ */ a3(Badge, { children: typeOf(value) })
-  ] });
-}
-function SecretValues({ data }) {
-  const [filter, setFilter] = s2("");
-  const entries = Object.entries(data);
-  const hasFilter = entries.length > FILTER_ABOVE;
-  const rows = hasFilter ? entries.filter(([key]) => matches2(key, filter)) : entries;
-  return /* @__PURE__ */ a3("div", { class: "secret-values", children: [
-    hasFilter && /* @__PURE__ */ a3("div", { class: "card-body", children: /* @__PURE__ */ a3(SearchField, { label: "Filter keys", value: filter, onChange: setFilter }) }),
-    /* @__PURE__ */ a3(
-      Table,
-      {
-        label: "Values",
-        rows,
-        rowKey: ([key]) => key,
-        columns: [
-          { title: "Key", cell: ([key, value]) => /* @__PURE__ */ a3(Key, { name: key, value }) },
-          { title: "Value", cell: ([key, value]) => /* @__PURE__ */ a3(Masked, { value: toText(value), what: key }) }
-        ]
-      }
-    ),
-    rows.length === 0 && /* @__PURE__ */ a3("p", { class: "card-body muted", children: hasFilter ? "No key matches." : "There are no keys." })
-  ] });
 }
 
 // web/secret/changes.tsx
@@ -9821,6 +10125,34 @@ function check2(draft) {
   return { problems, mistake: { message: 'A secret is an object, such as {"key": "value"}.', offset: 0 } };
 }
 
+// web/secret/values.tsx
+var FILTER_ABOVE = 12;
+function matches2(key, filter) {
+  return key.toLowerCase().includes(filter.toLowerCase());
+}
+function SecretValues({ data }) {
+  const [filter, setFilter] = s2("");
+  const entries = Object.entries(data);
+  const hasFilter = entries.length > FILTER_ABOVE;
+  const rows = hasFilter ? entries.filter(([key]) => matches2(key, filter)) : entries;
+  return /* @__PURE__ */ a3("div", { class: "secret-values", children: [
+    hasFilter && /* @__PURE__ */ a3("div", { class: "card-body", children: /* @__PURE__ */ a3(SearchField, { label: "Filter keys", value: filter, onChange: setFilter }) }),
+    /* @__PURE__ */ a3(
+      Table,
+      {
+        label: "Values",
+        rows,
+        rowKey: ([key]) => key,
+        columns: [
+          { title: "Key", cell: ([key]) => /* @__PURE__ */ a3(Name, { children: key || '""' }) },
+          { title: "Value", cell: ([key, value]) => /* @__PURE__ */ a3(Masked, { value, what: key }) }
+        ]
+      }
+    ),
+    rows.length === 0 && /* @__PURE__ */ a3("p", { class: "card-body muted", children: hasFilter ? "No key matches." : "There are no keys." })
+  ] });
+}
+
 // web/secret/rows.tsx
 var ROWS_PER_STEP2 = 50;
 var LINES_MAX = 10;
@@ -9883,6 +10215,7 @@ function RowFields({ row, position, problem, isPlain: isPlain2, onChange, onRemo
       !isPlain2 && /* @__PURE__ */ a3(TypeAndMask, { row, name, onChange }),
       /* @__PURE__ */ a3(Button, { kind: "quiet", icon: "trash", label: `Remove ${name}`, onClick: onRemove })
     ] }),
+    /* @__PURE__ */ a3(PairRemark, { pair: [row.key, row.type === "json" ? "" : row.text] }),
     /* @__PURE__ */ a3("div", { id: note, class: "field-note field-error", role: "alert", children: problem && [problem.key, problem.value].filter(Boolean).join(" ") })
   ] });
 }
@@ -9974,9 +10307,6 @@ function Layout({ secret: { mount, path }, ...page }) {
 }
 
 // web/secret/read.ts
-function isForbidden(error) {
-  return hasStatus(error, 403) && !session.value?.isExpired;
-}
 async function readMetadata({ mount, path }) {
   const response = await api.raw("GET", apiPath(mount, "metadata", path));
   const { versions, ...settings } = (await jsonOf(response)).data;
@@ -10085,12 +10415,11 @@ function EditForm({ secret, first, onRebase }) {
   const isBlind = base.state === "unreadable";
   const isPatch = patch && (!put || isBlind && keepsOthers);
   useUnsaved(!isSame(state.checked.data, base.data ?? {}));
-  y2(() => {
+  d2(() => {
     const stored = base.data;
-    if (first.state !== "unreadable" || !stored || !state.checked.data) return;
-    const typed = Object.entries(state.checked.data).filter(
-      ([key, value]) => !isSame({ value }, { value: stored[key] ?? null })
-    );
+    if (first.state !== "unreadable" || !stored) return;
+    const isStored = (value) => Object.values(stored).some((it) => isSame(it, value));
+    const typed = Object.entries(state.checked.data ?? {}).filter(([, value]) => !isStored(value));
     state.set({ rows: rowsOf2(Object.fromEntries(typed)) });
     setBase(first);
     setStep(void 0);
@@ -10250,7 +10579,8 @@ function MetadataForm({ secret, first }) {
   const [{ base, replaced }, setBase] = s2({ base: first });
   const [settings, setSettings] = s2(settingsOf(first));
   const state = useDraft2(() => ({ rows: rowsOf2(customOf(first), false) }));
-  useUnsaved(!isSame(settings, settingsOf(base)) || !isSame(state.checked.data, customOf(base)));
+  const isChanged = !isSame(settings, settingsOf(base)) || !isSame(state.checked.data, customOf(base));
+  useUnsaved(isChanged);
   const finish = useFinish([settings, state.draft]);
   const action = useAction(async () => {
     const custom = state.validate();
@@ -10267,7 +10597,7 @@ function MetadataForm({ secret, first }) {
     setBase({ base: theirs, replaced: base });
   });
   const cancel = /* @__PURE__ */ a3(Button, { href: secretLink(secret.mount, secret.path, { tab: "metadata" }), children: "Cancel" });
-  return /* @__PURE__ */ a3(Form, { action, submit: "Save metadata", actions: cancel, children: [
+  return /* @__PURE__ */ a3(Form, { action, submit: "Save metadata", disabled: !isChanged, actions: cancel, children: [
     /* @__PURE__ */ a3(Card, { title: "Custom metadata", children: [
       /* @__PURE__ */ a3("p", { class: "muted", children: "These values are not secret. Everyone who may read the secret or its metadata sees them." }),
       /* @__PURE__ */ a3("div", { ref: state.element, children: /* @__PURE__ */ a3(
@@ -10598,7 +10928,7 @@ async function wrap(data, lifetime) {
 function ShareDialog({ data, onClose }) {
   const [lifetime, setLifetime] = s2("1h");
   const [omitted, setOmitted] = s2([]);
-  const [shared, setShared] = s2();
+  const [shared, setShared] = useResult([]);
   const keys = Object.keys(data);
   const chosen = Object.entries(data).filter(([key]) => !omitted.includes(key));
   const action = useAction(async () => setShared(await wrap(Object.fromEntries(chosen), lifetime)));
@@ -10945,7 +11275,7 @@ async function loadFolder(place, after, size2, signal) {
     }
     return { names: names2.slice(0, size2), hasMore: names2.length > size2 };
   } catch (error) {
-    if (hasStatus(error, 403)) return hinted();
+    if (isForbidden(error)) return hinted();
     throw error;
   }
 }
@@ -10970,7 +11300,7 @@ var Collector = class {
       try {
         if (mayTry(reach, kind, path)) return await this.#read(place, kind);
       } catch (error) {
-        if (hasStatus(error, 403)) continue;
+        if (isForbidden(error)) continue;
         if (hasStatus(error, 0, 503)) throw error;
         return void this.found.failed.push(`${reach.mount.path}${path}: ${messageOf(error)}`);
       }
@@ -11294,6 +11624,12 @@ var ESCAPES = /* @__PURE__ */ new Map([
   ["`", "`"],
   ["\n", ""]
 ]);
+var DOUBTS = [
+  [/[ \t;]\w+=/, "takes the rest of the line as its value; write one variable per line, or quote the value"],
+  [/[;\\]\s*$/, "ends in a semicolon or backslash, which is stored as part of the value"],
+  [/^\s*=/, "begins with a second equals sign, which is stored as part of the value"],
+  [/^\s*[“„‘]/, "begins with a typographic quote, which is stored as part of the value"]
+];
 function parseDotenv(file) {
   if (file.includes("\0")) throw new Error("The file contains NUL bytes. Save it as UTF-8.");
   let rest = file.includes("\n") ? file.replaceAll("\r\n", "\n") : file.replaceAll("\r", "\n");
@@ -11327,7 +11663,10 @@ function readEntry({ data, warnings }, text2, line) {
   if (hasExpansion(written.slice(0, written.length - found.comment.length))) {
     warn("is stored as it is written; variables and commands are not expanded");
   }
-  if (/[“„‘]/.test(opening)) warn("begins with a typographic quote, which is stored as part of the value");
+  if (!QUOTES.includes(opening)) {
+    const bare2 = first.slice(equals + 1).split(/[ \t]#/)[0] ?? "";
+    for (const [pattern, note] of DOUBTS) if (pattern.test(bare2)) warn(note);
+  }
   const value = found.comment === JSON_COMMENT ? asJson(name, found.text) : found.text;
   const earlier = data.get(name);
   if (earlier !== void 0 && JSON.stringify(earlier) !== JSON.stringify(value)) {
@@ -11396,7 +11735,7 @@ function quoted(text2) {
   const [line, rest] = firstLine(text2.slice(at));
   const comment = trim(line);
   if (comment !== "" && comment !== ";" && !comment.startsWith("#")) {
-    throw new Error("text follows the closing quote; put the value in the other kind of quotes");
+    throw new Error("text follows the closing quote; write one variable per line, or use the other kind of quotes");
   }
   return { text: value, comment, rest };
 }
@@ -11587,7 +11926,7 @@ function ChangeTable({ changes: changes2 }) {
       columns: [
         { title: "Key", cell: ({ key }) => /* @__PURE__ */ a3(Name, { children: key }) },
         { title: "Change", cell: ({ kind }) => /* @__PURE__ */ a3(Badge, { tone: TONES2[kind], children: kind }) },
-        { title: "Value", cell: ({ key, value }) => /* @__PURE__ */ a3(Masked, { value: toText(value), what: key }) }
+        { title: "Value", cell: ({ key, value }) => /* @__PURE__ */ a3(Masked, { value, what: key }) }
       ]
     }
   ) });
@@ -11711,7 +12050,7 @@ function Rows3({ places, rows }) {
     title: addressOf(place),
     cell: ({ secret, key, values, isDenied }) => {
       const value = values[at];
-      if (value !== void 0) return /* @__PURE__ */ a3(Masked, { value: toText(value), what: `${key} of ${addressOf(place)}${secret}` });
+      if (value !== void 0) return /* @__PURE__ */ a3(Masked, { value, what: `${key} of ${addressOf(place)}${secret}` });
       if (isDenied[at]) return /* @__PURE__ */ a3("span", { class: "muted", children: "Unknown" });
       return /* @__PURE__ */ a3("a", { href: secretLink(place.reach.mount, place.path + secret, { edit: 1 }), children: "Add" });
     }
@@ -11763,9 +12102,11 @@ function SharedSecret(wrapping) {
     setValues(answer.data ?? answer.auth ?? {});
   });
   if (values) return /* @__PURE__ */ a3(Values, { values });
-  if ([expiry.error, action.error].some((error) => hasStatus(error, 400, 403))) {
+  const refusal = [expiry.error, action.error].find((error) => hasStatus(error, 400, 403));
+  if (refusal) {
     return /* @__PURE__ */ a3(Panel, { title: "This link no longer works", children: [
-      /* @__PURE__ */ a3("p", { children: "It was opened before, it has expired, or it is incomplete. Ask the sender for a new link." }),
+      /* @__PURE__ */ a3(ErrorNotice, { error: refusal.message }),
+      /* @__PURE__ */ a3("p", { children: "A link fails if it was opened before, has expired, or is incomplete. Ask the sender for a new link." }),
       /* @__PURE__ */ a3("p", { class: "muted", children: "If you have not opened it, tell the sender: somebody else may have seen the secret." })
     ] });
   }
@@ -11847,11 +12188,9 @@ function Policies({ path }) {
     (signal) => api.read(path, { signal, isQuiet: true }),
     [path]
   );
-  if (!data)
-    return /* @__PURE__ */ a3("span", { class: "muted", children: hasStatus(error, 403) ? "No permission" : error ? messageOf(error) : "…" });
-  return /* @__PURE__ */ a3($, { children: commas(
-    (data.token_policies ?? []).map((it) => /* @__PURE__ */ a3(NameLink, { name: it, href: link(`policies/acl/${it}`) }, it))
-  ) });
+  if (!data) return /* @__PURE__ */ a3("span", { class: "muted", children: isForbidden(error) ? "No permission" : error ? messageOf(error) : "…" });
+  const policy = (name) => /* @__PURE__ */ a3(NameLink, { name, href: link(`policies/acl/${name}`) });
+  return /* @__PURE__ */ a3(Entries, { entries: (data.token_policies ?? []).map(policy) });
 }
 function ApplicationList() {
   const loaded = useLoad(loadApplications, []);
@@ -12247,6 +12586,7 @@ function App() {
   const { seal, isReachable } = useStore(nodeStatus);
   const user = useStore(session);
   const isHeld = useStore(setupIsHeld);
+  const isPageHidden = useStore(pageIsHidden);
   const hadPage = _2(false);
   const needsSetup = !seal?.initialized || seal.sealed || isHeld;
   hadPage.current = user !== void 0 && (hadPage.current || !needsSetup);
@@ -12261,7 +12601,8 @@ function App() {
   if (target) return /* @__PURE__ */ a3("main", { children: needsSetup ? /* @__PURE__ */ a3(Setup, {}) : /* @__PURE__ */ a3(Authorize, { target }) });
   if (!user || !hadPage.current) return /* @__PURE__ */ a3("main", { children: needsSetup ? /* @__PURE__ */ a3(Setup, {}) : /* @__PURE__ */ a3(Login, {}) });
   return /* @__PURE__ */ a3($, { children: [
-    /* @__PURE__ */ a3(Frame, { user }),
+    (!user.isExpired || user.keepsPage) && U(/* @__PURE__ */ a3(Frame, { user }), pageRoot),
+    isPageHidden && !user.isExpired && /* @__PURE__ */ a3(Loading, {}),
     needsSetup && /* @__PURE__ */ a3(Dialog, { title: "Unseal", children: /* @__PURE__ */ a3(Setup, {}) }),
     !needsSetup && user.isExpired && /* @__PURE__ */ a3(Dialog, { title: "Log in again", children: /* @__PURE__ */ a3(Login, {}) })
   ] });

@@ -27,7 +27,6 @@ test("policies are picked, and the editor checks before the review", async ({ pa
   await press("Pick reader");
   await shoot(page, "policies-picked");
   await field("Token policies").fill("a, b");
-  await press("Add policy");
   await press("Create");
   await heading("web");
   expect((await server.read("auth/approle/role/web")).token_policies.sort()).toEqual(["a", "b", "reader"]);
@@ -83,7 +82,13 @@ test("two folders are compared key by key", async ({ page, servers }) => {
   const rules = `path "secret/*" { capabilities = ["read", "list"] }
     path "secret/data/production/db" { capabilities = ["deny"] }`;
   await open(page, server, "secrets/secret/staging/?compare=1&with=secret/production/", await server.tokenWith(rules));
-  await expect(rows.locator(".badge")).toHaveText(["Not readable", "Not readable", "Not readable", "Missing"]);
+  await expect(rows.locator(".badge")).toHaveText([
+    "Not readable",
+    "Not readable",
+    "Not readable",
+    "number",
+    "Missing",
+  ]);
 });
 
 test("text that is typed during a save stays, and the next save stores it", async ({ page, servers }) => {

@@ -44,8 +44,8 @@ test("mounts of external plugins have generated pages @slow", async ({ page, ser
   await server.write("sys/mounts/ldap", { type: "ldap" });
   await visit("engines/ldap/config?edit=1");
   await field("URL").fill("ldap://127.0.0.1:1");
-  await field("Binddn").fill("cn=admin");
-  await field("Bindpass").fill("hunter2");
+  await field("Bind DN").fill("cn=admin");
+  await field("Bind password").fill("hunter2");
   await expect(command).toContainText("bindpass=@bindpass.txt");
   await shoot(page, "plugin-config");
   await press("Save");

@@ -28,10 +28,11 @@ test("a policy is created, corrected, saved despite a conflict, and deleted", as
 
   await field(page, "Name").fill(name);
   for (const [from, to, message] of [
-    ['"deny"]', '"deny"', "Line 8: error parsing list"],
-    ['capabilities = ["deny"]', "rights = 1", 'Line 7: path "secret/data/team/billing": invalid key "rights"'],
-    ["billing", "{{billing", "Line 6: failed to validate policy templating"],
-    ['"deny"', '"on line 1"', 'Line 7: path "secret/data/team/billing": invalid capability'],
+    ['"deny"]', '"deny"', /Line 8: .*error parsing list/],
+    ['capabilities = ["deny"]', "rights = 1", /Line 7: .*invalid key "rights"/s],
+    ["billing", "{{billing", /Line 6: .*policy templating/],
+    ['"deny"', '"on line 1"', /Line 7: .*invalid capability/],
+    ['"deny"]', '"read"]\nmin_wrapping_ttl = "long"', /Line 8: .*min_wrapping_ttl/],
   ]) {
     await rules.fill(RULES.replace(from, to));
     await button(page, "Create policy").click();

@@ -41,7 +41,12 @@ test("PKI offers the usable roles, and shows the issued certificate instead of t
   await server.write("sys/mounts/pki", { type: "pki" });
   await server.write("pki/root/generate/internal", { common_name: "Root", key_type: "ec" });
   for (const name of ["admin", "web"])
-    await server.write(`pki/roles/${name}`, { allow_any_name: true, key_type: "ec", max_ttl: "1h" });
+    await server.write(`pki/roles/${name}`, {
+      allow_any_name: true,
+      key_type: "ec",
+      max_ttl: "1h",
+      postal_code: "123",
+    });
   const roles = field("Role").getByRole("option");
   await openWith({ "pki/roles/": "list", "pki/issue/*": "update", "pki/issue/admin": "deny" });
   await expect(roles).toHaveText(["web"]);
@@ -60,6 +65,7 @@ test("PKI offers the usable roles, and shows the issued certificate instead of t
   await field("TTL").fill("10h");
   await press("Issue");
   await heading("old.example.com");
+  await expect(fact("Subject")).toHaveText("CN=old.example.com, postalCode=123");
   await expect(fact("SANs")).toHaveText("old.example.com, 192.0.2.1");
   await expect(main.getByText("use_csr_common_name")).toHaveCount(1);
   const { validTo } = new X509Certificate(await download("Certificate"));

@@ -1,9 +1,10 @@
 // Decides what the user sees: the first steps, the login, or a page.
 
-import type { VNode } from "preact";
+import { createPortal, type VNode } from "preact";
 import { useRef } from "preact/hooks";
 import { Frame } from "./frame/frame";
 import { browserKeepsDigits } from "./lib/json";
+import { pageIsHidden, pageRoot } from "./lib/page-root";
 import { useRoute } from "./lib/router";
 import { session } from "./lib/session";
 import { nodeStatus } from "./lib/status";
@@ -19,9 +20,10 @@ export function App(): VNode {
   const { seal, isReachable } = useStore(nodeStatus);
   const user = useStore(session);
   const isHeld = useStore(setupIsHeld);
+  const isPageHidden = useStore(pageIsHidden);
   const hadPage = useRef(false);
   const needsSetup = !seal?.initialized || seal.sealed || isHeld;
-  // A page stays below the dialogs for a seal and a login, so that no typed text is lost.
+  // A page stays below the dialog for a seal, so that no typed text is lost.
   hadPage.current = user !== undefined && (hadPage.current || !needsSetup);
 
   if (!browserKeepsDigits)
@@ -48,7 +50,8 @@ export function App(): VNode {
   if (!user || !hadPage.current) return <main>{needsSetup ? <Setup /> : <Login />}</main>;
   return (
     <>
-      <Frame user={user} />
+      {(!user.isExpired || user.keepsPage) && createPortal(<Frame user={user} />, pageRoot)}
+      {isPageHidden && !user.isExpired && <Loading />}
       {needsSetup && (
         <Dialog title="Unseal">
           <Setup />

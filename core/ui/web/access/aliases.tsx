@@ -4,6 +4,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { api } from "../lib/api";
 import { useCan } from "../lib/capabilities";
+import { visible } from "../lib/characters";
 import { command } from "../lib/command";
 import { useAction } from "../lib/load";
 import { Button } from "../parts/button";
@@ -12,7 +13,7 @@ import { SelectField, TextField } from "../parts/form";
 import { Badge, ErrorNotice, toast } from "../parts/notice";
 import { Card, Command } from "../parts/page";
 import { type Column, Table } from "../parts/table";
-import { Name, visible } from "../parts/text";
+import { Name } from "../parts/text";
 import {
   type Alias,
   aliasesOf,

@@ -2,12 +2,12 @@
 
 import type { VNode } from "preact";
 import { link } from "../lib/router";
+import { Entries } from "../parts/list";
 import { Badge, Notice, type Tone } from "../parts/notice";
 import { Card } from "../parts/page";
 import { type Column, Table } from "../parts/table";
 import { Name } from "../parts/text";
 import { isGenerated } from "./identity-api";
-import { commas } from "./list";
 
 export interface Rule {
   policy: string;
@@ -65,7 +65,7 @@ function origins({ origins = [] }: Rule) {
   const texts = origins.map(({ type, name }) =>
     name && !(type === "entity" && isGenerated(name)) ? `${type} ${name}` : type,
   );
-  return texts.length > 0 && commas(texts.map((text) => <Name key={text}>{text}</Name>));
+  return texts.length > 0 && <Entries entries={texts} />;
 }
 
 function effect(rule: Rule): VNode {

@@ -3,9 +3,10 @@
 import type { VNode } from "preact";
 import { useCan } from "../lib/capabilities";
 import { link, route } from "../lib/router";
+import { Entries } from "../parts/list";
 import { Card, Facts } from "../parts/page";
 import { Copyable, Value } from "../parts/text";
-import { commas, NameLink } from "./list";
+import { NameLink } from "./list";
 import { policyPath } from "./policy-api";
 
 export function Identifier(props: { value: string; what: string }): VNode {
@@ -29,7 +30,7 @@ export function PolicyLinks({
   const item = (name: string): VNode => (
     <NameLink name={name} href={can(policyPath(name), "read") && link(`policies/acl/${name}`, { ns })} />
   );
-  return <>{commas(all.map(item))}</>;
+  return <Entries entries={all.map(item)} />;
 }
 
 export function MetadataCard({ metadata }: { metadata: Record<string, string> | null }): VNode | null {

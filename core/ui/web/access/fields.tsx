@@ -1,15 +1,17 @@
 // Fields that several forms have: a name with suggestions, policies, and metadata.
 
 import type { VNode } from "preact";
-import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { api } from "../lib/api";
+import { useId } from "preact/hooks";
+import { type Known, loadKnown } from "../forms/references";
+import { visible } from "../lib/characters";
 import { useLoad } from "../lib/load";
 import { Button } from "../parts/button";
-import { Field, PRIVATE_INPUT } from "../parts/form";
-import { Name, visible } from "../parts/text";
+import { Field, PairRemark, PRIVATE_INPUT } from "../parts/form";
+import { entriesOf, ListField, type ListProps } from "../parts/list";
+import { unlessDenied } from "../secrets/reach";
+import { readOwnToken } from "./token-api";
 
 const SUGGESTIONS_MAX = 50;
-const OFFERS_MAX = 12;
 
 function Suggestions({ id, names, typed }: { id: string; names: string[]; typed: string }): VNode {
   const part = typed.toLowerCase();
@@ -46,84 +48,34 @@ export function NameField(props: Input<string> & { label: string; names: string[
   );
 }
 
-/** A set of policies. The user picks from the existing ones, if the token may list them, or types names. */
+/** Returns the existing policies. A token that may not list them still knows its own. */
+async function loadPolicies(): Promise<Known> {
+  const known = await loadKnown("sys/policies/acl");
+  if (known.isComplete) return known;
+
+  const token = await readOwnToken().catch(unlessDenied);
+  const names = new Set([...known.names, ...(token?.policies ?? []), ...(token?.identity_policies ?? [])]);
+  return { ...known, names: [...names].sort() };
+}
+
+/** A set of policies, which the user picks or types. */
 export function PoliciesField({
-  value,
-  onChange,
   help,
   label = "Policies",
-}: Input<string[]> & { label?: string }): VNode {
-  const [typed, setTyped] = useState("");
-  const element = useRef<HTMLInputElement>(null);
-  const known = useLoad(() => api.list("sys/policies/acl/"), []).data?.keys;
-  const part = typed.trim().toLowerCase();
-  const offered = (known ?? []).filter((name) => name !== "root" && !value.includes(name) && name.includes(part));
-  // Without this check, the form would be saved without the policy that the user has typed last.
-  useLayoutEffect(() => element.current?.setCustomValidity(part && "Add this policy, or clear the field."));
-  const add = (text: string): void => {
-    const names = known?.includes(text) ? [text] : text.split(",").flatMap((it) => it.trim() || []);
-    onChange([...new Set([...value, ...names])]);
-    setTyped("");
-    element.current?.focus();
-  };
-  const press = (event: KeyboardEvent): void => {
-    if (event.key !== "Enter" || event.isComposing || !typed) return;
-    event.preventDefault();
-    add(part);
-  };
-  const input = (event: Event): void => setTyped((event.currentTarget as HTMLInputElement).value);
-  const missing = known ? value.filter((name) => !known.includes(name)) : [];
+  ...field
+}: Omit<ListProps, "label"> & { label?: string }): VNode {
+  const known = useLoad(loadPolicies, []).data;
+  const missing = known?.isComplete ? field.value.filter((name) => !known.names.includes(name)) : [];
   const note = missing.length > 0 ? `These policies do not exist yet: ${missing.map(visible).join(", ")}.` : help;
-  return (
-    <Field label={label} help={note}>
-      {(control) => (
-        <>
-          <Chips names={value} onChange={onChange} />
-          <div class="access-entry">
-            <input
-              {...PRIVATE_INPUT}
-              {...control}
-              ref={element}
-              placeholder={known ? "Pick below, or type to search" : "Policy name"}
-              value={typed}
-              onInput={input}
-              onKeyDown={press}
-            />
-            <Button label="Add policy" onClick={() => add(part)}>
-              Add
-            </Button>
-          </div>
-          <Offers names={offered} onPick={add} />
-        </>
-      )}
-    </Field>
-  );
-}
 
-function Offers({ names, onPick }: { names: string[]; onPick(name: string): void }): VNode {
   return (
-    <div class="row access-offers">
-      {names.slice(0, OFFERS_MAX).map((name) => (
-        <Button key={name} icon="plus" label={`Pick ${visible(name)}`} onClick={() => onPick(name)}>
-          <Name>{name}</Name>
-        </Button>
-      ))}
-      {names.length > OFFERS_MAX && <span class="muted">and {names.length - OFFERS_MAX} more</span>}
-    </div>
-  );
-}
-
-function Chips({ names, onChange }: { names: string[]; onChange(names: string[]): void }): VNode {
-  const remove = (name: string) => () => onChange(names.filter((other) => other !== name));
-  return (
-    <div class="row">
-      {names.map((name) => (
-        <span key={name} class="access-chip">
-          <Name>{name}</Name>
-          <Button kind="quiet" icon="close" label={`Remove ${visible(name)}`} onClick={remove(name)} />
-        </span>
-      ))}
-    </div>
+    <ListField
+      {...field}
+      label={label}
+      help={note}
+      offers={known?.names.filter((name) => name !== "root")}
+      split={(text) => entriesOf(text.toLowerCase())}
+    />
   );
 }
 
@@ -170,7 +122,14 @@ export function MetadataField({ value, onChange }: Input<Pairs>): VNode {
   return (
     <fieldset>
       <legend class="access-legend">Metadata</legend>
-      <div class="access-pairs">{rows.map((pair, at) => [cell(pair, at, 0), cell(pair, at, 1), remove(at)])}</div>
+      <div class="access-pairs">
+        {rows.map((pair, at) => [
+          cell(pair, at, 0),
+          cell(pair, at, 1),
+          remove(at),
+          <PairRemark key={at} pair={pair} />,
+        ])}
+      </div>
     </fieldset>
   );
 }

@@ -1,7 +1,7 @@
 // Reads entities and groups, which have nearly the same endpoints.
 
 import { api } from "../lib/api";
-import { hasStatus } from "../lib/http";
+import { hasStatus, isForbidden } from "../lib/http";
 import { link } from "../lib/router";
 import type { Link } from "../parts/page";
 import { unlessDenied } from "../secrets/reach";
@@ -103,7 +103,7 @@ export async function listIdentities(kind: Kind): Promise<Summary[]> {
 
 /** Returns all entities or groups, or none if the token may not list them. */
 export function listIfAllowed(kind: Kind): Promise<Summary[]> {
-  return listIdentities(kind).catch((error: unknown) => (hasStatus(error, 403) ? [] : Promise.reject(error)));
+  return listIdentities(kind).catch((error: unknown) => (isForbidden(error) ? [] : Promise.reject(error)));
 }
 
 /** Finds an entity or a group by its name, as far as the token may list or read it. */

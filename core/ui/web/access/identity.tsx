@@ -8,6 +8,7 @@ import { useLoad } from "../lib/load";
 import { go, link } from "../lib/router";
 import { Button } from "../parts/button";
 import { ConfirmButton } from "../parts/dialog";
+import { Entries } from "../parts/list";
 import { Await, Notice, toast } from "../parts/notice";
 import { Card, Facts, Page } from "../parts/page";
 import { Time } from "../parts/text";
@@ -23,7 +24,7 @@ import {
   type Kind,
   readIdentity,
 } from "./identity-api";
-import { commas, NameLink } from "./list";
+import { NameLink } from "./list";
 import { Members } from "./members";
 import { useNames } from "./names";
 
@@ -68,12 +69,13 @@ export function IdentityPage({ kind, id }: { kind: Kind; id: string }): VNode {
 function IdentityFacts({ kind, identity }: { kind: Kind; identity: Identity }): VNode {
   const direct = identity.direct_group_ids ?? identity.parent_group_ids ?? [];
   const names = useNames("group", [...direct, ...(identity.inherited_group_ids ?? [])]);
-  const groups = (ids: string[] | null | undefined) =>
-    commas(
-      (ids ?? []).map((id) => (
+  const groups = (ids: string[] | null | undefined) => (
+    <Entries
+      entries={(ids ?? []).map((id) => (
         <NameLink key={id} name={names.get(id) ?? id} href={names.has(id) && identityLink("group", id)} />
-      )),
-    );
+      ))}
+    />
+  );
   return (
     <Facts
       facts={[

@@ -75,8 +75,3 @@ export function NameLink({ name, href }: Pick<ItemProps, "name" | "href">): VNod
   const text = <Name>{name}</Name>;
   return href ? <a href={href}>{text}</a> : text;
 }
-
-/** Returns the items with commas between them, or "None". */
-export function commas(items: VNode[]): ComponentChildren {
-  return items.length > 0 ? items.flatMap((item, at) => (at ? [", ", item] : [item])) : <span class="muted">None</span>;
-}

@@ -3,13 +3,13 @@
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { api } from "../lib/api";
+import { visible } from "../lib/characters";
 import { Button } from "../parts/button";
 import { ConfirmButton, ConfirmDialog } from "../parts/dialog";
 import { SearchField, SelectField } from "../parts/form";
 import { toast } from "../parts/notice";
 import { Card } from "../parts/page";
 import { type Column, Table } from "../parts/table";
-import { visible } from "../parts/text";
 import { displayName, type Identity, identityLink, identityPath, KINDS, type Kind, readIdentity } from "./identity-api";
 import { Item } from "./list";
 import { IdentityField, type Names, resolveIdentity, useNames } from "./names";

@@ -4,9 +4,9 @@ import type { VNode } from "preact";
 import { useMemo, useRef } from "preact/hooks";
 import { api } from "../lib/api";
 import { loadCapabilities } from "../lib/capabilities";
+import { visible } from "../lib/characters";
 import { useLoad } from "../lib/load";
 import { authMethods } from "../mfa/api";
-import { visible } from "../parts/text";
 import { unlessDenied } from "../secrets/reach";
 import { NameField } from "./fields";
 import {

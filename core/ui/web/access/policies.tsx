@@ -4,7 +4,7 @@ import type { VNode } from "preact";
 import { api } from "../lib/api";
 import { useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
-import { hasStatus } from "../lib/http";
+import { isForbidden } from "../lib/http";
 import { useLoad } from "../lib/load";
 import { link, useRoute } from "../lib/router";
 import { Button } from "../parts/button";
@@ -50,7 +50,7 @@ async function loadNames(): Promise<{ names: string[]; isOwn: boolean }> {
   try {
     return { names: (await api.list(policyPath(""))).keys, isOwn: false };
   } catch (error) {
-    if (!hasStatus(error, 403)) throw error;
+    if (!isForbidden(error)) throw error;
     const token = await readOwnToken();
     return { names: [...new Set([...(token.policies ?? []), ...(token.identity_policies ?? [])])].sort(), isOwn: true };
   }

@@ -62,26 +62,8 @@ export interface Fault {
 
 /** Returns the line and the message of an error in a policy's text, if the error tells where it is. */
 export function locateFault(error: unknown, text: string): Fault | undefined {
-  const prefix = /^failed to parse policy: (\d+ errors? occurred:\s*\* )?/;
-  if (!hasCode(error, "invalid_policy")) return undefined;
-  const message = error.message.replace(prefix, "").replace(/\s*\n\s*\* /g, "; ");
-  const lines = text.split("\n");
-  // Quoted parts are the user's text, which could look like a position.
-  const position = /\b[Aa]t (\d+):\d+|\bon line (\d+)/.exec(message.replace(/"(?:[^"\\]|\\.)*"/g, ""));
-  const line = position ? Number(position[1] ?? position[2]) : searchFault(message, lines);
-  return line > 0 ? { line: Math.min(line, lines.length), message: message.replace(/^At \d+:\d+: /, "") } : undefined;
-}
+  if (!hasCode(error, "invalid_policy") || !error.line) return undefined;
 
-/** Returns the line for an error that has no position, or 0. Such errors quote the path and the faulty word. */
-function searchFault(message: string, lines: string[]): number {
-  const code = lines.map((line) => (/^\s*(#|\/\/)/.test(line) ? "" : line));
-  if (message.includes("unbalanced templating")) {
-    return code.findIndex((line) => /"[^"]*\{\{(?:(?!\}\})[^"])*"/.test(line)) + 1;
-  }
-  const [path, word] = message.match(/"(?:[^"\\]|\\.)*"/g) ?? [];
-  if (!path || !message.startsWith("path ")) return 0;
-  const rule = code.findIndex((line) => line.includes(path));
-  if (rule < 0) return 0;
-  const exact = word ? code.findIndex((line, at) => at >= rule && line.includes(word)) : -1;
-  return Math.max(rule, exact) + 1;
+  // An error at the end of the text can be one line below it.
+  return { line: Math.min(error.line, text.split("\n").length), message: error.message };
 }

@@ -6,13 +6,14 @@ import { type Answer, api } from "../lib/api";
 import { type Can, loadCapabilities, useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
 import { duration } from "../lib/format";
-import { useAction, useLoad } from "../lib/load";
+import { useAction, useLoad, useResult } from "../lib/load";
 import { link, useUnsaved } from "../lib/router";
 import { Button } from "../parts/button";
 import { CheckField, Form, SelectField, SuggestField, TextField } from "../parts/form";
+import { Entries } from "../parts/list";
 import { Notice } from "../parts/notice";
 import { Card, Facts, Page } from "../parts/page";
-import { Masked, Name } from "../parts/text";
+import { Masked } from "../parts/text";
 import { Warnings } from "../parts/warnings";
 import { loadRules, unlessDenied } from "../secrets/reach";
 import { Identifier } from "./facts";
@@ -130,7 +131,7 @@ function create(settings: Settings, can: Can): Promise<Answer> {
 
 export function NewToken(): VNode {
   const [chosen, setChosen] = useState(EMPTY);
-  const [answer, setAnswer] = useState<Answer>();
+  const [answer, setAnswer] = useResult<Answer>([]);
   const { can, roles, patterns, needsRole } = useTokenCreation();
   const role = chosen.role || (needsRole && patterns.length === 0 && roles[0]) || "";
   const offersOrphan = !role && (can(CREATE_ORPHAN, "update") || can(CREATE, "update", "sudo"));
@@ -230,7 +231,7 @@ function Result({ answer }: { answer: Answer }): VNode {
               </span>,
             ],
             !!token.accessor && ["Accessor", <Identifier key="accessor" value={token.accessor} what="accessor" />],
-            ["Policies", <Name key="policies">{token.policies.join(", ")}</Name>],
+            ["Policies", <Entries key="policies" entries={token.policies} />],
             ["Lifetime", token.lease_duration ? duration(token.lease_duration) : "Unlimited"],
             ["Type", `${token.token_type}, ${token.orphan ? "orphan" : "child of your token"}`],
             token.num_uses > 0 && ["Number of uses", String(token.num_uses)],

@@ -9,6 +9,7 @@ import { link, route } from "../lib/router";
 import { session } from "../lib/session";
 import { Button } from "../parts/button";
 import { ConfirmButton } from "../parts/dialog";
+import { Entries } from "../parts/list";
 import { Await, Badge, toast } from "../parts/notice";
 import { Card, Facts } from "../parts/page";
 import { Name, Time } from "../parts/text";
@@ -64,7 +65,7 @@ function TokenFacts({ token }: { token: Token }): VNode {
         !!token.period && ["Period", duration(token.period)],
         token.explicit_max_ttl > 0 && ["Explicit max TTL", duration(token.explicit_max_ttl)],
         token.num_uses > 0 && ["Uses left", String(token.num_uses)],
-        !!token.bound_cidrs?.length && ["Bound CIDRs", token.bound_cidrs.join(", ")],
+        !!token.bound_cidrs?.length && ["Bound CIDRs", <Entries key="cidrs" entries={token.bound_cidrs} />],
         ["Created", <Time key="start" at={token.creation_time} />],
         ["Creation path", <Name key="path">{token.path}</Name>],
         ["Type", kind.filter(Boolean).join(", ")],

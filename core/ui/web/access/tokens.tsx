@@ -11,6 +11,7 @@ import { go, link, useRoute } from "../lib/router";
 import { session } from "../lib/session";
 import { Button } from "../parts/button";
 import { Form, SelectField, TextField } from "../parts/form";
+import { Entries } from "../parts/list";
 import { Await, Badge, Empty, Notice } from "../parts/notice";
 import { Card, Page, Tabs } from "../parts/page";
 import type { Column } from "../parts/table";
@@ -132,7 +133,7 @@ function AllTokens({ mayLookUp }: { mayLookUp: boolean }): VNode {
   const columns = [
     detail("Name", (token) => <Name>{tokenTitle(token)}</Name>),
     { title: "Accessor", cell: first },
-    detail("Policies", (token) => <Name>{(token.policies ?? []).join(", ")}</Name>, "optional"),
+    detail("Policies", (token) => <Entries entries={token.policies ?? []} />, "optional"),
     detail("Expires", (token) => <Expiry token={token} />, "optional"),
   ];
   const empty = (

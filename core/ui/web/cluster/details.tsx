@@ -12,7 +12,7 @@ import { linksOf, type ReplicationLink, rolesOf } from "./links";
 import { capitalized, type SealHealth } from "./model";
 import { ReadinessBadge } from "./readiness";
 import type { Cluster } from "./readings";
-import { Denied, Section } from "./section";
+import { Failure, Section } from "./section";
 
 function Item({ name, detail, children }: { name: string; detail: string; children: ComponentChildren }): VNode {
   return (
@@ -60,7 +60,7 @@ export function SealsCard({ cluster: { sealHealth, seals } }: { cluster: Cluster
               </Item>
             ))}
           </ul>
-          {seals.isDenied && <Denied what="the seal types" path={seals.path} sudo />}
+          {seals.isDenied && <Failure what="the seal types" reading={seals} sudo />}
         </>
       )}
     </Section>

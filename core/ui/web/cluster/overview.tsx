@@ -9,7 +9,7 @@ import { type Finding, findingsOf, verdictOf } from "./findings";
 import { capitalized, isSilent, type Report } from "./model";
 import { Picture } from "./picture";
 import type { Cluster } from "./readings";
-import { Age, Denied, Sentence } from "./section";
+import { Age, Failure, Sentence } from "./section";
 
 const ICONS = { good: "check", info: "info", warning: "alert", bad: "alert" } as const;
 
@@ -35,7 +35,7 @@ export function Overview({ cluster }: { cluster: Cluster }): VNode {
           </span>
         )}
       </header>
-      {report.isDenied && <Denied what="the nodes" path={report.path} />}
+      {report.isDenied && <Failure what="the nodes" reading={report} />}
       {report.data && leader.data && <Picture nodes={report.data.nodes} isOld={report.isOld} isSingle={isSingle} />}
       {report.data && <Figures report={report.data} cluster={cluster} />}
       {findings.length > 0 && (
@@ -50,7 +50,7 @@ export function Overview({ cluster }: { cluster: Cluster }): VNode {
 }
 
 function FindingItem({ tone, subject, text }: Finding): VNode {
-  const [problem = "", ...rest] = text.split(/; |: (?=check )/);
+  const [problem = "", ...rest] = text.split("; ");
   const remedy = capitalized(rest.join("; "));
   const title = (
     <>

@@ -4,10 +4,11 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { api } from "../lib/api";
 import { rootCommand } from "../lib/command";
-import { useAction } from "../lib/load";
+import { useAction, useResult } from "../lib/load";
 import { Button } from "../parts/button";
 import { Dialog } from "../parts/dialog";
-import { Form, TextField } from "../parts/form";
+import { Form } from "../parts/form";
+import { Entries, ListField, wordsOf } from "../parts/list";
 import { ErrorNotice, toast } from "../parts/notice";
 import { Command, Facts } from "../parts/page";
 import { Masked, Time } from "../parts/text";
@@ -28,9 +29,8 @@ interface PeerProps {
 }
 
 export function PeerDialog(props: PeerProps): VNode {
-  const [typed, setTyped] = useState("");
-  const [credential, setCredential] = useState<Credential>();
-  const addresses = typed.split(/[\s,]+/).filter(Boolean);
+  const [addresses, setAddresses] = useState<string[]>([]);
+  const [credential, setCredential] = useResult<Credential>([]);
   const create = useAction(async () =>
     setCredential((await api.write<Credential>(CREDENTIALS, { addresses }, ROOT)).data),
   );
@@ -41,12 +41,13 @@ export function PeerDialog(props: PeerProps): VNode {
       ) : (
         <Form action={create} submit="Create join token" actions={<Button onClick={props.onClose}>Cancel</Button>}>
           <p>A join token lets one node join this cluster. It expires after 15 minutes.</p>
-          <TextField
+          <ListField
             label="Join address (optional)"
             help="Set this if the new node connects through a load balancer. Defaults to the nodes' addresses."
             placeholder="https://strongroom.example.com:8200"
-            value={typed}
-            onChange={setTyped}
+            split={wordsOf}
+            value={addresses}
+            onChange={setAddresses}
           />
           <Command text={rootCommand("operator peer create", addresses.length > 0 && `-join-address=${addresses}`)} />
         </Form>
@@ -68,7 +69,7 @@ function Created({ credential, mayRevoke, onClose }: PeerProps & { credential: C
         facts={[
           ["Join token", <Masked key="value" value={credential.peer_credential} what="join token" />],
           ["Expires", <Time key="time" at={credential.expire_time} />],
-          ["Addresses", credential.addresses.join(", ")],
+          ["Addresses", <Entries key="addresses" entries={credential.addresses} />],
         ]}
       />
       <p>Run this on the new node:</p>

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren, VNode } from "preact";
 import { roughDuration } from "../lib/format";
-import { messageOf } from "../lib/http";
+import { isForbidden, messageOf } from "../lib/http";
 import { Icon } from "../parts/icon";
 import { Badge, Loading } from "../parts/notice";
 import { Card } from "../parts/page";
@@ -14,8 +14,25 @@ export function Age({ reading }: { reading: Reading<unknown> }): VNode | null {
   return <Badge tone="warning">As of {roughDuration((Date.now() - (reading.loadedAt ?? 0)) / 1000)} ago</Badge>;
 }
 
-/** Names the rule that the token lacks. */
-export function Denied({ what, path, sudo }: { what: string; path: string; sudo?: boolean }): VNode {
+/** Says why a reading has failed: the rule that the token lacks, or else the server's reason. */
+export function Failure({
+  what,
+  reading: { path, error },
+  sudo,
+}: {
+  what: string;
+  reading: Reading<unknown>;
+  sudo?: boolean;
+}): VNode {
+  if (!isForbidden(error)) {
+    return (
+      <p class="cluster-remark">
+        <Icon name="alert" />
+        <span class="message">{messageOf(error).slice(0, 2000)}</span>
+      </p>
+    );
+  }
+
   return (
     <p class="cluster-remark">
       <Icon name="lock" />
@@ -48,19 +65,13 @@ interface SectionProps<T> {
 }
 
 export function Section<T>({ title, what, sudo, hint, reading, children }: SectionProps<T>): VNode {
-  const { data, error, isDenied, isOld, path } = reading;
+  const { data, error, isOld } = reading;
   const aside = isOld ? <Age reading={reading} /> : data && hint && <span class="cluster-small">{hint}</span>;
   return (
     <Card title={title} actions={aside} flush>
       {data !== undefined && children(data)}
-      {isDenied && <Denied what={what} path={path} sudo={sudo} />}
       {data === undefined && error === undefined && <Loading />}
-      {data === undefined && error !== undefined && !isDenied && (
-        <p class="cluster-remark">
-          <Icon name="alert" />
-          <span class="message">{messageOf(error).slice(0, 2000)}</span>
-        </p>
-      )}
+      {data === undefined && error !== undefined && <Failure {...{ what, reading, sudo }} />}
     </Card>
   );
 }

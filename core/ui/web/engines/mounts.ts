@@ -2,8 +2,8 @@
 
 import { api } from "../lib/api";
 import { type Capability, loadCapabilities } from "../lib/capabilities";
-import { hasStatus } from "../lib/http";
 import type { JsonObject } from "../lib/json";
+import { unlessDenied } from "../secrets/reach";
 
 export interface Mount {
   /** Path without `auth/`, with a slash at the end. */
@@ -62,7 +62,7 @@ export async function loadMounts({ member, table }: MountClass): Promise<Mount[]
   type Table = Record<string, Omit<Mount, "name">>;
   // An administrator of mounts need not have access to what is in them.
   const mounts = (await loadCapabilities([table]))(table, "read")
-    ? await api.read<Table>(table).catch((error) => (hasStatus(error, 403) ? undefined : Promise.reject(error)))
+    ? await api.read<Table>(table).catch(unlessDenied)
     : undefined;
   return Object.entries(mounts ?? (await api.read<Record<string, Table>>("sys/internal/ui/mounts"))[member] ?? {})
     .map(([name, mount]) => ({ ...mount, name }))

@@ -228,7 +228,7 @@ function PathInput({ place, endpoint, property, names, setNames }: PathInputProp
       property={{ ...property, schema: { ...property.schema, title } }}
       kind="text"
       draft={names[property.name] ?? ""}
-      suggestions={items.data?.names.slice(0, SUGGESTIONS_MAX)}
+      suggestions={items.data?.names.slice(0, SUGGESTIONS_MAX) ?? []}
       onChange={(draft) => setNames({ ...names, [property.name]: String(draft) })}
     />
   );

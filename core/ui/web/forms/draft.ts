@@ -2,11 +2,12 @@
 
 import { isObject, type Json, type JsonObject, parseJson, toText } from "../lib/json";
 import type { Property, Schema } from "./openapi";
+import { isSecret } from "./words";
 
 /** `data` is text that is sent in base64. `blocks` is a list of texts with several lines each. */
 export type Kind = "text" | "pem" | "data" | "number" | "duration" | "flag" | "list" | "blocks" | "map" | "json";
 
-/** The content of an input: a text, or rows of texts for `blocks` and `map`. */
+/** The content of an input: a text, or rows of texts for `list`, `blocks` and `map`. */
 export type Draft = string | string[][];
 
 const UNITS = [
@@ -14,6 +15,15 @@ const UNITS = [
   ["h", 3600],
   ["m", 60],
 ] as const;
+
+/** Fields whose type can be a string, although they hold a list with commas. */
+const COMMA_LIST =
+  /^(alt_names|valid_principals|(exclude_)?cidr_list|allowed_(users|domains|extensions|critical_options))$/;
+
+/** Reports whether a field holds a list, as an array or in one string. */
+export function isList(name: string, { type }: Schema): boolean {
+  return type === "array" || (type === "string" && COMMA_LIST.test(name));
+}
 
 export function kindOf({ name, schema }: Property, value: Json | undefined): Kind {
   const text = schema.description ?? "";
@@ -25,11 +35,15 @@ export function kindOf({ name, schema }: Property, value: Json | undefined): Kin
     case "number":
       return "number";
     case "array":
+      // The list input shows its entries, and has only texts.
+      if (schema.writeOnly || isSecret(name)) return "json";
+      if (Array.isArray(value) && value.some((it) => typeof it !== "string")) return "json";
       if (schema.items?.type === "object") return "json";
       return /PEM|statements/.test(name + text) ? "blocks" : "list";
     case "object":
       return isTextMap(schema, value) ? "map" : "json";
     case "string":
+      if (isList(name, schema)) return "list";
       if (/^(plaintext|input|context|associated_data)$/.test(name) && text.includes("base64")) return "data";
       // The plugins of Vault do not say which texts have several lines.
       if (/_ldif$|_pem$|^(certificate|client_tls_(cert|key))$|_ca_cert$/.test(name)) return "pem";
@@ -41,7 +55,9 @@ export function kindOf({ name, schema }: Property, value: Json | undefined): Kin
 
 function isTextMap({ additionalProperties: values }: Schema, value: Json | undefined): boolean {
   const isDeclared = typeof values === "object" && values.type === "string";
-  return isDeclared && Object.values(isObject(value) ? value : {}).every((it) => typeof it === "string");
+  // An input with one line would drop line breaks.
+  const isLine = (it: Json): boolean => typeof it === "string" && !/[\r\n]/.test(it);
+  return isDeclared && Object.values(isObject(value) ? value : {}).every(isLine);
 }
 
 /** Returns the only values that a field accepts, or none if it accepts others. */
@@ -77,23 +93,21 @@ export function isDefault(schema: Schema | undefined, value: Json | undefined): 
 
 export function draftOf(kind: Kind, value: Json | undefined): Draft {
   if (kind === "map") return Object.entries(isObject(value) ? value : {}).map(([key, it]) => [key, toText(it)]);
-  if (kind === "blocks") return [value ?? []].flat().map((it) => [toText(it)]);
+  if (kind === "list" && typeof value === "string") return value ? value.split(",").map((it) => [it]) : [];
+  if (kind === "list" || kind === "blocks") return [value ?? []].flat().map((it) => [toText(it)]);
   if (value === undefined || isEmpty(value)) return "";
-  if (kind === "duration") return durationText(value);
-  if (kind !== "list") return toText(value);
-  // Some endpoints take a list, but return its entries in one text.
-  return (Array.isArray(value) ? value.map(toText) : toText(value).split(",")).join("\n");
+  if (kind === "json") return JSON.stringify(value, null, 2);
+  return kind === "duration" ? durationText(value) : toText(value);
 }
 
 /** Returns the value for a request. Throws an error whose message tells the user what to correct. */
 export function valueOfDraft(kind: Kind, schema: Schema, draft: Draft): Json {
+  if (kind === "list") return listOf(schema, [draft].flat(2));
   if (typeof draft !== "string") return kind === "map" ? mapOf(draft) : draft.flat().filter((it) => it.trim());
   const text = draft.trim();
   switch (kind) {
     case "flag":
       return text === "true";
-    case "list":
-      return text.split("\n").flatMap((line) => line.trim() || []);
     case "data":
       return btoa(Array.from(new TextEncoder().encode(draft), (byte) => String.fromCharCode(byte)).join(""));
     case "duration":
@@ -111,6 +125,12 @@ export function valueOfDraft(kind: Kind, schema: Schema, draft: Draft): Json {
 
 function fallback(schema: Schema, otherwise: Json): Json {
   return (schema.default as Json | undefined) ?? otherwise;
+}
+
+function listOf(schema: Schema, entries: string[]): Json {
+  if (schema.type !== "string") return entries;
+  if (entries.some((it) => it.includes(","))) throw new Error("An entry of this list cannot contain a comma.");
+  return entries.join();
 }
 
 function mapOf(rows: string[][]): JsonObject {
@@ -132,7 +152,7 @@ function jsonOf(text: string): Json {
 export function decodedText(base64: string): string | undefined {
   try {
     const bytes = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
-    const text = new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+    const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
     return /[^\P{Cc}\t\r\n]/u.test(text) ? undefined : text;
   } catch {
     return undefined;

@@ -4,7 +4,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { Answer } from "../lib/api";
 import type { JsonObject } from "../lib/json";
-import { useAction } from "../lib/load";
+import { useAction, useResult } from "../lib/load";
 import { useUnsaved } from "../lib/router";
 import { Button } from "../parts/button";
 import { ConfirmDialog } from "../parts/dialog";
@@ -28,7 +28,7 @@ import { lowered, titleOf } from "./words";
  */
 function useEnding(endpoint: Endpoint, message: string, typed: unknown) {
   const finish = useFinish(typed);
-  const [ending, setEnding] = useState<{ answer: Partial<Answer>; next: string; isOver: boolean }>();
+  const [ending, setEnding] = useResult<{ answer: Partial<Answer>; next: string; isOver: boolean }>([]);
   const end = (answer: Partial<Answer>, next: string): boolean => {
     // Only what no later read returns, such as a generated key, needs a page of its own.
     const later = endpoint.read?.output ?? endpoint.write?.output ?? [];

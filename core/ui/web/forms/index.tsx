@@ -12,6 +12,7 @@ import "./forms.css";
 import type { Action, Collection } from "./model";
 import { mayIssue, type Place, pageLink } from "./place";
 import { RecordPage } from "./record";
+import { CurrentPlace } from "./references";
 import { byRank, dailyRank } from "./words";
 
 /** Pages that replace the generated ones of a collection. */
@@ -54,6 +55,14 @@ interface Tab extends Link {
 }
 
 export function MountPages(props: MountProps): VNode {
+  return (
+    <CurrentPlace.Provider value={props.place}>
+      <MountPage {...props} />
+    </CurrentPlace.Provider>
+  );
+}
+
+function MountPage(props: MountProps): VNode {
   const { place, rest, tasks } = props;
   const { query } = useRoute();
   const Task = tasks.pages?.get(query.get("task") ?? "");

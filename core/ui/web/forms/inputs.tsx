@@ -3,11 +3,14 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { PoliciesField } from "../access/fields";
+import { describeHidden } from "../lib/characters";
 import { type Json, toText } from "../lib/json";
 import { Button } from "../parts/button";
-import { CheckField, Field, PRIVATE_INPUT, SelectField } from "../parts/form";
+import { CheckField, Field, PairRemark, PRIVATE_INPUT, SelectField } from "../parts/form";
+import { ListField } from "../parts/list";
 import { choicesOf, type Draft, durationText, isEmpty, type Kind, suggestionsOf } from "./draft";
 import type { Property } from "./openapi";
+import { useReferences } from "./references";
 import { isSecret, lowered, titleOf } from "./words";
 
 export interface InputProps {
@@ -22,7 +25,7 @@ export interface InputProps {
   onChange(draft: Draft): void;
 }
 
-const NOTES: Partial<Record<Kind, string>> = { list: "One per line.", json: "In JSON format." };
+const POLICIES = /^(token_|(dis)?allowed_)?policies$/;
 
 /** A description from the API, in which backticks mark code. */
 export function Description({ text = "" }: { text?: string }): VNode {
@@ -32,25 +35,37 @@ export function Description({ text = "" }: { text?: string }): VNode {
 export function Input(props: InputProps): VNode {
   const { property, kind, draft, error, onChange } = props;
   const label = property.schema.title ?? titleOf(property.name);
-  const help = <Description text={`${property.schema.description ?? ""} ${NOTES[kind] ?? ""}`.trim()} />;
+  const help = (
+    <Description text={`${property.schema.description ?? ""} ${kind === "json" ? "In JSON format." : ""}`.trim()} />
+  );
   const labelled = { label, help, error };
+  const references = useReferences(props.suggestions ? undefined : property);
+
+  if (kind === "list") {
+    const List = POLICIES.test(property.name) ? PoliciesField : ListField;
+    return (
+      <List
+        {...labelled}
+        value={[draft].flat(2)}
+        offers={references ?? choicesOf(property.schema.items ?? {})}
+        required={property.isRequired}
+        placeholder={placeholderOf(props)}
+        onChange={(entries) => onChange(entries.map((it) => [it]))}
+      />
+    );
+  }
   if (typeof draft !== "string") return <Rows {...labelled} rows={draft} isMap={kind === "map"} onChange={onChange} />;
   if (kind === "flag" && draft !== "") {
     return <CheckField label={label} help={help} value={draft === "true"} onChange={(on) => onChange(String(on))} />;
   }
-  if (kind === "list" && /^(token_|(dis)?allowed_)?policies$/.test(property.name)) {
-    const pick = (names: string[]): void => onChange(names.join("\n"));
+  const choices = choicesOf(property.schema);
+  if (choices.length === 0) {
     return (
-      <PoliciesField
-        label={label}
-        help={property.schema.description}
-        value={draft ? draft.split("\n") : []}
-        onChange={pick}
-      />
+      <Field {...labelled} remark={describeHidden(draft)}>
+        {(control) => <Text suggestions={references} {...props} control={control} />}
+      </Field>
     );
   }
-  const choices = choicesOf(property.schema);
-  if (choices.length === 0) return <Field {...labelled}>{(control) => <Text {...props} control={control} />}</Field>;
   const options = [...new Set([draft, ...choices])].sort().map((it) => [it, it || "Default"] as const);
   return <SelectField {...labelled} value={draft} options={options} onChange={onChange} />;
 }
@@ -90,11 +105,11 @@ function Text(props: InputProps & { control: { id: string } }): VNode {
     placeholder: placeholderOf(props),
     onInput: (event: Event) => onChange((event.currentTarget as HTMLInputElement).value),
   };
-  const rows = Math.min(10, Math.max(kind === "list" ? 2 : 3, draft.split("\n", 10).length));
+  const rows = Math.min(10, Math.max(3, draft.split("\n", 10).length));
   const toggle = `${isShown ? "Hide" : "Show"} ${lowered(titleOf(property.name))}`;
   return (
     <div class="input-row">
-      {["pem", "data", "list", "json"].includes(kind) ? (
+      {["pem", "data", "json"].includes(kind) ? (
         <textarea {...common} rows={rows} class={hides && draft ? "concealed" : undefined} />
       ) : hides ? (
         <input {...common} type="password" autocomplete="new-password" />
@@ -151,6 +166,7 @@ function Rows({ label, help, error, rows: given, isMap, onChange }: RowsProps): 
           )}
         </div>
       ))}
+      {isMap && rows.map((row, index) => <PairRemark key={index} pair={row} />)}
       <div class="field-note">
         {error && (
           <div class="field-error" role="alert">

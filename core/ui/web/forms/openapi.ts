@@ -56,6 +56,8 @@ export interface Property {
   isRequired: boolean;
   /** Forms never fold this field away. */
   isMain?: boolean;
+  /** Loads the existing names that the field offers. */
+  loadNames?(): Promise<string[]>;
 }
 
 export interface Operation {

@@ -16,7 +16,7 @@ import { EditPage } from "./editor";
 import type { Action, Collection } from "./model";
 import { type Endpoint, fill } from "./openapi";
 import { type Place, pageLink } from "./place";
-import { isReplacedWhole, methodOf, readRecord } from "./save";
+import { findRecord, isReplacedWhole, methodOf } from "./save";
 import { Stored } from "./values";
 import { byRank, dailyRank, wholeLoss } from "./words";
 
@@ -47,8 +47,8 @@ function Details(props: RecordProps & { trail: Link[]; isEditing: boolean }): VN
   const editor = collection?.editor ?? endpoint;
   const [path = "", target = ""] = [endpoint, editor].map((it) => place.path + fill(it.template, () => name));
   const can = useCan([path, target]);
-  const loaded = useLoad(async () => (endpoint.read ? readRecord(path) : {}), [path]);
-  const record = loaded.data;
+  const loaded = useLoad(async () => (endpoint.read ? findRecord(path) : { record: {}, reason: undefined }), [path]);
+  const record = loaded.data?.record;
   const method = methodOf(editor, can(target, "patch"));
   const verb = !record ? "Configure" : isReplacedWhole(editor) ? "Replace" : "Edit";
   const mayWrite = method === "patch" || can(target, record || !editor.distinguishesCreate ? "update" : "create");
@@ -86,15 +86,18 @@ function Details(props: RecordProps & { trail: Link[]; isEditing: boolean }): VN
     <Page title={name} trail={trail.slice(0, -1)} intro={intro} actions={buttons} command={line}>
       {record && props.card}
       <Await loaded={loaded}>
-        {(data) => {
+        {({ record: data, reason }) => {
           if (!endpoint.read) return <Notice>The server returns no details for this entry.</Notice>;
           if (data) return <Stored data={data} properties={properties} />;
+          const cause = reason && <span class="message">{reason}</span>;
           return collection ? (
             <Empty icon="search" title={`This ${collection.noun} does not exist`}>
+              {cause}
               Choose another one from <a href={parent.href}>the list</a>.
             </Empty>
           ) : (
             <Empty icon="engine" title="Not configured yet" actions={edit}>
+              {cause}
               {mayEdit ? "Configure it to begin." : "Ask an administrator to configure it."}
             </Empty>
           );

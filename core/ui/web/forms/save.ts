@@ -3,6 +3,7 @@
 import { type Answer, api } from "../lib/api";
 import { hasStatus, type RequestOptions } from "../lib/http";
 import { isObject, type JsonObject } from "../lib/json";
+import { unlessDenied } from "../secrets/reach";
 import type { Endpoint, Property } from "./openapi";
 import { isObsolete } from "./words";
 
@@ -17,19 +18,25 @@ export function methodOf(editor: Endpoint, mayPatch: boolean): Method {
   return editor.distinguishesCreate || !editor.read ? "merge" : "resend";
 }
 
-/** Returns a record, or `null` if it does not exist. Some endpoints report that with status 400. */
-export async function readRecord(path: string, options?: RequestOptions): Promise<JsonObject | null> {
+/** Returns a record, or `null` if it does not exist. Some endpoints report that with status 400 and a reason. */
+export async function findRecord(
+  path: string,
+  options?: RequestOptions,
+): Promise<{ record: JsonObject | null; reason?: string }> {
   try {
-    return (await api.read(path, options)) ?? null;
+    return { record: (await api.read(path, options)) ?? null };
   } catch (error) {
-    if (hasStatus(error, 400, 404)) return null;
-    throw error;
+    if (!hasStatus(error, 400, 404)) throw error;
+    return { record: null, reason: error.status === 400 ? error.message : undefined };
   }
+}
+
+export async function readRecord(path: string, options?: RequestOptions): Promise<JsonObject | null> {
+  return (await findRecord(path, options)).record;
 }
 
 /** Reports whether an item exists. Returns `undefined` if the token cannot find out. */
 export async function exists(path: string, list: string, name: string): Promise<boolean | undefined> {
-  const unlessDenied = (error: unknown) => (hasStatus(error, 403) ? undefined : Promise.reject(error));
   const record = await readRecord(path, { isQuiet: true }).catch(unlessDenied);
   if (record !== undefined) return record !== null;
   const listed = await api.list(list).catch(unlessDenied);

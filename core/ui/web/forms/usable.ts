@@ -2,7 +2,7 @@
 
 import { api } from "../lib/api";
 import { loadCapabilities } from "../lib/capabilities";
-import { hasStatus } from "../lib/http";
+import { unlessDenied } from "../secrets/reach";
 import { fill, isParameter, type Verb } from "./openapi";
 import { fits, NEEDED, type Place } from "./place";
 
@@ -54,9 +54,7 @@ async function allowed({ path }: Place, names: string[], uses: Uses): Promise<st
 
 /** Returns the items of a list, such as `roles`, that allow one of the `uses`. Without `uses`, it returns all items. */
 export async function loadUsable(place: Place, list: string, uses?: Uses): Promise<Usable> {
-  const listed = await api
-    .list(place.path + list)
-    .catch((error) => (hasStatus(error, 403) ? undefined : Promise.reject(error)));
+  const listed = await api.list(place.path + list).catch(unlessDenied);
   const isEmpty = listed?.keys.length === 0;
   if (!uses) return { names: listed?.keys ?? [], isPartial: !listed, isEmpty };
   if (listed) return { names: await allowed(place, listed.keys, uses), isPartial: false, isEmpty };

@@ -5,11 +5,12 @@ import { ParentNotice } from "../access/parent";
 import type { Answer } from "../lib/api";
 import { count, duration } from "../lib/format";
 import { isObject, type Json, type JsonObject, toText } from "../lib/json";
+import { Entries } from "../parts/list";
 import { Notice } from "../parts/notice";
 import { Card, Facts } from "../parts/page";
 import { Copyable, Masked, Moment, Name, Value } from "../parts/text";
 import { Warnings } from "../parts/warnings";
-import { decodedText, durationText, isDefault, isEmpty } from "./draft";
+import { decodedText, durationText, isDefault, isEmpty, isList } from "./draft";
 import type { Property, Schema } from "./openapi";
 import { byRank, commonRank, isObsolete, isSecret, isSecretResult, lowered, titleOf } from "./words";
 
@@ -23,10 +24,13 @@ interface ShownProps {
   schema?: Schema;
   /** The value is part of a result, which the user is likely to copy. */
   isResult?: boolean;
+  /** The value is in a map whose members can have any type. */
+  isUntyped?: boolean;
 }
 
-export function Shown({ name, value, schema, isResult }: ShownProps): VNode {
+export function Shown({ name, value, schema, isResult, isUntyped }: ShownProps): VNode {
   const what = lowered(titleOf(name));
+  if (isUntyped && (isEmpty(value) || typeof value === "boolean")) return <Value>{value}</Value>;
   if (isEmpty(value)) return <span class="muted">–</span>;
   if (typeof value === "boolean") return <>{value ? "Yes" : "No"}</>;
   if (typeof value === "string" && value.startsWith(PNG_IN_BASE64)) {
@@ -37,14 +41,17 @@ export function Shown({ name, value, schema, isResult }: ShownProps): VNode {
       </details>
     );
   }
-  if (isResult ? isSecretResult(name, value) : isSecret(name, value))
-    return <Masked value={toText(value)} what={what} />;
+  if (isResult ? isSecretResult(name, value) : isSecret(name, value)) return <Masked value={value} what={what} />;
   if (isObject(value)) return <Facts facts={factsOf(Object.entries(value), schema, isResult)} />;
   if (Array.isArray(value)) return <List {...{ name, value, isResult }} />;
+  if (schema && isList(name, schema)) return <Entries entries={toText(value).split(",")} />;
   if (schema?.format === "duration") return <>{durationText(value)}</>;
-  const isSeconds = typeof value === "number" && value > 1e9 && /^(\d+|expiration|not_before|.*_time)$/.test(name);
-  if (isSeconds || (typeof value === "string" && /^2\d{3}-\d\d-\d\dT[\d:.]+Z$/.test(value)))
-    return <Moment at={value} />;
+  const hasTimeName = /^(\d+|expiration|not_before|.*_time)$/.test(name);
+  const isSeconds = typeof value === "number" && value > 1e9 && value < 1e12 && hasTimeName;
+  const isDate = typeof value === "string" && /^2\d{3}-\d\d-\d\dT[\d:.]+Z$/.test(value);
+  if (isSeconds || (isDate && (hasTimeName || !isUntyped))) return <Moment at={value} />;
+  if (isUntyped && typeof value !== "string") return <Value>{value}</Value>;
+
   const text = toText(value);
   const isLong = text.length > 60 || text.includes("\n");
   return isLong || (isResult && typeof value === "string") ? (
@@ -56,8 +63,9 @@ export function Shown({ name, value, schema, isResult }: ShownProps): VNode {
 
 function List({ name, value, isResult }: ShownProps & { value: Json[] }): VNode {
   const texts = value.map(toText);
-  const isShort = texts.length <= 20 && texts.every((it) => it.length < 40 && !it.includes("\n"));
-  if (isShort) return <Value>{texts.join(", ")}</Value>;
+  const isShort = texts.length <= 100 && texts.every((it) => it.length < 200 && !it.includes("\n"));
+  const entry = (it: Json) => (typeof it === "string" ? it : <Value>{it}</Value>);
+  if (isShort) return <Entries entries={value.map(entry)} />;
   const holdsSecret = value.some((it) => isObject(it) && Object.entries(it).some(([key, it]) => isSecret(key, it)));
   const Text = isResult && holdsSecret ? Masked : Copyable;
   return <Text value={texts.join("\n")} what={lowered(titleOf(name))} />;
@@ -68,7 +76,8 @@ function factsOf(entries: [string, Json][], parent?: Schema, isResult?: boolean)
     // The keys of a map are names that users have chosen.
     const isDeclared = Object.hasOwn(parent?.properties ?? {}, name);
     const schema = isDeclared ? parent?.properties?.[name] : undefined;
-    return [isDeclared ? titleOf(name) : name, <Shown key={name} {...{ name, value, schema, isResult }} />];
+    const isUntyped = !parent?.properties;
+    return [isDeclared ? titleOf(name) : name, <Shown key={name} {...{ name, value, schema, isResult, isUntyped }} />];
   });
 }
 

@@ -1,10 +1,11 @@
 // Titles for the names of the API, and what the conventional names of fields say about them.
 // The OpenAPI document has no order of importance and marks few secrets, so names fill that gap.
 
+import { FIELD_LABELS } from "./labels";
 import { type Endpoint, isParameter, type Property, type Verb } from "./openapi";
 
 const ACRONYMS =
-  /\b(acme|aia|ami|api|arn|aws|byok|ca|cidr|cn|crl|json|kms|csr|dn|dns|eab|ec2|hmac|iam|id|ip|jwks|jwt|ldap|ocsp|oid|oidc|otp|ou|pem|pss|qr|rsa|s3|gcs|san|sts|tls|ttl|upn|uri|url)(s?)\b/g;
+  /\b(acme|aia|ami|api|arn|aws|byok|ca|cidr|cmac|cn|crl|json|kms|csr|dn|dns|drbg|eab|ec2|hmac|http|iam|id|ip|jwks|jwt|ldap|ocsp|oid|oidc|otp|ou|pem|pss|qr|rsa|s3|gcs|san|sts|tls|ttl|upn|uri|url|vm|vmss|vpc)(s?)\b/g;
 
 /** Fields that most requests need. Forms show them first, in this order. */
 const COMMON = `common_name alt_names type key_type plugin_name role_type db_name issuer_name key_name
@@ -28,7 +29,7 @@ export function titleOf(name: string): string {
   const segments = name.split("/").filter((segment) => !isParameter(segment));
   const words = segments.join(" ").replace(/[-_]/g, " ");
   const text = words.replace(ACRONYMS, (_, word: string, end: string) => word.toUpperCase() + end);
-  return text.charAt(0).toUpperCase() + text.slice(1);
+  return FIELD_LABELS.get(name) ?? text.charAt(0).toUpperCase() + text.slice(1);
 }
 
 /** Returns a title for use within a sentence. */

@@ -3,16 +3,17 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { api } from "../lib/api";
+import { visible } from "../lib/characters";
 import { command } from "../lib/command";
 import { uiUrl } from "../lib/http";
 import type { JsonObject } from "../lib/json";
-import { useAction } from "../lib/load";
+import { useAction, useResult } from "../lib/load";
 import { link } from "../lib/router";
 import { Button } from "../parts/button";
 import { Dialog } from "../parts/dialog";
 import { CheckField, Form, SelectField } from "../parts/form";
 import { Command } from "../parts/page";
-import { Copyable, Time, visible } from "../parts/text";
+import { Copyable, Time } from "../parts/text";
 import "./share.css";
 
 const LIFETIMES = [
@@ -41,7 +42,7 @@ async function wrap(data: JsonObject, lifetime: string): Promise<Shared> {
 export function ShareDialog({ data, onClose }: { data: JsonObject; onClose(): void }): VNode {
   const [lifetime, setLifetime] = useState<string>("1h");
   const [omitted, setOmitted] = useState<string[]>([]);
-  const [shared, setShared] = useState<Shared>();
+  const [shared, setShared] = useResult<Shared>([]);
   const keys = Object.keys(data);
   const chosen = Object.entries(data).filter(([key]) => !omitted.includes(key));
   const action = useAction(async () => setShared(await wrap(Object.fromEntries(chosen), lifetime)));

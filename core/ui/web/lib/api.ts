@@ -1,7 +1,7 @@
 // Requests with the user's token in the namespace of the page. They notice an expired token and a seal.
 
 import { codeOf } from "./codes";
-import { ApiError, hasStatus, jsonOf, type RequestOptions, send } from "./http";
+import { ApiError, hasCode, hasStatus, jsonOf, type RequestOptions, send } from "./http";
 import { isObject, type JsonObject } from "./json";
 import { route } from "./router";
 import { addDependent, expire, type Session, session } from "./session";
@@ -18,11 +18,22 @@ export interface Answer<T = JsonObject> {
   lease_duration?: number;
 }
 
-/** Finds out whether a 403 means an invalid token. This endpoint needs no policy, but refuses such a token. */
-async function checkToken({ token, namespace }: Session): Promise<void> {
-  await send("GET", "sys/internal/ui/mounts", { token, namespace }).catch((error: unknown) => {
-    if (hasStatus(error, 403)) expire(token);
-  });
+const TOKEN_CHECK_TIMEOUT_MS = 10_000;
+
+/** Reports whether the server confirms the token, and ends the session if the server rejects it. */
+export async function checkToken({ token, namespace }: Session): Promise<boolean> {
+  try {
+    // This endpoint needs no policy, and does not count as a use of the token.
+    await send("GET", "sys/internal/ui/mounts", {
+      token,
+      namespace,
+      signal: AbortSignal.timeout(TOKEN_CHECK_TIMEOUT_MS),
+    });
+    return true;
+  } catch (error) {
+    if (hasStatus(error, 403) || hasCode(error, "namespace_not_found")) expire(token);
+    return false;
+  }
 }
 
 async function raw(method: string, path: string, options: RequestOptions = {}): Promise<Response> {

@@ -33,6 +33,8 @@ export class ApiError extends Error {
     message: string,
     readonly body: Json = null,
     readonly code: string = "other",
+    /** The faulty line of a text in the request, starting at 1. */
+    readonly line?: number,
   ) {
     super(message);
   }
@@ -44,6 +46,11 @@ export function hasStatus(error: unknown, ...statuses: number[]): error is ApiEr
 
 export function hasCode(error: unknown, ...codes: string[]): error is ApiError {
   return error instanceof ApiError && codes.includes(error.code);
+}
+
+/** Reports whether policies have refused a request. Status 403 also has other causes, which the user must see. */
+export function isForbidden(error: unknown): boolean {
+  return hasCode(error, "denied_by_policy", "unauthenticated");
 }
 
 export function messageOf(error: unknown): string {
@@ -118,5 +125,6 @@ async function errorOf(response: Response): Promise<ApiError> {
     response.status === 404 ? "Nothing was found at this path." : `The server returned status ${response.status}.`;
   const text = errors.map(withoutList).join("\n");
   const code = codeOf(response.headers.get("X-Strongroom-Error-Code"), errors.join(""));
-  return new ApiError(response.status, text || fallback, body, code);
+  const line = Number(response.headers.get("X-Strongroom-Error-Line")) || undefined;
+  return new ApiError(response.status, text || fallback, body, code, line);
 }

@@ -43,3 +43,11 @@ export function toNumber(value: unknown): number {
 export function toText(value: Json): string {
   return typeof value === "string" ? value : JSON.stringify(value, null, 2);
 }
+
+/** Returns the name of a JSON type. */
+export function typeOf(value: Json): string {
+  if (value === null) return "null";
+  if (JSON.isRawJSON(value)) return "number";
+  if (Array.isArray(value)) return "array";
+  return typeof value;
+}

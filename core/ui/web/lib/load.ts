@@ -1,7 +1,7 @@
 // Hooks that load data and run actions, with their progress and errors.
 
-import { useEffect, useRef, useState } from "preact/hooks";
-import { hasStatus } from "./http";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useOutdated } from "./page-root";
 import { session } from "./session";
 import { nodeStatus } from "./status";
 import { useStore } from "./store";
@@ -24,7 +24,8 @@ export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, key: unkno
   const id = JSON.stringify(key);
   const [state, setState] = useState<Omit<Loaded<T>, "reload"> & { id: string; token?: string }>({ id });
   const [attempt, setAttempt] = useState(0);
-  const token = useStore(session)?.token;
+  const { token, isExpired = false } = useStore(session) ?? {};
+  useOutdated(state.data !== undefined && (isExpired || state.token !== token));
   const { seal, isReachable } = useStore(nodeStatus);
   const isUp = isReachable && !seal?.sealed;
   // The key stands for everything that `load` uses.
@@ -32,7 +33,8 @@ export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, key: unkno
     const control = new AbortController();
     let timer: number | undefined;
     const repeat = (): void => {
-      if (everyMs && !control.signal.aborted) timer = setTimeout(() => (document.hidden ? repeat() : run()), everyMs);
+      if (everyMs && !control.signal.aborted)
+        timer = setTimeout(() => (document.hidden || session.value?.isExpired ? repeat() : run()), everyMs);
     };
     const run = async (): Promise<void> => {
       try {
@@ -40,8 +42,7 @@ export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, key: unkno
         if (!control.signal.aborted) setState({ id, token, data, loadedAt: Date.now() });
       } catch (error) {
         // After a login of somebody else, the page must not keep what only the former token may read.
-        const isDenied = hasStatus(error, 403) && !session.value?.isExpired;
-        const mayKeep = (last: typeof state): boolean => last.id === id && (last.token === token || !isDenied);
+        const mayKeep = (last: typeof state): boolean => last.id === id && last.token === token;
         if (!control.signal.aborted) setState((last) => (mayKeep(last) ? { ...last, error } : { id, error }));
       }
       repeat();
@@ -65,8 +66,20 @@ export interface Action<Arguments extends unknown[]> {
 /**
  * Holds the result of a request, and returns it only while `key` has the inputs of that request.
  * The setter remembers the key of its own render, so a late response never appears under another selection.
+ * A result can be a secret, so it ends with the session.
  */
 export function useResult<T>(key: unknown[]): [T | undefined, (result: T | undefined) => void] {
+  const user = useStore(session);
+  const token = user?.isExpired ? undefined : user?.token;
+  const [result, setResult] = useKeyed<T>([token, key]);
+
+  useLayoutEffect(() => {
+    if (user?.isExpired) setResult(undefined);
+  }, [user?.isExpired]);
+  return [result, setResult];
+}
+
+function useKeyed<T>(key: unknown[]): [T | undefined, (result: T | undefined) => void] {
   const id = JSON.stringify(key);
   const [state, setState] = useState<{ id: string; result?: T }>({ id });
   return [state.id === id ? state.result : undefined, (result) => setState({ id, result })];
@@ -78,7 +91,7 @@ export function useAction<Arguments extends unknown[]>(
   key: unknown[] = [],
 ): Action<Arguments> {
   const [isBusy, setBusy] = useState(false);
-  const [error, setError] = useResult<unknown>(key);
+  const [error, setError] = useKeyed<unknown>(key);
   const isRunning = useRef(false);
   const run = async (...values: Arguments): Promise<void> => {
     if (isRunning.current) return;

@@ -53,6 +53,8 @@ export function link(path: string, query: Query = {}): string {
 let shownHash = location.hash;
 /** The forms with text that is not saved. */
 const unsaved = new Set<object>();
+/** The forms with input that has not been submitted successfully. */
+const edited = new Set<object>();
 
 /** Reports whether the user gives up the unsaved text, if there is any. */
 export function mayLeave(): boolean {
@@ -71,13 +73,27 @@ export function go(target: string, options: { replace?: boolean } = {}): void {
   show();
 }
 
-/** Asks before the user leaves the page while `isUnsaved` is true. */
-export function useUnsaved(isUnsaved: boolean): void {
+function useMembership(forms: Set<object>, isMember: boolean): void {
   useLayoutEffect(() => {
     const form = {};
-    if (isUnsaved) unsaved.add(form);
-    return () => void unsaved.delete(form);
-  }, [isUnsaved]);
+    if (isMember) forms.add(form);
+    return () => void forms.delete(form);
+  }, [forms, isMember]);
+}
+
+/** Asks before the user leaves the page while `isUnsaved` is true. */
+export function useUnsaved(isUnsaved: boolean): void {
+  useMembership(unsaved, isUnsaved);
+}
+
+/** Keeps the page for the next login while `isEdited` is true. Leaving the page causes no question. */
+export function useKeptInput(isEdited: boolean): void {
+  useMembership(edited, isEdited);
+}
+
+/** Reports whether the page has input that must outlast the session. */
+export function hasInput(): boolean {
+  return unsaved.size + edited.size > 0;
 }
 
 addEventListener("hashchange", () => {

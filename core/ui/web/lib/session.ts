@@ -1,5 +1,6 @@
 // The token of the user. It stays in memory, and in `sessionStorage` only if the user asks for that.
 
+import { hasInput } from "./router";
 import { Store } from "./store";
 
 export interface Session {
@@ -12,8 +13,10 @@ export interface Session {
   isOwn: boolean;
   /** Whether the login survives a reload of this tab. */
   isKept: boolean;
-  /** Whether the server no longer accepts the token. The page then stays below a login dialog. */
+  /** Whether the server no longer accepts the token. */
   isExpired?: boolean;
+  /** Whether the page had unsaved input when the token expired. Any other page is discarded with its secrets. */
+  keepsPage?: boolean;
   /** Identifies the login to other tabs without revealing the token. */
   id?: string;
   /** The number of child tokens and leases created since the login, by their source. They expire with the token. */
@@ -46,7 +49,8 @@ session.watch(() => {
 /** Marks the session as expired, unless the user has logged in with another token meanwhile. */
 export function expire(token: string): void {
   const current = session.value;
-  if (current?.token === token && !current.isExpired) session.set({ ...current, isExpired: true });
+  if (current?.token === token && !current.isExpired)
+    session.set({ ...current, isExpired: true, keepsPage: hasInput() });
 }
 
 function countDependent(user: Session, source: string): void {

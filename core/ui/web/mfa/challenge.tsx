@@ -2,13 +2,13 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
+import { visible } from "../lib/characters";
 import { sendJson } from "../lib/http";
 import { useAction, useLoad } from "../lib/load";
 import { Button } from "../parts/button";
 import { Form, SelectField, TextField } from "../parts/form";
 import { Await } from "../parts/notice";
 import { Panel } from "../parts/page";
-import { visible } from "../parts/text";
 import { useFocus } from "../start/focus";
 import { KeyCard, type NewKey } from "./key";
 import "./mfa.css";

@@ -5,11 +5,12 @@ import { useState } from "preact/hooks";
 import { displayName } from "../access/identity-api";
 import { IdentityField, resolveIdentity } from "../access/names";
 import { api } from "../lib/api";
-import { useAction } from "../lib/load";
+import { visible } from "../lib/characters";
+import { useAction, useResult } from "../lib/load";
 import { Dialog } from "../parts/dialog";
 import { CheckField, Form, SelectField, TextField } from "../parts/form";
 import { Notice, toast } from "../parts/notice";
-import { Name, visible } from "../parts/text";
+import { Name } from "../parts/text";
 import { ENFORCEMENTS, METHODS, type Method, titleOf } from "./api";
 import { KeyCard, type NewKey } from "./key";
 
@@ -118,7 +119,7 @@ export async function createKey(method_id: string, entity_id?: string): Promise<
 
 export function UserKey({ method, deletes, onClose }: Closable & { method: Method; deletes: boolean }): VNode {
   const [entity, setEntity] = useState("");
-  const [key, setKey] = useState<NewKey & { owner: string }>();
+  const [key, setKey] = useResult<NewKey & { owner: string }>([]);
   const action = useAction(async () => {
     const found = await resolveIdentity("entity", entity);
     const owner = displayName(found);

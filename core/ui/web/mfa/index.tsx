@@ -5,9 +5,10 @@ import { useState } from "preact/hooks";
 import { type Names, useNames } from "../access/names";
 import { api } from "../lib/api";
 import { useCan } from "../lib/capabilities";
+import { visible } from "../lib/characters";
 import { command } from "../lib/command";
 import { count } from "../lib/format";
-import { useAction, useLoad } from "../lib/load";
+import { useAction, useLoad, useResult } from "../lib/load";
 import { link, useRoute } from "../lib/router";
 import { Button } from "../parts/button";
 import { ConfirmButton } from "../parts/dialog";
@@ -15,7 +16,7 @@ import { Form } from "../parts/form";
 import { Await, Empty, Notice } from "../parts/notice";
 import { Card, Page } from "../parts/page";
 import { type Column, Table } from "../parts/table";
-import { Name, visible } from "../parts/text";
+import { Name } from "../parts/text";
 import { authMethods, ENFORCEMENTS, type Enforcement, listAll, METHODS, type Method, titleOf } from "./api";
 import { createKey, NewEnforcement, NewMethod, UserKey } from "./dialogs";
 import { KeyCard, type NewKey } from "./key";
@@ -28,7 +29,7 @@ export function MfaPage(): VNode {
 }
 
 function OwnKey({ method }: { method: string }): VNode {
-  const [key, setKey] = useState<NewKey>();
+  const [key, setKey] = useResult<NewKey>([]);
   const action = useAction(async () => setKey(await createKey(method)));
   return (
     <Page title="Set up MFA" command={command("write", `${METHODS}/generate`, `method_id=${method}`)}>

@@ -1,6 +1,7 @@
 // The page of the quotas for requests and leases.
 
 import type { VNode } from "preact";
+import { AUTH_METHODS, ENGINES, loadMounts } from "../engines/mounts";
 import type { Property } from "../forms/openapi";
 import { command } from "../lib/command";
 import { count, duration } from "../lib/format";
@@ -22,6 +23,11 @@ interface Quota {
 
 const MAIN = ["rate", "interval", "max_leases", "path"];
 
+async function loadMountPaths(): Promise<string[]> {
+  const [engines, methods] = await Promise.all([loadMounts(ENGINES), loadMounts(AUTH_METHODS)]);
+  return [...engines.map(({ name }) => name), ...methods.map(({ name }) => AUTH_METHODS.prefix + name)];
+}
+
 const COMMON = {
   needs: [],
   method: "resend" as const,
@@ -29,7 +35,11 @@ const COMMON = {
     all
       .filter(({ name }) => !/^(type|name|secondary_rate)$/.test(name))
       .sort((a, b) => MAIN.indexOf(a.name) - MAIN.indexOf(b.name))
-      .map((it) => ({ ...it, isMain: MAIN.includes(it.name) })),
+      .map((it) => ({
+        ...it,
+        isMain: MAIN.includes(it.name),
+        loadNames: it.name === "path" ? loadMountPaths : undefined,
+      })),
 };
 
 const SCOPE = {

@@ -161,7 +161,12 @@ function Editor<T>({ kind, entry, onSaved, onClose }: EditorProps<T>): VNode {
   });
   return (
     <Dialog wide title={entry ? `Edit the ${noun} ${name}` : `New ${noun}`} onClose={onClose}>
-      <Form action={save} submit="Save" disabled={!loaded.data} actions={<Button onClick={onClose}>Cancel</Button>}>
+      <Form
+        action={save}
+        submit="Save"
+        disabled={!loaded.data || (entry && !fields.isChanged)}
+        actions={<Button onClick={onClose}>Cancel</Button>}
+      >
         <fieldset class="stack" disabled={save.isBusy}>
           {!entry && <TextField label="Name" required value={name} onChange={setName} />}
           <Await loaded={loaded}>{() => fields.view}</Await>

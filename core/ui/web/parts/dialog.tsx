@@ -2,11 +2,14 @@
 
 import type { ComponentChildren, VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { visible } from "../lib/characters";
 import { useAction } from "../lib/load";
+import { pageIsHidden } from "../lib/page-root";
+import { useStore } from "../lib/store";
 import { Button } from "./button";
 import { Form, TextField } from "./form";
 import type { IconName } from "./icon";
-import { Name, visible } from "./text";
+import { Name } from "./text";
 
 interface DialogProps {
   title: string;
@@ -19,16 +22,20 @@ interface DialogProps {
 /** A dialog that is open while it is rendered. */
 export function Dialog({ title, onClose, wide, children }: DialogProps): VNode {
   const element = useRef<HTMLDialogElement>(null);
+  const isPageHidden = useStore(pageIsHidden);
+  // A dialog is no longer modal after its page has left the document, so it opens again.
   useLayoutEffect(() => {
     const dialog = element.current;
+    if (!dialog?.isConnected) return;
+
     const opener = document.activeElement;
-    dialog?.showModal();
-    dialog?.querySelector<HTMLElement>("[autofocus], input, textarea, select")?.focus();
+    dialog.showModal();
+    dialog.querySelector<HTMLElement>("[autofocus], input, textarea, select")?.focus();
     return () => {
-      dialog?.close();
+      dialog.close();
       if (opener instanceof HTMLElement) opener.focus();
     };
-  }, []);
+  }, [isPageHidden]);
   const cancel = (event: Event): void => {
     // A file input sends the same event when its picker is dismissed.
     if (event.target !== element.current) return;
@@ -94,9 +101,9 @@ export function ConfirmButton({ verb, label, icon, kind, ...question }: ConfirmP
 export function ConfirmDialog(props: Omit<ConfirmProps, "icon" | "kind" | "label"> & { onClose(): void }): VNode {
   const [typed, setTyped] = useState("");
   // Nobody can type invisible characters, so the name is compared as the dialog shows it.
-  const bare = (text: string): string => visible(text).replace(/[/…]$/, "").trim();
+  const bare = (text: string): string => visible(text).replace(/[/…]$/, "");
   const { name } = props;
-  const isConfirmed = name === undefined || bare(typed) === bare(name);
+  const isConfirmed = name === undefined || [typed, typed.trim()].some((it) => bare(it) === bare(name));
   const action = useAction(async () => {
     if (!isConfirmed) return;
     await props.onConfirm();

@@ -2,10 +2,11 @@
 
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
+import { HIDDEN_IN_LINE } from "../lib/characters";
 import { type DiffLine, diffLines } from "../lib/diff";
 import { count } from "../lib/format";
 import { Button } from "./button";
-import { Value } from "./text";
+import { Text } from "./text";
 import "./diff.css";
 
 const CONTEXT_LINES = 3;
@@ -30,7 +31,7 @@ function Line({ kind, text }: DiffLine): VNode {
     <div class={`diff-line ${kind}`}>
       <span aria-hidden="true">{SIGNS[kind]}</span>
       {kind !== "same" && <span class="visually-hidden">{kind}: </span>}
-      <Value>{kind === "same" ? text : text.replaceAll("\r", "␍")}</Value>
+      <Text text={text} hidden={HIDDEN_IN_LINE} />
     </div>
   );
 }

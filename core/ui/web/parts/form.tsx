@@ -1,8 +1,10 @@
 // Forms and their fields, each with a label, help and an error.
 
 import type { ComponentChildren, VNode } from "preact";
-import { useId } from "preact/hooks";
+import { useId, useState } from "preact/hooks";
+import { describeHidden, visible } from "../lib/characters";
 import type { Action } from "../lib/load";
+import { useKeptInput } from "../lib/router";
 import { Button } from "./button";
 import { ErrorNotice } from "./notice";
 
@@ -21,13 +23,17 @@ interface FormProps {
 }
 
 export function Form({ action, submit, danger, disabled, actions, children }: FormProps): VNode {
+  const [isEdited, setEdited] = useState(false);
+  useKeptInput(isEdited || action.isBusy || action.error !== undefined);
+
   const send = (event: Event): void => {
     event.preventDefault();
     event.stopPropagation();
+    setEdited(false);
     void action.run();
   };
   return (
-    <form class="stack" onSubmit={send}>
+    <form class="stack" onSubmit={send} onInput={() => setEdited(true)}>
       {children}
       <ErrorNotice error={action.error} />
       <div class="row">
@@ -40,10 +46,12 @@ export function Form({ action, submit, danger, disabled, actions, children }: Fo
   );
 }
 
-interface Labelled {
+export interface Labelled {
   label: string;
   help?: ComponentChildren;
   error?: string;
+  /** A few words about input that is valid, but may be a mistake. */
+  remark?: string;
 }
 
 interface Control {
@@ -53,12 +61,23 @@ interface Control {
 }
 
 /** The label and the notes of a field. The child creates the control with the given attributes. */
-export function Field({ label, help, error, children }: Labelled & { children: (control: Control) => VNode }): VNode {
+export function Field({
+  label,
+  help,
+  error,
+  remark,
+  children,
+}: Labelled & { children: (control: Control) => VNode }): VNode {
   const id = useId();
   return (
     <div class="field">
-      <label for={id}>{label}</label>
-      {children({ id, "aria-describedby": `${id}-note`, "aria-invalid": Boolean(error) })}
+      <div class="field-head">
+        <label for={id}>{label}</label>
+        <span id={`${id}-remark`} class="field-remark">
+          {remark}
+        </span>
+      </div>
+      {children({ id, "aria-describedby": `${id}-remark ${id}-note`, "aria-invalid": Boolean(error) })}
       <div id={`${id}-note`} class="field-note">
         {error && (
           <div class="field-error" role="alert">
@@ -67,6 +86,20 @@ export function Field({ label, help, error, children }: Labelled & { children: (
         )}
         {help}
       </div>
+    </div>
+  );
+}
+
+/** Points out hidden characters in the inputs for a key and its value. */
+export function PairRemark({ pair: [key = "", value = ""] }: { pair: string[] }): VNode | null {
+  const inKey = describeHidden(key);
+  const inValue = describeHidden(value);
+  if (!inKey && !inValue) return null;
+
+  return (
+    <div class="field-remark">
+      {inKey && `The key ${inKey}. `}
+      {inValue && `The value ${inValue}.`}
     </div>
   );
 }
@@ -90,7 +123,7 @@ export function TextField({ label, help, error, onChange, type = "text", rows, .
   const input = (event: Event): void => onChange((event.currentTarget as HTMLInputElement).value);
   const common = { ...PRIVATE_INPUT, ...rest, onInput: input };
   return (
-    <Field label={label} help={help} error={error}>
+    <Field label={label} help={help} error={error} remark={describeHidden(rest.value)}>
       {(control) =>
         rows ? (
           <textarea {...common} {...control} rows={rows} />
@@ -125,7 +158,7 @@ interface SelectProps<T extends string> extends Labelled {
 }
 
 export function SelectField<T extends string>({ value, onChange, options, ...labelled }: SelectProps<T>): VNode {
-  const pairs = options.map((option) => (typeof option === "string" ? [option, option] : option));
+  const pairs = options.map((option) => (typeof option === "string" ? [option, visible(option)] : option));
   return (
     <Field {...labelled}>
       {(control) => (
@@ -141,7 +174,9 @@ export function SelectField<T extends string>({ value, onChange, options, ...lab
   );
 }
 
-export function CheckField(props: Omit<Labelled, "error"> & { value: boolean; onChange(value: boolean): void }): VNode {
+export function CheckField(
+  props: Omit<Labelled, "error" | "remark"> & { value: boolean; onChange(value: boolean): void },
+): VNode {
   const id = useId();
   const change = (event: Event): void => props.onChange((event.currentTarget as HTMLInputElement).checked);
   return (

@@ -1,7 +1,7 @@
 // Messages: notices in a page, badges, empty states, and short confirmations.
 
 import type { ComponentChildren, VNode } from "preact";
-import { hasCode, messageOf } from "../lib/http";
+import { isForbidden, messageOf } from "../lib/http";
 import type { Loaded } from "../lib/load";
 import { Store, useStore } from "../lib/store";
 import { Button } from "./button";
@@ -36,7 +36,7 @@ export function Notice({ tone = "info", title, actions, children }: NoticeProps)
 export function ErrorNotice({ error, retry }: { error: unknown; retry?: () => void }): VNode | null {
   if (error === undefined) return null;
   const message = messageOf(error).slice(0, MESSAGE_SHOWN_MAX);
-  const isDenied = hasCode(error, "denied_by_policy", "unauthenticated");
+  const isDenied = isForbidden(error);
   return (
     <Notice tone="bad" actions={retry && !isDenied && <Button onClick={retry}>Try again</Button>}>
       <span class="message">{isDenied ? "Permission denied. Your token's policies do not allow this." : message}</span>

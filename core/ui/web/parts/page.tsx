@@ -2,10 +2,11 @@
 
 import type { ComponentChildren, VNode } from "preact";
 import { useEffect } from "preact/hooks";
+import { visible } from "../lib/characters";
 import { uiUrl } from "../lib/http";
 import { CopyButton } from "./button";
 import { Icon } from "./icon";
-import { Name, visible } from "./text";
+import { Name } from "./text";
 import { PageWarnings } from "./warnings";
 
 export interface Link {

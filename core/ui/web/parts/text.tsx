@@ -2,65 +2,83 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
+import { describeHidden, HIDDEN_IN_VALUE, symbolsOf, visible } from "../lib/characters";
 import { count, relativeTime } from "../lib/format";
-import { session } from "../lib/session";
-import { useStore } from "../lib/store";
+import { type Json, toText, typeOf } from "../lib/json";
+import { useResult } from "../lib/load";
 import { Button, CopyButton } from "./button";
+import { Badge } from "./notice";
 
-const NAME_SHOWN_MAX = 300;
 const VALUE_SHOWN_MAX = 4000;
-/** Control characters, and those that change the direction of the following text. */
-const INVISIBLE = /[\p{Cc}\u200b\u202a-\u202e\u2066-\u2069\ufeff]/gu;
-
-/** Returns a name with its invisible characters as codes, so that two different names look different. */
-export function visible(name: string): string {
-  const shown = name.length > NAME_SHOWN_MAX ? `${name.slice(0, NAME_SHOWN_MAX)}…` : name;
-  return shown.replace(INVISIBLE, (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`);
-}
 
 /** A name or a path. Its direction does not affect the text around it. */
 export function Name({ children }: { children: string }): VNode {
   return <bdi class="name">{visible(children)}</bdi>;
 }
 
-/** A value in a fixed-width font. A long one is shortened until the user asks for all of it. */
-export function Value({ children }: { children: string }): VNode {
+/** A text with symbols at its hidden characters. The style sheet draws them, so that they are not copied. */
+function marked(text: string, hidden: RegExp): (string | VNode)[] {
+  const mark = (part: string): VNode => (
+    <span class="hidden-character" data-symbol={symbolsOf(part)}>
+      <span>{part}</span>
+    </span>
+  );
+  return text.split(hidden).map((part, index) => (index % 2 ? mark(part) : part));
+}
+
+/** A text in a fixed-width font. A long one is shortened until the user asks for all of it. */
+export function Text({ text, hidden = HIDDEN_IN_VALUE }: { text: string; hidden?: RegExp }): VNode {
   const [isWhole, setWhole] = useState(false);
-  const isShortened = !isWhole && children.length > VALUE_SHOWN_MAX;
-  const mayScroll = children.length > 300 || children.split("\n", 13).length > 12;
+  const isShortened = !isWhole && text.length > VALUE_SHOWN_MAX;
+  const mayScroll = text.length > 300 || text.split("\n", 13).length > 12;
   return (
     <span class="value">
       <bdi tabIndex={mayScroll ? 0 : undefined}>
-        {isShortened ? `${children.slice(0, VALUE_SHOWN_MAX)}…` : children}
+        {marked(isShortened ? `${text.slice(0, VALUE_SHOWN_MAX)}…` : text, hidden)}
       </bdi>
-      {isShortened && <Button onClick={() => setWhole(true)}>Show all {count(children.length, "character")}</Button>}
+      {isShortened && <Button onClick={() => setWhole(true)}>Show all {count(text.length, "character")}</Button>}
+    </span>
+  );
+}
+
+/** Says what the text of a value does not show: its type, that it is empty, or that it has hidden characters. */
+function Remark({ value }: { value: Json }): VNode | null {
+  if (typeof value !== "string") return <Badge>{typeOf(value)}</Badge>;
+  if (value === "") return <Badge>empty</Badge>;
+
+  const hidden = describeHidden(value);
+  return hidden ? <Badge tone="warning">{hidden}</Badge> : null;
+}
+
+/** A stored or issued value of any type, exactly as the server has returned it. */
+export function Value({ children }: { children: Json }): VNode {
+  return (
+    <span class="remarked">
+      <Text text={toText(children)} />
+      <Remark value={children} />
     </span>
   );
 }
 
 /** A secret with the buttons "Show WHAT" and "Copy WHAT". While it is masked, it is not in the page. */
-export function Masked({ value, what }: { value: string; what: string }): VNode {
-  const token = useStore(session)?.token;
-  // Another login masks the value again.
-  const [shownTo, setShownTo] = useState<{ token?: string }>();
-  const isShown = shownTo !== undefined && shownTo.token === token;
+export function Masked({ value, what }: { value: Json; what: string }): VNode {
+  // The end of the session masks the value again.
+  const [isShown, setShown] = useResult<boolean>([]);
   const label = `${isShown ? "Hide" : "Show"} ${visible(what)}`;
   return (
     <span class="masked">
       {isShown ? (
         <Value>{value}</Value>
       ) : (
-        <span class="dots" role="img" aria-label="hidden">
-          ••••••••••••
+        <span class="remarked">
+          <span class="dots" role="img" aria-label="hidden">
+            ••••••••••••
+          </span>
+          <Remark value={value} />
         </span>
       )}
-      <Button
-        kind="quiet"
-        icon={isShown ? "eyeOff" : "eye"}
-        label={label}
-        onClick={() => setShownTo(isShown ? undefined : { token })}
-      />
-      <CopyButton text={value} what={visible(what)} />
+      <Button kind="quiet" icon={isShown ? "eyeOff" : "eye"} label={label} onClick={() => setShown(!isShown)} />
+      <CopyButton text={toText(value)} what={visible(what)} />
     </span>
   );
 }

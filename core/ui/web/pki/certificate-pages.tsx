@@ -9,7 +9,7 @@ import { useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
 import { download } from "../lib/download";
 import { count } from "../lib/format";
-import { hasStatus } from "../lib/http";
+import { isForbidden } from "../lib/http";
 import { useLoad } from "../lib/load";
 import { go, useRoute } from "../lib/router";
 import { Button } from "../parts/button";
@@ -66,7 +66,7 @@ function CertificateList({ place }: { place: Place }): VNode {
       Issue
     </Button>
   );
-  if (issue && hasStatus(loaded.error, 403)) {
+  if (issue && isForbidden(loaded.error)) {
     return (
       <Empty icon="policy" title="Issue a certificate" actions={issue}>
         You do not have permission to list existing certificates.

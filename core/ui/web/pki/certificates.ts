@@ -1,7 +1,7 @@
 // Loads the certificates of a PKI mount, and sorts and filters them.
 
 import { api } from "../lib/api";
-import { hasStatus } from "../lib/http";
+import { isForbidden } from "../lib/http";
 
 interface Details {
   common_name: string;
@@ -27,7 +27,7 @@ async function revokedSerials(mount: string, signal: AbortSignal): Promise<Set<s
   try {
     return new Set((await api.list(`${mount}certs/revoked`, { signal })).keys);
   } catch (error) {
-    if (hasStatus(error, 403)) return undefined;
+    if (isForbidden(error)) return undefined;
     throw error;
   }
 }

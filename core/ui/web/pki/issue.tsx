@@ -8,10 +8,11 @@ import type { Uses } from "../forms/usable";
 import { type Answer, api } from "../lib/api";
 import { useCan } from "../lib/capabilities";
 import { duration } from "../lib/format";
-import { useAction, useLoad } from "../lib/load";
+import { useAction, useLoad, useResult } from "../lib/load";
 import { useRoute } from "../lib/router";
 import { Button } from "../parts/button";
 import { Form, TextField } from "../parts/form";
+import { ListField, wordsOf } from "../parts/list";
 import { Notice } from "../parts/notice";
 import { Card, Facts, Page } from "../parts/page";
 import { Masked, Name } from "../parts/text";
@@ -50,8 +51,8 @@ const USES: Uses = { "issue/{role}": ["write"], "sign/{role}": ["write"] };
 
 export function IssuePage({ place }: { place: Place }): VNode {
   const role = useChoice(place, "roles", USES, useRoute().query.get("role") ?? undefined);
-  const { values, bind } = useValues({ name: "", others: "", ttl: "", csr: "" });
-  const [issued, setIssued] = useState<Answer<Issued>>();
+  const { values, bind } = useValues({ name: "", others: [] as string[], ttl: "", csr: "" });
+  const [issued, setIssued] = useResult<Answer<Issued>>([]);
   const [isExpanded, setExpanded] = useState(false);
   const rules = useLoad(
     async () =>
@@ -67,10 +68,7 @@ export function IssuePage({ place }: { place: Place }): VNode {
   const path = pathOf(hasCsr ? "sign" : "issue");
   const given = {
     common_name: values.name,
-    alt_names: values.others
-      .trim()
-      .split(/[\s,]+/)
-      .join(),
+    alt_names: values.others.join(),
     ttl: values.ttl,
     csr: values.csr,
   };
@@ -100,7 +98,7 @@ export function IssuePage({ place }: { place: Place }): VNode {
               <ChoiceField label="Role" choice={role} />
               <TextField
                 label="Common name"
-                required={!hasCsr && !values.others.trim()}
+                required={!hasCsr && values.others.length === 0}
                 help={
                   hasCsr
                     ? "Optional. By default, a role uses the names in the CSR and ignores those entered here."
@@ -108,9 +106,11 @@ export function IssuePage({ place }: { place: Place }): VNode {
                 }
                 {...bind("name")}
               />
-              <TextField
+              <ListField
                 label="SANs"
-                help="Subject alternative names: additional DNS names, separated by commas."
+                split={wordsOf}
+                placeholder="e.g. a.example.com, b.example.com"
+                help="Subject alternative names: additional DNS names."
                 {...bind("others")}
               />
               <TextField

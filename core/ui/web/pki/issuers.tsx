@@ -6,7 +6,7 @@ import { type Place, pageLink } from "../forms/place";
 import { api } from "../lib/api";
 import { useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
-import { hasStatus } from "../lib/http";
+import { isForbidden } from "../lib/http";
 import { useLoad } from "../lib/load";
 import { Button } from "../parts/button";
 import { ConfirmButton } from "../parts/dialog";
@@ -111,7 +111,7 @@ async function loadIssuer(mount: string, reference: string) {
   // The certificate and the chain need no token.
   const read = api
     .read<Issuer>(path)
-    .catch((error) => (hasStatus(error, 403) ? api.read<Issuer>(`${path}/json`) : Promise.reject(error)));
+    .catch((error) => (isForbidden(error) ? api.read<Issuer>(`${path}/json`) : Promise.reject(error)));
   const [issuer, all] = await Promise.all([read, listIssuers(mount)]);
   return {
     issuer,

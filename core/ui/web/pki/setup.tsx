@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 import { ENGINES, loadMounts } from "../engines/mounts";
 import { type Place, pageLink } from "../forms/place";
 import { api } from "../lib/api";
-import { serverAddress } from "../lib/http";
+import { messageOf, serverAddress } from "../lib/http";
 import { useLoad } from "../lib/load";
 import { encodePath, route } from "../lib/router";
 import { dismissWarnings } from "../lib/warnings";
@@ -166,8 +166,8 @@ function roleStep({ mount, role, domain, key }: Plan): Step<Results> {
 
 /** Throws if an existing root would sign for less time than the plan says. */
 async function checkSigner({ root, years }: Plan): Promise<void> {
-  const { certificate } = await api.read<{ certificate: string }>(`${root}issuer/default/json`).catch(() => {
-    throw new Error(`${root} has no default issuer. Choose another root.`);
+  const { certificate } = await api.read<{ certificate: string }>(`${root}issuer/default/json`).catch((error) => {
+    throw new Error(`Cannot read the default issuer of ${root}: ${messageOf(error)}`);
   });
   if (parseCertificate(certificate).notAfter < Date.now() + Number(years) * YEAR * 1000) {
     throw new Error(`The issuer in ${root} expires within ${years} years. Choose a shorter validity or a new root.`);

@@ -24,11 +24,17 @@ interface Element {
 /** Object identifiers, as their DER content in hex. */
 const NAMES: Record<string, string> = {
   "550403": "CN",
+  "550405": "serialNumber",
   "550406": "C",
   "550407": "L",
   "550408": "ST",
+  "550409": "street",
   "55040a": "O",
   "55040b": "OU",
+  "550411": "postalCode",
+  "0992268993f22c640101": "UID",
+  "0992268993f22c640119": "DC",
+  "2a864886f70d010901": "emailAddress",
   "2a864886f70d010101": "RSA",
   "2a8648ce3d030107": "ECDSA P-256",
   "2b81040022": "ECDSA P-384",
@@ -59,7 +65,7 @@ function childrenOf(parent?: Pick<Element, "content">): Element[] {
 
 function attributesOf(name?: Element): string[] {
   const pairs = childrenOf(name).flatMap(childrenOf).map(childrenOf);
-  return pairs.flatMap(([type, value]) => (NAMES[hex(type)] ? `${NAMES[hex(type)]}=${textOf(value)}` : [])).reverse();
+  return pairs.map(([type, value]) => `${NAMES[hex(type)] ?? "(other)"}=${textOf(value)}`).reverse();
 }
 
 function timeOf(element?: Element): number {

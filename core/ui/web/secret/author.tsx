@@ -2,7 +2,8 @@
 
 import type { VNode } from "preact";
 import { useNames } from "../access/names";
-import { Name, visible } from "../parts/text";
+import { visible } from "../lib/characters";
+import { Name } from "../parts/text";
 import type { Author } from "./read";
 
 type Recorded = Author | null | undefined;

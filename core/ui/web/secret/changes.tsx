@@ -2,14 +2,14 @@
 
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
+import { visible } from "../lib/characters";
 import { count } from "../lib/format";
-import type { Json } from "../lib/json";
+import { type Json, typeOf } from "../lib/json";
 import { Button } from "../parts/button";
 import { Diff } from "../parts/diff";
 import { Badge } from "../parts/notice";
-import { Name, visible } from "../parts/text";
+import { Name } from "../parts/text";
 import type { Change } from "./compare";
-import { typeOf } from "./values";
 
 const KEYS_PER_STEP = 50;
 

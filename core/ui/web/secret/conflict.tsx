@@ -2,12 +2,12 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
+import { visible } from "../lib/characters";
 import type { JsonObject } from "../lib/json";
 import { useAction } from "../lib/load";
 import { Button } from "../parts/button";
 import { Dialog } from "../parts/dialog";
 import { Form } from "../parts/form";
-import { visible } from "../parts/text";
 import { Changes } from "./changes";
 import { type Change, type Choice, changesOf, clashesOf, combine } from "./compare";
 import type { Snapshot } from "./read";

@@ -1,10 +1,10 @@
 // The page that changes a secret: edit, review the differences, save, and resolve a conflict.
 
 import type { VNode } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { openSecret, secretLink } from "../kv/link";
 import { command } from "../lib/command";
-import type { JsonObject } from "../lib/json";
+import type { Json, JsonObject } from "../lib/json";
 import { useAction, useLoad } from "../lib/load";
 import { route, useUnsaved } from "../lib/router";
 import { Button } from "../parts/button";
@@ -44,12 +44,13 @@ function EditForm({ secret, first, onRebase }: { secret: Secret; first: Snapshot
   const isPatch = patch && (!put || (isBlind && keepsOthers));
   useUnsaved(!isSame(state.checked.data, base.data ?? {}));
   // After a login of somebody who may not read the secret, the form keeps only what was typed.
-  useEffect(() => {
+  useLayoutEffect(() => {
     const stored = base.data;
-    if (first.state !== "unreadable" || !stored || !state.checked.data) return;
-    const typed = Object.entries(state.checked.data).filter(
-      ([key, value]) => !isSame({ value }, { value: stored[key] ?? null }),
-    );
+    if (first.state !== "unreadable" || !stored) return;
+
+    // A renamed key still has a stored value. An invalid draft cannot be checked, so all of it is dropped.
+    const isStored = (value: Json): boolean => Object.values(stored).some((it) => isSame(it, value));
+    const typed = Object.entries(state.checked.data ?? {}).filter(([, value]) => !isStored(value));
     state.set({ rows: rowsOf(Object.fromEntries(typed)) });
     setBase(first);
     setStep(undefined);

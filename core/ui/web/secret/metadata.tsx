@@ -119,7 +119,8 @@ function MetadataForm({ secret, first }: { secret: Secret; first: Metadata }): V
   const [{ base, replaced }, setBase] = useState<{ base: Metadata; replaced?: Metadata }>({ base: first });
   const [settings, setSettings] = useState(settingsOf(first));
   const state = useDraft(() => ({ rows: rowsOf(customOf(first), false) }));
-  useUnsaved(!isSame(settings, settingsOf(base)) || !isSame(state.checked.data, customOf(base)));
+  const isChanged = !isSame(settings, settingsOf(base)) || !isSame(state.checked.data, customOf(base));
+  useUnsaved(isChanged);
   const finish = useFinish([settings, state.draft]);
   const action = useAction(async () => {
     const custom = state.validate();
@@ -138,7 +139,7 @@ function MetadataForm({ secret, first }: { secret: Secret; first: Metadata }): V
   });
   const cancel = <Button href={secretLink(secret.mount, secret.path, { tab: "metadata" })}>Cancel</Button>;
   return (
-    <Form action={action} submit="Save metadata" actions={cancel}>
+    <Form action={action} submit="Save metadata" disabled={!isChanged} actions={cancel}>
       <Card title="Custom metadata">
         <p class="muted">These values are not secret. Everyone who may read the secret or its metadata sees them.</p>
         <div ref={state.element}>

@@ -2,9 +2,8 @@
 
 import { apiPath, type KvMount } from "../kv/mount";
 import { type Answer, api } from "../lib/api";
-import { hasStatus, jsonOf } from "../lib/http";
+import { hasStatus, isForbidden, jsonOf } from "../lib/http";
 import { isObject, type JsonObject } from "../lib/json";
-import { session } from "../lib/session";
 
 export interface Secret {
   mount: KvMount;
@@ -55,11 +54,6 @@ export interface Metadata {
 
 type StoredVersion = Omit<Version, "state"> & { destroyed: boolean };
 type VersionAnswer = { data: JsonObject | null; metadata: StoredVersion };
-
-/** Reports whether a policy has refused a request. An expired token gets the same status. */
-export function isForbidden(error: unknown): boolean {
-  return hasStatus(error, 403) && !session.value?.isExpired;
-}
 
 export async function readMetadata({ mount, path }: Secret): Promise<Metadata> {
   const response = await api.raw("GET", apiPath(mount, "metadata", path));

@@ -2,10 +2,10 @@
 
 import type { VNode } from "preact";
 import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { visible } from "../lib/characters";
 import { count } from "../lib/format";
 import { Button } from "../parts/button";
-import { PRIVATE_INPUT, SearchField } from "../parts/form";
-import { visible } from "../parts/text";
+import { PairRemark, PRIVATE_INPUT, SearchField } from "../parts/form";
 import { emptyRow, type Row, type RowProblem, type ValueType } from "./draft";
 import { FILTER_ABOVE, matches } from "./values";
 
@@ -72,6 +72,7 @@ function RowFields({ row, position, problem, isPlain, onChange, onRemove }: RowP
         {!isPlain && <TypeAndMask row={row} name={name} onChange={onChange} />}
         <Button kind="quiet" icon="trash" label={`Remove ${name}`} onClick={onRemove} />
       </div>
+      <PairRemark pair={[row.key, row.type === "json" ? "" : row.text]} />
       <div id={note} class="field-note field-error" role="alert">
         {problem && [problem.key, problem.value].filter(Boolean).join(" ")}
       </div>

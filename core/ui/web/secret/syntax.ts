@@ -1,7 +1,7 @@
 // Finds the first mistake in JSON that a user has typed.
 // `JSON.parse` drops duplicate keys silently, and its messages can quote the secret or lack a position.
 
-import { visible } from "../parts/text";
+import { visible } from "../lib/characters";
 
 export interface Mistake {
   message: string;

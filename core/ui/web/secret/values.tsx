@@ -2,9 +2,8 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { type Json, type JsonObject, toText } from "../lib/json";
+import type { JsonObject } from "../lib/json";
 import { SearchField } from "../parts/form";
-import { Badge } from "../parts/notice";
 import { Table } from "../parts/table";
 import { Masked, Name } from "../parts/text";
 import "./secret.css";
@@ -14,21 +13,6 @@ export const FILTER_ABOVE = 12;
 
 export function matches(key: string, filter: string): boolean {
   return key.toLowerCase().includes(filter.toLowerCase());
-}
-
-export function typeOf(value: Json): string {
-  if (value === null) return "null";
-  if (JSON.isRawJSON(value)) return "number";
-  if (Array.isArray(value)) return "array";
-  return typeof value;
-}
-
-function Key({ name, value }: { name: string; value: Json }): VNode {
-  return (
-    <>
-      <Name>{name}</Name> {typeof value !== "string" && <Badge>{typeOf(value)}</Badge>}
-    </>
-  );
 }
 
 /** Put it into `<Card flush>`. */
@@ -49,8 +33,8 @@ export function SecretValues({ data }: { data: JsonObject }): VNode {
         rows={rows}
         rowKey={([key]) => key}
         columns={[
-          { title: "Key", cell: ([key, value]) => <Key name={key} value={value} /> },
-          { title: "Value", cell: ([key, value]) => <Masked value={toText(value)} what={key} /> },
+          { title: "Key", cell: ([key]) => <Name>{key || '""'}</Name> },
+          { title: "Value", cell: ([key, value]) => <Masked value={value} what={key} /> },
         ]}
       />
       {rows.length === 0 && <p class="card-body muted">{hasFilter ? "No key matches." : "There are no keys."}</p>}

@@ -3,7 +3,7 @@
 // A folder is scanned where the policies allow that, and otherwise listed with its subfolders.
 
 import { isFolder } from "../kv/mount";
-import { hasStatus, messageOf } from "../lib/http";
+import { hasStatus, isForbidden, messageOf } from "../lib/http";
 import { nextNames, type Place } from "./listing";
 import { hintsIn, mayTry } from "./rules";
 
@@ -38,7 +38,7 @@ class Collector {
       try {
         if (mayTry(reach, kind, path)) return await this.#read(place, kind);
       } catch (error) {
-        if (hasStatus(error, 403)) continue;
+        if (isForbidden(error)) continue;
         if (hasStatus(error, 0, 503)) throw error;
         return void this.found.failed.push(`${reach.mount.path}${path}: ${messageOf(error)}`);
       }

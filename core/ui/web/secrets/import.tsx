@@ -6,7 +6,6 @@ import { crumbsOf, openSecret, secretLink } from "../kv/link";
 import { isFolder, type KvMount, nameOf, pathProblem } from "../kv/mount";
 import { command } from "../lib/command";
 import { count } from "../lib/format";
-import { toText } from "../lib/json";
 import { useAction } from "../lib/load";
 import { route, useUnsaved } from "../lib/router";
 import { Button } from "../parts/button";
@@ -194,7 +193,7 @@ function ChangeTable({ changes }: { changes: Change[] }): VNode {
         columns={[
           { title: "Key", cell: ({ key }) => <Name>{key}</Name> },
           { title: "Change", cell: ({ kind }) => <Badge tone={TONES[kind]}>{kind}</Badge> },
-          { title: "Value", cell: ({ key, value }) => <Masked value={toText(value)} what={key} /> },
+          { title: "Value", cell: ({ key, value }) => <Masked value={value} what={key} /> },
         ]}
       />
     </div>

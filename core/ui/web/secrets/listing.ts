@@ -2,7 +2,7 @@
 
 import { apiPath } from "../kv/mount";
 import { api } from "../lib/api";
-import { hasStatus } from "../lib/http";
+import { isForbidden } from "../lib/http";
 import { hintsIn, mayTry, pageLimit, type Reach } from "./rules";
 
 export interface Place {
@@ -62,7 +62,7 @@ export async function loadFolder(place: Place, after: string, size: number, sign
     }
     return { names: names.slice(0, size), hasMore: names.length > size };
   } catch (error) {
-    if (hasStatus(error, 403)) return hinted();
+    if (isForbidden(error)) return hinted();
     throw error;
   }
 }

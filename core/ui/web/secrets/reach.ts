@@ -2,7 +2,7 @@
 
 import type { KvMount } from "../kv/mount";
 import { api } from "../lib/api";
-import { hasStatus } from "../lib/http";
+import { isForbidden } from "../lib/http";
 import { route } from "../lib/router";
 import { session } from "../lib/session";
 import { below, parsePattern, type Reach, type Rule } from "./rules";
@@ -23,9 +23,9 @@ interface Acl {
   wildcard_paths?: Permissions;
 }
 
-/** Turns a 403 into `undefined`, and throws any other error. */
+/** Turns a refusal by policies into `undefined`, and throws any other error. */
 export function unlessDenied(error: unknown): undefined {
-  if (!hasStatus(error, 403)) throw error;
+  if (!isForbidden(error)) throw error;
   return undefined;
 }
 

@@ -5,7 +5,7 @@ import { useLayoutEffect, useState } from "preact/hooks";
 import { crumbsOf, openSecret, secretLink } from "../kv/link";
 import { folderOf } from "../kv/mount";
 import { count } from "../lib/format";
-import { type Json, type JsonObject, toText } from "../lib/json";
+import type { Json, JsonObject } from "../lib/json";
 import { useAction, useLoad } from "../lib/load";
 import { link, route, useRoute } from "../lib/router";
 import { CheckField, Form, SuggestField } from "../parts/form";
@@ -174,7 +174,7 @@ function Rows({ places, rows }: { places: Place[]; rows: Row[] }): VNode {
     title: addressOf(place),
     cell: ({ secret, key, values, isDenied }: Row): VNode => {
       const value = values[at];
-      if (value !== undefined) return <Masked value={toText(value)} what={`${key} of ${addressOf(place)}${secret}`} />;
+      if (value !== undefined) return <Masked value={value} what={`${key} of ${addressOf(place)}${secret}`} />;
       if (isDenied[at]) return <span class="muted">Unknown</span>;
       return <a href={secretLink(place.reach.mount, place.path + secret, { edit: 1 })}>Add</a>;
     },

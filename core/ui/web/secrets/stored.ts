@@ -2,9 +2,8 @@
 
 import { apiPath, type KvMount } from "../kv/mount";
 import { api } from "../lib/api";
-import { hasStatus } from "../lib/http";
+import { hasStatus, isForbidden } from "../lib/http";
 import { isObject, type Json, type JsonObject } from "../lib/json";
-import { isForbidden } from "../secret/read";
 
 export interface Stored {
   /** The current data. A secret that is missing, deleted or not readable has none. */

@@ -4,10 +4,11 @@ import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
 import { secretLink } from "../kv/link";
 import { isFolder } from "../kv/mount";
+import { visible } from "../lib/characters";
 import { useLoad } from "../lib/load";
 import { Icon } from "../parts/icon";
 import { Await } from "../parts/notice";
-import { Name, visible } from "../parts/text";
+import { Name } from "../parts/text";
 import { type FolderPage, loadFolder, type Place } from "./listing";
 
 /** The number of names in an expanded folder. Its own page has the others. */

@@ -58,10 +58,12 @@ function SharedSecret(wrapping: Wrapping): VNode {
     setValues(answer.data ?? answer.auth ?? {});
   });
   if (values) return <Values values={values} />;
-  if ([expiry.error, action.error].some((error) => hasStatus(error, 400, 403))) {
+  const refusal = [expiry.error, action.error].find((error) => hasStatus(error, 400, 403));
+  if (refusal) {
     return (
       <Panel title="This link no longer works">
-        <p>It was opened before, it has expired, or it is incomplete. Ask the sender for a new link.</p>
+        <ErrorNotice error={refusal.message} />
+        <p>A link fails if it was opened before, has expired, or is incomplete. Ask the sender for a new link.</p>
         <p class="muted">If you have not opened it, tell the sender: somebody else may have seen the secret.</p>
       </Panel>
     );

@@ -132,7 +132,10 @@ function LoginForm({ namespace, mounts, children }: LoginFormProps): VNode {
   return (
     <Panel
       title={isAgain ? "Log in again" : "Log in"}
-      intro={isAgain && "Your token has expired or was revoked. Your unsaved input is still on the page."}
+      intro={
+        isAgain &&
+        `Your token has expired or was revoked.${session.value?.keepsPage ? " Your unsaved input returns after the login." : ""}`
+      }
       command={commandOf(attempt)}
     >
       {children}

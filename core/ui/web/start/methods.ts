@@ -2,7 +2,7 @@
 
 import { type Token, tokenTitle } from "../access/token-api";
 import { rootCommand } from "../lib/command";
-import { hasCode, hasStatus, sendJson } from "../lib/http";
+import { hasCode, hasStatus, isForbidden, sendJson } from "../lib/http";
 import type { Session } from "../lib/session";
 import type { Requirement } from "../mfa/challenge";
 import { logInWithBrowser } from "./oidc";
@@ -95,7 +95,7 @@ async function logInWithToken(token: string, namespace: string): Promise<User> {
   if (!described) {
     // This endpoint needs no policy, but refuses an invalid token.
     await sendJson("GET", "sys/internal/ui/mounts", { token, namespace }).catch((error: unknown) => {
-      throw hasStatus(error, 403) ? invalid : error;
+      throw isForbidden(error) || hasCode(error, "invalid_token") ? invalid : error;
     });
   }
   return { token, name: "token", namespace, ...described, isOwn: false };
@@ -111,7 +111,7 @@ async function request({ type, mount, namespace, values }: Attempt, signal: Abor
     return await sendJson("POST", `auth/${mount}/login${username ? `/${username}` : ""}`, { body, namespace });
   } catch (error) {
     // The usual text for this status speaks of a token, which the user does not have yet.
-    if (!hasCode(error, "denied_by_policy", "unauthenticated")) throw error;
+    if (!isForbidden(error)) throw error;
     throw new Error(
       "Permission denied. Check the path and the namespace. Repeated failed logins also lock a user out temporarily.",
     );

@@ -6,7 +6,7 @@ import { api } from "../lib/api";
 import { useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
 import { count } from "../lib/format";
-import { hasStatus } from "../lib/http";
+import { isForbidden } from "../lib/http";
 import { useAction, useLoad } from "../lib/load";
 import { go, link, useRoute } from "../lib/router";
 import { session } from "../lib/session";
@@ -36,7 +36,7 @@ async function loadChildren(parent: string, signal: AbortSignal): Promise<Child[
   const [usable, listed] = await Promise.all([
     api.read<{ keys?: string[] }>("sys/internal/ui/namespaces", { signal }),
     api.list<{ locked: boolean }>("sys/namespaces", { signal }).catch((error: unknown) => {
-      if (hasStatus(error, 403)) return undefined;
+      if (isForbidden(error)) return undefined;
       throw error;
     }),
   ]);

@@ -1,15 +1,16 @@
 // The existing applications: the roles of the auth methods that machines use.
 
 import type { VNode } from "preact";
-import { commas, Item, List, NameLink } from "../access/list";
+import { Item, List, NameLink } from "../access/list";
 import { mayWriteSomePolicy, policyPath } from "../access/policy-api";
 import { AUTH_METHODS, loadMounts, type Mount } from "../engines/mounts";
 import { api } from "../lib/api";
 import { useCan } from "../lib/capabilities";
-import { hasStatus, messageOf } from "../lib/http";
+import { isForbidden, messageOf } from "../lib/http";
 import { useLoad } from "../lib/load";
 import { link } from "../lib/router";
 import { Button } from "../parts/button";
+import { Entries } from "../parts/list";
 import { Await, Empty, Notice } from "../parts/notice";
 import { Page } from "../parts/page";
 import { Name } from "../parts/text";
@@ -47,15 +48,9 @@ function Policies({ path }: Application): VNode {
     (signal) => api.read<{ token_policies?: string[] }>(path, { signal, isQuiet: true }),
     [path],
   );
-  if (!data)
-    return <span class="muted">{hasStatus(error, 403) ? "No permission" : error ? messageOf(error) : "…"}</span>;
-  return (
-    <>
-      {commas(
-        (data.token_policies ?? []).map((it) => <NameLink key={it} name={it} href={link(`policies/acl/${it}`)} />),
-      )}
-    </>
-  );
+  if (!data) return <span class="muted">{isForbidden(error) ? "No permission" : error ? messageOf(error) : "…"}</span>;
+  const policy = (name: string): VNode => <NameLink name={name} href={link(`policies/acl/${name}`)} />;
+  return <Entries entries={(data.token_policies ?? []).map(policy)} />;
 }
 
 export function ApplicationList(): VNode {

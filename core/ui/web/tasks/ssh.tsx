@@ -8,6 +8,7 @@ import { command, quote } from "../lib/command";
 import { hasStatus } from "../lib/http";
 import { useAction, useLoad, useResult } from "../lib/load";
 import { Form, TextField } from "../parts/form";
+import { Entries, ListField, wordsOf } from "../parts/list";
 import { Await, Notice } from "../parts/notice";
 import { Card, Command, Facts } from "../parts/page";
 import { Copyable, Moment, Value } from "../parts/text";
@@ -80,7 +81,7 @@ function Trust({ mount }: { mount: string }): VNode {
 }
 
 function Sign({ mount, role, actions }: { mount: string; role: Choice; actions: ComponentChildren }): VNode {
-  const { values, bind } = useValues({ key: "", user: "" });
+  const { values, bind } = useValues({ key: "", users: [] as string[] });
   const [signed, setSigned] = useResult<Signed>([role.name, values]);
   const rules = useLoad(
     async () => (role.names?.includes(role.name) ? readRecord(`${mount}roles/${role.name}`, { isQuiet: true }) : null),
@@ -90,7 +91,7 @@ function Sign({ mount, role, actions }: { mount: string; role: Choice; actions: 
   const path = `${mount}sign/${role.name || "ROLE"}`;
   const [type = ""] = values.key.trim().split(" ");
   const file = `id_${/rsa|ecdsa/.exec(type)?.[0] ?? "ed25519"}${type.startsWith("sk-") ? "_sk" : ""}`;
-  const user = values.user.trim();
+  const user = values.users.join();
   const sign = useAction(async () => {
     setSigned(undefined);
     if (values.key.includes("PRIVATE KEY"))
@@ -106,11 +107,11 @@ function Sign({ mount, role, actions }: { mount: string; role: Choice; actions: 
       <Form action={sign} submit="Sign">
         <div class="field-pair">
           <ChoiceField label="Role" choice={role} />
-          <TextField
+          <ListField
             label="Principals"
-            help="Usernames on the host, separated by commas."
+            help="Usernames on the host."
             placeholder={usual || "The role's default user"}
-            {...bind("user")}
+            {...bind("users")}
           />
         </div>
         {rules?.key_type === "otp" && <Notice>This role issues one-time passwords and cannot sign keys.</Notice>}
@@ -146,10 +147,10 @@ function Certificate({ signed: { data, warnings }, file }: { signed: Signed; fil
       <Warnings warnings={warnings} />
       <Facts
         facts={[
-          ["Principals", principals.length > 0 ? <Value key="users">{principals.join(", ")}</Value> : "Any"],
+          ["Principals", principals.length > 0 ? <Entries key="users" entries={principals} /> : "Any"],
           ["Valid until", <Moment key="end" at={validBefore} />],
           ["Key ID", <Value key="id">{keyId}</Value>],
-          ["Extensions", extensions.join(", ") || "None"],
+          ["Extensions", <Entries key="extensions" entries={extensions} />],
           criticalOptions.length > 0 && ["Critical options", <Value key="options">{criticalOptions.join("\n")}</Value>],
         ]}
       />
@@ -167,9 +168,9 @@ function Certificate({ signed: { data, warnings }, file }: { signed: Signed; fil
 }
 
 function NewRole({ mount, actions, onDone }: SetupProps): VNode {
-  const { values, bind } = useValues({ users: "", name: "", ttl: "30m" });
+  const { values, bind } = useValues({ users: [] as string[], name: "", ttl: "30m" });
   const authority = useLoad(() => readAuthority(mount), [mount]);
-  const users = values.users.split(/[\s,]+/).filter(Boolean);
+  const { users } = values;
   const name = values.name || users[0] || "NAME";
   const [ca, path] = [`${mount}config/ca`, `${mount}roles/${name}`];
   const rules = { key_type: "ca", allow_user_certificates: true, allowed_users: users.join(), default_user: users[0] };
@@ -196,8 +197,9 @@ function NewRole({ mount, actions, onDone }: SetupProps): VNode {
     <Await loaded={authority}>
       {() => (
         <Flow {...{ steps, check, actions }} submit="Create role" onDone={() => onDone(name)}>
-          <TextField
+          <ListField
             label="Allowed users"
+            split={wordsOf}
             required
             placeholder="e.g. deploy, ubuntu"
             help="The usernames that certificates can be issued for. The first one is the default."

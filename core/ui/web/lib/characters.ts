@@ -1,0 +1,37 @@
+// Finds the characters that a reader cannot see, so that two different texts look different.
+
+/** Control characters, unusual spaces, and characters without a glyph. Emoji and some scripts need joiners. */
+const INVISIBLE = /(?![ \t\n]|(?<=[^\p{ASCII}\p{sc=Latin}])(?:\u200c|\u200d|\ufe0f))[\p{Cc}\p{Z}\p{DI}]/u;
+/** The lookbehind keeps the search linear in a long run of whitespace. */
+const AT_END = String.raw`(?<!\s)\s+$`;
+const IN_NAME = new RegExp(String.raw`(?<=^|/) +|(?<! ) +(?=$|/)|[\t\n]|${INVISIBLE.source}`, "gu");
+const SYMBOLS: Record<string, string> = { " ": "␣", "\t": "⇥", "\n": "↵", "\r": "␍" };
+const NAME_SHOWN_MAX = 300;
+
+/** Splits a value so that each second part is hidden. */
+export const HIDDEN_IN_VALUE = new RegExp(String.raw`(^\s+|${AT_END}|${INVISIBLE.source})`, "u");
+/** Splits one line of a longer text in the same way. Its indentation is visible already. */
+export const HIDDEN_IN_LINE = new RegExp(`(${AT_END}|${INVISIBLE.source})`, "u");
+
+/** Returns a symbol or a JSON escape for each character. */
+export function symbolsOf(hidden: string): string {
+  return hidden.replace(/./gs, (it) => SYMBOLS[it] ?? `\\u${it.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}
+
+/** Returns a name or a path with symbols for its hidden characters. */
+export function visible(name: string): string {
+  const shown = name.length > NAME_SHOWN_MAX ? `${name.slice(0, NAME_SHOWN_MAX)}…` : name;
+  return shown.replace(IN_NAME, symbolsOf);
+}
+
+/** Describes the hidden characters of a text without revealing it, such as "ends with whitespace". */
+export function describeHidden(text: string): string | undefined {
+  const lines = text.replaceAll("\r\n", "\n");
+  // A text with several lines, such as a certificate, normally ends with a line break.
+  const content = lines.trim().includes("\n") ? lines.replace(/\n$/, "") : lines;
+
+  if (content.endsWith("\n")) return "ends with a line break";
+  if (content !== content.trimEnd()) return "ends with whitespace";
+  if (content !== content.trimStart()) return "starts with whitespace";
+  return INVISIBLE.test(content) ? "has an invisible character" : undefined;
+}
