@@ -126,57 +126,66 @@ pub(crate) async fn below(
     sys: &Services,
     view: &dyn View,
 ) -> Result<BTreeMap<String, Arc<NamespaceRecord>>> {
-    let root = view.in_namespace("")?;
-    let root: &dyn View = &PeekView(&*root);
-    let (mut found, mut parents) = (BTreeMap::new(), vec![sys.namespace.uuid.to_string()]);
-    while !parents.is_empty() {
-        let level = logical::read_each(std::mem::take(&mut parents), |parent| async move {
-            NamespaceRecord::children(root, &parent).await.map(Some)
-        });
-        for child in level.await?.into_iter().flatten() {
-            parents.push(child.uuid.clone());
-            let path = child.path.strip_prefix(&*sys.namespace.path).unwrap_or_default().to_owned();
-            found.insert(path, child);
-        }
-    }
-    Ok(found)
+    page(sys, view, Operation::Scan, "", usize::MAX).await
 }
 
-/// Returns the first children after a path, like [`below`], and reads no other records.
-async fn children_after(
+/// Returns the first children after a relative path, or for a scan the first descendants. The
+/// number of records that are read depends on `limit` and the depth.
+async fn page(
     sys: &Services,
     view: &dyn View,
+    operation: Operation,
     after: &str,
     limit: usize,
 ) -> Result<BTreeMap<String, Arc<NamespaceRecord>>> {
     let root = view.in_namespace("")?;
     let root: &dyn View = &PeekView(&*root);
-    let parent: &str = &sys.namespace.uuid;
-    let mut paths = NamespaceRecord::child_names(root, parent, 0).await?;
-    // The slash changes the order: `a-b/` precedes `a/`.
-    paths.iter_mut().for_each(|name| name.push('/'));
-    paths.retain(|path| path.as_str() > after);
-    paths.sort_unstable();
-    let mut found = BTreeMap::new();
-    // A namespace that is deleted meanwhile must not make the page look like the last one.
-    while found.len() < limit && !paths.is_empty() {
-        let next: Vec<String> = paths.drain(..paths.len().min(limit - found.len())).collect();
-        let records = logical::read_each(next, |path| async move {
-            let child = NamespaceRecord::child(root, parent, path.trim_end_matches('/')).await?;
-            Ok(child.map(|record| (path, record)))
+    let mut found = BTreeMap::<String, _>::new();
+    // Paths and UUIDs of the namespaces whose children are not listed yet.
+    let mut parents = vec![(String::new(), sys.namespace.uuid.to_string())];
+    // Parents and names by path. The slash changes the order: `a-b/` precedes `a/`.
+    let mut unread = BTreeMap::<String, (String, String)>::new();
+
+    loop {
+        let listings =
+            logical::read_each(std::mem::take(&mut parents), |(path, uuid)| async move {
+                let names = NamespaceRecord::child_names(root, &uuid, 0).await?;
+                Ok(Some((path, uuid, names)))
+            });
+        for (path, uuid, names) in listings.await? {
+            for name in names {
+                unread.insert(format!("{path}{name}/"), (uuid.clone(), name));
+            }
+        }
+
+        // The ancestors of `after` may have further descendants on this page.
+        let is_ancestor = |path: &str| operation == Operation::Scan && after.starts_with(path);
+        unread.retain(|path, _| path.as_str() > after || is_ancestor(path));
+        if let Some(last) = found.keys().nth(limit.saturating_sub(1)) {
+            unread.retain(|path, _| path < last);
+        }
+        if unread.is_empty() {
+            return Ok(found.into_iter().take(limit).collect());
+        }
+
+        let next: Vec<_> = std::iter::from_fn(|| unread.pop_first()).take(limit).collect();
+        let records = logical::read_each(next, |(path, (parent, name))| async move {
+            Ok(NamespaceRecord::child(root, &parent, &name).await?.map(|record| (path, record)))
         });
-        found.extend(records.await?);
+        for (path, record) in records.await? {
+            if operation == Operation::Scan {
+                parents.push((path.clone(), record.uuid.clone()));
+            }
+            if path.as_str() > after {
+                found.insert(path, record);
+            }
+        }
     }
-    Ok(found)
 }
 
 async fn list(sys: &Services, cx: Context<'_>, paging: Paging) -> Result<Reply<Listing>> {
     let limit = if paging.limit() == 0 { usize::MAX } else { paging.limit() };
-    let found = match cx.operation == Operation::Scan {
-        true => below(sys, cx.view).await?,
-        false => children_after(sys, cx.view, &paging.after, limit).await?,
-    };
-    let page = found.into_iter().filter(|(path, _)| *path > paging.after).take(limit);
+    let page = page(sys, cx.view, cx.operation, &paging.after, limit).await?.into_iter();
     let key_info: BTreeMap<_, _> = page.map(|(path, record)| (path, details(&record))).collect();
     let keys: Vec<_> = key_info.keys().cloned().collect();
     Reply::found((!keys.is_empty()).then_some(Listing { key_info, keys }))

@@ -18,6 +18,7 @@ use crate::{
     Profile,
     entity::{ENTITIES, MERGED},
     group::GROUPS,
+    names::NameIndex,
     profile::Graph,
 };
 
@@ -44,6 +45,8 @@ pub(crate) struct Cache {
     /// has started earlier fills the discarded one.
     graph: RwLock<Arc<Graph>>,
     profiles: RwLock<CachedProfiles>,
+    pub(crate) entity_names: NameIndex,
+    pub(crate) group_names: NameIndex,
 }
 
 #[derive(Default)]
@@ -60,6 +63,8 @@ impl Cache {
             entities: [const { AtomicU64::new(0) }; 256],
             graph: RwLock::default(),
             profiles: RwLock::default(),
+            entity_names: NameIndex::new(ENTITIES),
+            group_names: NameIndex::new(GROUPS),
         }
     }
 
@@ -94,7 +99,11 @@ impl Cache {
     pub(crate) fn forget(&self, key: &str) {
         if let Some(id) = key.strip_prefix(ENTITIES) {
             self.counter(shard(id)).fetch_add(1, Ordering::AcqRel);
-        } else if key.starts_with(GROUPS) || key.starts_with(MERGED) {
+            self.entity_names.outdate(id);
+        } else if let Some(id) = key.strip_prefix(GROUPS) {
+            self.forget_all();
+            self.group_names.outdate(id);
+        } else if key.starts_with(MERGED) {
             self.forget_all();
         }
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use logical::{Data, EndpointInfo};
-use sdk::{JsonSchema, Paging, Reply, Result, Routes};
+use sdk::{JsonSchema, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
 
 use crate::IdentityBackend;
@@ -69,16 +69,6 @@ fn listed_with<T: Serialize>(
     let keys: Vec<String> = key_info.keys().cloned().collect();
     key_info.retain(|id, details| shows(id.as_str(), &*details));
     Reply::found((!keys.is_empty()).then_some(Listed { keys, key_info }))
-}
-
-/// Returns the requested page of some names, in byte order.
-fn page(mut names: Vec<String>, paging: &Paging) -> Vec<String> {
-    names.retain(|name| *name > paging.after);
-    names.sort();
-    if paging.limit() > 0 {
-        names.truncate(paging.limit());
-    }
-    names
 }
 
 /// Returns a text unless it is empty. Clients send an empty text for a parameter that is not set.

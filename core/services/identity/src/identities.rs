@@ -53,6 +53,8 @@ pub struct AuthMount {
 pub enum Profiles<'a> {
     /// The profile of the entity with this ID.
     OfEntity(&'a str),
+    /// The profiles that may depend on the group with this ID.
+    OfGroup(&'a str),
     /// The profiles of all entities.
     All,
 }
@@ -97,13 +99,13 @@ impl Identities {
     /// A standby can read some keys of a commit before it learns of the commit. So for this
     /// function the indexes of members count too, although they change no membership.
     pub fn dependents<'k>(&self, key: &'k str) -> Option<Profiles<'k>> {
-        const OF_ALL: [&str; 5] = [GROUPS, MERGED, MEMBERS, MEMBER_OF, PENDING];
+        const OF_ALL: [&str; 4] = [MERGED, MEMBERS, MEMBER_OF, PENDING];
         // The data of a mount is below `logical/<uuid>/`.
         let rest = key.splitn(3, '/').nth(2)?;
         let profiles = match rest.strip_prefix(ENTITIES) {
             Some(id) => Profiles::OfEntity(id),
             None if OF_ALL.iter().any(|folder| rest.starts_with(folder)) => Profiles::All,
-            None => return None,
+            None => Profiles::OfGroup(rest.strip_prefix(GROUPS)?),
         };
         key.starts_with(&self.mounts.identity_prefix()?).then_some(profiles)
     }
@@ -112,6 +114,7 @@ impl Identities {
     pub fn outdate(&self, profiles: Profiles<'_>) {
         match profiles {
             Profiles::OfEntity(id) => self.cache.forget(&format!("{ENTITIES}{id}")),
+            Profiles::OfGroup(id) => self.cache.forget(&format!("{GROUPS}{id}")),
             Profiles::All => self.cache.forget_all(),
         }
     }

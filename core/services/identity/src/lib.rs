@@ -19,6 +19,7 @@ mod link;
 mod members;
 mod merge;
 pub mod mfa;
+mod names;
 mod oidc;
 mod profile;
 mod store;

@@ -62,13 +62,6 @@ impl NamespaceRecord {
         logical::read_each(uuids, |uuid| async move { Self::by_uuid(root, &uuid).await }).await
     }
 
-    /// Returns the records of a namespace's children.
-    pub(crate) async fn children(root: &dyn View, parent: &str) -> Result<Vec<Arc<Self>>> {
-        let names = Self::child_names(root, parent, 0).await?;
-        logical::read_each(names, |name| async move { Self::child(root, parent, &name).await })
-            .await
-    }
-
     /// Returns the record of the namespace with this ID. `id` may be any text.
     pub async fn by_id(root: &dyn View, id: &str) -> Result<Option<Arc<Self>>> {
         match is_id(id) {

@@ -5,7 +5,7 @@ use sdk::{Context, Error, Flag, JsonSchema, Keys, Paging, PolicyNames, Reply, Re
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ById, ByName, Listed, checks, denials, given, listed_with, page,
+    ById, ByName, Listed, checks, denials, given, listed_with,
     shown::{self, ListedAlias, ShownAlias, ShownEntity},
 };
 use crate::{
@@ -269,9 +269,10 @@ async fn list_ids(
     })
 }
 
-async fn list_names(_: &IdentityBackend, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys>> {
-    let names = sdk::read_each(store::list(cx.view, ENTITIES).await?, |id| async move {
-        Ok(Entity::by_id(&PeekView(cx.view), &id).await?.map(|entity| entity.name))
-    });
-    Ok(Reply::keys(page(names.await?, &paging)))
+async fn list_names(
+    backend: &IdentityBackend,
+    cx: Context<'_>,
+    paging: Paging,
+) -> Result<Reply<Keys>> {
+    backend.identities.cache.entity_names.page(cx.view, &paging).await.map(Reply::keys)
 }

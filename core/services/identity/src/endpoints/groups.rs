@@ -9,7 +9,7 @@ use sdk::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ById, ByName, Listed, checks, denials, given, listed_with, page,
+    ById, ByName, Listed, checks, denials, given, listed_with,
     shown::{self, ListedAlias, ShownAlias, ShownGroup},
 };
 use crate::{
@@ -289,7 +289,10 @@ async fn list_ids(
     })
 }
 
-async fn list_names(_: &IdentityBackend, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys>> {
-    let names = Group::all(cx.view).await?.into_iter().map(|group| group.name).collect();
-    Ok(Reply::keys(page(names, &paging)))
+async fn list_names(
+    backend: &IdentityBackend,
+    cx: Context<'_>,
+    paging: Paging,
+) -> Result<Reply<Keys>> {
+    backend.identities.cache.group_names.page(cx.view, &paging).await.map(Reply::keys)
 }

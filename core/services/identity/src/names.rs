@@ -1,0 +1,120 @@
+//! Lists the names of entities or groups in byte order. The storage has them only by ID and by hash.
+//!
+//! The first request for a page reads all records. Later ones read only those that have changed.
+
+use std::{
+    collections::{BTreeSet, HashMap, HashSet},
+    sync::Arc,
+};
+
+use logical::{PeekView, Result, View};
+use parking_lot::Mutex;
+use sdk::Paging;
+use serde::{Deserialize, Serialize};
+
+use crate::store;
+
+/// Maximum number of changed records between two pages. After more, all records are read again.
+const CHANGES_MAX: usize = 65_536;
+/// Number of records after which the progress is kept, also if the request is then cancelled.
+const READS_PER_STEP: usize = 1024;
+
+/// The sorted names of the records in one folder.
+pub(crate) struct NameIndex {
+    folder: &'static str,
+    /// IDs of the records that have changed since the last page; `None` if all must be read.
+    changed: Mutex<Option<HashSet<String>>>,
+    names: futures_util::lock::Mutex<Names>,
+}
+
+#[derive(Default)]
+struct Names {
+    /// Names with their IDs. While a name moves to another record, both may have it here.
+    sorted: BTreeSet<(Arc<str>, Arc<str>)>,
+    by_id: HashMap<Arc<str>, Arc<str>>,
+    is_listed: bool,
+    unread: Vec<String>,
+}
+
+#[derive(Deserialize, Serialize)]
+struct NamedRecord {
+    #[serde(default)]
+    name: String,
+}
+
+impl NameIndex {
+    pub(crate) fn new(folder: &'static str) -> Self {
+        Self { folder, changed: Mutex::default(), names: Names::default().into() }
+    }
+
+    /// Notes that a record was created, changed or deleted. Reads must already return the new state.
+    pub(crate) fn outdate(&self, id: &str) {
+        let mut changed = self.changed.lock();
+        changed.take_if(|ids| ids.len() >= CHANGES_MAX);
+        if let Some(ids) = &mut *changed {
+            ids.insert(id.to_owned());
+        }
+    }
+
+    /// Returns the requested names. Only a request with a limit keeps the names in memory.
+    pub(crate) async fn page(&self, view: &dyn View, paging: &Paging) -> Result<Vec<String>> {
+        if paging.limit() == 0 {
+            let mut names = Names::default();
+            names.read(view, self.folder).await?;
+            return Ok(names.after(&paging.after, usize::MAX));
+        }
+
+        let mut names = self.names.lock().await;
+        // A commit during the following reads is noted for the next page.
+        let changed = self.changed.lock().replace(HashSet::new());
+        match changed {
+            Some(ids) => names.unread.extend(ids),
+            None => *names = Names::default(),
+        }
+
+        names.read(view, self.folder).await?;
+        Ok(names.after(&paging.after, paging.limit()))
+    }
+}
+
+impl Names {
+    /// Reads the records whose names are missing or outdated.
+    async fn read(&mut self, view: &dyn View, folder: &str) -> Result<()> {
+        if !self.is_listed {
+            self.unread = store::list(view, folder).await?;
+            self.is_listed = true;
+        }
+
+        while let Some(ids) = self.unread.rchunks(READS_PER_STEP).next().map(<[String]>::to_vec) {
+            let remaining = self.unread.len() - ids.len();
+            let records = sdk::read_each(ids, |id| async move {
+                let record = store::get::<NamedRecord>(&PeekView(view), folder, &id).await?;
+                Ok(Some((id, record)))
+            });
+
+            for (id, record) in records.await? {
+                self.set(id.into(), record.map(|it| it.name.into()));
+            }
+            self.unread.truncate(remaining);
+        }
+
+        self.unread.shrink_to_fit();
+        Ok(())
+    }
+
+    fn set(&mut self, id: Arc<str>, name: Option<Arc<str>>) {
+        if let Some((id, old)) = self.by_id.remove_entry(&id) {
+            self.sorted.remove(&(old, id));
+        }
+        if let Some(name) = name {
+            self.sorted.insert((Arc::clone(&name), Arc::clone(&id)));
+            self.by_id.insert(id, name);
+        }
+    }
+
+    fn after(&self, after: &str, limit: usize) -> Vec<String> {
+        let start: (Arc<str>, Arc<str>) = (after.into(), Arc::default());
+        let names = self.sorted.range(start..).map(|(name, _)| &**name);
+        names.skip_while(|name| *name == after).take(limit).map(str::to_owned).collect()
+    }
+}
