@@ -42,6 +42,10 @@ pub struct Config {
     pub listeners: Vec<ListenerStanza>,
     /// Whether metrics are offered in the format of Prometheus.
     pub prometheus_metrics: bool,
+    /// Time between two counts of the tokens and secrets; `None` for no counts.
+    pub usage_gauge_period: Option<Duration>,
+    /// Maximum number of series of each metric of tokens or secrets.
+    pub maximum_gauge_cardinality: usize,
     /// The Kubernetes pod whose labels show the state of this node.
     pub pod_registration: Option<PodRegistration>,
     /// The stanza `service_registration "consul"`.
@@ -189,12 +193,15 @@ impl Config {
             root.nonzero_duration("default_max_request_duration")?.unwrap_or(REQUEST_DURATION);
         let listeners = listener::read(root, duration, env, &mut warnings)?;
         let (api_addr, cluster_addr) = addresses(root, &storages, &listeners, env, &mut warnings)?;
+        let telemetry = telemetry::read(root, &mut warnings)?;
 
         let config = Self {
             witness: witness::read(root, &storages, &seals)?,
             seals,
             listeners,
-            prometheus_metrics: telemetry::read(root, &mut warnings)?,
+            prometheus_metrics: telemetry.prometheus_metrics,
+            usage_gauge_period: telemetry.usage_gauge_period,
+            maximum_gauge_cardinality: telemetry.maximum_gauge_cardinality,
             pod_registration: registration::read(root, env, &mut warnings),
             consul_registration: registration::read_consul(root, &mut warnings),
             initialize: initialize::read(root, &mut warnings),

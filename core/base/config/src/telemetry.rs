@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use hcl::units;
+
 use crate::{error::Result, section::Section};
 
 /// Settings of the `telemetry` stanza that have no effect. The server offers its metrics for
@@ -27,7 +29,6 @@ const WITHOUT_EFFECT: &[&str] = &[
     "dogstatsd_tags",
     "enable_hostname_label",
     "lease_metrics_epsilon",
-    "maximum_gauge_cardinality",
     "metrics_prefix",
     "num_lease_metrics_buckets",
     "rollback_metrics_include_mount_point",
@@ -37,18 +38,28 @@ const WITHOUT_EFFECT: &[&str] = &[
     "stackdriver_project_id",
     "statsd_address",
     "statsite_address",
-    "usage_gauge_period",
 ];
 
 /// Filters of Vault that reduce the number of metrics. They do not decide who may read metrics.
 const FILTERS: &[(&str, &str)] = &[("filter_default", ALL_METRICS), ("prefix_filter", ALL_METRICS)];
 const ALL_METRICS: &str = "each client that may read sys/metrics gets all metrics";
 
-/// Reads the `telemetry` stanza and returns whether metrics are offered in the format of
-/// Prometheus. If there are several stanzas, the last one counts.
-pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<bool> {
+const USAGE_PERIOD: Duration = Duration::from_mins(10);
+const USAGE_PERIOD_MIN: Duration = Duration::from_secs(1);
+const CARDINALITY: usize = 500;
+const CARDINALITY_MAX: usize = 100_000;
+
+/// Settings of the `telemetry` stanza.
+pub(crate) struct Telemetry {
+    pub(crate) prometheus_metrics: bool,
+    pub(crate) usage_gauge_period: Option<Duration>,
+    pub(crate) maximum_gauge_cardinality: usize,
+}
+
+/// Reads the `telemetry` stanza. If there are several stanzas, the last one counts.
+pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Telemetry> {
     let mut sections = root.sections("telemetry", 0)?;
-    let Some(mut section) = sections.pop() else { return Ok(true) };
+    let mut section = sections.pop().unwrap_or_else(|| Section::root(Vec::new()));
     warnings.extend(sections.iter().map(|earlier| {
         format!(
             "{}: telemetry has no effect, because a later stanza replaces it",
@@ -57,8 +68,36 @@ pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Result
     }));
     warnings.extend(section.discard_negative(&["prometheus_retention_time"]));
     let retention = section.duration("prometheus_retention_time")?;
+
+    // A wrong value is only a warning, because earlier releases start with any value.
+    let mut warn = |error| warnings.push(format!("{error}; the server ignores this key"));
+    let period = section.parsed("usage_gauge_period", parse_period).map_err(&mut warn);
+    let cardinality =
+        section.parsed("maximum_gauge_cardinality", parse_cardinality).map_err(&mut warn);
+
     section.warn_without_effect(WITHOUT_EFFECT, warnings);
     section.warn_with_consequence(FILTERS, warnings);
     section.warn_unknown(warnings);
-    Ok(retention != Some(Duration::ZERO))
+    Ok(Telemetry {
+        prometheus_metrics: retention != Some(Duration::ZERO),
+        usage_gauge_period: period.unwrap_or_default().unwrap_or(Some(USAGE_PERIOD)),
+        maximum_gauge_cardinality: cardinality.unwrap_or_default().unwrap_or(CARDINALITY),
+    })
+}
+
+fn parse_period(text: &str) -> Result<Option<Duration>, String> {
+    match units::duration(text) {
+        Ok(Duration::ZERO) => Ok(None),
+        Ok(period) => Ok(Some(period.max(USAGE_PERIOD_MIN))),
+        Err(_) if text == "none" => Ok(None),
+        Err(_) => Err(format!("must be a duration like 10m, or none, not \"{text}\"")),
+    }
+}
+
+fn parse_cardinality(text: &str) -> Result<usize, String> {
+    match text.parse() {
+        Ok(0) => Ok(CARDINALITY),
+        Ok(count @ 1..=CARDINALITY_MAX) => Ok(count),
+        _ => Err(format!("must be a number from 1 to {CARDINALITY_MAX}, not \"{text}\"")),
+    }
 }

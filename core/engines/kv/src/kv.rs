@@ -19,6 +19,9 @@ pub use self::v2::{
 /// Name of the engine's type in the mount table.
 pub const TYPE: &str = "kv";
 
+/// Storage folders of a mount that together have one key for each secret.
+pub const SECRET_FOLDERS: [&str; 2] = [v2::RECORDS, v1::PREFIX];
+
 const NO_SECRET: &str = "No secret has this path, so nothing was deleted. Check the spelling. A \
     deletion applies to one secret, not to a folder or a wildcard.";
 

@@ -114,6 +114,7 @@ fn top_level(values: &mut Values, config: &Config) {
         // Settings that depend on the machine, or change only the speed.
         ha_lock_ttl: _, disable_standby_reads: _, disable_cache: _, cache_size: _,
         disable_plugin_cache: _, disable_mlock: _,
+        usage_gauge_period: _, maximum_gauge_cardinality: _,
         log: LogSettings { level: _, format: _, file: _ },
     } = config;
     add!(values: disable_server_identity_in_namespaces, disable_clustering, ui, allow_core_dumps);

@@ -249,6 +249,8 @@ pub fn settings(config: &Config, plugins: &Arc<Runtime>, metrics: RenderMetrics)
         plugins: plugins::describe(plugins),
         log: Some(Arc::new(ProcessLog)),
         metrics,
+        usage_gauge_period: config.usage_gauge_period,
+        maximum_gauge_cardinality: config.maximum_gauge_cardinality,
     }
 }
 

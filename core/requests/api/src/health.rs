@@ -39,7 +39,7 @@ impl NodeHealth<'_> {
         let bodiless = matches!(status, StatusCode::NO_CONTENT | StatusCode::NOT_MODIFIED);
         let body =
             if method == Method::Head || bodiless { Bytes::new() } else { line(&self.body()) };
-        Ok(HttpResponse::json(status, body))
+        Ok(HttpResponse { is_health_report: true, ..HttpResponse::json(status, body) })
     }
 
     /// Returns the HTTP status of `sys/health` for the state of the node. Clients can choose one

@@ -55,6 +55,7 @@ mod server;
 mod settings;
 mod standby;
 mod status;
+mod status_counts;
 mod stream;
 mod strict;
 mod sys_json;

@@ -45,6 +45,8 @@ pub(crate) struct HttpResponse {
     pub(crate) is_ui_file: bool,
     /// Whether the request has had no effect, so that status 503 may replace this response.
     pub(crate) is_repeatable: bool,
+    /// Whether the status describes the node, and not the result of the request.
+    pub(crate) is_health_report: bool,
 }
 
 impl HttpResponse {
@@ -58,6 +60,7 @@ impl HttpResponse {
             close: false,
             omit_default_headers: false,
             is_ui_file: false,
+            is_health_report: false,
             is_repeatable: false,
         }
     }

@@ -40,6 +40,7 @@ use crate::{
     router::{METRICS, Router, key_holders::TOKEN_PREFIX},
     run,
     standby::ClientBody,
+    status_counts,
 };
 
 const REQUEST: HeaderName = HeaderName::from_static("x-vault-request");
@@ -79,6 +80,11 @@ impl Router {
         // For HTTP/1, hyper omits the body of a response to HEAD and keeps its `Content-Length`.
         if parts.method == http::Method::HEAD && parts.version == Version::HTTP_2 {
             response.body = Bytes::new();
+        }
+
+        // A forwarded request counts only at the node that its client has reached.
+        if !self.is_cluster_port() {
+            status_counts::record(parts.uri.path(), &response);
         }
         response.into_response(parts.version, &self.default_headers)
     }

@@ -17,6 +17,7 @@ pub(crate) mod outdated;
 pub(crate) mod performance;
 pub(crate) mod plugin_host;
 pub(crate) mod read_state;
+pub(crate) mod usage;
 pub(crate) mod versions;
 mod write_pause;
 
@@ -124,6 +125,7 @@ impl Active {
             batch_keys: Arc::new(access::BatchKeys::new(&cluster.id)),
             control,
             hold: Arc::default(),
+            usage: Arc::new(usage::Usage::new(settings.maximum_gauge_cardinality)),
             active: Arc::default(),
             settings: settings.clone(),
         };

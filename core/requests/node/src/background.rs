@@ -18,5 +18,6 @@ pub(crate) mod periodic;
 pub(crate) mod presence;
 pub(crate) mod scheduler;
 pub(crate) mod stream;
+pub(crate) mod usage;
 pub(crate) mod work;
 pub(crate) mod workers;

@@ -1,6 +1,6 @@
 //! The settings of a node from the configuration file.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use arc_swap::ArcSwap;
 use async_trait::async_trait;
@@ -78,6 +78,10 @@ pub struct NodeSettings {
     pub sanitized_config: Data,
     /// Renders the response of `sys/metrics`.
     pub metrics: RenderMetrics,
+    /// Time between two counts of the tokens and secrets; `None` for no counts.
+    pub usage_gauge_period: Option<Duration>,
+    /// Maximum number of series of each metric of tokens or secrets.
+    pub maximum_gauge_cardinality: usize,
     /// Returns the loaded plugins.
     pub plugins: ShowPlugins,
     /// The log of the process, if clients may read and change it.

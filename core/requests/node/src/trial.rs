@@ -37,6 +37,7 @@ pub async fn load_on_trial(barrier: &Barrier, settings: &NodeSettings) -> Result
         batch_keys: Arc::new(access::BatchKeys::new(&cluster.id)),
         control: Arc::new(NodeControl::new(Weak::new())),
         hold: Arc::default(),
+        usage: Arc::default(),
         active: Arc::default(),
         settings: settings.clone(),
     };

@@ -45,7 +45,7 @@ pub use crate::{
         record::{PolicyRecord, PolicyWrite},
     },
     token::{
-        Tokens,
+        IDS as TOKEN_IDS, Tokens,
         batch::is_batch_token,
         entry::TokenEntry,
         foreign::namespace_of_token,
@@ -58,5 +58,7 @@ pub use crate::{
         uses::Use,
     },
     ttl::TtlLimits,
-    wrapping::{WrapRequest, Wrapping, details::WrapDetails, jwt::PublicPoint},
+    wrapping::{
+        POLICY as WRAPPING_POLICY, WrapRequest, Wrapping, details::WrapDetails, jwt::PublicPoint,
+    },
 };

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use jiff::Timestamp;
 use logical::{Data, LeaseTerms, LoginTerms, Memo, Peer, Result, View};
 
-use crate::{Lease, TtlLimits, error};
+use crate::{Lease, TokenEntry, TtlLimits, error};
 
 /// The renewal of a token that a login has created.
 #[derive(Clone, Copy)]
@@ -45,6 +45,10 @@ pub trait MountLookup: identity::Mounts {
     fn last_move(&self, _path: &str) -> Option<Timestamp> {
         None
     }
+
+    /// Counts a token that is created with the commit of `view`. `reused_id` is the token ID, if an
+    /// earlier token may have had it.
+    fn count_token(&self, _view: &dyn View, _entry: &TokenEntry, _reused_id: Option<&str>) {}
 
     /// Returns the folder of all cubbyholes, `logical/<uuid>/`.
     fn cubbyhole(&self) -> String;

@@ -50,7 +50,7 @@ pub(crate) const TOKEN_BYTES_MAX: usize = 16 * 1024;
 pub(crate) const SALT: &str = "sys/token/salt";
 
 /// Folder of the token records, by token ID.
-const IDS: &str = "sys/token/id/";
+pub const IDS: &str = "sys/token/id/";
 
 /// Folder of the accessor records, by the salted hash of the accessor.
 const ACCESSORS: &str = "sys/token/accessor/";
@@ -282,7 +282,7 @@ impl Tokens {
     }
 
     /// Reads the entry of a service token without checking whether the token is valid.
-    async fn stored(&self, view: &dyn View, id: &str) -> Result<Option<TokenEntry>> {
+    pub async fn stored(&self, view: &dyn View, id: &str) -> Result<Option<TokenEntry>> {
         match id.is_empty() {
             true => Ok(None),
             false => json::get(view, &id_key(id)).await,

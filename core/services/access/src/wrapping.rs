@@ -18,7 +18,7 @@ pub(crate) mod details;
 pub(crate) mod jwt;
 
 /// Policy of wrapping tokens. Other tokens cannot have it.
-const POLICY: &str = "response-wrapping";
+pub const POLICY: &str = "response-wrapping";
 
 /// Wraps and unwraps responses.
 pub struct Wrapping {

@@ -63,16 +63,13 @@ impl Quota {
         // Before the filling begins, the lease is left to the listing.
         if has_ended.map_or(leases.is_filled, |has_ended| !has_ended) {
             leases.live.insert(hash);
-            self.report(&leases);
         }
     }
 
     /// Stops counting a lease that was deleted. Does nothing for the lease of another quota.
     pub(crate) fn remove(&self, lease_id: &str) {
         let (mut leases, hash) = (self.counter.state.lock(), HASHER.hash_one(lease_id));
-        if leases.live.remove(&hash) {
-            self.report(&leases);
-        }
+        leases.live.remove(&hash);
         if let Some(ended) = &mut leases.ended {
             ended.insert(hash);
         }
@@ -91,7 +88,6 @@ impl Quota {
         list.await?;
         let mut leases = state.lock();
         (leases.is_filled, leases.ended) = (true, None);
-        self.report(&leases);
         Ok(leases.live.len())
     }
 
@@ -101,11 +97,11 @@ impl Quota {
         leases.is_filled.then_some(leases.live.len())
     }
 
-    fn report(&self, leases: &Leases) {
-        if let (Limit::Leases(max), true) = (self.record.limit, leases.is_filled) {
+    /// Sets the gauges of a lease-count quota whose leases are counted.
+    pub fn set_gauges(&self) {
+        if let (Limit::Leases(max), Some(count)) = (self.record.limit, self.lease_count()) {
             let labels = [("name", self.name.clone())];
-            metrics::gauge!("vault.quota.lease_count.counter", &labels)
-                .set(leases.live.len() as f64);
+            metrics::gauge!("vault.quota.lease_count.counter", &labels).set(count as f64);
             metrics::gauge!("vault.quota.lease_count.max", &labels).set(max as f64);
         }
     }

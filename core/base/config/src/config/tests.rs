@@ -123,6 +123,20 @@ fn scalar_keys_are_parsed() {
 }
 
 #[test]
+fn usage_gauges_have_a_period_and_a_limit() {
+    for (text, period) in
+        [("5s", Some(5)), ("1ms", Some(1)), ("none", None), ("0", None), ("x", Some(600))]
+    {
+        let stanza = format!("telemetry {{ usage_gauge_period = {text:?} }}");
+        check(&stanza, |config| config.usage_gauge_period, period.map(seconds));
+    }
+    for (given, limit) in [(7, 7), (0, 500), (-1, 500)] {
+        let stanza = format!("telemetry {{ maximum_gauge_cardinality = {given} }}");
+        check(&stanza, |config| config.maximum_gauge_cardinality, limit);
+    }
+}
+
+#[test]
 fn invalid_values_are_rejected() {
     refuses(
         "disable_cache = \"yes\"",

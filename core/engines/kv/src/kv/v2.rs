@@ -31,7 +31,7 @@ pub use crate::kv::v2::custom::{
 };
 pub use crate::kv::v2::features::FEATURES;
 use crate::kv::v2::store::Store;
-pub(super) use crate::kv::v2::store::path_of_entry;
+pub(super) use crate::kv::v2::store::{RECORDS, path_of_entry};
 
 /// Engine of a KV version 2 mount.
 #[derive(Default)]

@@ -79,6 +79,8 @@ pub(super) async fn node(
         storage_kind: "inmem".to_owned(),
         storage_placement: plugin_api::Placement::Memory,
         is_witness: false,
+        usage_gauge_period: None,
+        maximum_gauge_cardinality: 500,
         join: JoinSettings::default(),
         audit_devices: Vec::new(),
         audit_restrictions: DeviceRestrictions::default(),

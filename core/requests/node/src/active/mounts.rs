@@ -5,17 +5,21 @@ use std::{
     time::Duration,
 };
 
-use access::{Lease, MountLookup, TokenRenewal, TtlLimits};
+use access::{Lease, MountLookup, TokenEntry, TokenRenewal, TtlLimits};
 use async_trait::async_trait;
 use identity::AuthMount;
 use jiff::Timestamp;
 use logical::{
-    Code, Data, Error, LeaseCall, LeaseTerms, LoginRenewal, LoginTerms, Result, View, Writes,
+    Code, Data, Error, LeaseCall, LeaseTerms, LoginRenewal, LoginTerms, Namespace, Result, View,
+    Writes,
 };
 use mount::{Mount, MountClass, MountTable};
 
 use crate::{
-    active::hold::{Hold, changes_other_systems},
+    active::{
+        hold::{Hold, changes_other_systems},
+        usage::Usage,
+    },
     background::leases::call_in_time,
 };
 
@@ -24,6 +28,8 @@ use crate::{
 pub(crate) struct NodeMounts {
     pub(crate) mounts: Weak<MountTable>,
     pub(crate) hold: Arc<Hold>,
+    pub(crate) namespace: Namespace,
+    pub(crate) usage: Arc<Usage>,
 }
 
 impl NodeMounts {
@@ -90,6 +96,17 @@ impl MountLookup for NodeMounts {
     fn last_move(&self, path: &str) -> Option<Timestamp> {
         let (mount, _) = self.find(path)?;
         Timestamp::from_microsecond(mount.record.moved_micros?).ok()
+    }
+
+    fn count_token(&self, view: &dyn View, entry: &TokenEntry, reused_id: Option<&str>) {
+        if let Some((mount, _)) = self.find(&entry.path) {
+            self.usage.count_creation(view, &self.namespace, mount, entry);
+        }
+
+        if let Some(id) = reused_id.map(str::to_owned) {
+            let usage = Arc::clone(&self.usage);
+            view.on_commit(Box::new(move || usage.tokens.lock().forget(&id)));
+        }
     }
 
     fn cubbyhole(&self) -> String {

@@ -4,11 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use jiff::Timestamp;
 use logical::Result;
-use metrics::gauge;
-use mount::{MountClass, TransactionView, translate};
+use mount::{TransactionView, translate};
 use tokio::time::sleep;
 
-use crate::{active::Active, background::workers::StepResult, metrics::number};
+use crate::{active::Active, background::workers::StepResult};
 
 const PERIOD: Duration = Duration::from_secs(60);
 
@@ -16,23 +15,11 @@ const PERIOD: Duration = Duration::from_secs(60);
 /// can read the new key.
 const UPGRADE_MAX: Duration = Duration::from_secs(120);
 
-/// Updates the metric gauges of the active node. After one interval, stores the encryption counters
-/// and rotates the key if necessary.
+/// After one interval, stores the encryption counters and rotates the key if necessary.
 pub(crate) async fn run(active: Arc<Active>) -> Result<StepResult> {
-    update_gauges(&active);
     sleep(PERIOD).await;
     update(&active, active.clock.now()).await?;
     Ok(StepResult::Repeat)
-}
-
-/// Sets the gauges of the leases and mounts in all loaded namespaces.
-pub(crate) fn update_gauges(active: &Active) {
-    let loaded = active.namespaces.loaded();
-    gauge!("vault.expire.num_leases").set(number(active.namespaces.lease_count() as u64));
-    for (class, kind) in [(MountClass::Secret, "logical"), (MountClass::Auth, "auth")] {
-        let entries = loaded.iter().map(|it| it.mounts.list(class).len() as u64).sum();
-        gauge!("vault.core.mount_table.num_entries", "type" => kind).set(number(entries));
-    }
 }
 
 /// Stores the barrier's encryption counters, and rotates its encryption key if that is due. Deletes

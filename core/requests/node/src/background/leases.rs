@@ -16,7 +16,6 @@ use tokio::time::{sleep, timeout};
 use crate::{
     active::{Active, namespaces::NamespaceState},
     background::{
-        keyring::update_gauges,
         scheduler::Scheduler,
         work::Work,
         workers::{PAUSE_MAX, PAUSE_MIN, StepResult, catch_panic, repeat},
@@ -49,9 +48,6 @@ pub(crate) async fn find_leases(
     let permit = active.namespaces.readers.acquire().await;
     namespace.access.leases.load(&namespace.view(&active.begin())).await?;
     drop(permit);
-    if namespace.namespace.is_root() {
-        update_gauges(&active);
-    }
     let step = move || read_leases(Arc::clone(&active), Arc::clone(&namespace)).boxed();
     repeat("reading leases", Box::new(step)).await;
     Ok(StepResult::Done)

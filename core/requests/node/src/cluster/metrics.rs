@@ -1,19 +1,18 @@
 //! Metrics of a clustered storage and of autopilot, under the names that Vault uses for Raft.
 
 use metrics::{Label, counter, gauge, histogram};
+use mount::MountClass;
 use plugin_api::Member;
 use sys::{MemberState, failure_tolerance};
 
-use crate::{facts::Facts, health, metrics::number};
+use crate::{active::Active, facts::Facts, health, metrics::number};
 
 /// Sets the gauges that describe the cluster at present.
 pub(crate) fn set_gauges(facts: &Facts) {
     health::set_condition_gauges(facts);
     let state = facts.state.load();
     if let Some(active) = state.active() {
-        let irrevocable = active.namespaces.irrevocable_count();
-        gauge!("vault.expire.num_irrevocable_leases").set(count(irrevocable));
-        gauge!("vault.audit.devices").set(count(active.audit.list().len()));
+        usage_gauges(active);
         autopilot_gauges(&active.member_health.lock().states);
         active.schedules.set_gauges(facts.clock.now());
         active.replication_metrics.set_gauges(active.roles);
@@ -61,6 +60,25 @@ pub(crate) fn record_check(before: &[Member], after: &[Member], this: &str) {
             histogram!("vault.raft.leader.lastContact").record(time.as_secs_f64() * 1000.0);
         }
     }
+}
+
+/// Sets the gauges that count what the cluster stores. Reads only the memory.
+fn usage_gauges(active: &Active) {
+    let namespaces = &active.namespaces;
+    gauge!("vault.expire.num_leases").set(count(namespaces.lease_count()));
+    gauge!("vault.expire.num_irrevocable_leases").set(count(namespaces.irrevocable_count()));
+    gauge!("vault.audit.devices").set(count(active.audit.list().len()));
+
+    let loaded = namespaces.loaded();
+    for (class, kind) in [(MountClass::Secret, "logical"), (MountClass::Auth, "auth")] {
+        let entries = loaded.iter().map(|it| it.mounts.routes().class(class).count()).sum();
+        gauge!("vault.core.mount_table.num_entries", "type" => kind).set(count(entries));
+    }
+
+    for quota in namespaces.shared.quotas.list(quota::Kind::LeaseCount) {
+        quota.set_gauges();
+    }
+    namespaces.shared.usage.report(namespaces, &active.cluster.name);
 }
 
 fn autopilot_gauges(members: &[MemberState]) {

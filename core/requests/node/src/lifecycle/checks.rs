@@ -9,6 +9,7 @@ use tokio::task::JoinHandle;
 use crate::{
     Node,
     active::Active,
+    background::usage,
     facts::state::Unsealed,
     health::{self, issuers, rollback, seals, successor},
     readiness::rounds,
@@ -51,6 +52,7 @@ pub(super) fn start_while_active(node: &Node, active: &Arc<Active>) -> Vec<JoinH
     let mut tasks = vec![tokio::spawn(health::active::watch(Arc::clone(active)))];
     if !active.roles.is_dr_secondary() && active.performance.has_data() {
         tasks.push(tokio::spawn(issuers::watch(Arc::clone(active))));
+        tasks.push(tokio::spawn(usage::watch(Arc::clone(active))));
     }
     if active.roles.relays {
         tasks.push(tokio::spawn(relay::watch(node.weak_self.clone(), Arc::clone(active))));

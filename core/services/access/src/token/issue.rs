@@ -135,7 +135,9 @@ impl Tokens {
             return Err(Error::no_token());
         }
         if entry.kind == TokenType::Batch {
-            return self.issue_batch(entry);
+            let issued = self.issue_batch(entry)?;
+            self.mounts.count_token(view, &issued.entry, None);
+            return Ok(issued);
         }
 
         let is_custom = custom.is_some();
@@ -161,6 +163,9 @@ impl Tokens {
             marker::ensure(view, &children_marker(&entry.parent)).await?;
         }
         store(view, &self.salt, &self.leases, &id, &entry)?;
+        if entry.path != ROOT_PATH {
+            self.mounts.count_token(view, &entry, is_custom.then_some(id.as_str()));
+        }
         Ok(IssuedToken { token, id, entry })
     }
 

@@ -33,6 +33,9 @@ use crate::kv::{
     },
 };
 
+/// Folder of the records of the secrets.
+pub(in crate::kv) const RECORDS: &str = "keys/";
+
 /// Access to the records and versions of a KV version 2 mount.
 #[derive(Debug, Default)]
 pub(super) struct Store {
@@ -232,7 +235,7 @@ async fn read_older(
 }
 
 pub(super) fn key(path: &str) -> String {
-    ["keys/", path].concat()
+    [RECORDS, path].concat()
 }
 
 pub(super) fn version_key(path: &str, number: u64) -> String {

@@ -11,7 +11,7 @@ use mount::{MountTable, NamespaceView, TransactionView};
 use sys::{Control, NamespaceRecord, Services};
 
 use crate::{
-    active::{lease_counts::NamespaceQuotas, mounts::NodeMounts, plugin_host},
+    active::{lease_counts::NamespaceQuotas, mounts::NodeMounts, plugin_host, usage::Usage},
     builtin::catalog,
     settings::NodeSettings,
 };
@@ -36,6 +36,7 @@ pub(crate) struct SharedServices {
     pub(crate) batch_keys: Arc<BatchKeys>,
     pub(crate) control: Arc<dyn Control>,
     pub(crate) hold: Arc<crate::active::hold::Hold>,
+    pub(crate) usage: Arc<Usage>,
     pub(crate) active: plugin_host::ActiveSlot,
     pub(crate) settings: NodeSettings,
 }
@@ -90,8 +91,12 @@ impl NamespaceState {
         let is_denied = denies_server_identity(&namespace, &shared.settings);
         let mounts = MountTable::new(shared.settings.ttls).denying_server_identity(is_denied);
         let mounts = Arc::new(mounts.with_lockout(Arc::clone(&shared.settings.lockout)));
-        let hold = Arc::clone(&shared.hold);
-        let lookup = Arc::new(NodeMounts { mounts: Arc::downgrade(&mounts), hold });
+        let lookup = Arc::new(NodeMounts {
+            mounts: Arc::downgrade(&mounts),
+            hold: Arc::clone(&shared.hold),
+            namespace: namespace.clone(),
+            usage: Arc::clone(&shared.usage),
+        });
         let keys = Arc::clone(&shared.batch_keys);
         let cipher = Arc::new(NamespaceCipher::new(shared.barrier.clone(), keys, &namespace));
         let above = parent.as_ref().map(|parent| &parent.access);
